@@ -71,7 +71,7 @@ pub type Remedies = fn(Code) -> Option<&'static str>;
 
 /// The state that the handlers share.
 #[derive(Debug)]
-struct Host {
+struct AdminState {
     progress: watch::Receiver<Progress>,
     rates: watch::Receiver<rates::Rates>,
     checkpoints: Checkpoints,
@@ -104,7 +104,7 @@ pub async fn serve(
     remedies: Remedies,
 ) {
     let rates = rates::measure(progress.clone());
-    let host = Arc::new(Host {
+    let host = Arc::new(AdminState {
         progress,
         rates,
         checkpoints,
@@ -140,11 +140,11 @@ async fn without_passwords(response: Response) -> Response {
     )
 }
 
-async fn status_page(State(host): State<Arc<Host>>, RawQuery(query): RawQuery) -> Response {
+async fn status_page(State(host): State<Arc<AdminState>>, RawQuery(query): RawQuery) -> Response {
     // The progress is copied, so that no pipeline waits for its lock while the page is rendered.
     let progress = host.progress.borrow().clone();
     let rates = host.rates.borrow().clone();
-    let page = page::Page {
+    let page = page::StatusPage {
         progress,
         rates,
         started: host.started,
@@ -155,7 +155,7 @@ async fn status_page(State(host): State<Arc<Host>>, RawQuery(query): RawQuery) -
     (page::HEADERS, page.render().into_string()).into_response()
 }
 
-async fn health(State(host): State<Arc<Host>>) -> Response {
+async fn health(State(host): State<Arc<AdminState>>) -> Response {
     let reasons = health::reasons(&host.progress.borrow(), clock::now());
     let healthy = health::is_healthy(&reasons);
     let status = if healthy {
@@ -166,7 +166,7 @@ async fn health(State(host): State<Arc<Host>>) -> Response {
     json_response(status, &json!({ "healthy": healthy, "reasons": reasons }))
 }
 
-async fn metrics(State(host): State<Arc<Host>>) -> Response {
+async fn metrics(State(host): State<Arc<AdminState>>) -> Response {
     match metrics::text(&host.progress.borrow(), clock::now()) {
         Ok(text) => ([(header::CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response(),
         Err(error) => failure(
@@ -179,7 +179,7 @@ async fn metrics(State(host): State<Arc<Host>>) -> Response {
 
 /// One pipeline's progress, with ages computed at the time of the request.
 #[derive(Serialize)]
-struct Shown<'a> {
+struct PipelineStatusBody<'a> {
     #[serde(flatten)]
     progress: &'a PipelineProgress,
     /// The age of the oldest prepared transaction, in milliseconds.
@@ -188,7 +188,7 @@ struct Shown<'a> {
     left_ms: Option<u64>,
 }
 
-impl<'a> Shown<'a> {
+impl<'a> PipelineStatusBody<'a> {
     fn of(progress: &'a PipelineProgress, now: Instant) -> Self {
         let oldest = progress.prepared.map(|prepared| prepared.age(now));
         let left = progress.prepared.and_then(|prepared| prepared.left(now));
@@ -204,11 +204,12 @@ fn milliseconds(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-async fn status(State(host): State<Arc<Host>>) -> Response {
+async fn status(State(host): State<Arc<AdminState>>) -> Response {
     let now = clock::now();
     let progress = host.progress.borrow().clone();
-    let shown =
-        |(id, one): (&PipelineId, &PipelineProgress)| (id.to_string(), json!(Shown::of(one, now)));
+    let shown = |(id, one): (&PipelineId, &PipelineProgress)| {
+        (id.to_string(), json!(PipelineStatusBody::of(one, now)))
+    };
     let pipelines: serde_json::Map<String, Value> = progress.pipelines.iter().map(shown).collect();
     let body = json!({
         "version": env!("CARGO_PKG_VERSION"), "pid": std::process::id(),
@@ -226,7 +227,7 @@ struct CheckpointQuery {
 /// Handles a checkpoint request. Responds when the targets have committed the checkpoint, or when
 /// the timeout has passed.
 async fn checkpoint(
-    State(host): State<Arc<Host>>,
+    State(host): State<Arc<AdminState>>,
     Path(pipeline): Path<String>,
     query: Result<Query<CheckpointQuery>, QueryRejection>,
     headers: HeaderMap,

@@ -83,8 +83,8 @@ impl Problem {
 /// transactions. The sinks get no grants, so they cannot reach their targets. [`connect`] checks
 /// the sinks that cannot answer offline.
 pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
-    let mut found = Findings::default();
-    let mut labels = labels::Labels::default();
+    let mut findings = Findings::default();
+    let mut labels = labels::LabelStores::default();
     for (id, pipeline) in &config.pipelines {
         let source = pipeline.source.kind();
         let problem = |message| Problem {
@@ -92,37 +92,37 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
             code: weir_config::codes::CONFIG_BAD_VALUE,
             message,
         };
-        found.problems.extend(source.too_much().map(problem));
-        found.warn(id, source.warnings());
+        findings.problems.extend(source.too_much().map(problem));
+        findings.warn(id, source.warnings());
         if let Some(window) = &pipeline.settings.steps.window {
-            found.warn(id, window.warnings.clone());
+            findings.warn(id, window.warnings.clone());
         }
         if let Some(place) = state_bucket(pipeline) {
-            found.warn(id, place.bucket().warnings());
+            findings.warn(id, place.bucket().warnings());
         }
-        found.warn(id, changes::warnings(pipeline, plugins));
-        let ends = Configured::new(id, pipeline, config, plugins);
+        findings.warn(id, changes::warnings(pipeline, plugins));
+        let endpoints = Configured::new(id, pipeline, config, plugins);
         let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
             Ok(inputs) => inputs,
             Err(error) => {
-                found
+                findings
                     .problems
                     .push(Problem::of(Some(id), Stop::from_discovery(error)));
                 continue;
             }
         };
         for (sink, sink_config) in pipeline.all_sinks() {
-            found.notes.extend(
+            findings.notes.extend(
                 sink_config.implied_grant.iter().map(|line| {
                     format!("pipeline {id}: sink {sink} gets `{line}` from its config")
                 }),
             );
-            let Some(asked) = ends.sink(sink.clone(), sink_config, &inputs) else {
+            let Some(asked) = endpoints.sink(sink.clone(), sink_config, &inputs) else {
                 continue;
             };
             match asked.profile_offline().await {
                 Ok(profile) => {
-                    found.problems.extend(check_budget(
+                    findings.problems.extend(check_budget(
                         id,
                         &pipeline.settings,
                         &sink,
@@ -136,7 +136,7 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
                         let call_limit = sink_config.limits.call;
                         let warning =
                             budget::keys_too_short(&pipeline.settings, &sink, kept, call_limit);
-                        found.warn(id, warning);
+                        findings.warn(id, warning);
                     }
                     labels.add(plugin, &profile, &pipeline.settings);
                 }
@@ -146,24 +146,24 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
             }
         }
     }
-    found.notes.extend(labels.warnings());
-    found
+    findings.notes.extend(labels.warnings());
+    findings
 }
 
 /// Opens and closes a committer of each sink of a pipeline, and returns the first failure. A target
 /// that is merely unavailable does not count as a failure.
-pub async fn try_sinks(ends: &Configured) -> Result<(), Stop> {
-    let inputs = ends
+pub async fn try_sinks(endpoints: &Configured) -> Result<(), Stop> {
+    let inputs = endpoints
         .config
         .settings
         .steps
-        .inputs(&ends.input())
+        .inputs(&endpoints.input())
         .await
         .map_err(Stop::from_discovery)?;
-    let sinks = ends
+    let sinks = endpoints
         .config
         .all_sinks()
-        .filter_map(|(id, config)| ends.sink(id, config, &inputs));
+        .filter_map(|(id, config)| endpoints.sink(id, config, &inputs));
     let tried = sinks.map(async |sink| {
         let opened_and_closed = async { sink.open_committer().await?.close().await };
         match opened_and_closed.await {
@@ -177,33 +177,33 @@ pub async fn try_sinks(ends: &Configured) -> Result<(), Stop> {
 /// Runs all checks, and connects to everything that a configuration names. With `plans`, the search
 /// for new columns reads beyond the first batch of each split.
 pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Findings {
-    let mut found = stay_offline(config, plugins).await;
+    let mut findings = stay_offline(config, plugins).await;
     let mut finished = BTreeMap::new();
-    let facts = match read_ledger(config, plugins, &mut finished, &mut found).await {
+    let facts = match read_ledger(config, plugins, &mut finished, &mut findings).await {
         Ok(facts) => facts,
         Err(stop) => {
-            found.problems.push(Problem::of(None, stop));
+            findings.problems.push(Problem::of(None, stop));
             BTreeMap::new()
         }
     };
     for (id, pipeline) in &config.pipelines {
-        found.warn(id, interval::warnings(pipeline, plugins));
-        probe_state_bucket(id, pipeline, &mut found).await;
+        findings.warn(id, interval::warnings(pipeline, plugins));
+        probe_state_bucket(id, pipeline, &mut findings).await;
         let finished = finished.remove(id).unwrap_or_default();
         check_pipeline(
             &Configured::new(id, pipeline, config, plugins),
             facts.get(id),
             finished,
             plans,
-            &mut found,
+            &mut findings,
         )
         .await;
     }
-    found
+    findings
         .notes
-        .extend(connections::warnings(config, plugins, &found));
-    found.problems.dedup();
-    found
+        .extend(connections::warnings(config, plugins, &findings));
+    findings.problems.dedup();
+    findings
 }
 
 fn state_bucket(pipeline: &PipelineConfig) -> Option<&StateBucket> {
@@ -216,8 +216,8 @@ fn state_bucket(pipeline: &PipelineConfig) -> Option<&StateBucket> {
 /// Checks access to the bucket for a window's state, unless a problem with it is already reported.
 /// `read_ledger` is not enough: it reaches the bucket only if there is state already, and only
 /// lists it.
-async fn probe_state_bucket(id: &PipelineId, pipeline: &PipelineConfig, found: &mut Findings) {
-    let is_reported = found.problems.iter().any(|problem| {
+async fn probe_state_bucket(id: &PipelineId, pipeline: &PipelineConfig, findings: &mut Findings) {
+    let is_reported = findings.problems.iter().any(|problem| {
         problem.code == codes::STATE_FOLDER && problem.pipeline.as_ref() == Some(id)
     });
     if !is_reported
@@ -228,7 +228,7 @@ async fn probe_state_bucket(id: &PipelineId, pipeline: &PipelineConfig, found: &
             "cannot keep the window's state in {}: {error}",
             place.bucket()
         );
-        found.problems.push(Problem {
+        findings.problems.push(Problem {
             pipeline: Some(id.clone()),
             code: codes::STATE_FOLDER,
             message,
@@ -243,38 +243,38 @@ async fn read_ledger(
     config: &Config,
     plugins: &Plugins,
     finished: &mut BTreeMap<PipelineId, Positions>,
-    found: &mut Findings,
+    findings: &mut Findings,
 ) -> Result<BTreeMap<PipelineId, (PipelineFacts, Times)>, Stop> {
     let Some(reader) = ledger::open_reader(&config.ledger)
         .await
         .map_err(Stop::from_ledger)?
     else {
-        found.notes.push(format!(
+        findings.notes.push(format!(
             "there is no ledger at {} yet; the first run creates it",
             config.ledger
         ));
         return Ok(BTreeMap::new());
     };
-    let look = async |id: &PipelineId| match reader.peek(id).await? {
+    let read_facts = async |id: &PipelineId| match reader.peek(id).await? {
         Some(facts) => Ok(Some((facts, reader.times(id).await?))),
         None => Ok(None),
     };
     let known = reader.pipelines().await.map_err(Stop::from_ledger)?;
     let configured = pipelines(config, plugins, &mut Default::default());
     for id in missing::names(&configured, &known) {
-        let Some(judged) = missing::judge(id, look(id).await, &configured, &known) else {
+        let Some(judged) = missing::judge(id, read_facts(id).await, &configured, &known) else {
             continue;
         };
         match judged {
             Ok(missing) => {
-                found.notes.extend(missing.warnings());
-                found.problems.extend(
+                findings.notes.extend(missing.warnings());
+                findings.problems.extend(
                     missing
                         .refusal()
                         .map(|stop| Problem::of(Some(&missing.pipeline), stop)),
                 );
             }
-            Err(unknown) => found.notes.push(unknown),
+            Err(unknown) => findings.notes.push(unknown),
         }
     }
     for (id, pipeline) in &configured {
@@ -287,13 +287,13 @@ async fn read_ledger(
             || reader.peek(id),
         )
         .await;
-        found
+        findings
             .problems
             .extend(checked.err().map(|stop| Problem::of(Some(id), stop)));
     }
     let mut facts = BTreeMap::new();
     for id in config.pipelines.keys() {
-        if let Some(known) = look(id).await.map_err(Stop::from_ledger)? {
+        if let Some(known) = read_facts(id).await.map_err(Stop::from_ledger)? {
             facts.insert(id.clone(), known);
             finished.insert(
                 id.clone(),

@@ -42,7 +42,7 @@ impl Folder for SpoolFolder {
         let path = self.0.file(name);
         let file = spawn_blocking(move || folder.create_folder().and_then(|()| File::create(path)))
             .await??;
-        Ok(Box::new(Writing {
+        Ok(Box::new(SpoolFileWriter {
             file: Arc::new(file),
             folder: self.0.path.clone(),
         }))
@@ -53,7 +53,7 @@ impl Folder for SpoolFolder {
         let Some(file) = spawn_blocking(move || if_found(File::open(path))).await?? else {
             return Ok(None);
         };
-        Ok(Some(Box::new(Reading(Arc::new(file)))))
+        Ok(Some(Box::new(SpoolFileReader(Arc::new(file)))))
     }
 
     async fn overwrite(&self, name: &str, contents: Bytes) -> io::Result<()> {
@@ -96,13 +96,13 @@ fn write_and_rename(hidden: &Path, path: &Path, contents: &[u8]) -> io::Result<(
     fs::rename(hidden, path)
 }
 
-struct Writing {
+struct SpoolFileWriter {
     file: Arc<File>,
     folder: PathBuf,
 }
 
 #[async_trait]
-impl NewFile for Writing {
+impl NewFile for SpoolFileWriter {
     async fn append(&mut self, pieces: Vec<Bytes>) -> io::Result<()> {
         let mut file = self.file.clone();
         spawn_blocking(move || pieces.iter().try_for_each(|piece| file.write_all(piece))).await?
@@ -115,10 +115,10 @@ impl NewFile for Writing {
     }
 }
 
-struct Reading(Arc<File>);
+struct SpoolFileReader(Arc<File>);
 
 #[async_trait]
-impl OpenFile for Reading {
+impl OpenFile for SpoolFileReader {
     async fn read(&mut self, offset: u64, bytes: usize) -> io::Result<Bytes> {
         let file = self.0.clone();
         spawn_blocking(move || read_at(&file, offset, bytes)).await?

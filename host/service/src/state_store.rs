@@ -12,14 +12,14 @@ use weir_pipeline::window::StateStore;
 use weir_protocol::{LedgerId, PipelineId};
 
 use folder::StateFolder;
-use ledger::{Connection, LedgerStore};
+use ledger::{LedgerStore, StateFileConnection};
 use s3::BucketStore;
 pub(crate) use s3::probe_bucket;
 
 /// Opens the state stores of one ledger's pipelines. All clones of this value share one connection
 /// to that ledger.
 #[derive(Clone, Default)]
-pub struct Stores(Arc<OnceLock<Arc<Connection>>>);
+pub struct Stores(Arc<OnceLock<Arc<StateFileConnection>>>);
 
 impl Stores {
     /// Returns the state store of `pipeline` at `place`. Nothing is read or created yet.
@@ -34,7 +34,7 @@ impl Stores {
             StatePlace::Ledger(url) => {
                 let connection = self
                     .0
-                    .get_or_init(|| Arc::new(Connection::new(url, ledger)))
+                    .get_or_init(|| Arc::new(StateFileConnection::new(url, ledger)))
                     .clone();
                 Arc::new(LedgerStore {
                     connection,

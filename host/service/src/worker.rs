@@ -36,14 +36,14 @@ use answers::Answer;
 pub use error::WorkerError;
 use requests::{Open, Request};
 use sink::WorkerSink;
-use writing::Writing;
+use writing::EpochWriter;
 
 /// An open worker: one sink, and optionally its dead-letter sink.
 pub struct Worker {
     /// The main sink, followed by the dead-letter sink if there is one.
     parts: Vec<WorkerSink>,
     /// The writer instances and their open transactions, or `None` if the worker is a committer.
-    writing: Option<Writing>,
+    writing: Option<EpochWriter>,
 }
 
 impl Worker {
@@ -68,7 +68,7 @@ impl Worker {
             };
             WorkerSink::new(request, config, plugins)
         };
-        let [sink, of_letters] = &open.sinks;
+        let [sink, dead_letter_name] = &open.sinks;
         let mut first = part(sink, &config.sink, config.inputs.sinks.clone())?;
         first.request.arrival.updates = config.updates;
         let source_has_types = config
@@ -84,10 +84,10 @@ impl Worker {
         }
         let mut parts = vec![first];
         if let Some((letters, _)) = &config.dead_letter {
-            parts.push(part(of_letters, letters, dead_letters::input())?);
+            parts.push(part(dead_letter_name, letters, dead_letters::input())?);
         }
         let writing = if open.writes {
-            Some(Writing::open(&parts, config).await?)
+            Some(EpochWriter::open(&parts, config).await?)
         } else {
             None
         };
@@ -127,7 +127,7 @@ impl Worker {
         }
     }
 
-    fn writing(&mut self) -> Result<&mut Writing, WorkerError> {
+    fn writing(&mut self) -> Result<&mut EpochWriter, WorkerError> {
         self.writing
             .as_mut()
             .ok_or_else(|| WorkerError::protocol("a committer does not write"))

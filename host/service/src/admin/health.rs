@@ -10,9 +10,9 @@ use weir_records::source::BlockCause;
 
 /// A condition that `/health` reports. Transient conditions leave the host healthy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct Reason {
+pub(super) struct HealthReason {
     /// The category, for alert rules.
-    pub(super) reason: Kind,
+    pub(super) reason: ReasonKind,
     /// The affected pipeline, or `None` for the whole host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) pipeline: Option<PipelineId>,
@@ -24,7 +24,7 @@ pub(super) struct Reason {
 /// the host unhealthy only once data is at risk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Kind {
+pub(super) enum ReasonKind {
     /// A pipeline stopped with an error that an operator must fix.
     PipelineStopped,
     /// A target may soon forget a transaction that is decided: no more than a quarter of its
@@ -52,9 +52,9 @@ pub(super) enum Kind {
     SplitBlocked,
 }
 
-impl Kind {
+impl ReasonKind {
     /// Whether a condition of this kind usually ends without an operator.
-    pub(super) fn is_passing(self) -> bool {
+    pub(super) fn is_transient(self) -> bool {
         matches!(self, Self::Refused | Self::Stalled | Self::SplitBlocked)
     }
 }
@@ -67,17 +67,17 @@ const TIMER_FAILING_AFTER: Duration = Duration::from_secs(10);
 const STUCK_AFTER: Duration = Duration::from_secs(300);
 
 /// Whether the host can continue without an operator.
-pub(super) fn is_healthy(reasons: &[Reason]) -> bool {
-    reasons.iter().all(|reason| reason.reason.is_passing())
+pub(super) fn is_healthy(reasons: &[HealthReason]) -> bool {
+    reasons.iter().all(|reason| reason.reason.is_transient())
 }
 
 /// Lists the current conditions of the host and of all its pipelines.
-pub(super) fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
+pub(super) fn reasons(progress: &Progress, now: Instant) -> Vec<HealthReason> {
     let mut reasons = Vec::new();
     if let Some(holder) = &progress.standing_by {
         let message = format!("this host stands by: {holder} holds the ledger's lease");
-        reasons.push(Reason {
-            reason: Kind::StandingBy,
+        reasons.push(HealthReason {
+            reason: ReasonKind::StandingBy,
             pipeline: None,
             message,
         });
@@ -93,10 +93,10 @@ fn add_pipeline_reasons(
     id: &PipelineId,
     pipeline: &PipelineProgress,
     now: Instant,
-    reasons: &mut Vec<Reason>,
+    reasons: &mut Vec<HealthReason>,
 ) {
     let mut add = |reason, message| {
-        reasons.push(Reason {
+        reasons.push(HealthReason {
             reason,
             pipeline: Some(id.clone()),
             message,
@@ -104,7 +104,7 @@ fn add_pipeline_reasons(
     };
     if pipeline.state == PipelineState::Stopped {
         add(
-            Kind::PipelineStopped,
+            ReasonKind::PipelineStopped,
             pipeline.note.clone().unwrap_or_default(),
         );
     }
@@ -117,31 +117,31 @@ fn add_pipeline_reasons(
             "a transaction that was decided {age} s ago is not visible, and its target may forget \
              it in {left} s"
         );
-        add(Kind::ExpiryNear, message);
+        add(ReasonKind::ExpiryNear, message);
     }
     if let Some(message) = pipeline.mostly_refused(id) {
-        add(Kind::MostlyRefused, message);
+        add(ReasonKind::MostlyRefused, message);
     }
     for (since, error) in pipeline.refusals.values() {
         let kind = if now.saturating_duration_since(*since) >= STUCK_AFTER {
-            Kind::StillRefused
+            ReasonKind::StillRefused
         } else {
-            Kind::Refused
+            ReasonKind::Refused
         };
         add(kind, error.clone());
     }
     for (since, error) in pipeline.failing_timers.values() {
         if now.saturating_duration_since(*since) >= TIMER_FAILING_AFTER {
-            add(Kind::TimerFailing, error.clone());
+            add(ReasonKind::TimerFailing, error.clone());
         }
     }
     let mut blocked_splits: Vec<_> = pipeline.blocked.iter().collect();
     blocked_splits.sort_by_key(|blocked| blocked.since);
     for blocked in blocked_splits {
         let kind = if is_stuck(blocked, pipeline, now) {
-            Kind::SplitStuck
+            ReasonKind::SplitStuck
         } else {
-            Kind::SplitBlocked
+            ReasonKind::SplitBlocked
         };
         add(kind, blocked.message.clone());
     }
@@ -150,7 +150,7 @@ fn add_pipeline_reasons(
             .note
             .clone()
             .unwrap_or_else(|| "a target has not committed a decided transaction yet".to_owned());
-        add(Kind::Stalled, note);
+        add(ReasonKind::Stalled, note);
     }
 }
 
@@ -204,7 +204,7 @@ mod tests {
         };
         assert_eq!(
             kinds(PipelineState::BackingOff, 10),
-            [(Kind::Stalled, "down".to_owned())]
+            [(ReasonKind::Stalled, "down".to_owned())]
         );
         assert_eq!(
             [

@@ -15,14 +15,14 @@ use weir_pipeline::progress::{Blocked, PartCounts, PipelineProgress, PipelineSta
 
 pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-type Labels = Vec<(&'static str, String)>;
-type Count = Gauge<u64, AtomicU64>;
-type Seconds = Gauge<f64, AtomicU64>;
+type MetricLabels = Vec<(&'static str, String)>;
+type CountGauge = Gauge<u64, AtomicU64>;
+type SecondsGauge = Gauge<f64, AtomicU64>;
 
 /// Renders all metrics from the current progress. Each request builds a new registry.
 pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Error> {
     let mut registry = Registry::with_prefix("weir");
-    let build: Family<Labels, Gauge> = Family::default();
+    let build: Family<MetricLabels, Gauge> = Family::default();
     build
         .get_or_create(&vec![("version", env!("CARGO_PKG_VERSION").to_owned())])
         .set(1);
@@ -47,7 +47,7 @@ pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Err
 }
 
 /// Each pipeline's progress, with the metric label that names the pipeline.
-fn labels(progress: &Progress) -> impl Iterator<Item = (Labels, &PipelineProgress)> {
+fn labels(progress: &Progress) -> impl Iterator<Item = (MetricLabels, &PipelineProgress)> {
     progress
         .pipelines
         .iter()
@@ -56,7 +56,7 @@ fn labels(progress: &Progress) -> impl Iterator<Item = (Labels, &PipelineProgres
 
 fn counters(registry: &mut Registry, progress: &Progress) {
     let mut add = |name: &str, help: &str, value: fn(&PipelineProgress) -> u64| {
-        let family: Family<Labels, Counter> = Family::default();
+        let family: Family<MetricLabels, Counter> = Family::default();
         for (labels, pipeline) in labels(progress) {
             family.get_or_create(&labels).inc_by(value(pipeline));
         }
@@ -86,7 +86,7 @@ fn counters(registry: &mut Registry, progress: &Progress) {
 
 fn gauges(registry: &mut Registry, progress: &Progress) {
     let mut add = |name: &str, help: &str, value: fn(&PipelineProgress) -> u64| {
-        let family: Family<Labels, Gauge> = Family::default();
+        let family: Family<MetricLabels, Gauge> = Family::default();
         for (labels, pipeline) in labels(progress) {
             family
                 .get_or_create(&labels)
@@ -109,7 +109,7 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
         |pipeline| u64::from(pipeline.sweeps),
     );
     let mut add_if_known = |name: &str, help: &str, value: fn(&PipelineProgress) -> Option<u64>| {
-        let family: Family<Labels, Count> = Family::default();
+        let family: Family<MetricLabels, CountGauge> = Family::default();
         for (labels, value) in
             labels(progress).filter_map(|(labels, pipeline)| Some((labels, value(pipeline)?)))
         {
@@ -131,7 +131,7 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
 
 /// Registers the gauges that carry a state in their labels: blocked splits, and pipeline states.
 fn states(registry: &mut Registry, progress: &Progress) {
-    let blocked: Family<Labels, Gauge> = Family::default();
+    let blocked: Family<MetricLabels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
         for Blocked { split, cause, .. } in &pipeline.blocked {
             let mut labels = labels.clone();
@@ -145,7 +145,7 @@ fn states(registry: &mut Registry, progress: &Progress) {
         "1 for each split that cannot be read to its end now",
         blocked,
     );
-    let states: Family<Labels, Gauge> = Family::default();
+    let states: Family<MetricLabels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
         for state in PipelineState::ALL {
             let mut labels = labels.clone();
@@ -164,7 +164,7 @@ fn states(registry: &mut Registry, progress: &Progress) {
 
 /// Registers the ages of the oldest transactions, and the time until a target may forget one.
 fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
-    let [open, oldest, left]: [Family<Labels, Seconds>; 3] = Default::default();
+    let [open, oldest, left]: [Family<MetricLabels, SecondsGauge>; 3] = Default::default();
     for (labels, pipeline) in labels(progress) {
         open.get_or_create(&labels)
             .set(pipeline.oldest_open(now).unwrap_or_default().as_secs_f64());
@@ -196,9 +196,9 @@ fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
 }
 
 fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
-    let [committed, letters]: [Family<Labels, Counter>; 2] = Default::default();
-    let [lag, unconfirmed]: [Family<Labels, Count>; 2] = Default::default();
-    let [oldest, left, refused]: [Family<Labels, Seconds>; 3] = Default::default();
+    let [committed, letters]: [Family<MetricLabels, Counter>; 2] = Default::default();
+    let [lag, unconfirmed]: [Family<MetricLabels, CountGauge>; 2] = Default::default();
+    let [oldest, left, refused]: [Family<MetricLabels, SecondsGauge>; 3] = Default::default();
     for (labels, pipeline) in labels(progress) {
         for (id, sink) in &pipeline.sinks {
             let labels = [labels.as_slice(), &[("sink", id.to_string())]].concat();
@@ -267,7 +267,7 @@ fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
 /// Registers the counters of sent and set-aside parts, which only deferred sinks have.
 fn parts(registry: &mut Registry, progress: &Progress) {
     let mut add = |name: &str, help: &str, value: fn(PartCounts) -> u64| {
-        let family: Family<Labels, Counter> = Family::default();
+        let family: Family<MetricLabels, Counter> = Family::default();
         for (labels, pipeline) in labels(progress) {
             for (id, counts) in pipeline
                 .sinks
@@ -299,9 +299,9 @@ fn parts(registry: &mut Registry, progress: &Progress) {
 }
 
 fn windows(registry: &mut Registry, progress: &Progress) {
-    let [time, next_close]: [Family<Labels, Seconds>; 2] = Default::default();
-    let [open, keys, memory, held_back]: [Family<Labels, Count>; 4] = Default::default();
-    let late: Family<Labels, Counter> = Family::default();
+    let [time, next_close]: [Family<MetricLabels, SecondsGauge>; 2] = Default::default();
+    let [open, keys, memory, held_back]: [Family<MetricLabels, CountGauge>; 4] = Default::default();
+    let late: Family<MetricLabels, Counter> = Family::default();
     for (labels, window) in
         labels(progress).filter_map(|(labels, pipeline)| Some((labels, pipeline.window.as_ref()?)))
     {
@@ -359,7 +359,7 @@ mod tests {
 
     use weir_records::source::BlockCause;
 
-    use super::super::health::{self, Kind};
+    use super::super::health::{self, ReasonKind};
     use super::*;
 
     #[test]
@@ -391,8 +391,8 @@ mod tests {
             "{text}"
         );
         for (seconds, kind, is_healthy) in [
-            (299, Kind::SplitBlocked, true),
-            (300, Kind::SplitStuck, false),
+            (299, ReasonKind::SplitBlocked, true),
+            (300, ReasonKind::SplitStuck, false),
         ] {
             let reasons = health::reasons(&progress, since + Duration::from_secs(seconds));
             assert_eq!(
@@ -419,9 +419,10 @@ mod tests {
             standing_by: None,
             pipelines,
         };
-        for (seconds, kind, is_healthy) in
-            [(299, Kind::Refused, true), (300, Kind::StillRefused, false)]
-        {
+        for (seconds, kind, is_healthy) in [
+            (299, ReasonKind::Refused, true),
+            (300, ReasonKind::StillRefused, false),
+        ] {
             let reasons = health::reasons(&progress, since + Duration::from_secs(seconds));
             assert_eq!(
                 (reasons[0].reason, health::is_healthy(&reasons)),

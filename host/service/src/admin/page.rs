@@ -11,7 +11,7 @@ use weir_protocol::PipelineId;
 
 use super::Remedies;
 use super::chart::chart;
-use super::health::{self, Kind};
+use super::health::{self, ReasonKind};
 use super::rates::Rates;
 use crate::units::{ago, grouped, size, time};
 use crate::window_status;
@@ -34,7 +34,7 @@ const RECENT_SECONDS: u64 = 60;
 const UNKNOWN: &str = "–";
 
 /// Everything that the status page shows, copied at the time of the request.
-pub(super) struct Page {
+pub(super) struct StatusPage {
     pub(super) progress: Progress,
     pub(super) rates: Rates,
     pub(super) started: Instant,
@@ -63,7 +63,7 @@ impl Severity {
     }
 }
 
-impl Page {
+impl StatusPage {
     pub(super) fn render(&self) -> Markup {
         let pipelines = self.by_severity();
         let all = pipelines.len();
@@ -119,7 +119,7 @@ impl Page {
     fn by_severity(&self) -> Vec<(Severity, &PipelineId, &PipelineProgress)> {
         // The first reason of a pipeline is its worst.
         let reasons = health::reasons(&self.progress, self.now).into_iter().rev();
-        let reasons: BTreeMap<PipelineId, Kind> = reasons
+        let reasons: BTreeMap<PipelineId, ReasonKind> = reasons
             .filter_map(|reason| Some((reason.pipeline?, reason.reason)))
             .collect();
         let severity = |id, pipeline: &PipelineProgress| {
@@ -127,7 +127,9 @@ impl Page {
                 .last_error
                 .is_some_and(|(_, when)| (self.now - when).as_secs() < RECENT_SECONDS);
             match reasons.get(id) {
-                Some(kind) if kind.is_passing() && *kind != Kind::Refused => Severity::Troubled,
+                Some(kind) if kind.is_transient() && *kind != ReasonKind::Refused => {
+                    Severity::Troubled
+                }
                 Some(_) => Severity::Failed,
                 None if recent_error || pipeline.state == PipelineState::BackingOff => {
                     Severity::Troubled
@@ -152,7 +154,7 @@ impl Page {
         pipeline: &PipelineProgress,
         rate: Option<f64>,
     ) -> [(&'static str, Option<String>); 8] {
-        let of_records = pipeline
+        let record_sinks = pipeline
             .sinks
             .iter()
             .filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
@@ -173,7 +175,7 @@ impl Page {
         [
             (
                 "Delivered",
-                of_records
+                record_sinks
                     .map(|(_, sink)| delivered(sink))
                     .min()
                     .map(number),

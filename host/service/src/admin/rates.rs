@@ -18,10 +18,10 @@ const WINDOW: usize = 10;
 pub(super) const HISTORY: usize = 300;
 
 /// The recent samples of each pipeline, newest first.
-pub(super) type Rates = BTreeMap<PipelineId, VecDeque<Sample>>;
+pub(super) type Rates = BTreeMap<PipelineId, VecDeque<RateSample>>;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sample {
+pub(super) struct RateSample {
     /// Records read per second.
     pub(super) rate: f64,
     /// The source's lag, in records if the source reports them, and otherwise in unread bytes.
@@ -57,7 +57,7 @@ pub(super) fn measure(progress: watch::Receiver<Progress>) -> watch::Receiver<Ra
                 };
                 let mut new = Vec::new();
                 for (id, records) in &read {
-                    let sample = Sample {
+                    let sample = RateSample {
                         rate: rate(id, *records),
                         lag: lag(id),
                     };

@@ -15,26 +15,32 @@ use crate::endpoints::Configured;
 /// A hint in a plugin's config schema. It promises that `open` without a network answers `refused`
 /// only if the config is wrong.
 #[derive(Deserialize)]
-struct ChecksConfig(bool);
+struct ChecksConfigHint(bool);
 
-impl Hint for ChecksConfig {
+impl Hint for ChecksConfigHint {
     const KEYWORD: &str = "x-weir-checks-config";
 }
 
 /// Finds the mistakes in the sinks' configs and grants that would stop the pipeline at its start,
 /// whatever its targets do.
-pub async fn mistakes(ends: &Configured) -> Vec<Problem> {
-    let mut found = Vec::new();
-    let pipeline = Some(&ends.id);
-    let Ok(inputs) = ends.config.settings.steps.inputs(&ends.input()).await else {
-        return found;
+pub async fn mistakes(endpoints: &Configured) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    let pipeline = Some(&endpoints.id);
+    let Ok(inputs) = endpoints
+        .config
+        .settings
+        .steps
+        .inputs(&endpoints.input())
+        .await
+    else {
+        return problems;
     };
-    for (id, config) in ends.config.all_sinks() {
-        let plugin = ends
+    for (id, config) in endpoints.config.all_sinks() {
+        let plugin = endpoints
             .plugins
             .get(&config.plugin)
-            .filter(|plugin| ChecksConfig::of(*plugin).is_some_and(|checks| checks.0));
-        let Some((plugin, sink)) = plugin.zip(ends.sink(id.clone(), config, &inputs)) else {
+            .filter(|plugin| ChecksConfigHint::of(*plugin).is_some_and(|checks| checks.0));
+        let Some((plugin, sink)) = plugin.zip(endpoints.sink(id.clone(), config, &inputs)) else {
             continue;
         };
         let named = Reach::of(plugin)
@@ -48,13 +54,13 @@ pub async fn mistakes(ends: &Configured) -> Vec<Problem> {
         };
         match (opened, missing_grant) {
             (Err(error), _) if error.code() == PLUGIN_REFUSED => {
-                found.push(Problem::of(pipeline, Stop::from_plugin(&id, error)))
+                problems.push(Problem::of(pipeline, Stop::from_plugin(&id, error)))
             }
             (_, Some(line)) => {
                 let message = format!(
                     "sink {id} may not reach the server that its config names; write `{line}`"
                 );
-                found.push(Problem {
+                problems.push(Problem {
                     pipeline: pipeline.cloned(),
                     code: CONFIG_GRANT_MISSING,
                     message,
@@ -63,5 +69,5 @@ pub async fn mistakes(ends: &Configured) -> Vec<Problem> {
             _ => {}
         }
     }
-    found
+    problems
 }

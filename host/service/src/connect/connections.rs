@@ -6,12 +6,12 @@ use super::Findings;
 use crate::endpoints::Plugins;
 use crate::servers;
 
-pub(super) fn warnings(config: &Config, plugins: &Plugins, found: &Findings) -> Vec<String> {
+pub(super) fn warnings(config: &Config, plugins: &Plugins, findings: &Findings) -> Vec<String> {
     let mut wanted = servers::wanted(config, plugins);
     let mut warnings = Vec::new();
     for (id, pipeline) in &config.pipelines {
         for (sink, sink_config) in pipeline.all_sinks() {
-            let spare = found
+            let spare = findings
                 .profiles
                 .get(&(id.clone(), sink))
                 .and_then(|profile| profile.table.connections);

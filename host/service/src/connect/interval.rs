@@ -16,7 +16,7 @@ const MAX_TEXT: usize = 100;
 /// A hint in a plugin's config schema. It says what each transaction adds to the target, such as a
 /// file, and how many of them a day are harmless.
 #[derive(Deserialize)]
-struct Adds {
+struct AddsHint {
     what: String,
     most_a_day: std::num::NonZeroU32,
     /// Whether all lanes of an epoch together add only one item.
@@ -24,7 +24,7 @@ struct Adds {
     joins_lanes: bool,
 }
 
-impl Hint for Adds {
+impl Hint for AddsHint {
     const KEYWORD: &str = "x-weir-adds";
 }
 
@@ -33,11 +33,11 @@ pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<Stri
         return Vec::new();
     }
     let warnings = pipeline.sinks.iter().filter_map(|(sink, config)| {
-        let Adds {
+        let AddsHint {
             what,
             most_a_day,
             joins_lanes,
-        } = Adds::of(plugins.get(&config.plugin)?)?;
+        } = AddsHint::of(plugins.get(&config.plugin)?)?;
         let lanes = if joins_lanes {
             1
         } else {

@@ -20,7 +20,7 @@ const MAX_TEXT: usize = 300;
 /// A hint in a plugin's config schema. It says that several targets share a limited store of
 /// labels.
 #[derive(Deserialize, PartialEq, Eq, PartialOrd, Ord)]
-struct SharedLabels {
+struct SharedLabelsHint {
     /// A regular expression for a target's name. Targets whose capture groups are equal share their
     /// labels.
     scope: String,
@@ -35,18 +35,18 @@ struct SharedLabels {
     advice: String,
 }
 
-impl Hint for SharedLabels {
+impl Hint for SharedLabelsHint {
     const KEYWORD: &str = "x-weir-shared-labels";
 }
 
 /// The load on each store of labels. A store is identified by the hint and the capture groups of
 /// its `scope`.
 #[derive(Default)]
-pub(super) struct Labels(BTreeMap<(Vec<String>, SharedLabels), Loads>);
+pub(super) struct LabelStores(BTreeMap<(Vec<String>, SharedLabelsHint), LabelLoad>);
 
 /// The combined load of the sinks that share one store of labels.
 #[derive(Default)]
-struct Loads {
+struct LabelLoad {
     sinks: usize,
     /// The labels that these sinks use per second.
     per_second: f64,
@@ -54,11 +54,11 @@ struct Loads {
     lifetime: Duration,
 }
 
-impl Labels {
+impl LabelStores {
     /// Adds a sink to the load of its store, if its plugin has the hint. Each lane uses one label
     /// in each epoch.
     pub(super) fn add(&mut self, plugin: Option<&Plugin>, profile: &Profile, settings: &Settings) {
-        let Some(hint) = plugin.and_then(|plugin| SharedLabels::of(plugin)) else {
+        let Some(hint) = plugin.and_then(|plugin| SharedLabelsHint::of(plugin)) else {
             return;
         };
         let Some(groups) = Regex::new(&hint.scope)
@@ -73,10 +73,10 @@ impl Labels {
             .flatten()
             .map(|group| group.as_str().to_owned())
             .collect();
-        let loads = self.0.entry((scope, hint)).or_default();
-        loads.sinks += 1;
-        loads.per_second += f64::from(settings.lanes) / settings.checkpoint.interval.as_secs_f64();
-        loads.lifetime = loads
+        let load = self.0.entry((scope, hint)).or_default();
+        load.sinks += 1;
+        load.per_second += f64::from(settings.lanes) / settings.checkpoint.interval.as_secs_f64();
+        load.lifetime = load
             .lifetime
             .max(profile.prepared_lifetime.unwrap_or_default());
     }
@@ -85,7 +85,7 @@ impl Labels {
     /// wait for a commit.
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
         self.0.iter().filter_map(|((scope, hint), load)| {
-            let Loads {
+            let LabelLoad {
                 sinks,
                 per_second,
                 lifetime,

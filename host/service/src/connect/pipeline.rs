@@ -16,7 +16,7 @@ use weir_records::schema::Schema;
 use weir_records::source::Source;
 use weir_steps::Inputs;
 
-use super::trial::Trial;
+use super::trial::RecordTrial;
 use super::{Findings, Problem, check_budget, keys, schemas};
 use crate::endpoints::{Configured, PluginSink};
 use crate::sample;
@@ -25,43 +25,43 @@ use crate::sample;
 /// caller passes the positions of the finished splits in `decided`, and this function adds those of
 /// the newest decision.
 pub(super) async fn check_pipeline(
-    ends: &Configured,
+    endpoints: &Configured,
     facts: Option<&(PipelineFacts, Times)>,
     mut decided: Positions,
     plans: bool,
-    found: &mut Findings,
+    findings: &mut Findings,
 ) {
-    let id = &ends.id;
+    let id = &endpoints.id;
     let known = facts.map(|(facts, _)| facts);
-    let (source, inputs) = match ask_source(ends, &mut found.notes).await {
+    let (source, inputs) = match ask_source(endpoints, &mut findings.notes).await {
         Ok((source, Some(inputs))) => (source, inputs),
         Ok((_, None)) => {
             let waited = humantime::format_duration(sample::TIME_LIMIT);
-            found.notes.push(format!(
+            findings.notes.push(format!(
                 "pipeline {id}: the source did not report its record format within {waited}, so \
                  the sinks were not checked"
             ));
             return;
         }
-        Err(stop) => return found.problems.push(Problem::of(Some(id), stop)),
+        Err(stop) => return findings.problems.push(Problem::of(Some(id), stop)),
     };
-    let look = schemas::Look {
-        ends,
+    let scan = schemas::SchemaScan {
+        endpoints,
         inputs: &inputs,
-        reads_on: plans,
+        reads_all: plans,
     };
     decided.extend(sample::decided(known));
-    let (next, wanted) = match look.by_sink(&decided, &mut found.notes).await {
+    let (next, wanted) = match scan.by_sink(&decided, &mut findings.notes).await {
         Ok(next) => next,
         Err(error) => {
-            return found
+            return findings
                 .problems
                 .push(Problem::of(Some(id), Stop::from_discovery(error)));
         }
     };
-    let trial = Trial::of(ends, &inputs, &decided, wanted).await;
-    trial.report_source(ends, found);
-    let sinks = probe_sinks(ends, &inputs, next, &trial, known, found).await;
+    let trial = RecordTrial::of(endpoints, &inputs, &decided, wanted).await;
+    trial.report_source(endpoints, findings);
+    let sinks = probe_sinks(endpoints, &inputs, next, &trial, known, findings).await;
     // A deferred sink loses no transaction when a key expires, so it never causes a replay.
     let replay_within = sinks
         .iter()
@@ -69,28 +69,28 @@ pub(super) async fn check_pipeline(
         .filter_map(budget::lifetime)
         .max();
     match source.probe(replay_within).await {
-        Ok(warnings) => found.warn(id, warnings),
-        Err(error) => found
+        Ok(warnings) => findings.warn(id, warnings),
+        Err(error) => findings
             .problems
             .push(Problem::of(Some(id), Stop::from_discovery(error))),
     }
-    compare_with_ledger(ends, source.as_ref(), sinks, facts, found);
+    compare_with_ledger(endpoints, source.as_ref(), sinks, facts, findings);
 }
 
 /// Probes all sinks of a pipeline at once, with their `next` schemas and the records of `trial`.
 /// Returns the sinks' entries for the manifest.
 async fn probe_sinks(
-    ends: &Configured,
+    endpoints: &Configured,
     inputs: &Inputs,
     mut next: BTreeMap<SinkId, Vec<Arc<Schema>>>,
-    trial: &Trial,
+    trial: &RecordTrial,
     facts: Option<&PipelineFacts>,
-    found: &mut Findings,
+    findings: &mut Findings,
 ) -> Vec<SinkManifest> {
-    let Configured { id, config, .. } = ends;
+    let Configured { id, config, .. } = endpoints;
     let probes = config.all_sinks().filter_map(|(sink, sink_config)| {
         let next = next.remove(&sink).unwrap_or_default();
-        let sink = ends.sink(sink, sink_config, inputs)?;
+        let sink = endpoints.sink(sink, sink_config, inputs)?;
         let records = if sink.takes_dead_letters() {
             Vec::new()
         } else {
@@ -111,21 +111,21 @@ async fn probe_sinks(
                     statements,
                     rejected,
                 } = probed;
-                trial.report_sink(ends, &sink, &rejected, found);
-                found
+                trial.report_sink(endpoints, &sink, &rejected, findings);
+                findings
                     .statements
                     .insert((id.clone(), sink.clone()), statements);
                 if let Some(problem) =
                     check_budget(id, &config.settings, &sink, sink_config, &profile)
-                    && !found.problems.contains(&problem)
+                    && !findings.problems.contains(&problem)
                 {
-                    found.problems.push(problem);
+                    findings.problems.push(problem);
                 }
-                found.profiles.insert((id.clone(), sink), profile);
+                findings.profiles.insert((id.clone(), sink), profile);
                 sinks.push(entry);
             }
             Err(error) => {
-                found
+                findings
                     .problems
                     .push(Problem::of(Some(id), Stop::from_plugin(&sink, error)));
                 // The sink's target is unknown, so assume that it has not changed.
@@ -139,13 +139,13 @@ async fn probe_sinks(
 /// Reports what the next start would give up, warn about or refuse, because the pipeline differs
 /// from the one in the ledger.
 fn compare_with_ledger(
-    ends: &Configured,
+    endpoints: &Configured,
     source: &dyn Source,
     sinks: Vec<SinkManifest>,
     facts: Option<&(PipelineFacts, Times)>,
-    found: &mut Findings,
+    findings: &mut Findings,
 ) {
-    let Configured { id, config, .. } = ends;
+    let Configured { id, config, .. } = endpoints;
     let mut manifest = manifest(&config.settings, source.identity(), sinks);
     let mut known = facts.map(|(facts, _)| facts.clone());
     if let Some(known) = &mut known {
@@ -153,21 +153,21 @@ fn compare_with_ledger(
     }
     match Changes::find(known.as_ref(), &mut manifest, &config.settings) {
         Ok(changes) => {
-            found.notes.extend(
+            findings.notes.extend(
                 changes.sacrifices().map(|sacrifice| {
                     format!("pipeline {id}: the next start gives up, {sacrifice}")
                 }),
             );
             let times = facts.map(|(_, times)| times.clone()).unwrap_or_default();
             let warnings = changes.warnings(&times, source);
-            found.warn(id, warnings.into_iter().filter_map(|warning| warning.text));
-            found.problems.extend(
+            findings.warn(id, warnings.into_iter().filter_map(|warning| warning.text));
+            findings.problems.extend(
                 changes
                     .refusal(&manifest)
                     .map(|stop| Problem::of(Some(id), stop)),
             );
         }
-        Err(error) => found.problems.push(Problem::of(Some(id), error.into())),
+        Err(error) => findings.problems.push(Problem::of(Some(id), error.into())),
     }
 }
 
@@ -196,23 +196,23 @@ async fn plan(
 /// Opens the pipeline's source, and returns it with the record formats of the steps and sinks. The
 /// formats are `None` if the source does not report its own within `sample::TIME_LIMIT`.
 async fn ask_source(
-    ends: &Configured,
+    endpoints: &Configured,
     notes: &mut Vec<String>,
 ) -> Result<(Box<dyn Source>, Option<Inputs>), Stop> {
-    let mut source = ends.source().map_err(Stop::from_discovery)?;
+    let mut source = endpoints.source().map_err(Stop::from_discovery)?;
     let Some(input) = sample::prepare(source.as_mut())
         .await
         .map_err(Stop::from_discovery)?
     else {
         return Ok((source, None));
     };
-    let steps = &ends.config.settings.steps;
+    let steps = &endpoints.config.settings.steps;
     let mut inputs = steps.inputs(&input).await.map_err(Stop::from_discovery)?;
     let warnings = keys::add(&mut inputs, source.as_mut(), steps).await;
     notes.extend(
         warnings
             .iter()
-            .map(|warning| format!("pipeline {}: {warning}", ends.id)),
+            .map(|warning| format!("pipeline {}: {warning}", endpoints.id)),
     );
     Ok((source, Some(inputs)))
 }

@@ -19,21 +19,21 @@ type Schemas = Vec<Arc<Schema>>;
 
 /// The distinct schemas and CSV headers of the source's unread records.
 #[derive(Default)]
-struct Found {
+struct SourceSchemas {
     schemas: Schemas,
     /// The CSV headers that differ from the first file's header.
     headers: Vec<Header>,
 }
 
 /// A scan for schemas in the records after the decided positions.
-pub(super) struct Look<'a> {
-    pub(super) ends: &'a Configured,
+pub(super) struct SchemaScan<'a> {
+    pub(super) endpoints: &'a Configured,
     pub(super) inputs: &'a Inputs,
     /// Whether the scan reads beyond the first batch of each split.
-    pub(super) reads_on: bool,
+    pub(super) reads_all: bool,
 }
 
-impl Look<'_> {
+impl SchemaScan<'_> {
     /// Returns the next schemas of each sink that asks for schemas, and the highest level of detail
     /// that any sink asks for.
     pub(super) async fn by_sink(
@@ -42,8 +42,8 @@ impl Look<'_> {
         notes: &mut Vec<String>,
     ) -> Result<(BTreeMap<SinkId, Schemas>, Wanted), SourceError> {
         let (asking, takes_headers) = self.asking().await;
-        let has_schemas = self.ends.config.source.kind().has_schemas();
-        let mut own = Found::default();
+        let has_schemas = self.endpoints.config.source.kind().has_schemas();
+        let mut own = SourceSchemas::default();
         let most = asking.values().max().copied().unwrap_or_default();
         if (has_schemas || takes_headers)
             && let Some(wanted) = asking.values().max()
@@ -57,7 +57,7 @@ impl Look<'_> {
                 Ok(read) => read?,
                 Err(_) => notes.push(format!(
                     "pipeline {}: not all records were read, and later ones may bring more columns",
-                    self.ends.id
+                    self.endpoints.id
                 )),
             }
             if has_schemas && own.schemas.is_empty() {
@@ -75,14 +75,15 @@ impl Look<'_> {
     /// accept changing CSV headers. A sink that does not open is skipped, because its probe reports
     /// the error.
     async fn asking(&self) -> (BTreeMap<SinkId, Wanted>, bool) {
-        let mut takes_headers =
-            self.inputs.source.format == Format::Csv && self.ends.config.settings.steps.is_empty();
+        let mut takes_headers = self.inputs.source.format == Format::Csv
+            && self.endpoints.config.settings.steps.is_empty();
         let mut asking = BTreeMap::new();
-        if !self.ends.has_types() {
+        if !self.endpoints.has_types() {
             return (asking, takes_headers);
         }
-        let sinks = self.ends.config.sinks.iter();
-        for sink in sinks.filter_map(|(id, config)| self.ends.sink(id.clone(), config, self.inputs))
+        let sinks = self.endpoints.config.sinks.iter();
+        for sink in
+            sinks.filter_map(|(id, config)| self.endpoints.sink(id.clone(), config, self.inputs))
         {
             if let Ok(committer) = sink.open_committer().await {
                 asking.insert(sink.id, committer.profile().schemas);
@@ -99,9 +100,9 @@ impl Look<'_> {
         &self,
         wanted: Wanted,
         decided: &Positions,
-        found: &mut Found,
+        found: &mut SourceSchemas,
     ) -> Result<(), SourceError> {
-        let mut source = self.ends.source()?;
+        let mut source = self.endpoints.source()?;
         source.prepare().await?;
         source.describe_records(wanted);
         source.allow_other_headers();
@@ -125,7 +126,7 @@ impl Look<'_> {
                     Read::Undecodable(_) | Read::Skipped => continue,
                     Read::Idle | Read::End => break,
                 }
-                if !self.reads_on || self.inputs.source.format == Format::Csv {
+                if !self.reads_all || self.inputs.source.format == Format::Csv {
                     break;
                 }
             }
@@ -135,8 +136,8 @@ impl Look<'_> {
 
     /// Converts the source's schemas to those that `sink` sees, after the steps, the window and the
     /// declared types.
-    async fn for_sink(&self, sink: &SinkId, own: &Found) -> Result<Schemas, SourceError> {
-        let steps = &self.ends.config.settings.steps;
+    async fn for_sink(&self, sink: &SinkId, own: &SourceSchemas) -> Result<Schemas, SourceError> {
+        let steps = &self.endpoints.config.settings.steps;
         let mut before = steps.open_before(&self.inputs.source).await?;
         let mut all: Schemas = own
             .schemas

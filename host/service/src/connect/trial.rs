@@ -19,13 +19,13 @@ use crate::sample::{self, Unread};
 use crate::units::counted;
 
 /// The maximum number of records in a trial.
-const RECORDS: usize = 1000;
+const MAX_RECORDS: usize = 1000;
 
 /// The first unread records of one split, with one schema and one header.
 #[derive(Default)]
-pub(super) struct Trial {
+pub(super) struct RecordTrial {
     /// The description of the split, for messages.
-    place: String,
+    split_name: String,
     /// Each record's number in the split, and its value.
     read: Vec<(u64, Option<Vec<u8>>)>,
     /// The values that the sinks get after the steps, each with the number of its source record.
@@ -34,23 +34,25 @@ pub(super) struct Trial {
     refusals: Vec<(Code, String)>,
 }
 
-impl Trial {
+impl RecordTrial {
     /// Reads the first unread records, and passes them through the steps. A source or a step that
     /// fails as a whole is ignored here, because other checks report it.
     pub(super) async fn of(
-        ends: &Configured,
+        endpoints: &Configured,
         inputs: &Inputs,
         decided: &Positions,
         wanted: Wanted,
     ) -> Self {
         let mut trial = Self::default();
-        let _ = tokio::time::timeout(sample::TIME_LIMIT, trial.read(ends, decided, wanted)).await;
+        let _ =
+            tokio::time::timeout(sample::TIME_LIMIT, trial.read(endpoints, decided, wanted)).await;
         let values: Column = trial
             .read
             .iter()
             .map(|(_, value)| value.as_deref())
             .collect();
-        let Ok(evaluation) = evaluate(&ends.config.settings.steps, &inputs.source, &values).await
+        let Ok(evaluation) =
+            evaluate(&endpoints.config.settings.steps, &inputs.source, &values).await
         else {
             return trial;
         };
@@ -58,7 +60,7 @@ impl Trial {
             trial.refusals.extend(trace.rejected.iter().map(|why| {
                 (
                     STEP_REJECTED,
-                    format!("record {number} of {}: {why}", trial.place),
+                    format!("record {number} of {}: {why}", trial.split_name),
                 )
             }));
             // The sinks get nothing from a window, because its rows would be incomplete.
@@ -81,18 +83,18 @@ impl Trial {
     }
 
     /// Reports the records that reach no sink.
-    pub(super) fn report_source(&self, ends: &Configured, found: &mut Findings) {
+    pub(super) fn report_source(&self, endpoints: &Configured, findings: &mut Findings) {
         if let Some((code, first)) = self.refusals.first() {
             let records = counted(self.refusals.len() as u64, "record");
             let message = format!(
                 "{records} at the beginning of the input would reach no sink. The first: {first}"
             );
             report(
-                ends,
-                ends.config.dead_letter.is_some(),
+                endpoints,
+                endpoints.config.dead_letter.is_some(),
                 *code,
                 message,
-                found,
+                findings,
             );
         }
     }
@@ -100,10 +102,10 @@ impl Trial {
     /// Reports the records that a probe has rejected.
     pub(super) fn report_sink(
         &self,
-        ends: &Configured,
+        endpoints: &Configured,
         sink: &SinkId,
         rejected: &BTreeMap<u32, String>,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
         let Some(((number, _), why)) = rejected
             .first_key_value()
@@ -116,36 +118,37 @@ impl Trial {
         let message = format!(
             "sink {sink} would reject {count} of the next {tried}. The first is record {number} \
              of {}: {why}",
-            self.place
+            self.split_name
         );
         let is_deferred = |config: &weir_config::SinkConfig| {
-            ends.plugins
+            endpoints
+                .plugins
                 .get(&config.plugin)
                 .is_some_and(|plugin| plugin.is_deferred())
         };
-        let goes_on = match ends.config.sinks.get(sink) {
+        let continues = match endpoints.config.sinks.get(sink) {
             Some(config) if is_deferred(config) => config.set_aside.is_some(),
-            _ => ends.config.dead_letter.is_some(),
+            _ => endpoints.config.dead_letter.is_some(),
         };
-        report(ends, goes_on, RECORD_REJECTED, message, found);
+        report(endpoints, continues, RECORD_REJECTED, message, findings);
     }
 
-    /// Reads up to `RECORDS` records from the first split that has any.
+    /// Reads up to `MAX_RECORDS` records from the first split that has any.
     async fn read(
         &mut self,
-        ends: &Configured,
+        endpoints: &Configured,
         decided: &Positions,
         wanted: Wanted,
     ) -> Result<(), SourceError> {
-        let mut source = ends.source()?;
+        let mut source = endpoints.source()?;
         source.prepare().await?;
         source.describe_records(wanted);
         let unread = Unread::of(&mut *source, decided).await?;
         for split in &unread.splits {
             let mut reader = source.open(split, unread.positions.get(split)).await?;
             let mut schema = None;
-            self.place = source.describe(split, None);
-            while let Some(left) = RECORDS
+            self.split_name = source.describe(split, None);
+            while let Some(left) = MAX_RECORDS
                 .checked_sub(self.read.len() + self.refusals.len())
                 .filter(|left| *left > 0)
             {
@@ -188,12 +191,18 @@ impl Trial {
 
 /// Reports rejected records. If the pipeline would set them aside and continue, they are only a
 /// note; otherwise they are a problem.
-fn report(ends: &Configured, goes_on: bool, code: Code, message: String, found: &mut Findings) {
-    if goes_on {
-        found.warn(&ends.id, [message]);
+fn report(
+    endpoints: &Configured,
+    continues: bool,
+    code: Code,
+    message: String,
+    findings: &mut Findings,
+) {
+    if continues {
+        findings.warn(&endpoints.id, [message]);
     } else {
-        found.problems.push(Problem {
-            pipeline: Some(ends.id.clone()),
+        findings.problems.push(Problem {
+            pipeline: Some(endpoints.id.clone()),
             code,
             message,
         });

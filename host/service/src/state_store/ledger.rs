@@ -16,13 +16,13 @@ use crate::units::size;
 const LARGE_BYTES: usize = 1024 * 1024;
 
 /// The connection to the ledger's table of state files, which all pipelines share.
-pub(super) struct Connection {
+pub(super) struct StateFileConnection {
     files: PostgresFiles,
     /// Limits the warning about large files to one.
     warning: Once,
 }
 
-impl Connection {
+impl StateFileConnection {
     pub(super) fn new(url: &PostgresUrl, ledger: LedgerId) -> Self {
         Self {
             files: PostgresFiles::new(url, ledger),
@@ -32,7 +32,7 @@ impl Connection {
 }
 
 pub(super) struct LedgerStore {
-    pub(super) connection: Arc<Connection>,
+    pub(super) connection: Arc<StateFileConnection>,
     pub(super) pipeline: PipelineId,
 }
 

@@ -25,7 +25,7 @@ pub enum Answer {
     /// Answers `HELLO` with the protocol's version and Weir's version.
     Hello,
     /// Answers `OPEN` with the profile of each sink.
-    Opened(Vec<PartProfile>),
+    Opened(Vec<WorkerSinkProfile>),
     /// Answers `BEGIN`.
     Begun,
     /// Answers `BATCH`.
@@ -38,7 +38,7 @@ pub enum Answer {
         letters: u32,
     },
     /// Answers `PRECOMMIT` with the transaction of each sink that got records.
-    Prepared(Vec<PreparedPart>),
+    Prepared(Vec<PreparedSinkTransaction>),
     /// Answers `COMMIT` with the target's verdict.
     Committed(Verdict),
     /// Answers `ABORT`.
@@ -54,7 +54,7 @@ pub enum Answer {
 }
 
 /// What the caller must know about one of the worker's sinks.
-pub struct PartProfile {
+pub struct WorkerSinkProfile {
     pub(super) profile: Profile,
     pub(super) guarantee: Guarantee,
     pub(super) call_limit: Duration,
@@ -62,7 +62,7 @@ pub struct PartProfile {
 }
 
 /// The prepared transaction of one of the worker's sinks.
-pub struct PreparedPart {
+pub struct PreparedSinkTransaction {
     /// The sink's part number: 0 for the main sink, and 1 for the dead-letter sink.
     pub(super) part: u8,
     pub(super) format: String,
@@ -144,8 +144,8 @@ impl Answer {
 
 /// Writes the batch limits and the columns that the caller should send. A worker with a dead-letter
 /// sink always wants keys and headers, because dead letters include them.
-fn put_wishes(out: &mut Vec<u8>, parts: &[PartProfile]) {
-    let Some(PartProfile { profile, .. }) = parts.first() else {
+fn put_wishes(out: &mut Vec<u8>, parts: &[WorkerSinkProfile]) {
+    let Some(WorkerSinkProfile { profile, .. }) = parts.first() else {
         return;
     };
     let batch_bytes = if profile.max_batch_bytes.is_some() {
@@ -159,11 +159,11 @@ fn put_wishes(out: &mut Vec<u8>, parts: &[PartProfile]) {
             .max_batch_records
             .map_or(MAX_BATCH_RECORDS, |wish| wish.min(MAX_BATCH_RECORDS)),
     );
-    let has_letters = parts.len() > 1;
+    let has_dead_letter_sink = parts.len() > 1;
     let wanted = [
-        (profile.keys || has_letters, KEYS),
+        (profile.keys || has_dead_letter_sink, KEYS),
         (profile.timestamps, TIMESTAMPS),
-        (profile.headers || has_letters, HEADERS),
+        (profile.headers || has_dead_letter_sink, HEADERS),
     ];
     out.put_u8(
         wanted
@@ -175,12 +175,12 @@ fn put_wishes(out: &mut Vec<u8>, parts: &[PartProfile]) {
 
 fn put_profile(
     out: &mut Vec<u8>,
-    PartProfile {
+    WorkerSinkProfile {
         profile,
         guarantee,
         call_limit,
         has_timer,
-    }: &PartProfile,
+    }: &WorkerSinkProfile,
 ) {
     put_bytes(out, &profile.target);
     put_list(out, &profile.also_known_as, |out, name| {
@@ -201,7 +201,7 @@ fn put_profile(
     out.put_u8((*has_timer).into());
 }
 
-fn put_prepared(out: &mut Vec<u8>, prepared: &PreparedPart) {
+fn put_prepared(out: &mut Vec<u8>, prepared: &PreparedSinkTransaction) {
     out.put_u8(prepared.part);
     put_bytes(out, &prepared.format);
     put_bytes(out, &prepared.handle);

@@ -5,7 +5,7 @@ use weir_records::source::MAX_BATCH_RECORDS;
 use weir_records::{Batch, Column, Framing, HeaderColumns};
 
 use super::WorkerError;
-use super::fields::Fields;
+use super::fields::FieldReader;
 
 // The flag bits of a `BATCH` frame, which say what the frame contains.
 pub(super) const KEYS: u8 = 1;
@@ -16,20 +16,20 @@ const VERSION: u8 = 16;
 
 /// The contents of a `BATCH` frame.
 #[derive(Debug)]
-pub struct Incoming {
+pub struct BatchFrame {
     pub(super) batch: Batch,
     /// Whether the caller named the split and numbered the records. Otherwise the worker does so.
     pub(super) has_ids: bool,
     /// The split's name for messages. If it is empty, messages use the split's id.
-    pub(super) place: String,
+    pub(super) split_name: String,
     /// For a change stream, the last version in the batch's partition before this batch.
     pub(super) version: Option<i64>,
 }
 
 /// Reads the fields of a `BATCH` frame, and fails unless its columns fit together.
-pub(super) fn read(fields: &mut Fields) -> Result<Incoming, WorkerError> {
+pub(super) fn read(fields: &mut FieldReader) -> Result<BatchFrame, WorkerError> {
     let split = fields.text()?;
-    let place = fields.text()?;
+    let split_name = fields.text()?;
     let first = fields.u64()?;
     let flags = fields.u8()?;
     let has_ids = !split.is_empty();
@@ -82,10 +82,10 @@ pub(super) fn read(fields: &mut Fields) -> Result<Incoming, WorkerError> {
             .all(|length| length == count as usize),
         "has columns of different lengths",
     )?;
-    Ok(Incoming {
+    Ok(BatchFrame {
         batch,
         has_ids,
-        place,
+        split_name,
         version: (flags & VERSION != 0)
             .then(|| fields.u64())
             .transpose()?
@@ -93,7 +93,7 @@ pub(super) fn read(fields: &mut Fields) -> Result<Incoming, WorkerError> {
     })
 }
 
-fn column(fields: &mut Fields) -> Result<Column, WorkerError> {
+fn column(fields: &mut FieldReader) -> Result<Column, WorkerError> {
     let column = Column {
         bytes: fields.bytes()?,
         ends: fields.numbers(u32::from_le_bytes)?,
@@ -112,7 +112,7 @@ fn column(fields: &mut Fields) -> Result<Column, WorkerError> {
     Ok(column)
 }
 
-fn headers(fields: &mut Fields) -> Result<HeaderColumns, WorkerError> {
+fn headers(fields: &mut FieldReader) -> Result<HeaderColumns, WorkerError> {
     let headers = HeaderColumns {
         ends: fields.numbers(u32::from_le_bytes)?,
         names: column(fields)?,

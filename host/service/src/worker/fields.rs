@@ -8,9 +8,9 @@ use bytes::{Buf as _, Bytes};
 use super::WorkerError;
 
 /// Reads fields from the front of a frame, and holds the unread rest.
-pub(super) struct Fields(pub(super) Bytes);
+pub(super) struct FieldReader(pub(super) Bytes);
 
-impl Fields {
+impl FieldReader {
     pub(super) fn u8(&mut self) -> Result<u8, WorkerError> {
         self.0.try_get_u8().map_err(|_| too_short())
     }

@@ -15,11 +15,11 @@ use weir_records::schema::Schema;
 use weir_records::{Batch, OpenWriter, PluginError, Profile, Rejection, Size, Writer};
 
 use super::WorkerError;
-use super::answers::PreparedPart;
+use super::answers::PreparedSinkTransaction;
 use super::sink::WorkerSink;
 
 /// The writer instance of one sink, and the size of its open transaction.
-pub(super) struct Output {
+pub(super) struct SinkOutput {
     pub(super) sink: SinkId,
     pub(super) profile: Profile,
     /// A schema that the sink has asked to see in its next `begin`, besides the schema of the first
@@ -27,20 +27,20 @@ pub(super) struct Output {
     pub(super) awaited: Option<Arc<Schema>>,
     /// The format of the handles that the plugin writes.
     format: String,
-    state: State,
+    state: WriterState,
     /// How many records the open transaction has taken.
     records: u64,
     /// The size of all batches of the open transaction, including rejected records.
     given: Size,
 }
 
-enum State {
+enum WriterState {
     Idle(Writer),
     Open(OpenWriter),
     Closed,
 }
 
-impl Output {
+impl SinkOutput {
     pub(super) async fn open(part: &WorkerSink) -> Result<Self, WorkerError> {
         let writer = part.open_writer().await?;
         let format = part.plugin.description().written_format().to_owned();
@@ -49,7 +49,7 @@ impl Output {
             profile: writer.profile().clone(),
             awaited: None,
             format,
-            state: State::Idle(writer),
+            state: WriterState::Idle(writer),
             records: 0,
             given: Size::default(),
         })
@@ -73,12 +73,12 @@ impl Output {
             );
             return Err(WorkerError::new(TRANSACTION_TOO_LARGE, message));
         }
-        self.state = match std::mem::replace(&mut self.state, State::Closed) {
-            State::Idle(mut writer) => {
+        self.state = match std::mem::replace(&mut self.state, WriterState::Closed) {
+            WriterState::Idle(mut writer) => {
                 let first = self.awaited.clone().or_else(|| batch.schema.clone());
                 let schemas = batch.schema.iter().cloned().chain(self.awaited.take());
                 writer.announce(schemas.collect());
-                State::Open(
+                WriterState::Open(
                     writer
                         .begin(transaction)
                         .await
@@ -87,7 +87,7 @@ impl Output {
             }
             other => other,
         };
-        let State::Open(writer) = &mut self.state else {
+        let WriterState::Open(writer) = &mut self.state else {
             return Err(WorkerError::protocol("the writer is closed"));
         };
         let rejections = writer
@@ -103,9 +103,9 @@ impl Output {
     pub(super) async fn precommit(
         &mut self,
         part: u8,
-    ) -> Result<Option<PreparedPart>, WorkerError> {
-        let open = match std::mem::replace(&mut self.state, State::Closed) {
-            State::Open(open) => open,
+    ) -> Result<Option<PreparedSinkTransaction>, WorkerError> {
+        let open = match std::mem::replace(&mut self.state, WriterState::Closed) {
+            WriterState::Open(open) => open,
             other => {
                 self.state = other;
                 return Ok(None);
@@ -113,7 +113,7 @@ impl Output {
         };
         let label = open.transaction().label.clone();
         let (writer, prepared) = open.precommit().await.map_err(|error| self.failed(error))?;
-        self.state = State::Idle(writer);
+        self.state = WriterState::Idle(writer);
         self.given = Size::default();
         let records = std::mem::take(&mut self.records);
         if let Some(held) = prepared.records.filter(|held| *held != records) {
@@ -124,7 +124,7 @@ impl Output {
             );
             return Err(WorkerError::new(PREPARED_WRONG, message));
         }
-        Ok(Some(PreparedPart {
+        Ok(Some(PreparedSinkTransaction {
             part,
             format: self.format.clone(),
             handle: prepared.handle,
@@ -134,10 +134,10 @@ impl Output {
 
     /// Ends the instance and its pending operations, so that no late write can follow an abort.
     pub(super) async fn close(&mut self) {
-        let closed = match std::mem::replace(&mut self.state, State::Closed) {
-            State::Idle(writer) => writer.close().await,
-            State::Open(writer) => writer.close().await,
-            State::Closed => Ok(()),
+        let closed = match std::mem::replace(&mut self.state, WriterState::Closed) {
+            WriterState::Idle(writer) => writer.close().await,
+            WriterState::Open(writer) => writer.close().await,
+            WriterState::Closed => Ok(()),
         };
         if let Err(error) = closed {
             tracing::warn!(sink = %self.sink, %error, "a writer did not close in time");

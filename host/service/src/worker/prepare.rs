@@ -17,7 +17,7 @@ use weir_steps::codes::STEP_REJECTED;
 use super::WorkerError;
 
 /// Turns the caller's batches into batches that the sink accepts.
-pub(super) struct Prepare {
+pub(super) struct BatchPreparer {
     decoder: Option<BatchDecoder>,
     chain: Option<Chain>,
     declared: Option<Declared>,
@@ -29,13 +29,13 @@ pub(super) struct Prepare {
 
 /// The result of one input batch: the batches for the sink, and the records that do not reach it.
 #[derive(Default)]
-pub(super) struct Ready {
+pub(super) struct SinkBatches {
     pub(super) batches: Vec<Batch>,
-    pub(super) refused: Vec<Refused>,
+    pub(super) refused: Vec<RefusedRecord>,
 }
 
 /// A record that does not reach the sink.
-pub(super) struct Refused {
+pub(super) struct RefusedRecord {
     /// The record's index in the caller's batch.
     pub(super) index: u32,
     /// The record's number among the sink's records.
@@ -44,7 +44,7 @@ pub(super) struct Refused {
     pub(super) reason: String,
 }
 
-impl Prepare {
+impl BatchPreparer {
     pub(super) fn new(
         decoder: Option<BatchDecoder>,
         chain: Option<Chain>,
@@ -82,16 +82,16 @@ impl Prepare {
         self.numbers.remove(split);
     }
 
-    /// Decodes a batch, applies the steps, and cuts the result. `place` names the split in
+    /// Decodes a batch, applies the steps, and cuts the result. `split_name` names the split in
     /// messages, and `version` is the last version of a change stream before the batch.
     pub(super) async fn apply(
         &mut self,
         input: &Batch,
-        place: &str,
+        split_name: &str,
         version: Option<i64>,
-    ) -> Result<Ready, WorkerError> {
+    ) -> Result<SinkBatches, WorkerError> {
         let decoded = match &mut self.decoder {
-            Some(decoder) => decoder.decode(input, place, version).await?,
+            Some(decoder) => decoder.decode(input, split_name, version).await?,
             None => None,
         };
         if decoded.is_none()
@@ -99,7 +99,7 @@ impl Prepare {
             && input.count <= self.limits.records
             && size(input) <= self.limits.bytes
         {
-            return Ok(Ready {
+            return Ok(SinkBatches {
                 batches: vec![Batch {
                     schema: self.for_sink(None),
                     ..input.clone()
@@ -155,7 +155,7 @@ impl Prepare {
             refused,
             schemas,
         }: Decoded,
-    ) -> Ready {
+    ) -> SinkBatches {
         let mut schema = self.for_sink(None);
         let mut changes = schemas.into_iter().peekable();
         let finish = |open: BatchBuilder, first, schema| Batch {
@@ -171,7 +171,7 @@ impl Prepare {
             )
             .collect();
         outcomes.sort_by_key(|(index, _)| *index);
-        let mut ready = Ready::default();
+        let mut ready = SinkBatches::default();
         let mut open = BatchBuilder::default();
         let mut first = 0;
         let mut next = 0;
@@ -187,7 +187,7 @@ impl Prepare {
             {
                 Ok(value) => value,
                 Err((code, reason)) => {
-                    ready.refused.push(Refused {
+                    ready.refused.push(RefusedRecord {
                         index,
                         record,
                         code,

@@ -9,8 +9,8 @@ use weir_protocol::{AbortPermit, Epoch, Lane, PipelineId, SinkId, Transaction};
 use weir_records::schema::Schema;
 
 use super::WorkerError;
-use super::batch::{self, Incoming};
-use super::fields::Fields;
+use super::batch::{self, BatchFrame};
+use super::fields::FieldReader;
 
 /// The version of the worker protocol, which both sides exchange in `HELLO`.
 pub(super) const PROTOCOL: u32 = 1;
@@ -38,7 +38,7 @@ pub enum Request {
     /// the frame has a label for it, and the schema that the sink has asked to see.
     Begin(Vec<Transaction>, Option<Schema>),
     /// Writes records into the open epoch.
-    Batch(Box<Incoming>),
+    Batch(Box<BatchFrame>),
     /// Prepares the transactions of the open epoch.
     Precommit,
     /// Commits a prepared transaction of a sink.
@@ -99,14 +99,14 @@ impl<R: Read> FrameReader<R> {
         }
         let mut frame = vec![0; length];
         self.pipe.read_exact(&mut frame).ok()?;
-        let mut fields = Fields(frame.into());
+        let mut fields = FieldReader(frame.into());
         Some(
             self.request(&mut fields)
                 .and_then(|request| fields.end().map(|()| request)),
         )
     }
 
-    fn request(&mut self, fields: &mut Fields) -> Result<Request, WorkerError> {
+    fn request(&mut self, fields: &mut FieldReader) -> Result<Request, WorkerError> {
         Ok(match fields.u8()? {
             HELLO => self.hello(fields.u32()?)?,
             _ if !self.is_greeted => {
@@ -116,12 +116,12 @@ impl<R: Read> FrameReader<R> {
             BEGIN => {
                 let epoch = Epoch(fields.u64()?);
                 let label = fields.name()?;
-                let of_letters = fields.text()?;
-                let of_letters = (!of_letters.is_empty())
-                    .then(|| of_letters.try_into())
+                let dead_letter_label = fields.text()?;
+                let dead_letter_label = (!dead_letter_label.is_empty())
+                    .then(|| dead_letter_label.try_into())
                     .transpose()
                     .map_err(WorkerError::protocol)?;
-                let labels = std::iter::once(label).chain(of_letters).enumerate();
+                let labels = std::iter::once(label).chain(dead_letter_label).enumerate();
                 // A schema that does not parse is ignored, because a crash can have truncated it.
                 // The sink then asks for it again.
                 let awaited = (!fields.0.is_empty())
@@ -171,7 +171,7 @@ impl<R: Read> FrameReader<R> {
         Ok(Request::Hello)
     }
 
-    fn open(&mut self, fields: &mut Fields) -> Result<Request, WorkerError> {
+    fn open(&mut self, fields: &mut FieldReader) -> Result<Request, WorkerError> {
         let writes = !fields.bool()?;
         let pipeline = fields.name()?;
         let sinks = [
@@ -202,7 +202,7 @@ impl<R: Read> FrameReader<R> {
     }
 
     /// Reads a part number, an epoch and a label, which together name a transaction.
-    fn named(&self, fields: &mut Fields) -> Result<(usize, Transaction), WorkerError> {
+    fn named(&self, fields: &mut FieldReader) -> Result<(usize, Transaction), WorkerError> {
         let part = fields.u8()?.into();
         Ok((
             part,

@@ -25,12 +25,12 @@ use crate::clock;
 
 /// How long one part is retried, which is as long as the connector retries a commit. After that the
 /// Flink task fails, and its replay uses other idempotency keys.
-const PATIENCE: Duration = Duration::from_secs(300);
+const RETRY_LIMIT: Duration = Duration::from_secs(300);
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
 /// Presents a deferred sink's sender as a transactional sink instance.
-pub(super) struct Sending {
+pub(super) struct DirectSender {
     plugin: Plugin,
     request: OpenRequest,
     config: SinkConfig,
@@ -44,7 +44,7 @@ pub(super) struct Sending {
     sent: u64,
 }
 
-impl Sending {
+impl DirectSender {
     pub(super) async fn open(
         plugin: &Plugin,
         request: &OpenRequest,
@@ -99,7 +99,7 @@ impl Sending {
         let mut sent_before = None;
         while let Err(error) = self.send_once(&key, part, sent_before).await {
             let wait = pause.max(error.retry_after().unwrap_or_default());
-            if error.retry() == Retry::Never || clock::now() >= began + PATIENCE {
+            if error.retry() == Retry::Never || clock::now() >= began + RETRY_LIMIT {
                 return Err(error);
             }
             tracing::warn!(
@@ -150,7 +150,7 @@ impl Sending {
 }
 
 #[async_trait]
-impl SinkInstance for Sending {
+impl SinkInstance for DirectSender {
     async fn begin(&mut self, _transaction: &Transaction) -> Result<(), PluginError> {
         self.sent = 0;
         Ok(())

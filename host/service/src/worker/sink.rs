@@ -17,8 +17,8 @@ use weir_records::{
 };
 
 use super::WorkerError;
-use super::answers::PartProfile;
-use super::sending::Sending;
+use super::answers::WorkerSinkProfile;
+use super::sending::DirectSender;
 use crate::endpoints::Plugins;
 
 /// One of a worker's sinks. Its committer is opened on first use.
@@ -47,7 +47,7 @@ impl WorkerSink {
     }
 
     /// Describes the sink for the answer to `OPEN`. The target's name loses its password.
-    pub(super) fn describe(&self, mut profile: Profile) -> PartProfile {
+    pub(super) fn describe(&self, mut profile: Profile) -> WorkerSinkProfile {
         // Flink stores only `target`. The names with passwords stay in `also_known_as`, because
         // Flink state from Weir 0.3.0 contains them.
         let given: Vec<String> = [profile.target.clone()]
@@ -63,7 +63,7 @@ impl WorkerSink {
         profile.also_known_as.dedup();
         let guarantee = self.plugin.description().guarantee;
         let has_timer = self.plugin.exports_timer();
-        PartProfile {
+        WorkerSinkProfile {
             profile,
             guarantee,
             call_limit: self.config.limits.call,
@@ -89,9 +89,9 @@ impl WorkerSink {
             );
         }
         let opened = if self.plugin.is_deferred() {
-            Sending::open(&self.plugin, &self.request, &self.config)
+            DirectSender::open(&self.plugin, &self.request, &self.config)
                 .await
-                .map(Sending::into_writer)
+                .map(DirectSender::into_writer)
         } else {
             self.plugin
                 .open_writer(&self.request, &self.config.grants, &self.config.limits)
@@ -110,9 +110,9 @@ impl WorkerSink {
             Some(committer) => committer,
             None => {
                 let opened = if self.plugin.is_deferred() {
-                    Sending::open(&self.plugin, &self.request, &self.config)
+                    DirectSender::open(&self.plugin, &self.request, &self.config)
                         .await
-                        .map(Sending::into_committer)
+                        .map(DirectSender::into_committer)
                 } else {
                     self.plugin
                         .open_committer(&self.request, &self.config.grants, &self.config.limits)

@@ -15,33 +15,33 @@ use weir_steps::{RECORDS_BEFORE_WARNING, Steps};
 
 use super::WorkerError;
 use super::answers::Answer;
-use super::batch::Incoming;
-use super::output::Output;
-use super::prepare::{Prepare, Refused};
+use super::batch::BatchFrame;
+use super::output::SinkOutput;
+use super::prepare::{BatchPreparer, RefusedRecord};
 use super::sink::WorkerSink;
 
 /// The writers of a worker's sinks, and the state of their current epoch.
-pub(super) struct Writing {
+pub(super) struct EpochWriter {
     steps: Steps,
-    prepare: Prepare,
-    sink: Output,
+    prepare: BatchPreparer,
+    sink: SinkOutput,
     /// The writer of the dead-letter sink, and the stream that batches and limits its dead letters.
-    letters: Option<(Output, LetterStream)>,
+    letters: Option<(SinkOutput, LetterStream)>,
     /// Whether to drop records that cannot be decoded or that a step rejects, because another
     /// worker writes their dead letters.
     drops_unreadable: bool,
-    state: State,
+    state: EpochState,
 }
 
-enum State {
+enum EpochState {
     Idle,
-    Begun(Epoch),
+    Begun(OpenEpoch),
     /// A transaction has lost records through this error, so nothing may be prepared any more.
     Failed(WorkerError),
 }
 
 /// The open epoch, from `BEGIN` to `PRECOMMIT`.
-struct Epoch {
+struct OpenEpoch {
     /// The transaction of each sink, indexed by part number.
     transactions: Vec<Transaction>,
     /// The split that the worker assigns to records without an id. It is named after the epoch's
@@ -51,7 +51,7 @@ struct Epoch {
     unnamed_records: u64,
 }
 
-impl Writing {
+impl EpochWriter {
     pub(super) async fn open(
         parts: &[WorkerSink],
         config: WorkerConfig,
@@ -69,7 +69,7 @@ impl Writing {
         } else {
             Some(steps.open_before(&inputs.source).await?)
         };
-        let sink = Output::open(
+        let sink = SinkOutput::open(
             parts
                 .first()
                 .ok_or_else(|| Stop::internal("a worker has no sink".to_owned()))?,
@@ -82,19 +82,19 @@ impl Writing {
                 part.request.sink.clone(),
                 limits,
             );
-            letters = Some((Output::open(part).await?, stream));
+            letters = Some((SinkOutput::open(part).await?, stream));
         }
         let decoder = source
             .map(|(source, folder)| BatchDecoder::new(source, &folder, sink.profile.schemas))
             .transpose()?;
         let declared = Declared::new(&steps, &inputs, &sink.sink);
         Ok(Self {
-            prepare: Prepare::new(decoder, chain, declared, &sink.profile),
+            prepare: BatchPreparer::new(decoder, chain, declared, &sink.profile),
             steps,
             sink,
             letters,
             drops_unreadable,
-            state: State::Idle,
+            state: EpochState::Idle,
         })
     }
 
@@ -122,19 +122,19 @@ impl Writing {
         awaited: Option<Schema>,
     ) -> Result<Answer, WorkerError> {
         match &self.state {
-            State::Idle => {}
-            State::Begun(_) => {
+            EpochState::Idle => {}
+            EpochState::Begun(_) => {
                 return Err(WorkerError::protocol(
                     "BEGIN came before the PRECOMMIT of the last transaction",
                 ));
             }
-            State::Failed(error) => return Err(error.clone()),
+            EpochState::Failed(error) => return Err(error.clone()),
         }
         let label = transactions
             .first()
             .map(|transaction| transaction.label.to_string())
             .unwrap_or_default();
-        self.state = State::Begun(Epoch {
+        self.state = EpochState::Begun(OpenEpoch {
             transactions,
             unnamed_split: label.try_into().map_err(WorkerError::protocol)?,
             unnamed_records: 0,
@@ -143,10 +143,10 @@ impl Writing {
         Ok(Answer::Begun)
     }
 
-    pub(super) async fn write(&mut self, incoming: Incoming) -> Result<Answer, WorkerError> {
+    pub(super) async fn write(&mut self, incoming: BatchFrame) -> Result<Answer, WorkerError> {
         let mut epoch = self.take_epoch()?;
         let written = self.write_in(&mut epoch, incoming).await;
-        self.conclude(written, State::Begun(epoch)).await
+        self.conclude(written, EpochState::Begun(epoch)).await
     }
 
     pub(super) async fn precommit(&mut self) -> Result<Answer, WorkerError> {
@@ -156,13 +156,13 @@ impl Writing {
             tracing::warn!("{warning}");
         }
         let prepared = self.prepare().await;
-        self.conclude(prepared, State::Idle).await
+        self.conclude(prepared, EpochState::Idle).await
     }
 
     /// Closes the writers for good if `label` belongs to an open transaction. Called before that
     /// label is aborted.
     pub(super) async fn give_up(&mut self, label: &Label) {
-        if matches!(&self.state, State::Begun(epoch) if epoch.transactions.iter().any(|open| open.label == *label))
+        if matches!(&self.state, EpochState::Begun(epoch) if epoch.transactions.iter().any(|open| open.label == *label))
         {
             self.fail(WorkerError::protocol(format_args!(
                 "transaction {label} was aborted, so this writer is closed"
@@ -171,12 +171,12 @@ impl Writing {
         }
     }
 
-    fn take_epoch(&mut self) -> Result<Epoch, WorkerError> {
-        match std::mem::replace(&mut self.state, State::Idle) {
-            State::Begun(epoch) => Ok(epoch),
-            State::Idle => Err(WorkerError::protocol("BEGIN must come first")),
-            State::Failed(error) => {
-                self.state = State::Failed(error.clone());
+    fn take_epoch(&mut self) -> Result<OpenEpoch, WorkerError> {
+        match std::mem::replace(&mut self.state, EpochState::Idle) {
+            EpochState::Begun(epoch) => Ok(epoch),
+            EpochState::Idle => Err(WorkerError::protocol("BEGIN must come first")),
+            EpochState::Failed(error) => {
+                self.state = EpochState::Failed(error.clone());
                 Err(error)
             }
         }
@@ -186,7 +186,7 @@ impl Writing {
     async fn conclude(
         &mut self,
         result: Result<Answer, WorkerError>,
-        next: State,
+        next: EpochState,
     ) -> Result<Answer, WorkerError> {
         match &result {
             Ok(_) => self.state = next,
@@ -196,7 +196,7 @@ impl Writing {
     }
 
     async fn fail(&mut self, error: WorkerError) {
-        self.state = State::Failed(error);
+        self.state = EpochState::Failed(error);
         self.sink.close().await;
         if let Some((output, _)) = &mut self.letters {
             output.close().await;
@@ -216,28 +216,28 @@ impl Writing {
 
     async fn write_in(
         &mut self,
-        epoch: &mut Epoch,
-        Incoming {
+        epoch: &mut OpenEpoch,
+        BatchFrame {
             mut batch,
             has_ids,
-            place,
+            split_name,
             version,
-        }: Incoming,
+        }: BatchFrame,
     ) -> Result<Answer, WorkerError> {
         if !has_ids {
             batch.split = epoch.unnamed_split.clone();
             batch.first = epoch.unnamed_records;
             epoch.unnamed_records += u64::from(batch.count);
         }
-        let place = if place.is_empty() {
+        let split_name = if split_name.is_empty() {
             batch.split.as_str()
         } else {
-            &place
+            &split_name
         };
-        let ready = self.prepare.apply(&batch, place, version).await?;
+        let ready = self.prepare.apply(&batch, split_name, version).await?;
         let mut letters = Vec::new();
         for refused in ready.refused {
-            letters.extend(self.unreadable(&batch, place, refused)?);
+            letters.extend(self.unreadable(&batch, split_name, refused)?);
         }
         let mut records = 0;
         let mut bytes = 0;
@@ -248,8 +248,8 @@ impl Writing {
             for Rejection { index, reason } in rejections {
                 let sink = &self.sink.sink;
                 let record = part.first + u64::from(index);
-                self.require_letters(RECORD_REJECTED, || {
-                    format!("sink {sink} can never take record {record} of {place}: {reason}")
+                self.require_dead_letter_sink(RECORD_REJECTED, || {
+                    format!("sink {sink} can never take record {record} of {split_name}: {reason}")
                 })?;
                 bytes -= part.record(index).map_or(0, |record| record.len() as u64);
                 letters.push(Letter::new(part, index, record, Some(sink), &reason)?);
@@ -260,7 +260,7 @@ impl Writing {
             bytes,
             letters: letters.len() as u32,
         };
-        self.write_letters(epoch, batch.count, letters, place)
+        self.write_dead_letters(epoch, batch.count, letters, split_name)
             .await?;
         Ok(answer)
     }
@@ -270,19 +270,19 @@ impl Writing {
     fn unreadable(
         &self,
         batch: &Batch,
-        place: &str,
-        Refused {
+        split_name: &str,
+        RefusedRecord {
             index,
             record,
             code,
             reason,
-        }: Refused,
+        }: RefusedRecord,
     ) -> Result<Option<Letter>, WorkerError> {
         let message = format!(
-            "record {} of {place}: {reason}",
+            "record {} of {split_name}: {reason}",
             batch.first + u64::from(index)
         );
-        self.require_letters(code, || message.clone())?;
+        self.require_dead_letter_sink(code, || message.clone())?;
         let letter = |by| Letter::new(batch, index, record, by, &format!("{message} [{code}]"));
         Ok(match code {
             // The length limit is specific to this sink, so no other worker writes this dead
@@ -294,7 +294,7 @@ impl Writing {
     }
 
     /// Fails with `code` and the message from `what` if the worker has no dead-letter sink.
-    fn require_letters(
+    fn require_dead_letter_sink(
         &self,
         code: Code,
         what: impl FnOnce() -> String,
@@ -311,25 +311,25 @@ impl Writing {
         }
     }
 
-    /// Writes the dead letters of a batch of `among` records. Fails if there are too many, or if
-    /// the dead-letter sink rejects one.
-    async fn write_letters(
+    /// Writes the dead letters of a batch of `batch_records` records. Fails if there are too many,
+    /// or if the dead-letter sink rejects one.
+    async fn write_dead_letters(
         &mut self,
-        epoch: &Epoch,
-        among: u32,
+        epoch: &OpenEpoch,
+        batch_records: u32,
         letters: Vec<Letter>,
-        place: &str,
+        split_name: &str,
     ) -> Result<(), WorkerError> {
         let Some((output, stream)) = &mut self.letters else {
             return Ok(());
         };
-        for batch in stream.add(among.into(), letters, place, &output.profile)? {
+        for batch in stream.add(batch_records.into(), letters, split_name, &output.profile)? {
             if let Some(Rejection { index, reason }) =
                 output.write(epoch.transaction(1)?, &batch).await?.first()
             {
                 return Err(Stop::letter_rejected(
                     &output.sink,
-                    place,
+                    split_name,
                     batch.first + u64::from(*index),
                     reason,
                 )
@@ -340,7 +340,7 @@ impl Writing {
     }
 }
 
-impl Epoch {
+impl OpenEpoch {
     fn transaction(&self, part: usize) -> Result<&Transaction, WorkerError> {
         self.transactions
             .get(part)
