@@ -1,10 +1,11 @@
 //! Compares a plugin's answers with the contract.
 
 use serde::Serialize;
+use weir_pipeline::codes::INTERNAL;
 use weir_protocol::{Code, Verdict};
 use weir_records::{PluginError, Prepared, Rejection, codes};
 
-/// An answer that the contract does not allow, in words.
+/// A violation of the contract by the plugin, described for the report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Breach {
     /// The call, or the inspected state.
@@ -13,17 +14,17 @@ pub struct Breach {
     pub expected: String,
     /// The actual result.
     pub answered: String,
-    /// The interruption that led to it, if any.
+    /// The injected fault or the special record that preceded the violation, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
-    /// The last lines that the plugin wrote.
+    /// The last lines of the plugin's log.
     pub log: Vec<String>,
 }
 
 /// An error that stops the whole suite.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trouble {
-    /// `weir explain <code>` describes it.
+    /// The error code, which `weir explain CODE` describes.
     pub code: Code,
     /// The problem and its fix.
     pub message: String,
@@ -36,7 +37,7 @@ pub(crate) enum Halt {
     Breach(Box<Breach>),
     /// The case does not apply to this plugin or config.
     NotApplicable(String),
-    /// The suite cannot go on.
+    /// The whole suite cannot continue.
     Trouble(Trouble),
 }
 
@@ -47,7 +48,7 @@ pub(crate) type Checked<T = ()> = Result<T, Halt>;
 impl From<weir_ledger::LedgerError> for Trouble {
     fn from(error: weir_ledger::LedgerError) -> Self {
         Self {
-            code: crate::codes::INTERNAL,
+            code: INTERNAL,
             message: format!("{error}; this is a bug in the suite, please report it"),
         }
     }
@@ -60,7 +61,7 @@ impl<T: Into<Trouble>> From<T> for Halt {
 }
 
 impl Halt {
-    /// A breach found by inspection.
+    /// A breach that the suite found by inspecting something, such as the target's records.
     pub(crate) fn found(
         looked_at: impl Into<String>,
         expected: impl Into<String>,
@@ -77,7 +78,7 @@ impl Halt {
         self
     }
 
-    /// A call that had to succeed.
+    /// A breach by a call that had to succeed and returned `error`.
     pub(crate) fn failed(called: String, expected: &str, error: &PluginError) -> Self {
         breach(called, expected, error_text(error), error.log().to_vec())
     }
@@ -87,7 +88,7 @@ impl Halt {
     }
 }
 
-/// The kind of the contract's error, or none of them.
+/// Which of the contract's errors a plugin returned, or that it failed outside the contract.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Unavailable,
@@ -95,7 +96,7 @@ pub(crate) enum Kind {
     BadData,
     Conflict,
     Broken,
-    /// The cause `unknown` in `send`.
+    /// `send` failed with the cause `unknown`: the target may have stored the part.
     Unknown,
     /// A failure outside the contract: a trap, a timeout, an exceeded limit or a malformed answer.
     Ended,
@@ -114,18 +115,18 @@ pub(crate) fn kind(error: &PluginError) -> Kind {
     }
 }
 
-/// A call and its answer.
+/// A call of the plugin and its answer, which a case then checks.
 #[derive(Debug)]
 pub(crate) struct Said<T> {
-    /// The call, in words.
-    pub called: String,
-    pub answer: Result<T, PluginError>,
-    /// The last lines that the plugin wrote by then.
-    pub log: Vec<String>,
+    /// A description of the call, for the report.
+    pub(crate) called: String,
+    pub(crate) answer: Result<T, PluginError>,
+    /// The last lines of the plugin's log when the call returned.
+    pub(crate) log: Vec<String>,
 }
 
 impl<T: Shown> Said<T> {
-    /// Requires a success.
+    /// Requires that the call succeeded. `expected` describes the required answer for the report.
     pub(crate) fn ok(self, expected: &str) -> Checked<T> {
         let Self {
             called,
@@ -135,7 +136,8 @@ impl<T: Shown> Said<T> {
         answer.map_err(|error| breach(called, expected, error_text(&error), log))
     }
 
-    /// Requires an answer that satisfies `holds`.
+    /// Requires an answer that satisfies `holds`, and returns that answer. A report of lost data is
+    /// always a breach.
     pub(crate) fn is(
         self,
         expected: &str,
@@ -169,7 +171,7 @@ impl<T: Shown> Said<T> {
         }
     }
 
-    /// Like `is`, but drops the answer.
+    /// Requires an answer that satisfies `holds`, and discards that answer.
     pub(crate) fn must(
         self,
         expected: &str,
@@ -184,7 +186,7 @@ impl<T: Shown> Said<T> {
         self.in_time_and("any answer, within the limit of a call", |_| true)
     }
 
-    /// Like `is`, but never accepts a timeout.
+    /// Requires an answer that satisfies `holds` and is not a timeout.
     pub(crate) fn in_time_and(
         self,
         expected: &str,
@@ -194,7 +196,7 @@ impl<T: Shown> Said<T> {
         self.is(expected, |answer| !timed_out && holds(answer))
     }
 
-    /// The success, or the call with its error.
+    /// Returns the value of a successful call, or else the failed call with its error, unjudged.
     pub(crate) fn or_failed(self) -> Result<T, Box<Said<()>>> {
         let Self {
             called,
@@ -210,7 +212,7 @@ impl<T: Shown> Said<T> {
         })
     }
 
-    /// Whether trying again may help.
+    /// Whether the plugin answered `unavailable`, so that a retry may help.
     pub(crate) fn is_unavailable(&self) -> bool {
         matches!(&self.answer, Err(error) if kind(error) == Kind::Unavailable)
     }
@@ -242,7 +244,7 @@ fn error_text(error: &PluginError) -> String {
     }
 }
 
-/// A success in words.
+/// Describes the value of a successful call for the report.
 pub(crate) trait Shown {
     fn shown(&self) -> String;
 }

@@ -1,4 +1,5 @@
-//! The plugin under test, and the call timings of all cases.
+//! The state that all cases share: the plugin, its config, the test records, and the timings of
+//! calls.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -8,50 +9,56 @@ use weir_config::SinkConfig;
 use weir_config::verify::{Refused, VerifyConfig};
 use weir_engine::{Plugin, TableFacts, Unordered};
 use weir_pipeline::clock;
+use weir_pipeline::codes::INTERNAL;
 use weir_protocol::{Delivery, Lane, Manifest, PipelineId, SinkId};
 use weir_records::schema::Schema;
 use weir_records::{Call, OpenRequest, PluginError, Profile, Role};
 
-use super::answer::Trouble;
-use super::canonical::Spelling;
-use super::samples::{Room, Samples};
-use super::target::Target;
-use super::unchecked::Unchecked;
+use crate::answer::Trouble;
+use crate::canonical::Spelling;
 use crate::codes;
+use crate::samples::{Room, Samples};
+use crate::target::Target;
+use crate::unchecked::Unchecked;
 
-/// Two lanes are enough to test concurrent writes.
+/// The number of lanes of the test pipeline. Two are enough to test concurrent writes.
 pub(super) const LANES: u32 = 2;
 
-/// A plugin under one config, and the records to write.
+/// The sink under test with its config, and everything else that outlives one case.
 #[derive(Debug)]
 pub(crate) struct Bench {
-    pub plugin: Plugin,
-    pub sink: SinkConfig,
-    pub id: SinkId,
-    pub profile: Profile,
+    pub(crate) plugin: Plugin,
+    pub(crate) sink: SinkConfig,
+    pub(crate) id: SinkId,
+    /// The profile that the first probe returned.
+    pub(crate) profile: Profile,
     pub(crate) samples: Samples,
-    pub target: Target,
-    pub refused: Option<Refused>,
+    pub(crate) target: Target,
+    /// A record that the target refuses, if the user has configured one.
+    pub(crate) refused: Option<Refused>,
     /// The reason for the first rejection of an ordinary record.
-    pub rejection: OnceLock<String>,
+    pub(crate) rejection: OnceLock<String>,
     calls: Mutex<Calls>,
     skipped: Mutex<Vec<Unchecked>>,
 }
 
-/// How long calls took, by function.
+/// The timings of the plugin's calls.
 #[derive(Debug, Default)]
 struct Calls {
+    /// The longest duration of each function of the contract.
     slowest: BTreeMap<&'static str, Duration>,
+    /// A description of each call that timed out.
     timed_out: Vec<String>,
 }
 
 impl Bench {
-    /// Fails unless a probe confirms that the target accepts the sink.
+    /// Prepares the test records and probes the target. Fails if the probe fails, or if a test
+    /// record is larger than the plugin's batches.
     pub(crate) async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, Trouble> {
         let samples = Samples::new(&config).await?;
         let target = Target::new(&config, Spelling::new(&samples, config.refused.as_ref()));
         let internal = |error: weir_protocol::ProtocolError| Trouble {
-            code: codes::INTERNAL,
+            code: INTERNAL,
             message: error.to_string(),
         };
         let id: SinkId = "sink".parse().map_err(internal)?;
@@ -88,7 +95,7 @@ impl Bench {
                 ),
             });
         }
-        let (VerifyConfig { sink, refused, .. }, rejection) = (config, OnceLock::new());
+        let VerifyConfig { sink, refused, .. } = config;
         Ok(Self {
             plugin,
             sink,
@@ -97,7 +104,7 @@ impl Bench {
             samples,
             target,
             refused,
-            rejection,
+            rejection: OnceLock::new(),
             calls: Mutex::default(),
             skipped: Mutex::default(),
         })
@@ -154,7 +161,7 @@ impl Bench {
         answer
     }
 
-    /// Notes what a case left out, for the last lines of the report.
+    /// Records that a case could not test `what`, and why. The last lines of the report list it.
     pub(crate) fn skip(&self, what: impl Into<String>, why: impl Into<String>) {
         self.skipped
             .lock()
@@ -173,7 +180,7 @@ impl Bench {
             .clone()
     }
 
-    /// The first call that did not return in its time, if any.
+    /// The description of the first call that timed out, if any.
     pub(crate) fn timed_out(&self) -> Option<String> {
         self.calls
             .lock()

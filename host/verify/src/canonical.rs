@@ -1,4 +1,5 @@
-//! One spelling for each record, because a table prints a row in its own way.
+//! Normalizes records before they are compared, because a target prints a row in its own way: with
+//! other key order, quotes or number formats.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +8,18 @@ use weir_config::verify::Refused;
 use weir_records::schema::Schema;
 use weir_records::{Format, Input};
 
-use super::samples::Samples;
-use super::table::Row;
-use super::typed;
+use crate::samples::Samples;
+use crate::table::Row;
+use crate::typed;
 
-/// Deeper JSON is compared as text.
+/// JSON that is nested deeper than this is compared as text.
 const MAX_DEPTH: usize = 64;
 
-/// How the lines of one verification are read.
+/// Normalizes the records and the target's lines of one run, according to their format and types.
 #[derive(Debug)]
 pub(crate) struct Spelling {
-    pub input: Input,
-    /// With `types`, only these columns count.
+    pub(crate) input: Input,
+    /// If the config has `types`, the columns to compare. Other fields are ignored.
     columns: Option<Schema>,
 }
 
@@ -45,7 +46,7 @@ impl Spelling {
         }
     }
 
-    /// The form in which a line is compared. `None` for a line that is no record.
+    /// The normalized form of a line, or `None` if the line is not a record.
     pub(crate) fn form(&self, line: &[u8]) -> Option<Vec<u8>> {
         let row = self
             .columns
@@ -56,7 +57,7 @@ impl Spelling {
     }
 }
 
-/// The form of a JSON value without a type.
+/// The normalized form of a JSON value that has no declared type.
 pub(crate) fn of_json(written: &str) -> String {
     serde_json::from_str(written)
         .ok()
@@ -64,7 +65,8 @@ pub(crate) fn of_json(written: &str) -> String {
         .unwrap_or_else(|| written.to_owned())
 }
 
-/// An empty line is no record, and neither is the header of CSV.
+/// The normalized form of a line without declared types. Returns `None` for an empty line and for a
+/// CSV header, which are not records.
 fn form(input: &Input, line: &[u8]) -> Option<Vec<u8>> {
     if line.is_empty() {
         return None;
@@ -96,9 +98,11 @@ fn form(input: &Input, line: &[u8]) -> Option<Vec<u8>> {
     Some(changed.unwrap_or_else(|| line.to_vec()))
 }
 
-/// Sorts the keys, and drops white space and members that are null. Numbers keep all their digits.
+/// Normalizes JSON: sorts the keys, and drops white space and null members. Numbers keep all their
+/// significant digits.
 fn json(value: &RawValue, depth: usize) -> Option<String> {
-    let (text, depth) = (value.get(), depth.checked_sub(1)?);
+    let text = value.get();
+    let depth = depth.checked_sub(1)?;
     match text.bytes().next()? {
         b'{' => {
             let members: BTreeMap<String, &RawValue> = serde_json::from_str(text).ok()?;
@@ -136,7 +140,8 @@ fn json(value: &RawValue, depth: usize) -> Option<String> {
     }
 }
 
-/// The significant digits, and a power of ten.
+/// Normalizes a decimal number to its significant digits and a power of ten, so `347.70` becomes
+/// `3477e-1`.
 pub(crate) fn number(text: &str) -> Option<String> {
     let (decimal, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let (whole, fraction) = decimal.split_once('.').unwrap_or((decimal, ""));
@@ -154,10 +159,12 @@ pub(crate) fn number(text: &str) -> Option<String> {
     ))
 }
 
-/// The values of a row, without their quotes. `None` if a quote is not closed.
+/// Splits a CSV row into its unquoted values. Returns `None` if a quote is not closed.
 fn fields(row: &[u8]) -> Option<Vec<Vec<u8>>> {
-    let (mut fields, mut field) = (Vec::new(), Vec::new());
-    let (mut inside, mut bytes) = (false, row.iter().copied().peekable());
+    let mut fields = Vec::new();
+    let mut field = Vec::new();
+    let mut inside = false;
+    let mut bytes = row.iter().copied().peekable();
     while let Some(byte) = bytes.next() {
         match byte {
             b'"' if inside && bytes.next_if_eq(&b'"').is_some() => field.push(byte),
@@ -170,7 +177,8 @@ fn fields(row: &[u8]) -> Option<Vec<Vec<u8>>> {
     (!inside).then_some(fields)
 }
 
-/// A decimal fraction loses the zeros at its end. Those at its start may be part of a code.
+/// Quotes a CSV value in one fixed way. A decimal fraction loses its trailing zeros. Leading zeros
+/// stay, because they may be part of a code.
 fn quoted(field: &[u8]) -> Vec<u8> {
     let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     let is_decimal = |text: &&str| {

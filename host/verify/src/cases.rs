@@ -1,5 +1,19 @@
-//! The cases, in the order in which they run: each is a function whose name is a sentence of the
-//! contract.
+//! The cases for sinks, in the order in which they run. Each case is a function whose name states a
+//! rule of the contract.
+//!
+//! | module | tests |
+//! | --- | --- |
+//! | `describing` | `describe`, `open` and the probe |
+//! | `writing`, `values` | `begin`, `invoke` and `precommit`, with ordinary and awkward records |
+//! | `settling`, `handles` | `commit` and `abort`, also with wrong handles |
+//! | `order` | calls out of order |
+//! | `replaying` | replays into idempotent sinks |
+//! | `wishes` | the optional features of a profile: gaps, bounds, repairs and joint commits |
+//! | `failing`, `crashing` | failed writes, lost answers and crashed instances |
+//! | `refusing` | a record that the target refuses |
+//! | `copies`, `columns` | upserts and deletes; typed values and new columns |
+//! | `parts`, `keys` | the parts and the idempotency keys of deferred sinks |
+//! | `limits` | memory and time |
 
 mod columns;
 mod copies;
@@ -20,13 +34,14 @@ mod writing;
 
 use std::pin::Pin;
 
-use super::answer::Checked;
-use super::bench::Bench;
-use super::trial::Trial;
+use crate::answer::Checked;
+use crate::bench::Bench;
+use crate::trial::Trial;
 
 #[cfg(test)]
 pub(super) use writing::LONGEST_NAME;
 
+/// The future of a running case.
 pub(super) type Running<'t> = Pin<Box<dyn Future<Output = Checked> + Send + 't>>;
 
 /// A test of one rule of the contract.
@@ -34,12 +49,13 @@ pub(super) type Running<'t> = Pin<Box<dyn Future<Output = Checked> + Send + 't>>
 pub struct Case {
     /// The rule as a sentence, with hyphens between its words.
     pub name: String,
-    /// The name of its module.
+    /// The name of the module that defines the case. Some modules need certain config keys.
     group: &'static str,
     pub(crate) run: for<'t> fn(&'t mut Trial) -> Running<'t>,
 }
 
 impl Case {
+    /// Whether the config has the keys that this case needs.
     pub(super) fn is_set_up(&self, bench: &Bench) -> bool {
         match self.group {
             "columns" => bench.samples.table().is_some(),
@@ -153,7 +169,8 @@ cases! {
 }
 
 cases! {
-    /// Every case for a deferred sink. Those that only it has begin with `a-sender-`.
+    /// Every case for a deferred sink. The names of the cases that no other sink has begin with
+    /// `a-sender-`.
     fn deferred;
     describing:
         the_description_is_sound

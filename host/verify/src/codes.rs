@@ -1,6 +1,4 @@
-//! The error codes of `weir verify`. `weir explain CODE` prints the page of each.
-
-pub use weir_pipeline::codes::INTERNAL;
+//! The error codes of `weir verify`. `weir explain CODE` prints the page of each code.
 
 weir_protocol::codes! {
     VERIFY_TARGET = "verify-target", User, Never, "The plugin does not open with the config given to `weir verify`.";

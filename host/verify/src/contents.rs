@@ -7,34 +7,39 @@ use weir_records::Format;
 use weir_records::secrets::hide;
 use weir_records::text::clean_line;
 
-use super::canonical::Spelling;
-use super::journal::Expected;
+use crate::canonical::Spelling;
+use crate::journal::Expected;
 
 /// How much of a record a message shows, in bytes.
 const SHOWN_BYTES: usize = 300;
 
-/// How often each line occurs.
+/// A multiset of lines: each distinct line, and how often it occurs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Lines(BTreeMap<Vec<u8>, i64>);
 
 /// How a target differs from the expected records.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Mismatch {
-    pub expected: String,
-    pub found: String,
+    pub(crate) expected: String,
+    pub(crate) found: String,
     /// Whether records are only missing, so that a slow target may still publish them.
     pub(crate) may_heal: bool,
 }
 
-/// The copies of one record.
+/// How often one record is expected at the target, and how often it appeared.
 struct Tally<'l> {
+    /// The record as it was first written or printed, for messages.
     spelling: &'l [u8],
+    /// The number of copies that the target must show.
     must: i64,
+    /// The number of further copies that the target may show.
     may: i64,
+    /// The number of copies that the target has gained. It is negative if copies have vanished.
     gained: i64,
 }
 
-/// Records that are wrong in the same way, and the first of them.
+/// The number of records that are wrong in one way, such as missing, and the first of them as an
+/// example.
 #[derive(Default)]
 struct Finding<'l> {
     records: i64,
@@ -52,26 +57,29 @@ impl Lines {
     #[cfg(test)]
     pub(crate) fn of(lines: &[&str]) -> Self {
         let mut all = Self::default();
-        lines.iter().for_each(|line| all.add(line.as_bytes()));
+        for line in lines {
+            all.add(line.as_bytes());
+        }
         all
     }
 
-    /// The lines of these records. JSON is printed on one line, however it was written.
+    /// The lines that a target prints for these records. A JSON record is one line, even if it was
+    /// written with line feeds.
     fn of_records(format: Format, records: &[Option<bytes::Bytes>]) -> Self {
         let mut lines = Self::default();
         for record in records.iter().flatten() {
             if format == Format::Json || !record.contains(&b'\n') {
                 lines.add(record);
             } else {
-                record
-                    .split(|byte| *byte == b'\n')
-                    .for_each(|line| lines.add(line));
+                for line in record.split(|byte| *byte == b'\n') {
+                    lines.add(line);
+                }
             }
         }
         lines
     }
 
-    /// The lines whose number has changed, and by how much.
+    /// The lines whose count differs from `before`, each with the difference.
     fn since<'l>(&'l self, before: &'l Self) -> impl Iterator<Item = (&'l Vec<u8>, i64)> {
         let changed = self
             .0
@@ -86,25 +94,21 @@ impl Lines {
     }
 }
 
-/// A target may print a null record in any way, so each one excuses one unknown line.
-pub(crate) fn compare(
+/// Counts the expected and the gained copies of each record, by its normalized form.
+fn count_copies<'l>(
     spelling: &Spelling,
-    expected: &Expected,
-    before: &Lines,
-    now: &Lines,
-) -> Option<Mismatch> {
-    let input = &spelling.input;
-    let (must, may) = (
-        Lines::of_records(input.format, &expected.must),
-        Lines::of_records(input.format, &expected.may),
-    );
+    must: &'l Lines,
+    may: &'l Lines,
+    before: &'l Lines,
+    now: &'l Lines,
+) -> BTreeMap<Vec<u8>, Tally<'l>> {
     let must = must.0.iter().map(|(line, times)| (line, [*times, 0, 0]));
     let may = may.0.iter().map(|(line, times)| (line, [0, *times, 0]));
+    let gained = now
+        .since(before)
+        .map(|(line, gained)| (line, [0, 0, gained]));
     let mut tallies = BTreeMap::new();
-    for (line, [must, may, gained]) in must.chain(may).chain(
-        now.since(before)
-            .map(|(line, gained)| (line, [0, 0, gained])),
-    ) {
+    for (line, [must, may, gained]) in must.chain(may).chain(gained) {
         let Some(form) = spelling.form(line) else {
             continue;
         };
@@ -114,9 +118,26 @@ pub(crate) fn compare(
             may: 0,
             gained: 0,
         });
-        (tally.must, tally.may, tally.gained) =
-            (tally.must + must, tally.may + may, tally.gained + gained);
+        tally.must += must;
+        tally.may += may;
+        tally.gained += gained;
     }
+    tallies
+}
+
+/// Compares the lines that the target has gained between `before` and `now` with the expected
+/// records. Returns `None` if they match. A target may print a null record in any way, so each null
+/// record excuses one unknown line.
+pub(crate) fn compare(
+    spelling: &Spelling,
+    expected: &Expected,
+    before: &Lines,
+    now: &Lines,
+) -> Option<Mismatch> {
+    let input = &spelling.input;
+    let must = Lines::of_records(input.format, &expected.must);
+    let may = Lines::of_records(input.format, &expected.may);
+    let tallies = count_copies(spelling, &must, &may, before, now);
     let [mut missing, mut gone, mut repeated, mut unknown] = [(); 4].map(|()| Finding::default());
     for Tally {
         spelling,
@@ -186,7 +207,7 @@ impl<'l> Finding<'l> {
 mod tests {
     use super::*;
 
-    /// `NULL` stands for a null record.
+    /// Builds the expected records of a test. The text `NULL` stands for a null record.
     fn expected(must: &[&'static str], may: &[&'static str]) -> Expected {
         let records = |records: &[&'static str]| {
             records

@@ -1,5 +1,6 @@
-//! Plays a scene once undisturbed, and then once for each point at which it can be interrupted.
-//! After each interruption, another instance does what a host would do.
+//! Injects faults into a plugin's calls. A scenario runs once without a fault, and then once for
+//! each point at which it can be interrupted. After each interruption, another instance recovers as
+//! a host would.
 
 use std::time::Duration;
 
@@ -9,43 +10,44 @@ use weir_pipeline::clock;
 use weir_protocol::Verdict;
 use weir_records::{Batch, Cause};
 
-use super::answer::{Checked, Kind};
-use super::points::{MAX_POINTS, Mishap};
-use super::subject::Subject;
-use super::trial::{BATCHES, RECORDS, Ready, Trial, is_conflict};
+use crate::answer::{Checked, Kind};
+use crate::points::{MAX_POINTS, Mishap};
+use crate::subject::Subject;
+use crate::trial::{BATCHES, RECORDS, Ready, Trial, is_conflict};
 
-/// Batches of an interrupted transaction, and records in each. The first may take another way
-/// through the plugin than the later ones.
+/// The number of batches in an interrupted transaction, and of records in each batch. Two are
+/// needed, because the first may take another code path through the plugin than later ones.
 const FEW: u32 = 2;
-/// The time for a request to show its effect, although its answer was dropped.
+/// How long the suite waits for a request to take effect after its answer was dropped.
 const LATE_REQUEST: Duration = Duration::from_millis(250);
-/// Points in the commit of a large transaction.
+/// The maximum number of points at which a large commit or a large part is interrupted.
 const LARGE_POINTS: usize = 4;
 
-/// The calls that are interrupted.
+/// A sequence of calls into which faults are injected.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Scene {
-    /// From `begin` to `precommit`.
+    /// The calls of one transaction from `begin` to `precommit`.
     Writing,
     Abort,
     Commit,
-    /// A commit that an abort follows, as in a rewrite.
+    /// A commit that is followed by an abort, as when a host rewrites a decided transaction.
     WithdrawnCommit,
-    /// With this many records in each batch. A plugin may move them in several parts.
+    /// The commit of a transaction with this many records in each batch. A plugin may move them in
+    /// several steps.
     LargeCommit(u32),
-    /// The call of a deferred sink.
+    /// The `send` of a small part by a deferred sink.
     Send,
-    /// With this many records. A plugin may send them in several requests.
+    /// The `send` of a part with this many records. A plugin may send them in several requests.
     LargeSend(u32),
 }
 
-/// Interrupts scenes in one way.
+/// Runs scenarios with one kind of fault.
 pub(crate) struct Interrupter<'t> {
     trial: &'t mut Trial,
     mishap: Mishap,
-    /// Settles what the interrupted instances leave.
+    /// The committer that commits or aborts what the interrupted instances leave behind.
     successor: Subject,
-    /// The transactions that it has aborted.
+    /// The transactions that the successor has aborted.
     aborted: Vec<Claim>,
 }
 
@@ -60,14 +62,16 @@ impl<'t> Interrupter<'t> {
         })
     }
 
-    /// Returns the number of points in the undisturbed scene.
+    /// Runs a scenario with a fault at each of its points, up to `MAX_POINTS`. Returns the number
+    /// of points that the scenario has without a fault.
     pub(crate) async fn at_each_point(&mut self, scene: Scene) -> Checked<u32> {
         let whole = self.undisturbed(scene).await?;
         self.disturb(scene, &whole, MAX_POINTS).await?;
         Ok(self.mishap.points(&whole))
     }
 
-    /// Interrupts a scene at a few points, if it has more than `known`.
+    /// Runs a scenario with a fault at up to `LARGE_POINTS` points, if it has more than `known`
+    /// points.
     pub(crate) async fn at_new_points(&mut self, scene: Scene, known: u32) -> Checked {
         let whole = self.undisturbed(scene).await?;
         if self.mishap.points(&whole) > known {
@@ -77,7 +81,8 @@ impl<'t> Interrupter<'t> {
         }
     }
 
-    /// Returns the aborted transactions, which a late request may still reach.
+    /// Closes the successor. Returns the aborted transactions, which a late request may still
+    /// reach.
     pub(crate) async fn end(self) -> Checked<Vec<Claim>> {
         self.successor.end().await?;
         Ok(self.aborted)
@@ -96,8 +101,11 @@ impl<'t> Interrupter<'t> {
         }
     }
 
+    /// Runs a scenario once for each chosen fault, and notes in the report how many points were
+    /// tried. `whole` is the plugin's activity without a fault.
     async fn disturb(&mut self, scene: Scene, whole: &Activity, most: usize) -> Checked {
-        let (all, calls) = (self.mishap.points(whole), scene.words());
+        let all = self.mishap.points(whole);
+        let calls = scene.words();
         let faults = self.mishap.faults(whole, most);
         for fault in &faults {
             let what = match fault {
@@ -160,17 +168,18 @@ impl<'t> Interrupter<'t> {
         }
     }
 
-    /// Any call may fail, because a host then aborts. A plugin that gets over the fault must have
-    /// each record once.
+    /// Writes a transaction with a fault. Any call may fail, because a host then aborts. If the
+    /// plugin recovers from the fault by itself, the target must show each record once.
     async fn writing(&mut self, fault: Option<Fault>) -> Checked<Activity> {
-        let (mut writer, claim) = (self.trial.writer().await?, self.trial.claim()?);
+        let mut writer = self.trial.writer().await?;
+        let claim = self.trial.claim()?;
         let batches = self.trial.batches(FEW, FEW);
         writer.plan(fault);
         let written = try_to_prepare(&mut writer, &claim, &batches).await?;
         let activity = writer.activity();
         writer.end().await?;
-        match written.ready.filter(|_| self.mishap != Mishap::Death) {
-            Some(mut ready) => {
+        match written.ready {
+            Some(mut ready) if self.mishap != Mishap::Death => {
                 let expected = "committed, already-committed or lost: it is prepared and decided";
                 let verdict = self
                     .trial
@@ -183,7 +192,7 @@ impl<'t> Interrupter<'t> {
                 }
                 self.trial.shows_exactly("after the commit").await?;
             }
-            None => self.discard(claim).await?,
+            _ => self.discard(claim).await?,
         }
         if activity.struck {
             for (batch, rejected) in batches
@@ -197,9 +206,11 @@ impl<'t> Interrupter<'t> {
         Ok(activity)
     }
 
-    /// A rejection is for ever, so a passing failure must not cause one.
+    /// Requires that records which were rejected under a fault are also rejected without it. A
+    /// rejection is permanent, so a transient failure must not cause one.
     async fn rejects_again(&mut self, batch: &Batch, rejected: usize) -> Checked {
-        let (mut writer, claim) = (self.trial.writer().await?, self.trial.claim()?);
+        let mut writer = self.trial.writer().await?;
+        let claim = self.trial.claim()?;
         writer.write(&claim, &[]).await?;
         let expected = format!(
             "{rejected} rejected, as in the interrupted transaction: a rejection says that the \
@@ -285,9 +296,11 @@ impl<'t> Interrupter<'t> {
         Ok(activity)
     }
 
-    /// The part is always repeated, because a host can die before it has noted a success.
+    /// Sends a part with a fault, and repeats it from another instance. The part is repeated even
+    /// after a success, because a host can crash before it has recorded that success.
     async fn send(&mut self, records: u32, fault: Option<Fault>) -> Checked<Activity> {
-        let (mut sender, part) = (self.trial.committer().await?, self.trial.part(records)?);
+        let mut sender = self.trial.committer().await?;
+        let part = self.trial.part(records)?;
         sender.plan(fault);
         let said = sender.send(&part).await;
         let activity = sender.activity();
@@ -346,12 +359,12 @@ impl Scene {
     }
 }
 
-/// How far an interrupted transaction came.
+/// How far an interrupted transaction got.
 #[derive(Default)]
 struct Written {
-    /// For each batch that was answered.
+    /// The number of rejected records in each batch that the plugin answered.
     rejected: Vec<usize>,
-    /// `None` if a host would abort it.
+    /// The prepared transaction, or `None` if a host would abort it.
     ready: Option<Ready>,
 }
 
@@ -360,7 +373,8 @@ async fn try_to_prepare(
     claim: &Claim,
     batches: &[Batch],
 ) -> Checked<Written> {
-    let (mut written, mut taken) = (Written::default(), 0);
+    let mut written = Written::default();
+    let mut taken = 0;
     if writer.begin(claim).await.in_time()?.is_err() {
         return Ok(written);
     }

@@ -1,4 +1,5 @@
-//! The records that a case has handed to the plugin. They say what the target must show.
+//! Keeps track of the records that a case has handed to the plugin, and derives from them what the
+//! target must show.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -8,14 +9,15 @@ use bytes::Bytes;
 use weir_protocol::Label;
 use weir_records::{Batch, Framing, Guarantee, PluginError, Rejection};
 
-use super::answer::{Kind, kind};
-use super::table::{Row, Table};
+use crate::answer::{Kind, kind};
+use crate::table::{Row, Table};
 
-/// All instances of a case write to one journal.
+/// The batches that a case has written, with their outcomes. All instances of a case share one
+/// journal.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Journal(Arc<Mutex<Vec<Entry>>>);
 
-/// One call of `invoke`, or one run of a part.
+/// The batch of one `invoke` call, or one run of records of a deferred sink's part.
 #[derive(Debug)]
 struct Entry {
     /// The transaction's label, or the part's key.
@@ -28,25 +30,28 @@ struct Entry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Offered,
-    /// The plugin has refused its records, so a replay would fail, too.
+    /// The plugin has refused the entry's records, so a replay would fail, too.
     Refused,
     Committed,
 }
 
-/// The values that a target gains in a case. `None` is a null record.
+/// The record values that a target should gain during a case. `None` is a null record.
 #[derive(Debug, Default)]
 pub(crate) struct Expected {
-    pub must: Vec<Option<Bytes>>,
-    /// Records that are not committed, of a sink that shows them early.
-    pub may: Vec<Option<Bytes>>,
+    /// The committed records, which the target must show.
+    pub(crate) must: Vec<Option<Bytes>>,
+    /// The records that the target may show or not, such as uncommitted records of a sink without
+    /// transactions.
+    pub(crate) may: Vec<Option<Bytes>>,
     /// Whether the sink promises only at-least-once.
     pub(crate) may_repeat: bool,
-    /// Whether they are the last changes of their keys.
+    /// Whether the records are the rows of a copy of a table, that is, the last change of each key.
     pub(crate) are_rows: bool,
 }
 
 impl Journal {
-    /// A call that failed may have written any of its records.
+    /// Records a call of `invoke`. A failed call is recorded too, because it may have written any
+    /// of its records.
     pub(crate) fn offer(
         &self,
         label: &Label,
@@ -74,8 +79,9 @@ impl Journal {
         });
     }
 
-    /// A key counts once, however often it is sent. Until a call succeeds, its records may show.
-    /// Returns whether the key is new.
+    /// Records that a part is being sent, and returns whether its key is new. A key is recorded
+    /// once, however often it is sent. Until a call succeeds, the part's records may show but need
+    /// not.
     pub(crate) fn offer_part(&self, key: &str, runs: &[Batch]) -> bool {
         let mut entries = self.entries();
         let is_new = entries.iter().all(|entry| entry.name != key);
@@ -91,29 +97,32 @@ impl Journal {
         is_new
     }
 
-    /// The plugin says that it has stored nothing under this key, so its records must not show.
+    /// Forgets an uncommitted part, so that its records must not show. Called when the plugin says
+    /// that it has stored nothing under this key.
     pub(crate) fn take_back(&self, key: &str) {
         self.entries()
             .retain(|entry| entry.name != key || entry.state == State::Committed);
     }
 
-    /// A host would not replay the records of this label as they are.
+    /// Marks the records of this label as refused, because a host would not replay them unchanged.
     pub(crate) fn give_up(&self, label: &str) {
-        self.entries()
-            .iter_mut()
-            .filter(|entry| entry.name == label)
-            .for_each(|entry| entry.state = State::Refused);
+        self.set_state(label, State::Refused);
     }
 
-    /// From now on, the records of this label or key must show.
+    /// Marks the records of this label or key as committed, so that the target must show them.
     pub(crate) fn commit(&self, name: &str) {
-        self.entries()
-            .iter_mut()
-            .filter(|entry| entry.name == name)
-            .for_each(|entry| entry.state = State::Committed);
+        self.set_state(name, State::Committed);
     }
 
-    /// The batches that a host would read again, in the order of their splits.
+    fn set_state(&self, name: &str, state: State) {
+        for entry in self.entries().iter_mut() {
+            if entry.name == name {
+                entry.state = state;
+            }
+        }
+    }
+
+    /// The uncommitted batches that a host would replay, ordered by split and record number.
     pub(crate) fn uncommitted(&self) -> Vec<Batch> {
         let mut batches = BTreeMap::new();
         for Entry { batch, state, .. } in self.entries().iter() {
@@ -125,8 +134,8 @@ impl Journal {
         batches.into_values().flatten().collect()
     }
 
-    /// The rows of a copy of a table. A key shows its last committed change, or a later one that
-    /// may show early.
+    /// The rows that a copy of a table should show. Each key shows its last committed change, or a
+    /// later uncommitted one if the sink has no transactions.
     pub(crate) fn expected_rows(&self, guarantee: Guarantee, table: &Table) -> Expected {
         let mut expected = Expected {
             are_rows: true,
@@ -150,7 +159,8 @@ impl Journal {
                     .as_ref()
                     .is_none_or(|stored| table.version_of(stored) <= table.version_of(&change))
                 {
-                    (*committed, *early) = (Some(change), Vec::new());
+                    *committed = Some(change);
+                    early.clear();
                 }
             }
         }
@@ -171,15 +181,15 @@ impl Journal {
         expected
     }
 
+    /// The records that the target should show under `guarantee`, for a sink that is not a copy of
+    /// a table.
     pub(crate) fn expected(&self, guarantee: Guarantee) -> Expected {
         let entries = self.entries();
         let (committed, others): (Vec<_>, Vec<_>) = entries
             .iter()
             .partition(|entry| entry.state == State::Committed);
-        let (ignores_ids, mut ids) = (
-            matches!(guarantee, Guarantee::ExactlyOnce | Guarantee::Deferred),
-            BTreeSet::new(),
-        );
+        let ignores_ids = matches!(guarantee, Guarantee::ExactlyOnce | Guarantee::Deferred);
+        let mut ids = BTreeSet::new();
         let mut values = |entries: Vec<&Entry>| {
             let mut values = Vec::new();
             for entry in entries {
@@ -199,7 +209,7 @@ impl Journal {
             values(others)
         };
         if guarantee == Guarantee::Deferred {
-            // Such a sink cannot reject a null record, so it may skip one.
+            // A deferred sink cannot reject a null record, so it may skip one.
             may.extend(must.extract_if(.., |value| value.is_none()));
         }
         Expected {
@@ -215,7 +225,8 @@ impl Journal {
     }
 }
 
-/// A record without its line feed. The suite's batches always have `ends`.
+/// The value of a record without its line feed, or `None` if it is null. Relies on `ends`, which
+/// all batches of the suite have.
 fn value(batch: &Batch, index: u32) -> Option<Bytes> {
     if batch
         .absent
@@ -241,14 +252,12 @@ fn value(batch: &Batch, index: u32) -> Option<Bytes> {
 
 impl fmt::Display for Expected {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (count, times) = (
-            self.must.len(),
-            if self.may_repeat {
-                "at least once"
-            } else {
-                "once"
-            },
-        );
+        let count = self.must.len();
+        let times = if self.may_repeat {
+            "at least once"
+        } else {
+            "once"
+        };
         if self.are_rows {
             write!(
                 f,

@@ -1,46 +1,49 @@
-//! The conformance suite. It tests any sink against the contract, with a writable target.
+//! Tests a sink or step plugin against the contract, and keeps the command line and the admin
+//! server out. This is the conformance suite behind `weir verify`. A sink needs a writable target.
 //!
-//! A [`Suite`] is a plugin with one config. Each [`Case`] tests one rule and gives a
-//! [`CaseReport`]. The suite does not know the target, so it infers visibility from the plugin's
-//! answers: for a committed transaction, an abort gives conflict and a commit gives
-//! already-committed. It also runs the user's `read` and `count` commands, if there are any.
-//! A deferred sink has no such answers, so most of its cases need one of those commands.
+//! A [`Suite`] is a sink with one config. Each [`Case`] tests one rule and gives a [`CaseReport`].
+//! The suite does not know the target, so it infers visibility from the plugin's answers: for a
+//! committed transaction, an abort gives `conflict` and a commit gives `already-committed`. The
+//! suite also runs the user's `read` and `count` commands, if there are any. A deferred sink gives
+//! no such answers, so most of its cases need one of those commands.
 //!
-//! Modules in reading order: `cases` holds the tests, and `trial` runs one, with labels and permits
-//! from [`weir_ledger::Rights`]. `subject` calls an instance, and `answer` judges its answers.
-//! `interrupt` repeats calls with a fault at each of their `points`. `samples` supplies records, or
-//! the rows of a `table`, and the `journal` says which must be visible. `target` inspects the
-//! target through a `program`, and `contents` compares its lines in their `canonical` or `typed`
-//! form. `bench` holds the state that all cases share, and `unchecked` lists what they leave out.
-//! [`steps`] is the suite for step plugins.
+//! | module | task |
+//! | --- | --- |
+//! | `cases` | holds the tests for sinks; add a new rule here |
+//! | `trial` | runs one case, with labels and permits from [`weir_ledger::Rights`] |
+//! | `subject` | calls one plugin instance |
+//! | `answer` | compares the instance's answers with the contract |
+//! | `interrupt`, `points` | repeat calls with an injected fault, and choose where it strikes |
+//! | `samples`, `table` | supply the test records, and the rows for a config with `types` |
+//! | `journal` | records what a case has written, and says what the target must show |
+//! | `target`, `program` | inspect the target through the user's commands and the granted folders |
+//! | `contents` | compares the target's lines with the expected records |
+//! | `canonical`, `typed` | normalize records, so that equal values compare as equal |
+//! | `bench` | holds the state that all cases share |
+//! | `unchecked` | lists what a run could not test |
+//! | [`steps`] | is the suite for step plugins |
+//! | [`codes`] | defines this crate's error codes |
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
+mod answer;
+mod bench;
+mod canonical;
 mod cases;
 pub mod codes;
-
-mod subject;
-mod trial;
-
-mod answer;
-
-mod interrupt;
-mod points;
-
-mod journal;
-mod samples;
-mod table;
-
-mod canonical;
 mod contents;
+mod interrupt;
+mod journal;
+mod points;
 mod program;
-mod target;
-mod typed;
-
-mod bench;
-mod unchecked;
-
+mod samples;
 pub mod steps;
+mod subject;
+mod table;
+mod target;
+mod trial;
+mod typed;
+mod unchecked;
 
 #[cfg(test)]
 mod tests;
@@ -61,7 +64,7 @@ use answer::{Checked, Halt};
 use bench::Bench;
 use trial::Trial;
 
-/// A plugin under test.
+/// The conformance suite for one sink plugin with one config.
 #[derive(Debug)]
 pub struct Suite {
     bench: Arc<Bench>,
@@ -72,10 +75,10 @@ pub struct Suite {
 pub struct CaseReport {
     /// The name of the case, as `--only` takes it.
     pub case: String,
-    /// How it ended.
+    /// Whether the case passed, failed or did not apply.
     #[serde(flatten)]
     pub outcome: Outcome,
-    /// How long it took.
+    /// How long the case ran.
     #[serde(rename = "ms", serialize_with = "as_millis")]
     pub took: Duration,
 }
@@ -116,7 +119,8 @@ impl Suite {
         self.bench.target.is_seen()
     }
 
-    /// Whether it compares their contents, too.
+    /// Whether the suite compares the contents of the target's records, which needs a `read`
+    /// command.
     pub fn compares(&self) -> bool {
         self.bench.target.is_read()
     }
@@ -131,7 +135,8 @@ impl Suite {
         [unchecked::of(&self.bench), self.bench.skipped()].concat()
     }
 
-    /// Runs a case. Its transactions end up committed or aborted.
+    /// Runs a case. Afterwards its transactions are committed or aborted. An error means that the
+    /// suite cannot continue; a plugin that breaks the contract gives a report instead.
     pub async fn run(&self, case: &Case) -> Result<CaseReport, Trouble> {
         let began = clock::now();
         let mut trial = Trial::new(self.bench.clone()).await?;

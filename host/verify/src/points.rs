@@ -5,25 +5,27 @@ use std::collections::BTreeSet;
 
 use weir_engine::{Activity, Fault, WriteFailure};
 
-/// Each point costs an instance and a transaction. Beyond this number, the suite takes a sample.
+/// The maximum number of points at which a scenario is interrupted. Each point costs an instance
+/// and a transaction, so the suite takes a sample if there are more.
 pub(crate) const MAX_POINTS: usize = 32;
 
-/// Too many requests, an internal error, and an outage.
+/// The HTTP statuses that the suite injects: too many requests, an internal error, and an outage.
 const STATUSES: [u16; 3] = [429, 500, 503];
 
-/// What interrupts a call.
+/// The kind of fault that interrupts a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mishap {
     /// The instance ends after a write.
     Death,
     /// The answer to a write does not arrive.
     DroppedAnswer,
-    /// A write does not arrive.
+    /// A write does not reach the target.
     FailedWrite,
 }
 
 impl Mishap {
-    /// The number of points in the undisturbed call.
+    /// The number of points at which this kind of fault can strike, given the activity of an
+    /// undisturbed call.
     pub(crate) fn points(self, whole: &Activity) -> u32 {
         match self {
             Self::Death | Self::FailedWrite => whole.writes,
@@ -31,8 +33,8 @@ impl Mishap {
         }
     }
 
-    /// At most `most` faults of each kind. A death after the last write is not among them: the
-    /// undisturbed call has shown that one.
+    /// Chooses the faults to inject, at most `most` of each sort. A crash after the last write is
+    /// left out, because the undisturbed call already ends that way.
     pub(crate) fn faults(self, whole: &Activity, most: usize) -> Vec<Fault> {
         match self {
             Self::Death => {
@@ -77,13 +79,15 @@ impl Mishap {
     }
 }
 
-/// The first and the last, where a call's steps differ, and some between them.
+/// Picks at most `most` points: a third from the start and a third from the end, where a call's
+/// steps differ most, and the rest evenly between them.
 fn sample(all: &[u32], most: usize) -> BTreeSet<u32> {
     if all.len() <= most {
         return all.iter().copied().collect();
     }
     let edge = most / 3;
-    let (between, span) = (most - 2 * edge, all.len() - 2 * edge);
+    let between = most - 2 * edge;
+    let span = all.len() - 2 * edge;
     let middle = (0..between).map(|step| edge + (2 * step + 1) * span / (2 * between));
     (0..edge)
         .chain(middle)

@@ -9,17 +9,17 @@ use tokio::process::Command;
 use weir_protocol::Code;
 use weir_records::text::clean_line;
 
-use super::answer::Trouble;
-use super::contents::Lines;
+use crate::answer::Trouble;
+use crate::contents::Lines;
 
 /// The timeout of a command.
 const LIMIT: Duration = Duration::from_secs(60);
 /// How much of a command's output a message shows, in bytes.
 const SHOWN_BYTES: usize = 2048;
-/// The size of a pipe on Linux.
+/// The size of the read buffer, which equals the capacity of a pipe on Linux.
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// A command with its arguments, and the code of its failures.
+/// One of the user's commands, with its working folder and the error code for its failures.
 #[derive(Clone, Debug)]
 pub(crate) struct Program {
     command: Vec<String>,
@@ -28,7 +28,7 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// `None` if there is no command.
+    /// Returns `None` if `command` is empty, which means that the user has configured none.
     pub(crate) fn new(command: &[String], folder: &Path, code: Code) -> Option<Self> {
         (!command.is_empty()).then(|| Self {
             command: command.to_vec(),
@@ -37,7 +37,7 @@ impl Program {
         })
     }
 
-    /// The number that it prints.
+    /// Runs the command, and parses its output as a number of records.
     pub(crate) async fn number(&self) -> Result<u64, Trouble> {
         let mut printed = Vec::new();
         self.run(|line| printed.extend_from_slice(line)).await?;
@@ -50,7 +50,7 @@ impl Program {
         })
     }
 
-    /// The lines that it prints.
+    /// Runs the command, and collects the lines that it prints.
     pub(crate) async fn lines(&self) -> Result<Lines, Trouble> {
         let mut lines = Lines::default();
         self.run(|line| lines.add(line.strip_suffix(b"\n").unwrap_or(line)))
@@ -58,7 +58,8 @@ impl Program {
         Ok(lines)
     }
 
-    /// Hands over each line as it arrives, because a target can hold more than fits into memory.
+    /// Runs the command, and passes each line to `take` as it arrives, because a target can hold
+    /// more than fits into memory.
     async fn run(&self, mut take: impl FnMut(&[u8])) -> Result<(), Trouble> {
         let mut words = self.command.iter();
         let mut command = Command::new(words.next().map(String::as_str).unwrap_or_default());
@@ -75,19 +76,16 @@ impl Program {
         let stdout = child.stdout.take();
         let reading = async {
             let Some(stdout) = stdout else { return Ok(()) };
-            let (mut stdout, mut line) =
-                (BufReader::with_capacity(BUFFER_BYTES, stdout), Vec::new());
+            let mut stdout = BufReader::with_capacity(BUFFER_BYTES, stdout);
+            let mut line = Vec::new();
             while stdout.read_until(b'\n', &mut line).await? > 0 {
                 take(&line);
                 line.clear();
             }
             Ok(())
         };
-        match tokio::time::timeout(LIMIT, async {
-            tokio::try_join!(reading, child.wait_with_output())
-        })
-        .await
-        {
+        let finished = async { tokio::try_join!(reading, child.wait_with_output()) };
+        match tokio::time::timeout(LIMIT, finished).await {
             Ok(Ok(((), output))) if output.status.success() => Ok(()),
             Ok(Ok(((), output))) => Err(self.trouble(&format!(
                 "ended with {}: {}\n  help: it must succeed even if the target is empty",
@@ -109,7 +107,8 @@ impl Program {
     }
 }
 
-/// Secrets are hidden first, because a cut could leave a part of one.
+/// Shortens a command's output for a message. Secrets are masked first, because the cut could leave
+/// a part of one.
 fn shown(output: &[u8]) -> String {
     clean_line(
         weir_records::secrets::hide(&String::from_utf8_lossy(output)).trim(),

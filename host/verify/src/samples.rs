@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_config::verify::VerifyConfig;
+use weir_pipeline::codes::INTERNAL;
 use weir_protocol::{Positions, SplitId};
 use weir_records::schema::{self, Schema};
 use weir_records::source::{
@@ -12,49 +13,47 @@ use weir_records::source::{
 use weir_records::{Batch, Column, Format, Framing, HeaderColumns, Input, Profile};
 use weir_sources::generate::{GenerateFormat, GenerateSource, GenerateSourceConfig};
 
-use super::answer::Trouble;
-use super::table::Table;
-use super::trial::random;
-use crate::codes;
+use crate::answer::Trouble;
+use crate::table::Table;
+use crate::trial::random;
 
-/// The number of generated records. After that, they repeat.
+/// The number of distinct generated records. A case that needs more repeats them.
 const MADE_UP: u64 = 1_000;
 /// The time of record 0, in milliseconds since 1970; each record is a second later than the one
 /// before.
 const FIRST_TIMESTAMP_MS: i64 = 1_700_000_000_000;
 
-/// The records of a verification: number n is always the same.
+/// The test records of a run. The same split and record number always give the same record.
 #[derive(Debug)]
 pub(crate) struct Samples {
     input: Input,
     records: Vec<Bytes>,
     are_generated: bool,
     schema: Option<Arc<Schema>>,
-    /// For JSON with `types`.
+    /// The generator of rows, if the records are JSON and the config has `types`.
     table: Option<Arc<Table>>,
 }
 
 /// How large a batch may be for one profile, in bytes and in records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Room {
-    pub bytes: usize,
-    pub records: u32,
+    pub(crate) bytes: usize,
+    pub(crate) records: u32,
 }
 
 impl Room {
-    /// The smaller of the host's limit and the plugin's.
+    /// The batch limits for a profile: the smallest of the host's limits, the plugin's limits, and
+    /// its bounds on a transaction.
     pub(crate) fn of(profile: &Profile) -> Self {
         let records = profile
             .max_batch_records
             .map_or(MAX_BATCH_RECORDS, |wish| MAX_BATCH_RECORDS.min(wish));
+        let bounds = profile.bounds;
+        let transaction_bytes = bounds.bytes.map_or(usize::MAX, |most| most as usize);
+        let transaction_records = bounds.records.map_or(u32::MAX, |most| most as u32);
         Self {
-            bytes: profile.batch_bytes().min(
-                profile
-                    .bounds
-                    .bytes
-                    .map_or(usize::MAX, |most| most as usize),
-            ),
-            records: records.min(profile.bounds.records.map_or(u32::MAX, |most| most as u32)),
+            bytes: profile.batch_bytes().min(transaction_bytes),
+            records: records.min(transaction_records),
         }
     }
 }
@@ -94,7 +93,8 @@ impl Samples {
         self.schema.as_ref()
     }
 
-    /// The table, if its records are changes.
+    /// The generator of rows, if the table has a key. The records are then upserts and deletes for
+    /// a copy of that table.
     pub(crate) fn copy(&self) -> Option<&Arc<Table>> {
         self.table().filter(|table| table.key().next().is_some())
     }
@@ -111,7 +111,7 @@ impl Samples {
         &self.input
     }
 
-    /// The size of the largest, in bytes, with its line feed.
+    /// The size of the largest record in bytes, including its line feed.
     pub(crate) fn largest(&self) -> usize {
         let rows = self
             .table
@@ -133,7 +133,8 @@ impl Samples {
         }
     }
 
-    /// A batch of up to `wanted` records that fits `room`, starting at number `first`.
+    /// A batch of up to `wanted` records within the given limits, starting at the record number
+    /// `first`.
     pub(crate) fn batch(
         &self,
         split: &SplitId,
@@ -155,7 +156,8 @@ impl Samples {
         }
     }
 
-    /// A batch of these records without line feeds, of which the ones at `absent` are null.
+    /// A batch of these records, without line feeds. The records at the indexes in `absent` are
+    /// null.
     pub(crate) fn batch_of(
         &self,
         split: &SplitId,
@@ -192,7 +194,8 @@ pub(super) async fn or_generated(
     }
 }
 
-/// Records with everything that a profile can ask for.
+/// Builds a batch with keys, timestamps and headers, so that it has everything that a profile can
+/// ask for.
 fn batch(split: &SplitId, first: u64, records: &[Bytes], framing: Framing) -> Batch {
     let feed: &[u8] = if framing == Framing::LineFeed {
         b"\n"
@@ -244,7 +247,7 @@ fn column(values: impl Iterator<Item = Vec<u8>>) -> Column {
     }
 }
 
-/// Orders of a shop, as the source `generate` makes them.
+/// Generates orders of a shop, with the source `generate`.
 async fn orders(format: GenerateFormat) -> Result<(Input, Vec<Bytes>), Trouble> {
     let failed = |error: SourceError| internal(error.to_string());
     let mut source = GenerateSource::new(GenerateSourceConfig::new(Some(MADE_UP), format));
@@ -269,7 +272,7 @@ async fn orders(format: GenerateFormat) -> Result<(Input, Vec<Bytes>), Trouble> 
     Ok((input, records))
 }
 
-/// Numbered lines. Opaque records end in bytes that are invalid UTF-8.
+/// Generates numbered lines of text. Opaque records end in bytes that are invalid UTF-8.
 fn numbered(format: Format) -> Vec<Bytes> {
     let tail: &[u8] = if format == Format::Opaque {
         &[0, 0xff, 0xfe]
@@ -291,7 +294,7 @@ fn numbered(format: Format) -> Vec<Bytes> {
 
 fn internal(message: String) -> Trouble {
     Trouble {
-        code: codes::INTERNAL,
+        code: INTERNAL,
         message,
     }
 }

@@ -12,15 +12,16 @@ use weir_engine::{OpenStep, StepPlugin, StepSetup};
 use weir_pipeline::clock;
 use weir_records::Input;
 
-use super::answer::{Checked, Halt};
-use super::{CaseReport, Trouble, outcome, samples};
+use crate::answer::{Checked, Halt};
 use crate::codes;
+use crate::{CaseReport, Trouble, outcome, samples};
 
 pub use cases::{Case, all};
 
-/// Fewer samples are repeated, so that there are batches to cut and to reorder.
+/// If there are fewer samples than this, they are repeated, so that there are batches to cut and to
+/// reorder.
 const MIN_SAMPLES: usize = 32;
-/// Later samples are not used, because one case makes a call for each.
+/// The maximum number of samples that are used, because one case makes a call for each sample.
 const MAX_SAMPLES: usize = 10_000;
 
 /// A step plugin under one config, and the records to apply it to.

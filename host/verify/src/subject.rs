@@ -1,4 +1,5 @@
-//! An instance under test. It words and times each call, and notes the records in the journal.
+//! Calls a plugin instance under test. Each call is timed and described for the report, and its
+//! records go into the journal.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,24 +11,26 @@ use weir_protocol::{Label, Verdict};
 use weir_records::schema::Schema;
 use weir_records::{Batch, Call, Cause, PluginError, Prepared, Profile, Rejection, SendCall, Size};
 
-use super::answer::{Checked, Said};
-use super::bench::Bench;
-use super::journal::Journal;
-use super::trial::{Part, Ready};
+use crate::answer::{Checked, Said};
+use crate::bench::Bench;
+use crate::journal::Journal;
+use crate::trial::{Part, Ready};
 
 /// The maximum number of attempts for a call that answers `unavailable`.
 const TRIES: u32 = 20;
-/// The wait between two tries.
+/// The pause before a call that answered `unavailable` is retried.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// An instance, and its name in messages.
+/// An open plugin instance that a case calls.
 pub(crate) struct Subject {
     instance: Unordered,
     bench: Arc<Bench>,
     journal: Journal,
+    /// The instance's name in the report, such as `writer 2`.
     name: String,
+    /// The format of the handles that the plugin writes.
     format: String,
-    /// What `take` has given to the open transaction.
+    /// The size of the batches that `take` has written to the open transaction.
     given: Size,
 }
 
@@ -54,12 +57,12 @@ impl Subject {
         }
     }
 
-    /// Counts writes and answers from zero again, and plans a fault for the following calls.
+    /// Resets the counts of writes and answers, and schedules `fault` for the following calls.
     pub(crate) fn plan(&mut self, fault: Option<Fault>) {
         self.instance.plan(fault);
     }
 
-    /// What it has done since `plan`.
+    /// The instance's writes and received answers since the last call of `plan`.
     pub(crate) fn activity(&self) -> Activity {
         self.instance.activity()
     }
@@ -68,7 +71,7 @@ impl Subject {
         self.instance.profile()
     }
 
-    /// Whether it can be called.
+    /// Whether the instance can still be called.
     pub(crate) fn usable(&self) -> bool {
         self.instance.usable()
     }
@@ -81,7 +84,7 @@ impl Subject {
         self.instance.announce_repairs();
     }
 
-    /// Shows further schemas in the next call.
+    /// Announces further schemas to the plugin in its next call.
     pub(crate) fn announce(&mut self, schemas: Vec<Arc<Schema>>) {
         self.instance.announce(schemas);
     }
@@ -135,7 +138,7 @@ impl Subject {
         self.said(called, answer)
     }
 
-    /// `commit`, once.
+    /// Calls `commit` once, without a retry.
     pub(crate) async fn commit(&mut self, claim: &Claim, handle: &[u8]) -> Checked<Said<Verdict>> {
         let permit = claim.to_commit(&self.format, handle)?;
         let called = self.called(Call::Commit, &claim.transaction().label);
@@ -171,7 +174,7 @@ impl Subject {
         }
     }
 
-    /// `abort`, once.
+    /// Calls `abort` once, without a retry.
     pub(crate) async fn abort(&mut self, claim: &Claim) -> Checked<Said<()>> {
         let permit = claim.to_abort()?;
         let called = self.called(Call::Abort, &claim.transaction().label);
@@ -212,7 +215,7 @@ impl Subject {
         Ok(said)
     }
 
-    /// `send`, once. After a success, the target has to show the part.
+    /// Calls `send` once, without a retry. After a success, the target must show the part.
     pub(crate) async fn send(&mut self, part: &Part) -> Said<()> {
         let key = part.key();
         let called = format!(
@@ -258,7 +261,7 @@ impl Subject {
         said
     }
 
-    /// Like `send_at_last`, and requires a success.
+    /// Calls `send`, retries on `unavailable`, and requires a success.
     pub(crate) async fn deliver(&mut self, part: &Part) -> Checked {
         self.send_at_last(part)
             .await
@@ -303,7 +306,7 @@ impl Subject {
         Ok(u64::from(batch.count).saturating_sub(rejected.len() as u64))
     }
 
-    /// Calls `precommit`, and checks its count against `records`.
+    /// Calls `precommit`. If the plugin reports a record count, that count must equal `records`.
     pub(crate) async fn prepared(&mut self, claim: &Claim, records: u64) -> Checked<Ready> {
         let said = self.precommit(claim).await;
         let expected = format!(

@@ -1,4 +1,4 @@
-//! The rows of a verification with `types`.
+//! Generates rows, updates and deletes for a config with `types`.
 
 pub(crate) mod values;
 
@@ -12,29 +12,31 @@ use weir_formats::json;
 use weir_protocol::SplitId;
 use weir_records::schema::{Clock, Column, Schema, Type};
 
-use super::typed;
+use crate::typed;
 
-/// Keys start below this number, so that they fit 32 bits.
+/// A run's first key is a random number below this one, so that its keys fit into 32 bits.
 const FIRST_KEYS: u32 = 2_000_000_000;
-/// As large as the versions of a change stream.
+/// The version of a row's first revision. It is as large as the versions of a real change stream.
 const FIRST_VERSION: u64 = 1_800_000_000_000_000_000;
 
-/// Makes rows. A row has a number, which gives its key, and a revision, which gives its other
-/// values.
+/// Generates the rows of a table. A row has a number, which determines its key, and a revision,
+/// which determines its other values.
 #[derive(Debug)]
 pub(crate) struct Table {
-    pub schema: Arc<Schema>,
+    pub(crate) schema: Arc<Schema>,
     key_columns: Schema,
     config: TableConfig,
-    /// The config's own records.
+    /// The records from the config's `input`, which supply the rows' values if there are any.
     templates: Vec<Row>,
     numbers: Mutex<Numbers>,
 }
 
-/// The numbers are dense, so that they rarely meet those of an earlier run.
+/// Hands out row numbers. They are consecutive, so that they rarely collide with those of an
+/// earlier run.
 #[derive(Debug)]
 struct Numbers {
     next: u64,
+    /// The row number that each record id has received.
     of_records: BTreeMap<(SplitId, u64), u64>,
 }
 
@@ -43,12 +45,15 @@ struct Numbers {
 pub(crate) struct Row(Vec<(String, String)>);
 
 impl Table {
-    /// `seed` chooses the keys of this run.
+    /// Creates the generator. `own` holds the config's records, and `seed` chooses the keys of this
+    /// run.
     pub(crate) fn new(config: TableConfig, own: &[Bytes], seed: u32) -> Self {
         let has_only_a_key = own.is_empty() && !config.types.has_values();
-        let orders = order_columns()
-            .into_iter()
-            .filter(|column| has_only_a_key && config.types.get(&column.name).is_none());
+        let mut orders = Vec::new();
+        if has_only_a_key {
+            orders.extend(order_columns());
+        }
+        orders.retain(|column| config.types.get(&column.name).is_none());
         let added = |name: &str, kind| Column {
             metadata: true,
             ..Column::new(name, kind)
@@ -71,15 +76,13 @@ impl Table {
             next: u64::from(seed % FIRST_KEYS),
             of_records: BTreeMap::new(),
         });
-        let (key_columns, templates) = (
-            schema
-                .columns()
-                .iter()
-                .filter(|column| column.key)
-                .cloned()
-                .collect(),
-            own.iter().map(|record| Row::read(record)).collect(),
-        );
+        let key_columns = schema
+            .columns()
+            .iter()
+            .filter(|column| column.key)
+            .cloned()
+            .collect();
+        let templates = own.iter().map(|record| Row::read(record)).collect();
         Self {
             schema: schema.into(),
             key_columns,
@@ -97,7 +100,8 @@ impl Table {
         self.config.version.is_some()
     }
 
-    /// The version of a change. Without versions, all have the same.
+    /// The version of a change. Without a version column it is always `None`, so that all changes
+    /// compare as equal.
     pub(crate) fn version_of(&self, change: &[u8]) -> Option<u64> {
         let name = self.config.version.as_ref()?;
         Row::read(change)
@@ -113,7 +117,7 @@ impl Table {
         self.key_columns.columns().iter()
     }
 
-    /// The columns beside the key and the host's own.
+    /// The value columns: those that belong neither to the key nor to the host's metadata.
     pub(crate) fn others(&self) -> impl Iterator<Item = &Column> {
         self.schema
             .columns()
@@ -121,7 +125,7 @@ impl Table {
             .filter(|column| !column.key && !column.metadata)
     }
 
-    /// The form of a change's key.
+    /// The normalized key of a change.
     pub(crate) fn key_of(&self, change: &[u8]) -> Option<String> {
         typed::row(&self.key_columns, change)
     }
@@ -131,7 +135,8 @@ impl Table {
         self.templates.len() != 1
     }
 
-    /// Every column that a record of the suite may have, except for the host's own.
+    /// The columns to compare at the target: all that a test record may have, except for the host's
+    /// metadata.
     pub(crate) fn compared(&self, refused: &Row) -> Schema {
         let fields = self
             .templates
@@ -159,7 +164,7 @@ impl Table {
             .collect()
     }
 
-    /// The schema after the source has got another column.
+    /// The table's schema with `column` added, as after a schema change at the source.
     pub(crate) fn schema_with(&self, column: &Column) -> Arc<Schema> {
         Arc::new(
             self.schema
@@ -171,14 +176,14 @@ impl Table {
         )
     }
 
-    /// A number that no row has had.
+    /// Returns a row number that has not been used in this run.
     pub(crate) fn new_number(&self) -> u64 {
         let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
         numbers.next += 1;
         numbers.next
     }
 
-    /// Each record is a row of its own, and the same one in a replay.
+    /// The row for a record id. Each id gets a key of its own, and the same row again in a replay.
     pub(crate) fn record(&self, split: &SplitId, record: u64) -> Bytes {
         let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
         let Numbers { next, of_records } = &mut *numbers;
@@ -191,6 +196,7 @@ impl Table {
         self.upsert(number, 0).bytes()
     }
 
+    /// An insert or update of the row `number`, with the values of `revision`.
     pub(crate) fn upsert(&self, number: u64, revision: u64) -> Row {
         let varied = number + revision;
         let row = match self
@@ -211,7 +217,7 @@ impl Table {
         self.complete(row, number, revision, false)
     }
 
-    /// A delete has only the key, as a tombstone does.
+    /// A delete that has only the row's key, like a Kafka tombstone.
     pub(crate) fn delete(&self, number: u64, revision: u64) -> Row {
         self.complete(Row::default(), number, revision, true)
     }
@@ -221,6 +227,7 @@ impl Table {
         self.upsert(number, revision).with(DELETED, "true")
     }
 
+    /// Adds the key, the delete flag and the version to a row's values.
     fn complete(&self, row: Row, number: u64, revision: u64, is_delete: bool) -> Row {
         let key = self
             .key()
@@ -241,7 +248,7 @@ impl Table {
 }
 
 impl Row {
-    /// A record that is no JSON object has no fields.
+    /// Parses a JSON record. Anything but a JSON object gives a row without fields.
     pub(crate) fn read(record: &[u8]) -> Self {
         Self(
             json::members(record)
@@ -260,7 +267,7 @@ impl Row {
         self
     }
 
-    /// With the fields of another row in the place of its own.
+    /// Sets every field that `other` has to its value in `other`.
     pub(crate) fn with_all(self, other: &Self) -> Self {
         other
             .0
@@ -285,7 +292,7 @@ impl Row {
     }
 }
 
-/// Those of the generated orders, without their id.
+/// The columns of the generated orders, without their id.
 fn order_columns() -> [Column; 5] {
     [
         Column::new("customer", Type::String),

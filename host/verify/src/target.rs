@@ -9,21 +9,21 @@ use weir_config::verify::VerifyConfig;
 use weir_engine::Grants;
 use weir_pipeline::clock;
 
-use super::answer::{Checked, Halt, Trouble};
-use super::canonical::Spelling;
-use super::contents::{self, Lines, Mismatch};
-use super::journal::Expected;
-use super::program::Program;
+use crate::answer::{Checked, Halt, Trouble};
+use crate::canonical::Spelling;
 use crate::codes;
+use crate::contents::{self, Lines, Mismatch};
+use crate::journal::Expected;
+use crate::program::Program;
 
 /// How long records may take to become visible after a commit. Some targets publish with a delay.
 const PUBLISH_LIMIT: Duration = Duration::from_secs(10);
-/// The polling interval during that wait.
+/// The polling interval while the suite waits for committed records to become visible.
 const PUBLISH_PAUSE: Duration = Duration::from_millis(100);
-/// A snapshot stops descending after this many files.
+/// A snapshot of the granted folders enters no further folder once it has this many files.
 const MAX_FILES: usize = 100_000;
 
-/// The commands that show the target's records.
+/// Inspects the target's records through the user's `count` and `read` commands.
 #[derive(Debug)]
 pub(crate) struct Target {
     count: Option<Program>,
@@ -33,7 +33,8 @@ pub(crate) struct Target {
     kept: Mutex<Option<View>>,
 }
 
-/// What the commands printed at one time.
+/// The output of the `count` and `read` commands at one moment. A field is `None` if its command is
+/// not configured.
 #[derive(Debug, Default)]
 pub(crate) struct View {
     count: Option<u64>,
@@ -51,7 +52,7 @@ impl Target {
         }
     }
 
-    /// Whether there is any command.
+    /// Whether the user has configured a `count` or a `read` command.
     pub(crate) fn is_seen(&self) -> bool {
         self.count.is_some() || self.is_read()
     }
@@ -60,7 +61,8 @@ impl Target {
         self.read.is_some()
     }
 
-    /// The view that a case starts from.
+    /// The target's state at the start of a case. The last view of the previous case is reused if
+    /// there is one.
     pub(crate) async fn at_start(&self) -> Result<View, Trouble> {
         let kept = self
             .kept
@@ -77,7 +79,8 @@ impl Target {
         *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = Some(view);
     }
 
-    /// Requires that the target has gained these records. Waits while some are only missing.
+    /// Requires that the target has gained the expected records since `before`. Waits up to
+    /// `PUBLISH_LIMIT` while the target may only be slow.
     pub(crate) async fn require(
         &self,
         before: &View,
@@ -86,7 +89,8 @@ impl Target {
     ) -> Checked<View> {
         let deadline = clock::now() + PUBLISH_LIMIT;
         loop {
-            let (is_last, now) = (clock::now() >= deadline, self.view().await?);
+            let is_last = clock::now() >= deadline;
+            let now = self.view().await?;
             let lines = before.lines.as_ref().zip(now.lines.as_ref());
             let lines = lines
                 .and_then(|(before, now)| contents::compare(&self.spelling, expected, before, now));
@@ -100,7 +104,7 @@ impl Target {
             else {
                 return Ok(now);
             };
-            // A slow copy of a table still shows old rows.
+            // A copy of a table is polled on any mismatch, because a slow one still shows old rows.
             if is_last || !(mismatch.may_heal || expected.are_rows) {
                 return Err(Halt::found(
                     format!("the {what} that the target shows {when}"),
@@ -139,7 +143,7 @@ fn compare_counts(expected: &Expected, before: u64, now: u64) -> Option<Mismatch
     })
 }
 
-/// The files in the granted folders that may be written, with size and time of change.
+/// The files in the writable granted folders, each with its size and modification time.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Snapshot(BTreeMap<PathBuf, (u64, Option<SystemTime>)>);
 
@@ -159,13 +163,12 @@ impl Snapshot {
                 if about.is_dir() {
                     folders.push(entry.path());
                 }
-                files.insert(
-                    entry.path(),
-                    (
-                        about.len(),
-                        about.modified().ok().filter(|_| about.is_file()),
-                    ),
-                );
+                let modified = if about.is_file() {
+                    about.modified().ok()
+                } else {
+                    None
+                };
+                files.insert(entry.path(), (about.len(), modified));
             }
             if files.len() > MAX_FILES {
                 break;

@@ -7,8 +7,8 @@ use weir_ledger::Rights;
 use weir_protocol::{LedgerId, SinkId, SplitId};
 use weir_records::{Format, Framing, Profile};
 
-use super::cases::{LONGEST_NAME, all, deferred};
-use super::samples::{Room, Samples};
+use crate::cases::{LONGEST_NAME, all, deferred};
+use crate::samples::{Room, Samples};
 
 fn rights(pipeline: &str) -> Rights {
     Rights::new(

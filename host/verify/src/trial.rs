@@ -8,44 +8,50 @@ use std::time::Duration;
 
 use weir_ledger::{Claim, Rights};
 use weir_pipeline::clock;
+use weir_pipeline::codes::INTERNAL;
 use weir_protocol::{Lane, LedgerId, PipelineId, SplitId, Verdict};
 use weir_records::{Batch, Bounds, Framing, Guarantee, Role, Size};
 
-use super::answer::{Checked, Halt, Kind, Said, Trouble};
-use super::bench::Bench;
-use super::journal::Journal;
-use super::samples::Room;
-use super::subject::Subject;
-use super::table::Table;
-use super::target::View;
-use crate::codes;
+use crate::answer::{Checked, Halt, Kind, Said, Trouble};
+use crate::bench::Bench;
+use crate::journal::Journal;
+use crate::samples::Room;
+use crate::subject::Subject;
+use crate::table::Table;
+use crate::target::View;
 
 pub(crate) use offering::Fate;
 pub(crate) use sending::Part;
 
-/// Batches in an epoch, where a case does not ask for more.
+/// The number of batches in an ordinary epoch of a case.
 pub(crate) const BATCHES: u32 = 3;
-/// Records in such a batch.
+/// The number of records in an ordinary batch of a case.
 pub(crate) const RECORDS: u32 = 5;
-/// Records of the epoch that shows how often a plugin waits for its target.
+/// The number of records that are written to measure how often a plugin waits for its target.
 const PROBE_RECORDS: u32 = 128;
-/// The syncs or round trips that a case with large epochs may cost such a plugin.
+/// The budget of disk syncs or network round trips for a case with large epochs. It applies to a
+/// plugin that waits for its target after each record.
 const MAX_WAITS: u32 = 4096;
-/// The default pipeline name.
+/// The name of the test pipeline, unless a case renames it.
 const PIPELINE: &str = "verify";
 
+/// The state of one running case. A case opens its instances and gets its labels and records here.
 #[derive(Debug)]
 pub(crate) struct Trial {
     pub(crate) bench: Arc<Bench>,
     pipeline: PipelineId,
+    /// A private ledger in memory, which issues labels and permits.
     rights: Rights,
-    /// New in each case and run, so that no record has the id of an earlier one.
+    /// The case's split. Its name is random, so that no record has the id of one from an earlier
+    /// case or run.
     split: SplitId,
     /// What the target showed before the case.
     before: View,
     journal: Journal,
     next_record: u64,
+    /// The number of instances that the case has opened.
     opened: u32,
+    /// All transactions of the case, so that they can be aborted if it fails.
     claims: Vec<Claim>,
     notes: Vec<String>,
 }
@@ -53,9 +59,9 @@ pub(crate) struct Trial {
 /// A prepared transaction.
 #[derive(Clone, Debug)]
 pub(crate) struct Ready {
-    pub claim: Claim,
-    pub handle: Vec<u8>,
-    /// Whether the journal has its commit.
+    pub(crate) claim: Claim,
+    pub(crate) handle: Vec<u8>,
+    /// Whether the journal already lists this transaction as committed.
     tallied: bool,
 }
 
@@ -70,7 +76,7 @@ impl Ready {
 }
 
 impl Trial {
-    /// Notes what the target shows.
+    /// Starts a case, and records what the target shows before it.
     pub(crate) async fn new(bench: Arc<Bench>) -> Result<Self, Trouble> {
         let before = bench.target.at_start().await?;
         let (pipeline, rights) = rights(&bench, PIPELINE)?;
@@ -90,7 +96,7 @@ impl Trial {
         })
     }
 
-    /// The case's split, or with a suffix another one that no other case has.
+    /// The case's split, or with a non-empty `suffix` a further split that no other case uses.
     pub(crate) fn split(&self, suffix: &str) -> Checked<SplitId> {
         Ok(split(format!("{}{suffix}", self.split.as_str()))?)
     }
@@ -136,7 +142,8 @@ impl Trial {
         }
     }
 
-    /// Skips the case unless the records are rows with types, and the suite can see them.
+    /// Returns the generator of typed rows. Skips the case if the config has no `types`, or if the
+    /// suite cannot inspect the target.
     pub(crate) fn table(&self) -> Checked<Arc<Table>> {
         self.needs_a_view()?;
         self.bench.samples.table().cloned().map_or_else(
@@ -145,7 +152,8 @@ impl Trial {
         )
     }
 
-    /// The same, with a key.
+    /// Returns the generator of upserts and deletes. Skips the case if the config has no `types`
+    /// with a key, or if the suite cannot inspect the target.
     pub(crate) fn copy(&self) -> Checked<Arc<Table>> {
         self.needs_a_view()?;
         self.bench.samples.copy().cloned().map_or_else(
@@ -190,7 +198,7 @@ impl Trial {
         ))
     }
 
-    /// A writer of lane 0.
+    /// Opens a writer of lane 0.
     pub(crate) async fn writer(&mut self) -> Checked<Subject> {
         self.open(Role::Writer, Lane(0)).await
     }
@@ -199,7 +207,7 @@ impl Trial {
         self.open(Role::Committer, Lane(0)).await
     }
 
-    /// The transaction of the next epoch in lane 0.
+    /// Starts the next epoch, and returns its transaction in lane 0.
     pub(crate) fn claim(&mut self) -> Checked<Claim> {
         self.claim_of(Lane(0))
     }
@@ -211,7 +219,7 @@ impl Trial {
             .ok_or_else(|| bug("an epoch without this lane"))
     }
 
-    /// The transactions of the next epoch, one per lane.
+    /// Starts the next epoch, and returns its transactions, one per lane.
     pub(crate) fn claims_of_all_lanes(&mut self) -> Checked<Vec<Claim>> {
         let claims = self.rights.claim(&self.bench.id)?;
         self.claims.extend(claims.iter().cloned());
@@ -236,7 +244,7 @@ impl Trial {
         batches
     }
 
-    /// A batch of the next records, or fewer if they do not fit.
+    /// A batch of the next `records` records, or of fewer if the profile's limits require that.
     pub(crate) fn batch(&mut self, records: u32, framing: Framing) -> Batch {
         let room = Room::of(&self.bench.profile);
         let batch = self
@@ -247,8 +255,9 @@ impl Trial {
         batch
     }
 
-    /// The most records in each of so many batches that keep a case quick. That is a full batch,
-    /// unless the plugin waits for its target after each record. It delivers a few to find out.
+    /// The number of records per batch with which a case of `batches` batches stays quick. That is
+    /// a full batch, unless the plugin waits for its target after each record. To find out, this
+    /// function delivers `PROBE_RECORDS` records.
     pub(crate) async fn affordable(&mut self, batches: u32) -> Checked<u32> {
         let waits = if self.bench.plugin.is_deferred() {
             self.waits_of_a_part().await?
@@ -265,8 +274,10 @@ impl Trial {
         })
     }
 
+    /// Commits `PROBE_RECORDS` records, and returns how often the writer waited for its target.
     async fn waits_of_an_epoch(&mut self) -> Checked<u32> {
-        let (mut writer, mut committer) = (self.writer().await?, self.committer().await?);
+        let mut writer = self.writer().await?;
+        let mut committer = self.committer().await?;
         let probe = self.batches(1, PROBE_RECORDS);
         writer.plan(None);
         let mut ready = self.prepare_these(&mut writer, &probe).await?;
@@ -284,13 +295,13 @@ impl Trial {
         first
     }
 
-    /// A prepared transaction of the next epoch with a few records.
+    /// Writes and prepares a transaction of the next epoch, with a few new records.
     pub(crate) async fn prepare(&mut self, writer: &mut Subject) -> Checked<Ready> {
         let batches = self.batches(BATCHES, RECORDS);
         self.prepare_these(writer, &batches).await
     }
 
-    /// A prepared transaction of the next epoch with these records.
+    /// Writes and prepares a transaction of the next epoch, with these batches.
     pub(crate) async fn prepare_these(
         &mut self,
         writer: &mut Subject,
@@ -314,7 +325,7 @@ impl Trial {
         .await
     }
 
-    /// Like `commit`, but requires a verdict that satisfies `holds`.
+    /// Commits a prepared transaction with retries, and requires a verdict that satisfies `holds`.
     pub(crate) async fn verdict(
         &mut self,
         committer: &mut Subject,
@@ -340,7 +351,7 @@ impl Trial {
         }
     }
 
-    /// From now on the target has to show these records.
+    /// Marks a transaction as committed in the journal, so that the target must show its records.
     pub(crate) fn tally(&mut self, ready: &mut Ready) {
         if !std::mem::replace(&mut ready.tallied, true) {
             self.journal
@@ -358,7 +369,7 @@ impl Trial {
         subject.undo(claim).await?.ok(&format!("success: {what}"))
     }
 
-    /// An ordinary epoch, from its first call to its commit.
+    /// Writes, prepares and commits an ordinary epoch.
     pub(crate) async fn prepare_and_commit(
         &mut self,
         writer: &mut Subject,
@@ -398,8 +409,9 @@ impl Trial {
         self.bench.target.is_seen()
     }
 
-    /// Checks that the target has gained the committed records, and only such others as the
-    /// plugin's guarantee allows. Always passes without a command.
+    /// Checks that the target has gained the committed records, and no others unless the plugin's
+    /// guarantee allows them. Always passes without a `count` or `read` command. `when` describes
+    /// the moment for the report.
     pub(crate) async fn shows_exactly(&self, when: &str) -> Checked {
         self.view(when).await.map(drop)
     }
@@ -425,14 +437,16 @@ impl Trial {
         if self.guarantee() != Guarantee::Idempotent || batches.is_empty() {
             return Ok(());
         }
-        let (mut writer, mut committer) = (self.writer().await?, self.committer().await?);
+        let mut writer = self.writer().await?;
+        let mut committer = self.committer().await?;
         let mut ready = self.prepare_these(&mut writer, &batches).await?;
         self.commit(&mut committer, &mut ready).await?;
         writer.end().await?;
         committer.end().await
     }
 
-    /// Checks the target a last time. The next case starts from that view.
+    /// Ends a case: replays aborted records if needed, and checks the target a last time. The next
+    /// case starts from that view.
     pub(crate) async fn finish(&mut self) -> Checked {
         self.replay().await?;
         let view = if self.opened == 0 {
@@ -465,7 +479,7 @@ impl Trial {
 
 fn rights(bench: &Bench, pipeline: &str) -> Result<(PipelineId, Rights), Trouble> {
     let pipeline: PipelineId = pipeline.parse().map_err(|error| Trouble {
-        code: codes::INTERNAL,
+        code: INTERNAL,
         message: format!("{error}"),
     })?;
     let rights = Rights::new(
@@ -478,7 +492,7 @@ fn rights(bench: &Bench, pipeline: &str) -> Result<(PipelineId, Rights), Trouble
 
 fn split(name: String) -> Result<SplitId, Trouble> {
     SplitId::try_from(name).map_err(|error| Trouble {
-        code: codes::INTERNAL,
+        code: INTERNAL,
         message: error.to_string(),
     })
 }
@@ -486,7 +500,7 @@ fn split(name: String) -> Result<SplitId, Trouble> {
 pub(crate) fn random<const N: usize>() -> Result<[u8; N], Trouble> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map_err(|error| Trouble {
-        code: codes::INTERNAL,
+        code: INTERNAL,
         message: format!("no randomness: {error}"),
     })?;
     Ok(bytes)
@@ -494,7 +508,7 @@ pub(crate) fn random<const N: usize>() -> Result<[u8; N], Trouble> {
 
 pub(crate) fn bug(what: &str) -> Halt {
     Halt::Trouble(Trouble {
-        code: codes::INTERNAL,
+        code: INTERNAL,
         message: format!("{what}; this is a bug in the suite, please report it"),
     })
 }

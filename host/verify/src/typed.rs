@@ -1,4 +1,5 @@
-//! One spelling for each value of a type, so that rows are compared by value.
+//! Normalizes each value according to its declared type, so that rows are compared by value and not
+//! by how a database client prints them.
 
 use std::collections::BTreeMap;
 
@@ -8,17 +9,18 @@ use weir_formats::types::counts;
 use weir_formats::{Number, Value, json};
 use weir_records::schema::{Schema, Type};
 
-use super::canonical;
+use crate::canonical;
 
-/// The form of a row's columns, without its other fields and its nulls. `None` if the line is no
-/// JSON object.
+/// The normalized form of a row's `columns`, without other fields and without nulls. Returns `None`
+/// if the line is not a JSON object.
 pub(crate) fn row(columns: &Schema, line: &[u8]) -> Option<String> {
     let mut respelled = Vec::new();
     counts::respell(line, columns, None, &mut respelled);
     object(&respelled, |name| Some(columns.get(name)?.kind.as_ref()))
 }
 
-/// `type_of` gives `None` for a member that does not count.
+/// The normalized form of a JSON object. `type_of` returns `None` for a member to ignore, and
+/// `Some(None)` for a member without a type.
 fn object<'t>(
     written: &[u8],
     type_of: impl Fn(&str) -> Option<Option<&'t Type>>,
@@ -32,13 +34,15 @@ fn object<'t>(
     Some(format!("{forms:?}"))
 }
 
-/// A value that its type does not hold has the form of plain JSON.
+/// The normalized form of a value. A value without a type, or one that is invalid for its type, is
+/// normalized as plain JSON.
 fn form(kind: Option<&Type>, written: &str) -> String {
     kind.and_then(|kind| of_type(kind, written))
         .unwrap_or_else(|| canonical::of_json(written))
 }
 
-/// A client may print any value as text.
+/// The normalized form of a value of the type `kind`, or `None` if the value is invalid for it. A
+/// database client may print any value as a string.
 fn of_type(kind: &Type, written: &str) -> Option<String> {
     let text = match json::value(written)? {
         Value::Missing | Value::Null => return None,
@@ -99,15 +103,16 @@ fn of_type(kind: &Type, written: &str) -> Option<String> {
     }
 }
 
-/// MongoDB's clients print a scalar as `{"$numberLong": "1"}`, and bytes as
-/// `{"$binary": {"base64": …}}`.
+/// Takes a value out of MongoDB's Extended JSON, which prints a scalar as `{"$numberLong": "1"}`
+/// and bytes as `{"$binary": {"base64": …}}`.
 fn unwrapped<'w>(kind: &Type, nested: &'w str) -> Option<&'w str> {
     let (name, inner) = json::members(nested.as_bytes()).ok()?.next()?;
     (!kind.is_nested() && *kind != Type::Json && (name.starts_with('$') || name == "base64"))
         .then_some(inner)
 }
 
-/// A number that is too large for its type must not equal an infinity.
+/// Whether `text` parsed without overflow. A number that is too large for its type must not equal
+/// an infinity.
 fn is_as_written(float: f64, text: &str) -> bool {
     float.is_finite() || !text.contains(|letter: char| letter.is_ascii_digit())
 }
@@ -116,8 +121,8 @@ fn hex(digits: Option<&str>) -> Option<Vec<u8>> {
     HEXLOWER_PERMISSIVE.decode(digits?.as_bytes()).ok()
 }
 
-/// A time without a zone counts as UTC, and a date as its midnight. A number counts milliseconds
-/// since 1970.
+/// The normalized form of a date or time. A time without a zone counts as UTC, a date as its
+/// midnight, and a number as milliseconds since 1970.
 fn time(text: &str) -> Option<String> {
     let counted = || Parts::from_number(text.as_bytes(), Some(Unit::Milliseconds)).ok();
     let parts = counted().or_else(|| Parts::parse(text.as_bytes()))?;

@@ -1,23 +1,23 @@
-//! The limits of a verification, for the last lines of its report.
+//! Lists what a run of the suite could not test, for the last lines of its report.
 
 use serde::Serialize;
 use weir_records::Guarantee;
 use weir_records::schema::Wanted;
 
-use super::bench::Bench;
-use super::cases::refusing;
+use crate::bench::Bench;
+use crate::cases::refusing;
 
 /// Something that a passing plugin may still get wrong.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Unchecked {
-    /// The behaviour.
+    /// The behaviour that was not tested.
     pub what: String,
-    /// The reason, and the remedy if there is one.
+    /// Why the behaviour was not tested, and how to enable the test if that is possible.
     pub why: String,
 }
 
 impl Unchecked {
-    /// From the two halves of a sentence.
+    /// Takes the two halves of the report's line "not checked: `what`, because `why`".
     pub fn new(what: impl Into<String>, why: impl Into<String>) -> Self {
         Self {
             what: what.into(),
@@ -26,11 +26,13 @@ impl Unchecked {
     }
 }
 
-/// The limits that follow from the plugin and its config, whichever cases run.
+/// What the suite cannot test with this plugin and config, whichever cases run.
 pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
-    let (profile, guarantee) = (&bench.profile, bench.plugin.description().guarantee);
+    let profile = &bench.profile;
+    let guarantee = bench.plugin.description().guarantee;
     let copy = bench.samples.copy();
     let may_be_a_table = bench.plugin.needs_ordered_epochs() || profile.schemas != Wanted::Nothing;
+    // Each row has a condition, what stays unchecked under that condition, and why.
     let rows = [
         (
             !bench.target.is_seen(),

@@ -1,5 +1,5 @@
-//! Sinks that get rows with types. A value arrives unchanged, or the plugin says that it has not
-//! taken it.
+//! Cases for sinks that get typed rows. Each value must arrive unchanged, or the plugin must report
+//! that it has not taken the value.
 
 use weir_records::Batch;
 use weir_records::schema::{Column, Type};
@@ -12,7 +12,8 @@ use crate::table::{Row, Table};
 use crate::trial::{Fate, Trial};
 
 pub(super) async fn a_table_takes_a_new_column_or_says_why_not(trial: &mut Trial) -> Checked {
-    let (table, column) = (trial.table()?, values::new_column());
+    let table = trial.table()?;
+    let column = values::new_column();
     let [untouched, updated, new] = [(); 3].map(|()| table.new_number());
     apply(
         trial,
@@ -39,7 +40,8 @@ pub(super) async fn a_table_takes_a_new_column_or_says_why_not(trial: &mut Trial
         .await
 }
 
-/// Each value goes alone: into a column of the config that has its type, or else into a new one.
+/// Writes each edge value in an epoch of its own. The value goes into a configured column of its
+/// type, or into a new column if there is none.
 pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) -> Checked {
     let table = trial.table()?;
     let texts = AWKWARD
@@ -53,7 +55,8 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
         value,
         is_valid: true,
     });
-    let (mut left_out, mut first_reason) = (Vec::new(), None);
+    let mut left_out = Vec::new();
+    let mut first_reason = None;
     for Edge {
         kind,
         value,
@@ -75,7 +78,7 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
         let fate = offer(trial, &table, &column, [row])
             .await
             .map_err(|halt| halt.after(&format!("the suite wrote {what}")))?;
-        if let Some(reason) = fate.objection().filter(|_| is_valid) {
+        if is_valid && let Some(reason) = fate.objection() {
             first_reason.get_or_insert_with(|| reason.to_owned());
             left_out.push(format!("`{kind}`"));
         }
@@ -93,6 +96,7 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
     Ok(())
 }
 
+/// Writes `rows` in one epoch, under a schema that includes `column`.
 async fn offer(
     trial: &mut Trial,
     table: &Table,

@@ -1,4 +1,5 @@
-//! Sinks that keep a copy of a table. The last change of a key decides what the target shows.
+//! Cases for sinks that keep a copy of a table through upserts and deletes. The last change of a
+//! key decides what the target shows.
 
 use std::time::Duration;
 
@@ -12,8 +13,8 @@ use crate::answer::{Checked, Halt};
 use crate::table::{Row, Table, values};
 use crate::trial::{RECORDS, Trial};
 
-/// The changes that each key gets in the cases about order. Each mix of upserts and deletes has a
-/// key.
+/// The number of changes that each key gets in the cases about order. There is one key for each
+/// sequence of upserts and deletes of this length.
 const STEPS: u64 = 3;
 /// The time that a later epoch gets to overtake an earlier one.
 const HEAD_START: Duration = Duration::from_millis(250);
@@ -120,19 +121,19 @@ pub(super) async fn a_copy_keeps_the_order_of_each_key(trial: &mut Trial) -> Che
     Ok(())
 }
 
-/// A host fills a lane's next epoch before the commit, and without `ordered-epochs` also before the
-/// precommit.
+/// Writes a lane's next epoch while the previous one is still ending. A host does so before the
+/// previous commit, and also before the precommit unless the plugin needs `ordered-epochs`.
 pub(super) async fn a_copy_keeps_the_order_of_epochs_that_overlap(trial: &mut Trial) -> Checked {
     let table = trial.copy()?;
     let mut steps = steps(&table);
     let last = steps.pop().unwrap_or_default();
-    let (early, late) = (batches_of(trial, steps.concat()), batches_of(trial, last));
-    let (mut first, mut second, mut committer) = (
-        trial.writer().await?,
-        trial.writer().await?,
-        trial.committer().await?,
-    );
-    let (claim, next_claim) = (trial.claim()?, trial.claim()?);
+    let early = batches_of(trial, steps.concat());
+    let late = batches_of(trial, last);
+    let mut first = trial.writer().await?;
+    let mut second = trial.writer().await?;
+    let mut committer = trial.committer().await?;
+    let claim = trial.claim()?;
+    let next_claim = trial.claim()?;
     let taken = first.write(&claim, &early).await?;
     let is_ordered = trial.bench.plugin.needs_ordered_epochs();
     let ready = if is_ordered {
@@ -140,7 +141,7 @@ pub(super) async fn a_copy_keeps_the_order_of_epochs_that_overlap(trial: &mut Tr
     } else {
         None
     };
-    // The first epoch goes on by itself, because the second may wait for its locks.
+    // The first epoch ends concurrently, because the second one may wait for the first one's locks.
     let ending = async {
         clock::sleep(HEAD_START).await;
         let ready = match ready {
@@ -219,7 +220,8 @@ pub(super) async fn a_copy_ignores_an_older_version(trial: &mut Trial) -> Checke
     if !table.has_versions() {
         return Halt::not_applicable("the config has no `version`");
     }
-    let (together, apart) = (table.new_number(), table.new_number());
+    let together = table.new_number();
+    let apart = table.new_number();
     let rows = [
         table.upsert(together, 2),
         table.upsert(together, 1),
@@ -279,7 +281,8 @@ pub(super) async fn a_copy_keeps_similar_keys_apart(trial: &mut Trial) -> Checke
     Ok(())
 }
 
-/// Pairs of keys, each with the columns that it does not share with an ordinary row.
+/// Pairs of keys that a careless sink confuses, each with a description. A key is given as the
+/// columns in which it differs from an ordinary row.
 fn similar_keys(table: &Table) -> Vec<(&'static str, Row, Row)> {
     let mut pairs = Vec::new();
     for column in table.key() {
@@ -317,6 +320,7 @@ fn similar_keys(table: &Table) -> Vec<(&'static str, Row, Row)> {
     pairs
 }
 
+/// Pairs of values of a key column that are easy to confuse, each with a description.
 fn similar_values(column: &Column, number: u64) -> Vec<(&'static str, String, String)> {
     let neighbours = |what, first: u64| (what, first.to_string(), (first + 1).to_string());
     match column.kind {
@@ -365,8 +369,8 @@ fn similar_values(column: &Column, number: u64) -> Vec<(&'static str, String, St
     }
 }
 
-/// The changes of some new keys, step by step. The bits of a key's index say which of its changes
-/// are deletes.
+/// Makes `STEPS` rounds of changes for some new keys, with one change per key in each round. The
+/// bits of a key's index say which of its changes are deletes.
 fn steps(table: &Table) -> Vec<Vec<Row>> {
     let numbers = new_numbers(table, 1 << STEPS);
     let change = |step: u64, (index, number): (u64, &u64)| {
@@ -385,6 +389,7 @@ fn new_numbers(table: &Table, count: u64) -> Vec<u64> {
     (0..count).map(|_| table.new_number()).collect()
 }
 
+/// Cuts the batches into smaller ones of at most `size` records.
 fn in_pieces(batches: &[Batch], size: u32) -> Vec<Batch> {
     let pieces = |batch: &Batch| {
         let starts = (0..batch.count).step_by(size as usize);
@@ -402,7 +407,8 @@ pub(super) fn batches_of(trial: &mut Trial, rows: impl IntoIterator<Item = Row>)
     )
 }
 
-/// Commits these changes in one epoch, and looks at the target.
+/// Commits these changes in one epoch, and checks the target's rows. `when` describes the moment
+/// for the report.
 pub(super) async fn apply(
     trial: &mut Trial,
     rows: impl IntoIterator<Item = Row>,

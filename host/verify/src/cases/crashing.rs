@@ -1,5 +1,5 @@
-//! Instances die between calls and during them, and answers do not arrive. Other instances must
-//! settle the transactions from the label and handle alone, and then continue.
+//! Cases in which instances crash between or during calls, or answers are lost. Other instances
+//! must commit or abort the transactions from the label and the handle alone, and then continue.
 
 use weir_ledger::Claim;
 
@@ -8,9 +8,10 @@ use crate::interrupt::{Interrupter, Scene};
 use crate::points::Mishap;
 use crate::trial::{self, RECORDS, Trial};
 
-/// Records in each batch of a large transaction. Together they exceed the usual sizes of a part.
+/// The number of records in each batch of a large transaction. Together, the batches exceed the
+/// usual size of one request or file.
 const LARGE_RECORDS: u32 = 4_000;
-/// Batches of an epoch that is broken off.
+/// The largest number of batches that a writer takes before it crashes.
 const BATCHES: usize = 3;
 
 pub(super) async fn an_instance_that_dies_before_the_decision_leaves_nothing_that_an_abort_does_not_take_away(
@@ -28,13 +29,13 @@ pub(super) async fn an_instance_that_dies_before_the_decision_leaves_nothing_tha
     sweep(trial, &left).await
 }
 
-/// The writer dies right after `open`. Its successor must assume that the label was used.
+/// Ends a writer right after `open`, and returns a transaction that it might have begun.
 async fn after_open(trial: &mut Trial) -> Checked<Claim> {
     trial.writer().await?.end().await?;
     trial.claim()
 }
 
-/// The writer dies after `begin` and `invokes` calls of `invoke`.
+/// Ends a writer after `begin` and `invokes` calls of `invoke`, and returns its transaction.
 async fn after_invokes(trial: &mut Trial, invokes: usize) -> Checked<Claim> {
     let mut writer = trial.writer().await?;
     let claim = trial.claim()?;
@@ -44,8 +45,8 @@ async fn after_invokes(trial: &mut Trial, invokes: usize) -> Checked<Claim> {
     Ok(claim)
 }
 
-/// Aborts the transactions, and again once no late request can arrive, as a host does. Then new
-/// instances write an epoch.
+/// Aborts the transactions in `left` as a host does: at once, and again when no late request can
+/// arrive. Then checks the target, and that new instances can commit an epoch.
 pub(super) async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
     let mut committer = trial.committer().await?;
     for claim in left {
@@ -119,8 +120,8 @@ pub(super) async fn a_commit_whose_answer_was_lost_is_settled_by_another_instanc
     let large = trial.affordable(trial::BATCHES).await?.min(LARGE_RECORDS);
     let mut interrupter = Interrupter::new(trial, Mishap::Death).await?;
     let writes = interrupter.at_each_point(Scene::Commit).await?;
-    // A commit that writes nothing has no parts, and one that writes for each record has shown
-    // them.
+    // A large transaction shows new points only if the commit writes in chunks. A commit that
+    // writes nothing has none, and one that writes once per record has already shown them.
     if (1..trial::BATCHES * RECORDS).contains(&writes) {
         interrupter
             .at_new_points(Scene::LargeCommit(large), writes)

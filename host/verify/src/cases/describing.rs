@@ -1,4 +1,4 @@
-//! A plugin's description, and its behaviour before the first transaction.
+//! Cases about a plugin's description, and about its behaviour before the first transaction.
 
 use std::collections::BTreeSet;
 
@@ -44,6 +44,7 @@ pub(super) async fn the_description_is_sound(trial: &mut Trial) -> Checked {
     }
 }
 
+/// Requires a config schema that is a valid JSON Schema and describes an object.
 pub(crate) fn sound_schema(schema: &serde_json::Value) -> Checked {
     if let Err(error) = jsonschema::meta::validate(schema) {
         return broken(
@@ -73,6 +74,7 @@ pub(super) async fn a_repeated_describe_gives_the_same_answer(trial: &mut Trial)
     same_descriptions(bench.plugin.description(), again)
 }
 
+/// Requires that two further answers to `describe`, from another instance, equal the first.
 pub(crate) fn same_descriptions<D: PartialEq + Serialize>(
     first: &D,
     again: Result<[D; 2], PluginError>,
@@ -190,8 +192,8 @@ pub(super) async fn a_sender_changes_nothing_in_open(trial: &mut Trial) -> Check
     unchanged_by(trial, Role::Probe).await
 }
 
-/// Opening and ending an instance leaves the granted folders and the number of records as they
-/// were.
+/// Requires that opening and closing an instance in `role` changes neither the granted folders nor
+/// the target's records.
 async fn unchanged_by(trial: &mut Trial, role: Role) -> Checked {
     let grants = trial.bench.sink.grants.clone();
     let before = Snapshot::take(&grants);

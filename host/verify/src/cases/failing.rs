@@ -1,5 +1,5 @@
-//! Writes do not reach the target. A plugin may retry them or fail, but must not report success
-//! without the records. Only the target can show that.
+//! Cases in which writes do not reach the target. A plugin may retry them or fail, but must not
+//! report success without the records. These cases need a `read` or `count` command.
 
 use super::crashing::sweep;
 use super::keys::interrupted;

@@ -1,4 +1,5 @@
-//! Commits with wrong handles: damaged ones, random ones, and those of other transactions.
+//! Cases that commit with a wrong handle: a damaged one, a random one, or that of another
+//! transaction.
 
 use weir_protocol::{MAX_HANDLE_BYTES, Verdict};
 
@@ -6,7 +7,7 @@ use crate::answer::{Checked, Halt, Kind};
 use crate::subject::Subject;
 use crate::trial::{RECORDS, Ready, Trial, random};
 
-/// Length of a handle of random bytes.
+/// The length of the handle that consists of random bytes.
 const RANDOM_BYTES: usize = 48;
 
 pub(super) async fn a_handle_that_is_not_the_transactions_own_commits_nothing(
@@ -30,7 +31,7 @@ pub(super) async fn a_handle_that_is_not_the_transactions_own_commits_nothing(
     writer.end().await
 }
 
-/// Invalid handles to try instead of `own`.
+/// Invalid handles to try in place of a transaction's `own` handle, each with a description.
 fn garbage(own: &[u8], random: &[u8]) -> [(&'static str, Vec<u8>); 5] {
     [
         ("an empty handle", Vec::new()),

@@ -1,4 +1,5 @@
-//! A deferred sink's key counts once, however it is repeated. Only the target can show that.
+//! Cases about the idempotency keys of a deferred sink: a part must take effect once, however its
+//! key is repeated. These cases need a `read` or `count` command.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,15 +13,17 @@ use crate::points::Mishap;
 use crate::subject::Subject;
 use crate::trial::{Part, RECORDS, Trial};
 
-/// Records of the large part that is interrupted. They exceed the usual sizes of a request.
+/// The number of records in the large part that is interrupted. The part exceeds the usual size of
+/// one request.
 const LARGE_RECORDS: u32 = 12_000;
-/// That part is sent about this many times.
+/// Roughly how often a case sends the large part, for estimating the case's cost.
 const LARGE_SENDS: u32 = 12;
 
-/// The repeat comes at once, and again after another part.
+/// Repeats a key immediately, and again after another part.
 pub(super) async fn a_sender_repeats_a_key_without_effect(trial: &mut Trial) -> Checked {
     trial.needs_a_view()?;
-    let (first, second) = (trial.part(RECORDS)?, trial.part(RECORDS)?);
+    let first = trial.part(RECORDS)?;
+    let second = trial.part(RECORDS)?;
     let mut sender = trial.committer().await?;
     for part in [&first, &first, &second, &first] {
         sender.deliver(part).await?;
@@ -50,10 +53,12 @@ pub(super) async fn a_sender_counts_a_key_once_that_two_instances_send_at_once(
     trial.needs_a_view()?;
     let mut senders = [trial.committer().await?, trial.committer().await?];
     for _ in 0..RACES {
-        let (part, barrier) = (trial.part(RECORDS)?, Arc::new(Barrier::new(senders.len())));
+        let part = trial.part(RECORDS)?;
+        let barrier = Arc::new(Barrier::new(senders.len()));
         let [one, other] =
             senders.map(|sender| tokio::spawn(deliver_at(barrier.clone(), sender, part.clone())));
-        let (one, other) = (one.await.map_err(died)?, other.await.map_err(died)?);
+        let one = one.await.map_err(died)?;
+        let other = other.await.map_err(died)?;
         senders = [one?, other?];
         trial
             .shows_exactly("after two instances sent a key at once")
@@ -71,7 +76,8 @@ async fn deliver_at(barrier: Arc<Barrier>, mut sender: Subject, part: Part) -> C
     Ok(sender)
 }
 
-/// After a rewind, a host sends records with the same ids and values.
+/// Sends equal records under new keys, as a host does after a rewind. The target must not
+/// deduplicate them.
 pub(super) async fn a_sender_delivers_equal_records_under_a_new_key_again(
     trial: &mut Trial,
 ) -> Checked {
@@ -100,6 +106,7 @@ pub(super) async fn a_sender_whose_answer_is_dropped_loses_and_doubles_nothing(
     interrupted(trial, Mishap::DroppedAnswer).await
 }
 
+/// Injects a fault at each point of `send`, and then at a few points of a large part.
 pub(super) async fn interrupted(trial: &mut Trial, mishap: Mishap) -> Checked {
     trial.needs_a_view()?;
     let large = trial.affordable(LARGE_SENDS).await?.min(LARGE_RECORDS);
@@ -111,7 +118,8 @@ pub(super) async fn interrupted(trial: &mut Trial, mishap: Mishap) -> Checked {
     interrupter.end().await.map(drop)
 }
 
-/// The host cannot know whether a part was sent before its crash. This one was not.
+/// After a crash, a host cannot know whether a part was sent, and tells the plugin that it may have
+/// been. This case says so about a part that was never sent.
 pub(super) async fn a_sender_delivers_a_part_that_may_have_been_sent_or_answers_unknown(
     trial: &mut Trial,
 ) -> Checked {

@@ -1,4 +1,4 @@
-//! Memory and time.
+//! Cases about a plugin's use of memory and time.
 
 use std::time::Duration;
 
@@ -7,27 +7,29 @@ use crate::samples::Room;
 use crate::subject::Subject;
 use crate::trial::Trial;
 
-/// Epochs before the first measurement, so that the plugin can allocate its buffers.
+/// The number of epochs before memory is first measured, so that the plugin can allocate its
+/// buffers.
 const WARM_UP_EPOCHS: u32 = 4;
-/// Epochs between the two measurements.
+/// The number of epochs in the first round of measurement.
 const EPOCHS: u32 = 12;
-/// Full batches in each.
+/// The number of full batches in each epoch of the case with many epochs.
 const BATCHES: u32 = 2;
-/// Full batches of a long epoch before the first measurement.
+/// The number of full batches in the long epoch before memory is first measured.
 const WARM_UP_BATCHES: u32 = 8;
-/// Batches between the two measurements.
+/// The number of batches of the long epoch in the first round of measurement.
 const LONG_BATCHES: u32 = 24;
-/// Full parts before the first measurement.
+/// The number of full parts before a sender's memory is first measured.
 const WARM_UP_PARTS: u32 = 4;
-/// Parts between two measurements.
+/// The number of parts in the first round of measurement.
 const PARTS: u32 = 32;
-/// The lengths of the rounds that a plugin gets to show flat memory. A collector may start only
-/// after many small batches, but a leak grows in every round. They double, so that a buffer that
-/// doubles grows in each, too.
+/// The relative lengths of the rounds in which a plugin can show that its memory has stopped
+/// growing. A garbage collector may start only after many small batches, but a leak grows in every
+/// round. The lengths double, so that a buffer that grows by doubling also grows in each round.
 const ROUNDS: [u32; 4] = [1, 2, 4, 8];
-/// Growth beyond this size ends a case after its second round.
+/// If memory has grown by more than this after the second round, the case fails without further
+/// rounds.
 const GARBAGE_BYTES: usize = 32 * 1024 * 1024;
-/// Growth up to this size may be uncollected garbage.
+/// Memory growth up to this size in one round is tolerated, because it may be uncollected garbage.
 const NOISE_BYTES: usize = 2 * 1024 * 1024;
 
 pub(super) async fn memory_does_not_grow_with_the_number_of_epochs(trial: &mut Trial) -> Checked {
@@ -121,7 +123,7 @@ pub(super) async fn a_sender_does_not_grow_with_the_number_of_parts(trial: &mut 
     }
 }
 
-/// Sends so many parts, and returns their size in bytes.
+/// Sends `count` parts of `records` records each, and returns their total size in bytes.
 async fn parts(
     trial: &mut Trial,
     sender: &mut Subject,
@@ -137,7 +139,8 @@ async fn parts(
     Ok(sent)
 }
 
-/// The records in each of so many batches: as many as the profile allows, if that is quick.
+/// The number of records per batch for a case that writes `batches` batches. That is a full batch
+/// unless the plugin is too slow, in which case the report lists `what` as unchecked.
 async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u32> {
     let records = trial.affordable(batches).await?;
     if records < Room::of(&trial.bench.profile).records {
@@ -152,11 +155,13 @@ async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u
     Ok(records)
 }
 
-/// Watches an instance's memory, round by round.
+/// Tracks the growth of an instance's memory from round to round.
 struct Watch {
+    /// The instance's memory before the first round, in bytes.
     first: usize,
+    /// The instance's memory after the latest round, in bytes.
     last: usize,
-    /// The bytes of all rounds so far.
+    /// The bytes of records written in all rounds so far.
     written: usize,
     rounds: std::slice::Iter<'static, u32>,
 }
@@ -171,7 +176,8 @@ impl Watch {
         }
     }
 
-    /// The length of the next round. Fails if the memory has grown in too many.
+    /// The relative length of the next round. Fails if no round is left, or if the growth exceeds
+    /// `GARBAGE_BYTES` after two rounds. `over` describes the workload for the report.
     fn next_round(&mut self, over: &str) -> Checked<u32> {
         let grown = self.last - self.first;
         match self.rounds.next() {
@@ -194,14 +200,16 @@ impl Watch {
         }
     }
 
-    /// Whether the round's growth was at most half of the bytes written, or `NOISE_BYTES`.
+    /// Ends a round. Returns whether memory grew by at most half of the bytes `written`, or by at
+    /// most `NOISE_BYTES`.
     fn is_flat(&mut self, subject: &Subject, written: usize) -> bool {
         let grown = subject.memory_bytes().saturating_sub(self.last);
-        (self.last, self.written) = (self.last + grown, self.written + written);
+        self.last += grown;
+        self.written += written;
         grown <= NOISE_BYTES.max(written / 2)
     }
 
-    /// Fails if `precommit` has loaded the whole epoch.
+    /// Fails if memory grew during `precommit` as if the plugin had loaded the whole epoch.
     fn ends_flat(mut self, subject: &Subject) -> Checked {
         let before = self.last;
         if self.is_flat(subject, self.written) {

@@ -1,5 +1,5 @@
-//! Calls that a real host never makes. A plugin may refuse them in any way, even with a trap, but
-//! must not make undecided records visible.
+//! Cases with calls that a real host never makes. A plugin may refuse them in any way, even with a
+//! trap, but must not make undecided records visible.
 
 use weir_ledger::Claim;
 use weir_protocol::{Lane, Verdict};
@@ -54,7 +54,7 @@ pub(super) async fn a_call_out_of_order_is_refused_or_harmless(trial: &mut Trial
     trial.prepare_and_commit_in_new_instances().await
 }
 
-/// A function that a writer has.
+/// One of the contract's functions for writers.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Begin,
@@ -105,7 +105,8 @@ pub(super) async fn a_call_to_an_instance_of_another_role_is_refused_or_harmless
             .await?
             .in_time()?;
         if matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted)) {
-            // It was decided, so this is harmless if it is true.
+            // The transaction is decided, so a success is harmless if the records really are
+            // visible.
             trial.tally(&mut ready);
         }
         subject.end().await?;

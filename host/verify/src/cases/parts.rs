@@ -1,4 +1,4 @@
-//! The parts that a deferred sink must take.
+//! Cases about the sizes and shapes of the parts that a deferred sink must accept.
 
 use weir_pipeline::deferred::PartLimits;
 use weir_records::{Bounds, Format, Framing};
@@ -8,9 +8,9 @@ use crate::answer::{Checked, Halt, Kind};
 use crate::samples::Room;
 use crate::trial::{Part, RECORDS, Trial};
 
-/// The splits of the part with many runs, by their suffixes.
+/// The name suffixes of the splits in the part with many runs.
 const SPLITS: [&str; 3] = ["-a", "-b", "-c"];
-/// Its runs in each split.
+/// The number of runs that the part with many runs has in each split.
 const RUNS: usize = 70;
 
 pub(super) async fn a_sender_delivers_small_parts(trial: &mut Trial) -> Checked {
@@ -22,7 +22,8 @@ pub(super) async fn a_sender_delivers_small_parts(trial: &mut Trial) -> Checked 
     sender.end().await
 }
 
-/// The runs have gaps between them, and both framings.
+/// Sends a part with many runs of consecutive records. The runs have gaps between them, and
+/// alternate between both framings.
 pub(super) async fn a_sender_delivers_a_part_with_many_runs(trial: &mut Trial) -> Checked {
     let bench = trial.bench.clone();
     let framings: &[Framing] = if bench.samples.input().format == Format::Opaque {
@@ -91,7 +92,8 @@ pub(super) async fn a_sender_delivers_the_largest_part(trial: &mut Trial) -> Che
     delivered_twice(trial, &part).await
 }
 
-/// A plugin or a target that cuts a part into pieces must recognise each piece in a repeat.
+/// Sends a part twice, from two instances. A plugin or target that cuts a part into pieces must
+/// recognize each piece as a duplicate.
 async fn delivered_twice(trial: &mut Trial, part: &Part) -> Checked {
     trial.deliver(part).await?;
     trial.shows_exactly("after the part was sent").await?;

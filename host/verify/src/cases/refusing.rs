@@ -1,5 +1,5 @@
-//! The target refuses one record of a batch. Bulk requests then succeed as a whole, and only an
-//! item or a task has the error.
+//! The case in which the target refuses one record of a batch. A bulk request then often succeeds
+//! as a whole, and only one item or task of the response has the error.
 
 use bytes::Bytes;
 use weir_config::verify::Refused;
@@ -8,7 +8,7 @@ use crate::answer::{Checked, Halt};
 use crate::table::Row;
 use crate::trial::{Fate, Trial};
 
-/// The place of the refused record. As many records follow it.
+/// The index of the refused record in its batch. The same number of records follows it.
 const MIDDLE: usize = 4;
 
 pub(super) async fn a_record_that_the_target_refuses_is_rejected_alone(
@@ -70,13 +70,8 @@ pub(super) async fn a_record_that_the_target_refuses_is_rejected_alone(
             let each = batches.iter().flat_map(|batch| {
                 (0..batch.count).filter_map(|index| batch.part(index..index + 1))
             });
-            trial
-                .apply(
-                    &each
-                        .filter(|record| record.first != number)
-                        .collect::<Vec<_>>(),
-                )
-                .await?;
+            let others: Vec<_> = each.filter(|record| record.first != number).collect();
+            trial.apply(&others).await?;
         }
     }
     trial
@@ -84,19 +79,23 @@ pub(super) async fn a_record_that_the_target_refuses_is_rejected_alone(
         .await
 }
 
-/// What stays unchecked without a record that the target refuses.
+/// The report's words for what stays unchecked without a record that the target refuses.
 pub(crate) const WHAT: &str =
     "records that the target refuses one by one, as in the items of a bulk request";
 
-/// In a copy, the refused record is an update, and the insert before it must stay. A delete and a
-/// repeated key come before it, so that its index in the plugin's request may be another.
+/// Makes ordinary records, with the refused one at the index `MIDDLE`. For a copy of a table, the
+/// refused record is an update, and the earlier insert of its key must survive. A delete and a
+/// repeated key precede it, so that its index in the plugin's request may differ from its index in
+/// the batch.
 fn records(trial: &mut Trial, refused: &Refused) -> Checked<Vec<Bytes>> {
-    let (split, first) = (trial.split("")?, trial.take_numbers(2 * MIDDLE as u64 + 1));
+    let split = trial.split("")?;
+    let first = trial.take_numbers(2 * MIDDLE as u64 + 1);
     let mut records: Vec<Bytes> = (first..=first + 2 * MIDDLE as u64)
         .map(|number| trial.bench.samples.record(&split, number))
         .collect();
     if let Some(table) = trial.bench.samples.copy() {
-        let (repeated, updated) = (table.new_number(), table.new_number());
+        let repeated = table.new_number();
+        let updated = table.new_number();
         let delete = if table.has_deletes() {
             table.delete(table.new_number(), 0)
         } else {

@@ -1,5 +1,5 @@
-//! Idempotent sinks. A record's id is its split and its number: records with the same id overwrite
-//! each other, and no others do.
+//! Cases for idempotent sinks. A record's id is its split and its number. Records with the same id
+//! must overwrite each other, and no others may.
 
 use weir_protocol::{Lane, MAX_SPLIT_ID_BYTES, SplitId};
 use weir_records::{Batch, Role};
@@ -11,7 +11,7 @@ use crate::points::Mishap;
 use crate::samples::Room;
 use crate::trial::Trial;
 
-/// Records of each split. Numbers of one and of two digits are among them.
+/// The number of records in each split, chosen so that record numbers have one and two digits.
 const RECORDS: u64 = 12;
 
 pub(super) async fn a_replay_with_other_cuts_shows_each_record_once(trial: &mut Trial) -> Checked {
@@ -45,7 +45,8 @@ pub(super) async fn records_of_two_splits_with_the_same_numbers_are_kept_apart(
     trial: &mut Trial,
 ) -> Checked {
     trial.needs_replays()?;
-    // Without a separator, record 10 of the first split has the id of record 0 of the second.
+    // If a sink joins split and number without a separator, record 10 of the first split gets the
+    // same id as record 0 of the second.
     let short = [trial.split("-1")?, trial.split("-11")?];
     let filler = "x".repeat(MAX_SPLIT_ID_BYTES - trial.split("a")?.as_str().len());
     let long = [
@@ -75,7 +76,7 @@ pub(super) async fn equal_records_with_other_numbers_are_kept_apart(trial: &mut 
     }
     let split = trial.split("")?;
     let value = [trial.bench.samples.record(&split, 0)];
-    // The last number is the first one again in 32 bits.
+    // The last number equals the first if a sink truncates it to 32 bits.
     let batches =
         [0, 1, 1 << 32].map(|number| trial.bench.samples.batch_of(&split, number, &value, None));
     committed(trial, Lane(0), &batches).await
@@ -100,7 +101,8 @@ pub(super) async fn a_replay_after_an_interrupted_write_shows_each_record_once(
 
 /// The records with these numbers, in batches of at most `size`.
 fn cut(trial: &Trial, split: &SplitId, mut numbers: std::ops::Range<u64>, size: u32) -> Vec<Batch> {
-    let (samples, room) = (&trial.bench.samples, Room::of(&trial.bench.profile));
+    let samples = &trial.bench.samples;
+    let room = Room::of(&trial.bench.profile);
     let mut batches = Vec::new();
     while !numbers.is_empty() {
         let wanted = u32::try_from(numbers.end - numbers.start).map_or(size, |left| left.min(size));
@@ -111,7 +113,7 @@ fn cut(trial: &Trial, split: &SplitId, mut numbers: std::ops::Range<u64>, size: 
     batches
 }
 
-/// One epoch of these batches, in new instances.
+/// Writes and commits these batches as one epoch of `lane`, in new instances.
 pub(super) async fn committed(trial: &mut Trial, lane: Lane, batches: &[Batch]) -> Checked {
     let mut writer = trial.open(Role::Writer, lane).await?;
     let claim = trial.claim_of(lane)?;

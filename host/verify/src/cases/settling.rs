@@ -1,15 +1,18 @@
-//! The answers of `commit` and `abort`, from any instance, repeated, and in any order.
+//! Cases about the answers of `commit` and `abort`, when any instance calls them, repeatedly and in
+//! any order.
 
 use std::sync::Arc;
 
 use tokio::sync::Barrier;
+use weir_pipeline::codes::INTERNAL;
 use weir_protocol::Verdict;
 
 use crate::answer::{Checked, Halt, Kind, Said, Trouble};
 use crate::subject::Subject;
 use crate::trial::{BATCHES, RECORDS, Ready, Trial, is_conflict};
 
-/// Rounds of concurrent commits. It takes several to hit an occasional race.
+/// How often two instances race each other in a case. It takes several rounds to hit an occasional
+/// race condition.
 pub(super) const RACES: usize = 8;
 
 pub(super) async fn a_prepared_transaction_is_invisible_until_its_commit(
@@ -56,7 +59,7 @@ pub(super) async fn a_commit_again_from_a_fresh_instance_is_already_committed(
     trial: &mut Trial,
 ) -> Checked {
     let (first, mut ready) = committed(trial).await?;
-    // The first one lives on, as in another process that has only lost its answer.
+    // The first committer stays alive, like one in another process whose answer was lost.
     for _ in 0..2 {
         let mut fresh = trial.committer().await?;
         again(trial, &mut fresh, &mut ready).await?;
@@ -74,7 +77,8 @@ pub(super) async fn commits_from_two_instances_at_once_both_succeed(trial: &mut 
         let [first, second] = committers;
         let one = tokio::spawn(commit_at(barrier.clone(), first, ready.clone()));
         let other = tokio::spawn(commit_at(barrier, second, ready.clone()));
-        let (one, other) = (one.await.map_err(died)?, other.await.map_err(died)?);
+        let one = one.await.map_err(died)?;
+        let other = other.await.map_err(died)?;
         let mut verdicts = Vec::new();
         for said in [one.1?, other.1?] {
             let expected =
@@ -107,7 +111,7 @@ async fn commit_at(
 
 pub(super) fn died(error: tokio::task::JoinError) -> Halt {
     Halt::Trouble(Trouble {
-        code: crate::codes::INTERNAL,
+        code: INTERNAL,
         message: format!("a task of the suite died: {error}"),
     })
 }
@@ -132,7 +136,7 @@ pub(super) async fn an_abort_of_a_transaction_under_way_succeeds(trial: &mut Tri
     trial.needs_transactions()?;
     let mut writer = trial.writer().await?;
     let mut committer = trial.committer().await?;
-    // By the instance that writes it, which goes on with another one.
+    // First, the writer aborts its own transaction, and continues with a new one.
     let claim = trial.claim()?;
     let batches = trial.batches(2, RECORDS);
     writer.write(&claim, &batches).await?;
@@ -142,7 +146,7 @@ pub(super) async fn an_abort_of_a_transaction_under_way_succeeds(trial: &mut Tri
     trial
         .prepare_and_commit(&mut writer, &mut committer)
         .await?;
-    // By another one, when its writer is gone.
+    // Second, another instance aborts a transaction whose writer is gone.
     let claim = trial.claim()?;
     let batches = trial.batches(2, RECORDS);
     writer.write(&claim, &batches).await?;
@@ -268,7 +272,7 @@ pub(super) async fn a_begin_of_a_label_that_is_taken_is_a_conflict(trial: &mut T
         "the error conflict: the label belongs to a prepared transaction",
     )
     .await?;
-    // Repeat it in the instance that prepared the transaction. The call may end that instance.
+    // Repeat `begin` in the instance that prepared the transaction. The call may end that instance.
     let said = writer.begin(&ready.claim).await;
     said.must(
         "the error conflict: this instance has prepared the label",
@@ -287,6 +291,7 @@ pub(super) async fn a_begin_of_a_label_that_is_taken_is_a_conflict(trial: &mut T
     committer.end().await
 }
 
+/// Requires that a new writer answers `conflict` to a `begin` with this transaction's label.
 async fn taken(trial: &mut Trial, ready: &Ready, expected: &str) -> Checked {
     let mut writer = trial.writer().await?;
     writer
@@ -303,7 +308,7 @@ pub(super) async fn a_label_used_again_after_its_abort_is_refused_or_harmless(
     let (mut committer, ready) = aborted(trial).await?;
     let verdict = after_abort(trial, &mut committer, &ready).await?;
     let mut writer = trial.writer().await?;
-    // As many records as before, so that the handles may be the same.
+    // Write as many records as the aborted transaction had, so that the handles may be equal.
     let batches = trial.batches(BATCHES, RECORDS);
     let mut accepted = writer.begin(&ready.claim).await.in_time()?.is_ok();
     for batch in &batches {
@@ -334,7 +339,7 @@ pub(super) async fn a_label_used_again_after_its_abort_is_refused_or_harmless(
     committer.end().await
 }
 
-/// A transaction that a committer has committed.
+/// Prepares and commits a transaction, and returns it with its committer.
 async fn committed(trial: &mut Trial) -> Checked<(Subject, Ready)> {
     let mut writer = trial.writer().await?;
     let mut ready = trial.prepare(&mut writer).await?;
@@ -344,7 +349,7 @@ async fn committed(trial: &mut Trial) -> Checked<(Subject, Ready)> {
     Ok((committer, ready))
 }
 
-/// A prepared transaction that a committer has aborted.
+/// Prepares and aborts a transaction, and returns it with the committer that aborted it.
 async fn aborted(trial: &mut Trial) -> Checked<(Subject, Ready)> {
     let mut writer = trial.writer().await?;
     let ready = trial.prepare(&mut writer).await?;
@@ -360,9 +365,10 @@ async fn aborted(trial: &mut Trial) -> Checked<(Subject, Ready)> {
     Ok((committer, ready))
 }
 
-/// Repeats a commit.
+/// Commits a committed transaction again, and requires the verdict `already-committed`.
 async fn again(trial: &mut Trial, committer: &mut Subject, ready: &mut Ready) -> Checked {
-    // A sink without transactions writes again, under the same ids.
+    // A sink without transactions may write the records again under the same ids, and answer
+    // `committed`.
     let writes_again = trial.needs_transactions().is_err();
     let expected = "already-committed: it is visible already, and this call changes nothing";
     let verdict = |verdict: Verdict| {

@@ -1,5 +1,5 @@
-//! Values that careless quoting or parsing changes. The target's types may not hold them, so each
-//! goes alone, and the plugin may reject it.
+//! The case about values that careless quoting or parsing changes. The target's types may not hold
+//! them, so each value gets an epoch of its own, and the plugin may reject it.
 
 use bytes::Bytes;
 use weir_records::Format;
@@ -7,7 +7,8 @@ use weir_records::Format;
 use crate::answer::{Checked, Halt};
 use crate::trial::{Fate, Trial};
 
-/// What is awkward, with an order's `id` and `product`. Each text fits a short column.
+/// The awkward values, each as a description and the `id` and `product` of an order. Each text fits
+/// a short column.
 pub(super) const AWKWARD: [(&str, u64, &str); 6] = [
     ("quotes", 1, r#"it's 5", ok"#),
     ("backslashes", 2, r"C:\new\t\"),
@@ -40,10 +41,8 @@ pub(super) async fn awkward_values_arrive_unchanged(trial: &mut Trial) -> Checke
     }
     for (what, id, product) in AWKWARD {
         let record = Bytes::from(record(bench.samples.input().format, id, product));
-        let (batches, written) = (
-            trial.batches_of(&[record]),
-            format!("the suite wrote a record with {what}"),
-        );
+        let batches = trial.batches_of(&[record]);
+        let written = format!("the suite wrote a record with {what}");
         let fate = trial
             .offer(&batches)
             .await
@@ -69,7 +68,7 @@ pub(super) async fn awkward_values_arrive_unchanged(trial: &mut Trial) -> Checke
     Ok(())
 }
 
-/// It has the fields of the generated orders.
+/// Makes a record with the same fields as the generated orders.
 fn record(format: Format, id: u64, product: &str) -> String {
     let created = "2024-01-01 00:00:00";
     match format {

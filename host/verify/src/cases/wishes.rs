@@ -1,4 +1,5 @@
-//! What contract 0.3 adds: gaps, bounds, repairs and the joint commit.
+//! Cases about the optional features of contract 0.3: gaps in record numbers, bounds on a
+//! transaction, repairs, and the joint commit.
 
 use weir_protocol::{Lane, Verdict};
 use weir_records::{Batch, Bounds, Guarantee, Role};
@@ -106,7 +107,10 @@ pub(super) async fn a_joint_commit_gives_each_transaction_its_own_verdict(
     let expected = "the verdict of a single commit for the first, which was aborted, and a \
                     success for the second";
     let said = committer.commit_all(&all).await?;
-    said.must(expected, |answer| matches!(answer.as_deref(), Ok([first, second]) if *first == alone && is_success(second)))?;
+    said.must(expected, |answer| match answer.as_deref() {
+        Ok([first, second]) => *first == alone && is_success(second),
+        _ => false,
+    })?;
     let [_, kept] = &mut all;
     trial.tally(kept);
     committer.end().await
@@ -139,7 +143,9 @@ async fn jointly(trial: &mut Trial, committer: &mut Subject, all: &mut [Ready]) 
             .as_ref()
             .is_ok_and(|verdicts| verdicts.iter().all(is_success))
     })?;
-    all.iter_mut().for_each(|ready| trial.tally(ready));
+    for ready in all {
+        trial.tally(ready);
+    }
     trial.shows_exactly("after a joint commit").await
 }
 
@@ -147,7 +153,8 @@ fn is_success(verdict: &Verdict) -> bool {
     matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted)
 }
 
-/// The transactions of both lanes.
+/// Prepares one epoch, with a transaction in each of the two lanes. Skips the case if the sink has
+/// no joint commit.
 async fn prepared_epoch(trial: &mut Trial) -> Checked<[Ready; 2]> {
     if !trial.bench.profile.joint_commit {
         return Halt::not_applicable("the profile offers no joint commit");

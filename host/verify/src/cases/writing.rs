@@ -1,4 +1,5 @@
-//! From `begin` to `precommit`: the batches that a plugin must accept, and its record counts.
+//! Cases from `begin` to `precommit`: the batches that a plugin must accept, and the record counts
+//! that it reports.
 
 use std::sync::Arc;
 
@@ -11,21 +12,24 @@ use crate::samples::Room;
 use crate::subject::Subject;
 use crate::trial::{RECORDS, Ready, Trial};
 
-/// A pipeline's longest name: it makes labels of 64 characters, which is the most.
+/// A pipeline name of the maximum length. Its labels have 64 characters, which is the limit.
 pub(crate) const LONGEST_NAME: &str =
     "a-pipeline-whose-name-is-as-long-as-the-name-of-a-pipeline-is-o";
-/// Batches in the case of many.
+/// The number of batches in the case with many small batches.
 const MANY: u32 = 200;
-/// Epochs in the case of pipelined ones.
+/// The number of epochs in the case that writes each epoch before the previous one is committed.
 const EPOCHS: usize = 5;
 
 pub(super) async fn an_epoch_of_several_batches_is_prepared_with_the_right_count(
     trial: &mut Trial,
 ) -> Checked {
     let batches = trial.batches(4, RECORDS);
-    let (mut writer, claim) = (trial.writer().await?, trial.claim()?);
+    let mut writer = trial.writer().await?;
+    let claim = trial.claim()?;
     let taken = writer.write(&claim, &batches).await?;
-    if let Some(reason) = trial.bench.rejection.get().filter(|_| taken == 0) {
+    if taken == 0
+        && let Some(reason) = trial.bench.rejection.get()
+    {
         let expected = "some that the target takes; otherwise the suite tests nothing, so give it \
                         other `input` or `types`";
         return Err(Halt::found(
@@ -68,7 +72,7 @@ pub(super) async fn records_with_and_without_line_feeds_are_taken(trial: &mut Tr
     written(trial, &batches).await
 }
 
-/// One epoch of these batches, from the first call to the commit.
+/// Writes and commits these batches as one epoch.
 async fn written(trial: &mut Trial, batches: &[Batch]) -> Checked {
     let mut writer = trial.writer().await?;
     let mut ready = trial.prepare_these(&mut writer, batches).await?;
@@ -116,7 +120,8 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
     committer.end().await
 }
 
-/// Four records. The last is null, and the second is empty if the format allows that.
+/// Makes a batch of four records. The last is null, and the second is empty if the format allows
+/// that.
 pub(super) fn with_empty_and_null(trial: &mut Trial) -> Checked<Batch> {
     let samples = trial.bench.samples.record(&trial.split("")?, 0);
     // An empty value is invalid JSON or CSV. A null value can occur in any format.

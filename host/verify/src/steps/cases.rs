@@ -21,7 +21,7 @@ pub struct Case {
 
 macro_rules! cases {
     ($($name:ident)+) => {
-        /// Every case.
+        /// Every case for a step, in the order in which they run.
         pub fn all() -> Vec<Case> {
             vec![$(Case { name: concat!("a_step_", stringify!($name)).replace('_', "-"), run: |suite| Box::pin($name(suite)) },)+]
         }
@@ -42,7 +42,8 @@ cases! {
     gives_the_same_result_in_any_order
 }
 
-/// A new instance, and its results for the samples.
+/// Opens an instance, and applies it to all samples. Cases compare later results with the ones
+/// returned here.
 async fn first_run(suite: &Suite) -> Checked<(OpenStep, Vec<Applied>)> {
     let records: Vec<Record> = suite.samples.iter().cloned().map(Some).collect();
     let mut step = suite.open().await?;
@@ -63,17 +64,11 @@ async fn opens_before_the_csv_header_is_read(suite: &Suite) -> Checked {
         return Halt::not_applicable("the input is not CSV");
     }
     let called = "open with CSV that has no column names yet";
-    match suite
-        .plugin
-        .check(
-            &suite.setup,
-            &Input {
-                format: Format::Csv,
-                columns: Vec::new(),
-            },
-        )
-        .await
-    {
+    let input = Input {
+        format: Format::Csv,
+        columns: Vec::new(),
+    };
+    match suite.plugin.check(&suite.setup, &input).await {
         Ok(output) if output.format == suite.output.format => Ok(()),
         Ok(_) => Err(Halt::found(
             called,
@@ -86,9 +81,8 @@ async fn opens_before_the_csv_header_is_read(suite: &Suite) -> Checked {
 
 async fn answers_in_its_output_format(suite: &Suite) -> Checked {
     let (_, results) = first_run(suite).await?;
-    if let Some(first) = results
-        .first()
-        .filter(|_| results.iter().all(|result| result.output.is_empty()))
+    if let Some(first) = results.first()
+        && results.iter().all(|result| result.output.is_empty())
     {
         return Halt::not_applicable(format!(
             "no sample has any output, so give other records under `input`; the first gave {first}"
@@ -97,7 +91,8 @@ async fn answers_in_its_output_format(suite: &Suite) -> Checked {
     in_format(suite, &results)
 }
 
-/// Checks the output records. One that passes unchanged in the same format may be invalid.
+/// Requires that the output records are valid in the step's output format. A record that passes
+/// unchanged in an unchanged format is exempt.
 fn in_format(suite: &Suite, results: &[Applied]) -> Checked {
     let columns = suite.output.columns.len();
     for Applied { input, output, .. } in results {
@@ -129,8 +124,9 @@ fn is_json(value: &[u8]) -> bool {
         .is_ok_and(|text| serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok())
 }
 
+/// Whether `value` is one CSV row with this number of fields.
 fn is_row(value: &[u8], fields: usize) -> bool {
-    // Every second piece is outside quotes.
+    // After a split at the quotes, every second piece lies outside of quotes.
     let pieces = || value.split(|byte| *byte == b'"');
     let unquoted = |wanted: u8| {
         pieces()
@@ -195,7 +191,7 @@ async fn survives_bad_bytes(suite: &Suite) -> Checked {
     .await
 }
 
-/// Puts one of `odd` before each result.
+/// Interleaves the `odd` records with `results`, so that one of them precedes each result.
 fn mixed(odd: &[Applied], results: Vec<Applied>) -> Vec<Applied> {
     odd.iter()
         .cloned()
@@ -225,7 +221,7 @@ async fn gives_the_same_result_again(suite: &Suite) -> Checked {
 
 async fn gives_the_same_result_in_a_new_instance(suite: &Suite) -> Checked {
     let (_, mut results) = first_run(suite).await?;
-    // A repair begins in the middle of a split.
+    // Start in the middle, as a repair does when it re-reads a split.
     let later = results.split_off(results.len() / 2);
     gives(
         &mut suite.open().await?,
@@ -260,7 +256,7 @@ async fn gives_the_same_result_in_any_order(suite: &Suite) -> Checked {
         "in reverse order",
     )
     .await?;
-    // This shuffles in the same way in every run, and puts equal records side by side.
+    // Sorting by hash shuffles in the same way in every run, and puts equal records side by side.
     results.sort_by_cached_key(|result| {
         Hash::of(result.input.as_deref().unwrap_or_default()).to_string()
     });

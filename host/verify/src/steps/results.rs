@@ -9,12 +9,12 @@ use weir_records::text::clean_line;
 
 use crate::answer::{Checked, Halt};
 
-/// How much of a record or a result the report shows.
+/// How much of a record or a result the report shows, in bytes.
 const SHOWN_BYTES: usize = 300;
-/// A batch size that only the host's limits cut.
+/// The batch size to ask for when only the host's limits should cut batches.
 pub(super) const WHOLE: usize = MAX_BATCH_RECORDS as usize;
 
-/// A value, or null.
+/// A record's value; `None` is a null record.
 pub(super) type Record = Option<Bytes>;
 
 /// An input record with the step's result for it.
@@ -59,7 +59,7 @@ pub(super) fn fitting<'a>(records: impl Iterator<Item = &'a Record>) -> usize {
         .max(1)
 }
 
-/// Makes one call.
+/// Applies the step to `records` in a single call, and returns the result for each record.
 pub(super) async fn call(step: &mut OpenStep, records: &[Record]) -> Checked<Vec<Applied>> {
     let column = records.iter().map(Option::as_deref).collect();
     let passed = step.call(&column).await.map_err(|error| {
@@ -106,8 +106,8 @@ pub(super) async fn apply(
     Ok(results)
 }
 
-/// Applies the step to the inputs of `expected`, and requires those results. `how` is for the
-/// report.
+/// Applies the step to the inputs of `expected` in batches of at most `size`, and requires the same
+/// results. `how` describes the circumstances for the report.
 pub(super) async fn gives(
     step: &mut OpenStep,
     expected: &[Applied],

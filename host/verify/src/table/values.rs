@@ -1,21 +1,22 @@
-//! Values of each type, in JSON: ordinary ones that every target takes, and those of the table
-//! suite.
+//! Test values of each type, as JSON: ordinary values that every target takes, and the edge values
+//! in `values.txt`.
 
 use data_encoding::{BASE64, HEXUPPER};
 use weir_formats::time::Unit;
 use weir_formats::types::Count;
 use weir_records::schema::{Clock, Column, Type};
 
-/// Numbers outside of a key stay below this, so that they fit a small column.
+/// Numbers in value columns stay below this limit, so that they fit a small column type.
 pub(super) const SMALL: u64 = 10_000;
-/// The cases of the suite that the shipped sinks for tables pass.
+/// The edge values, one per line. The system tests run the shipped table sinks against the same
+/// file.
 const SUITE: &str = include_str!("values.txt");
 
 /// A value at the edge of its type, or beyond it.
 pub(crate) struct Edge {
-    pub kind: Type,
-    pub value: String,
-    /// Whether its type holds it.
+    pub(crate) kind: Type,
+    pub(crate) value: String,
+    /// Whether the value is valid for its type.
     pub(crate) is_valid: bool,
 }
 
@@ -25,8 +26,9 @@ pub(crate) fn edges() -> impl Iterator<Item = Edge> {
         .filter(|line| !line.starts_with('#'))
         .filter_map(|line| {
             let mut cells = line.split(" | ");
-            let (kind, value, outcome) =
-                (cells.next()?.parse().ok()?, cells.next()?, cells.next()?);
+            let kind = cells.next()?.parse().ok()?;
+            let value = cells.next()?;
+            let outcome = cells.next()?;
             Some(Edge {
                 kind,
                 value: value.to_owned(),
@@ -45,7 +47,7 @@ pub(crate) fn column_for(kind: &Type) -> Column {
     Column::new(&format!("verify_{}", words.join("_")), kind.clone())
 }
 
-/// The column of the case about a new column.
+/// The column that the case about a new column adds to the table.
 pub(crate) fn new_column() -> Column {
     Column::new("verify_note", Type::String)
 }
@@ -56,7 +58,8 @@ pub(super) fn added_columns() -> impl Iterator<Item = Column> {
         .chain([new_column()])
 }
 
-/// It has the spelling of a change stream. Neighbouring numbers give different values.
+/// An ordinary value for a column, written as a change stream writes it. Consecutive numbers give
+/// different values.
 pub(crate) fn ordinary(column: &Column, number: u64) -> String {
     of_type(column.kind.as_ref().unwrap_or(&Type::String), number)
 }
@@ -103,10 +106,8 @@ fn of_type(kind: &Type, number: u64) -> String {
 }
 
 fn spelled_time(clock: Clock, number: u64) -> String {
-    let (day, time) = (
-        format!("2024-01-{:02}", number % 31 + 1),
-        format!("12:{:02}:{:02}", number / 60 % 60, number % 60),
-    );
+    let day = format!("2024-01-{:02}", number % 31 + 1);
+    let time = format!("12:{:02}:{:02}", number / 60 % 60, number % 60);
     match clock {
         Clock::Date => format!(r#""{day}""#),
         Clock::TimeOfDay => format!(r#""{time}""#),
@@ -148,7 +149,8 @@ mod tests {
     #[test]
     fn ordinary_values_are_json_and_differ_from_their_neighbours() {
         for Edge { kind, .. } in edges() {
-            let (one, next) = (of_type(&kind, 9_998), of_type(&kind, 9_999));
+            let one = of_type(&kind, 9_998);
+            let next = of_type(&kind, 9_999);
             assert_eq!(
                 json::check(one.as_bytes(), json::Depth::Any),
                 Ok(()),

@@ -1,4 +1,4 @@
-//! Hands a few records to any kind of sink, which may not take them.
+//! Offers a few records to a sink of any kind, and reports whether the sink took them.
 
 use std::sync::Arc;
 
@@ -13,14 +13,15 @@ use crate::answer::{Checked, Halt, Kind, Said};
 use crate::samples::Room;
 use crate::subject::Subject;
 
-/// What became of some records.
+/// What became of the records that were offered to a sink.
 #[derive(Debug)]
 pub(crate) enum Fate {
-    /// They are committed, except for those with these numbers and reasons.
+    /// The records are committed, except for the rejected ones, which are listed with their numbers
+    /// and reasons.
     Committed(Vec<(u64, String)>),
     /// The plugin answered `bad-data`, with this message. A host would search for the record.
     BadData(String),
-    /// It answered `refused`. A host would stop.
+    /// The plugin answered `refused`, with this message. A host would stop the pipeline.
     Stopped(String),
 }
 
@@ -28,7 +29,8 @@ pub(crate) enum Fate {
 #[derive(Debug)]
 pub(crate) struct Offered {
     pub(crate) fate: Fate,
-    /// False if the plugin has rejected them all without a write.
+    /// Whether any record was accepted or sent to the target. If not, the plugin rejected them all
+    /// by itself.
     pub(crate) reached_target: bool,
 }
 
@@ -42,7 +44,7 @@ impl Fate {
     }
 }
 
-/// The answers of a writer so far.
+/// What a writer has accepted, rejected and written in its open transaction so far.
 #[derive(Default)]
 struct Filled {
     rejected: Vec<(u64, String)>,
@@ -51,7 +53,8 @@ struct Filled {
 }
 
 impl Trial {
-    /// These records under the next numbers, in as few batches as the profile allows.
+    /// Gives these records the next record numbers, and packs them into as few batches as the
+    /// profile allows.
     pub(crate) fn batches_of(&mut self, records: &[Bytes]) -> Vec<Batch> {
         let room = Room::of(&self.bench.profile);
         let largest = records
@@ -70,7 +73,8 @@ impl Trial {
         chunks.map(batch).collect()
     }
 
-    /// One epoch of these batches, in new instances.
+    /// Writes and commits these batches as one epoch, in new instances. The plugin may reject or
+    /// refuse the records.
     pub(crate) async fn offer(&mut self, batches: &[Batch]) -> Checked<Offered> {
         if self.bench.plugin.is_deferred() {
             self.offer_parts(batches).await
@@ -79,7 +83,8 @@ impl Trial {
         }
     }
 
-    /// Like `offer`, for records that the plugin must take.
+    /// Writes and commits these batches as one epoch, and requires that the plugin takes every
+    /// record.
     pub(crate) async fn apply(&mut self, batches: &[Batch]) -> Checked {
         match self.offer(batches).await?.fate.objection() {
             Some(reason) => Err(Halt::found(
@@ -92,7 +97,8 @@ impl Trial {
     }
 
     async fn offer_parts(&mut self, batches: &[Batch]) -> Checked<Offered> {
-        let (mut sender, mut fate) = (self.committer().await?, Fate::Committed(Vec::new()));
+        let mut sender = self.committer().await?;
+        let mut fate = Fate::Committed(Vec::new());
         sender.plan(None);
         for part in self.parts_of(batches.to_vec())? {
             if let Err(failed) = sender.send_at_last(&part).await.or_failed() {
@@ -108,22 +114,16 @@ impl Trial {
         })
     }
 
-    /// As in a host, `begin` sees a new schema only after the plugin has asked for that.
+    /// Offers the batches in a transaction. If the plugin asks for new columns, the transaction is
+    /// repeated with the batches' schemas announced in `begin`, as a host does.
     async fn offer_transaction(&mut self, batches: &[Batch]) -> Checked<Offered> {
         let (mut filled, mut ended) = self.attempt(batches, Vec::new()).await?;
         if ended
             .as_ref()
             .is_err_and(|failed| failed.answer.as_ref().is_err_and(needs_columns))
         {
-            (filled, ended) = self
-                .attempt(
-                    batches,
-                    batches
-                        .iter()
-                        .filter_map(|batch| batch.schema.clone())
-                        .collect(),
-                )
-                .await?;
+            let schemas = batches.iter().filter_map(|batch| batch.schema.clone());
+            (filled, ended) = self.attempt(batches, schemas.collect()).await?;
         }
         let reached_target = filled.taken > 0 || filled.writes > 0;
         let fate = ended.map_or_else(
@@ -136,14 +136,16 @@ impl Trial {
         })
     }
 
-    /// Commits a transaction, or aborts it after an error.
+    /// Writes the batches in one transaction and commits it, or aborts it after an error of the
+    /// writer.
     async fn attempt(
         &mut self,
         batches: &[Batch],
         awaited: Vec<Arc<Schema>>,
     ) -> Checked<(Filled, Result<(), Box<Said<()>>>)> {
-        let (mut writer, claim, mut filled) =
-            (self.writer().await?, self.claim()?, Filled::default());
+        let mut writer = self.writer().await?;
+        let claim = self.claim()?;
+        let mut filled = Filled::default();
         writer.announce(awaited);
         let prepared = fill(&mut writer, &claim, batches, &mut filled).await;
         writer.end().await?;
@@ -193,6 +195,7 @@ async fn fill(
     writer.precommit(claim).await.or_failed()
 }
 
+/// Classifies a failed call. Any error but `bad-data` and `refused` is a breach.
 fn fate_of(failed: Said<()>) -> Checked<Fate> {
     let message = failed
         .answer

@@ -1,4 +1,4 @@
-//! The parts of a case with a deferred sink.
+//! Builds and sends the parts for the cases of a deferred sink.
 
 use std::time::Duration;
 
@@ -10,19 +10,21 @@ use weir_records::Batch;
 use super::{PROBE_RECORDS, RECORDS, Trial, bug, random};
 use crate::answer::Checked;
 
-/// Records under one key.
+/// A part for a deferred sink: the records of one `send`, under one idempotency key.
 #[derive(Clone, Debug)]
 pub(crate) struct Part {
-    /// The bits of the key.
-    pub number: u128,
-    pub runs: Vec<Batch>,
-    pub made: Instant,
-    /// What its first `send` is told of earlier ones.
+    /// The random bits from which the idempotency key is formed.
+    pub(crate) number: u128,
+    pub(crate) runs: Vec<Batch>,
+    /// When the part was built. A repeated `send` reports the time since then.
+    pub(crate) made: Instant,
+    /// If set, even the first `send` tells the plugin that the part may have been sent this long
+    /// ago.
     pub(crate) sent_before: Option<Duration>,
 }
 
 impl Part {
-    /// A version 8 UUID, like the keys of a host.
+    /// The part's idempotency key. It is a version 8 UUID, like the keys of a host.
     pub(crate) fn key(&self) -> String {
         let digits =
             |shift: u32, count: u32| (self.number >> shift) & ((1_u128 << (4 * count)) - 1);
@@ -36,8 +38,8 @@ impl Part {
         )
     }
 
-    /// The same records under two more keys. One differs only in its first digit, and one only in
-    /// its last.
+    /// Copies this part under two more keys. One differs from the original only in its first digit,
+    /// and one only in its last.
     pub(crate) fn under_similar_keys(&self) -> [Self; 2] {
         [1_u128 << 127, 1].map(|bit| Self {
             number: self.number ^ bit,
@@ -49,7 +51,7 @@ impl Part {
         self.runs.iter().map(|run| run.count).sum()
     }
 
-    /// The size of its values.
+    /// The total size of the part's record values, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.runs.iter().map(|run| run.bytes.len()).sum()
     }
@@ -60,14 +62,19 @@ impl Trial {
     pub(crate) fn parts_of(&self, batches: Vec<Batch>) -> Checked<Vec<Part>> {
         let profile = &self.bench.profile;
         let mut cutter = Cutter::new(PartLimits::of(profile));
-        for batch in batches {
-            // Other columns would count towards the limit of a part.
-            cutter.push(Batch {
-                keys: batch.keys.filter(|_| profile.keys),
-                timestamps: batch.timestamps.filter(|_| profile.timestamps),
-                headers: batch.headers.filter(|_| profile.headers),
-                ..batch
-            });
+        for mut batch in batches {
+            // Drop the columns that the profile does not ask for, because they would count towards
+            // the size limit of a part.
+            if !profile.keys {
+                batch.keys = None;
+            }
+            if !profile.timestamps {
+                batch.timestamps = None;
+            }
+            if !profile.headers {
+                batch.headers = None;
+            }
+            cutter.push(batch);
         }
         let mut parts = Vec::new();
         while let Some(runs) = cutter
@@ -93,7 +100,7 @@ impl Trial {
             .ok_or_else(|| bug("a part without records"))
     }
 
-    /// A part of the next records, or of fewer if they do not fit.
+    /// A part of the next `records` records, or of fewer if they do not fit.
     pub(crate) fn part(&mut self, records: u32) -> Checked<Part> {
         let batches = self.batches(1, records);
         self.part_of(batches)
@@ -112,8 +119,10 @@ impl Trial {
         self.deliver(&part).await
     }
 
+    /// Sends `PROBE_RECORDS` records, and returns how often the sender waited for its target.
     pub(super) async fn waits_of_a_part(&mut self) -> Checked<u32> {
-        let (mut sender, part) = (self.committer().await?, self.part(PROBE_RECORDS)?);
+        let mut sender = self.committer().await?;
+        let part = self.part(PROBE_RECORDS)?;
         sender.plan(None);
         sender.deliver(&part).await?;
         let waits = sender.activity().answers;
