@@ -23,7 +23,7 @@ pub struct Breach {
 
 /// An error that stops the whole suite.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Trouble {
+pub struct SuiteError {
     /// The error code, which `weir explain CODE` describes.
     pub code: Code,
     /// The problem and its fix.
@@ -32,20 +32,20 @@ pub struct Trouble {
 
 /// Why a case ends early.
 #[derive(Debug)]
-pub(crate) enum Halt {
+pub(crate) enum CaseExit {
     /// The plugin broke the contract.
     Breach(Box<Breach>),
     /// The case does not apply to this plugin or config.
     NotApplicable(String),
     /// The whole suite cannot continue.
-    Trouble(Trouble),
+    SuiteError(SuiteError),
 }
 
 /// The result of one step of a case.
-pub(crate) type Checked<T = ()> = Result<T, Halt>;
+pub(crate) type Checked<T = ()> = Result<T, CaseExit>;
 
 /// The suite's private ledger fails only through a bug.
-impl From<weir_ledger::LedgerError> for Trouble {
+impl From<weir_ledger::LedgerError> for SuiteError {
     fn from(error: weir_ledger::LedgerError) -> Self {
         Self {
             code: INTERNAL,
@@ -54,13 +54,13 @@ impl From<weir_ledger::LedgerError> for Trouble {
     }
 }
 
-impl<T: Into<Trouble>> From<T> for Halt {
-    fn from(trouble: T) -> Self {
-        Self::Trouble(trouble.into())
+impl<T: Into<SuiteError>> From<T> for CaseExit {
+    fn from(error: T) -> Self {
+        Self::SuiteError(error.into())
     }
 }
 
-impl Halt {
+impl CaseExit {
     /// A breach that the suite found by inspecting something, such as the target's records.
     pub(crate) fn found(
         looked_at: impl Into<String>,
@@ -90,7 +90,7 @@ impl Halt {
 
 /// Which of the contract's errors a plugin returned, or that it failed outside the contract.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ErrorClass {
     Unavailable,
     Refused,
     BadData,
@@ -102,22 +102,22 @@ pub(crate) enum Kind {
     Ended,
 }
 
-pub(crate) fn kind(error: &PluginError) -> Kind {
+pub(crate) fn kind(error: &PluginError) -> ErrorClass {
     match error.code() {
-        codes::PLUGIN_UNAVAILABLE => Kind::Unavailable,
+        codes::PLUGIN_UNAVAILABLE => ErrorClass::Unavailable,
         // The host reports a denied request itself, whichever error the plugin returns.
-        codes::PLUGIN_REFUSED | codes::HTTP_NOT_GRANTED => Kind::Refused,
-        codes::PLUGIN_BAD_DATA => Kind::BadData,
-        codes::PLUGIN_CONFLICT => Kind::Conflict,
-        codes::PLUGIN_BROKEN => Kind::Broken,
-        codes::PART_UNKNOWN => Kind::Unknown,
-        _ => Kind::Ended,
+        codes::PLUGIN_REFUSED | codes::HTTP_NOT_GRANTED => ErrorClass::Refused,
+        codes::PLUGIN_BAD_DATA => ErrorClass::BadData,
+        codes::PLUGIN_CONFLICT => ErrorClass::Conflict,
+        codes::PLUGIN_BROKEN => ErrorClass::Broken,
+        codes::PART_UNKNOWN => ErrorClass::Unknown,
+        _ => ErrorClass::Ended,
     }
 }
 
 /// A call of the plugin and its answer, which a case then checks.
 #[derive(Debug)]
-pub(crate) struct Said<T> {
+pub(crate) struct PluginReply<T> {
     /// A description of the call, for the report.
     pub(crate) called: String,
     pub(crate) answer: Result<T, PluginError>,
@@ -125,7 +125,7 @@ pub(crate) struct Said<T> {
     pub(crate) log: Vec<String>,
 }
 
-impl<T: Shown> Said<T> {
+impl<T: ShowAnswer> PluginReply<T> {
     /// Requires that the call succeeded. `expected` describes the required answer for the report.
     pub(crate) fn ok(self, expected: &str) -> Checked<T> {
         let Self {
@@ -141,8 +141,8 @@ impl<T: Shown> Said<T> {
     pub(crate) fn is(
         self,
         expected: &str,
-        holds: impl FnOnce(&Result<T, Kind>) -> bool,
-    ) -> Checked<Result<T, Kind>> {
+        holds: impl FnOnce(&Result<T, ErrorClass>) -> bool,
+    ) -> Checked<Result<T, ErrorClass>> {
         let Self {
             called,
             answer,
@@ -175,14 +175,14 @@ impl<T: Shown> Said<T> {
     pub(crate) fn must(
         self,
         expected: &str,
-        holds: impl FnOnce(&Result<T, Kind>) -> bool,
+        holds: impl FnOnce(&Result<T, ErrorClass>) -> bool,
     ) -> Checked {
         self.is(expected, holds).map(drop)
     }
 
     /// Accepts any answer except a timeout. For calls that a real host never makes, or that the
     /// suite interrupts.
-    pub(crate) fn in_time(self) -> Checked<Result<T, Kind>> {
+    pub(crate) fn in_time(self) -> Checked<Result<T, ErrorClass>> {
         self.in_time_and("any answer, within the limit of a call", |_| true)
     }
 
@@ -190,21 +190,21 @@ impl<T: Shown> Said<T> {
     pub(crate) fn in_time_and(
         self,
         expected: &str,
-        holds: impl FnOnce(&Result<T, Kind>) -> bool,
-    ) -> Checked<Result<T, Kind>> {
+        holds: impl FnOnce(&Result<T, ErrorClass>) -> bool,
+    ) -> Checked<Result<T, ErrorClass>> {
         let timed_out = matches!(&self.answer, Err(error) if error.code() == codes::PLUGIN_TIMEOUT);
         self.is(expected, |answer| !timed_out && holds(answer))
     }
 
     /// Returns the value of a successful call, or else the failed call with its error, unjudged.
-    pub(crate) fn or_failed(self) -> Result<T, Box<Said<()>>> {
+    pub(crate) fn or_failed(self) -> Result<T, Box<PluginReply<()>>> {
         let Self {
             called,
             answer,
             log,
         } = self;
         answer.map_err(|error| {
-            Box::new(Said {
+            Box::new(PluginReply {
                 called,
                 answer: Err(error),
                 log,
@@ -214,12 +214,12 @@ impl<T: Shown> Said<T> {
 
     /// Whether the plugin answered `unavailable`, so that a retry may help.
     pub(crate) fn is_unavailable(&self) -> bool {
-        matches!(&self.answer, Err(error) if kind(error) == Kind::Unavailable)
+        matches!(&self.answer, Err(error) if kind(error) == ErrorClass::Unavailable)
     }
 }
 
-fn breach(called: String, expected: &str, answered: String, log: Vec<String>) -> Halt {
-    Halt::Breach(Box::new(Breach {
+fn breach(called: String, expected: &str, answered: String, log: Vec<String>) -> CaseExit {
+    CaseExit::Breach(Box::new(Breach {
         called,
         expected: expected.to_owned(),
         answered,
@@ -230,13 +230,13 @@ fn breach(called: String, expected: &str, answered: String, log: Vec<String>) ->
 
 fn error_text(error: &PluginError) -> String {
     match kind(error) {
-        Kind::Unavailable => format!("the error unavailable: {}", error.message()),
-        Kind::Refused => format!("the error refused: {}", error.message()),
-        Kind::BadData => format!("the error bad-data: {}", error.message()),
-        Kind::Conflict => format!("the error conflict: {}", error.message()),
-        Kind::Broken => format!("the error broken: {}", error.message()),
-        Kind::Unknown => format!("an error with the cause unknown: {}", error.message()),
-        Kind::Ended => format!(
+        ErrorClass::Unavailable => format!("the error unavailable: {}", error.message()),
+        ErrorClass::Refused => format!("the error refused: {}", error.message()),
+        ErrorClass::BadData => format!("the error bad-data: {}", error.message()),
+        ErrorClass::Conflict => format!("the error conflict: {}", error.message()),
+        ErrorClass::Broken => format!("the error broken: {}", error.message()),
+        ErrorClass::Unknown => format!("an error with the cause unknown: {}", error.message()),
+        ErrorClass::Ended => format!(
             "a failure outside the contract, {}: {}",
             error.code(),
             error.message()
@@ -245,23 +245,26 @@ fn error_text(error: &PluginError) -> String {
 }
 
 /// Describes the value of a successful call for the report.
-pub(crate) trait Shown {
+pub(crate) trait ShowAnswer {
     fn shown(&self) -> String;
 }
 
-impl Shown for () {
+impl ShowAnswer for () {
     fn shown(&self) -> String {
         "success".to_owned()
     }
 }
 
-impl Shown for Vec<Verdict> {
+impl ShowAnswer for Vec<Verdict> {
     fn shown(&self) -> String {
-        self.iter().map(Shown::shown).collect::<Vec<_>>().join(", ")
+        self.iter()
+            .map(ShowAnswer::shown)
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 }
 
-impl Shown for Verdict {
+impl ShowAnswer for Verdict {
     fn shown(&self) -> String {
         let word = match self {
             Verdict::Committed => "committed",
@@ -273,7 +276,7 @@ impl Shown for Verdict {
     }
 }
 
-impl Shown for Vec<Rejection> {
+impl ShowAnswer for Vec<Rejection> {
     fn shown(&self) -> String {
         match self.first() {
             None => "success".to_owned(),
@@ -287,7 +290,7 @@ impl Shown for Vec<Rejection> {
     }
 }
 
-impl Shown for Prepared {
+impl ShowAnswer for Prepared {
     fn shown(&self) -> String {
         let records = self.records.map_or_else(
             || "an unreported number of records".to_owned(),
@@ -297,7 +300,7 @@ impl Shown for Prepared {
     }
 }
 
-impl Shown for weir_engine::Unordered {
+impl ShowAnswer for weir_engine::Unordered {
     fn shown(&self) -> String {
         "success".to_owned()
     }

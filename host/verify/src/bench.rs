@@ -14,11 +14,11 @@ use weir_protocol::{Delivery, Lane, Manifest, PipelineId, SinkId};
 use weir_records::schema::Schema;
 use weir_records::{Call, OpenRequest, PluginError, Profile, Role};
 
-use crate::answer::Trouble;
-use crate::canonical::Spelling;
+use crate::answer::SuiteError;
+use crate::canonical::Normalizer;
 use crate::codes;
-use crate::samples::{Room, Samples};
-use crate::target::Target;
+use crate::samples::{BatchCapacity, Samples};
+use crate::target::TargetInspector;
 use crate::unchecked::Unchecked;
 
 /// The number of lanes of the test pipeline. Two are enough to test concurrent writes.
@@ -26,38 +26,39 @@ pub(super) const LANES: u32 = 2;
 
 /// The sink under test with its config, and everything else that outlives one case.
 #[derive(Debug)]
-pub(crate) struct Bench {
+pub(crate) struct TestBench {
     pub(crate) plugin: Plugin,
     pub(crate) sink: SinkConfig,
     pub(crate) id: SinkId,
     /// The profile that the first probe returned.
     pub(crate) profile: Profile,
     pub(crate) samples: Samples,
-    pub(crate) target: Target,
+    pub(crate) target: TargetInspector,
     /// A record that the target refuses, if the user has configured one.
     pub(crate) refused: Option<Refused>,
     /// The reason for the first rejection of an ordinary record.
     pub(crate) rejection: OnceLock<String>,
-    calls: Mutex<Calls>,
+    calls: Mutex<CallTimings>,
     skipped: Mutex<Vec<Unchecked>>,
 }
 
 /// The timings of the plugin's calls.
 #[derive(Debug, Default)]
-struct Calls {
+struct CallTimings {
     /// The longest duration of each function of the contract.
     slowest: BTreeMap<&'static str, Duration>,
     /// A description of each call that timed out.
     timed_out: Vec<String>,
 }
 
-impl Bench {
+impl TestBench {
     /// Prepares the test records and probes the target. Fails if the probe fails, or if a test
     /// record is larger than the plugin's batches.
-    pub(crate) async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, Trouble> {
+    pub(crate) async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, SuiteError> {
         let samples = Samples::new(&config).await?;
-        let target = Target::new(&config, Spelling::new(&samples, config.refused.as_ref()));
-        let internal = |error: weir_protocol::ProtocolError| Trouble {
+        let target =
+            TargetInspector::new(&config, Normalizer::new(&samples, config.refused.as_ref()));
+        let internal = |error: weir_protocol::ProtocolError| SuiteError {
             code: INTERNAL,
             message: error.to_string(),
         };
@@ -84,14 +85,14 @@ impl Bench {
             .probe(&asked, &config.sink.grants, &config.sink.limits)
             .await;
         let profile = probed.map_err(|error| not_accepted(&error))?;
-        if samples.largest() > Room::of(&profile).bytes {
-            return Err(Trouble {
+        if samples.largest() > BatchCapacity::of(&profile).bytes {
+            return Err(SuiteError {
                 code: codes::VERIFY_SAMPLE,
                 message: format!(
                     "the largest record has {} bytes, and the plugin takes batches of at most {}; \
                      give smaller records under `input`",
                     samples.largest(),
-                    Room::of(&profile).bytes
+                    BatchCapacity::of(&profile).bytes
                 ),
             });
         }
@@ -218,13 +219,13 @@ fn request(
     }
 }
 
-fn not_accepted(error: &PluginError) -> Trouble {
+fn not_accepted(error: &PluginError) -> SuiteError {
     let log: String = error
         .log()
         .iter()
         .map(|line| format!("\n    {line}"))
         .collect();
-    Trouble {
+    SuiteError {
         code: codes::VERIFY_TARGET,
         message: format!(
             "the probe failed, so the suite cannot run: {error} [{}]{log}",

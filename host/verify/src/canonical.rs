@@ -9,7 +9,7 @@ use weir_records::schema::Schema;
 use weir_records::{Format, Input};
 
 use crate::samples::Samples;
-use crate::table::Row;
+use crate::table::TestRow;
 use crate::typed;
 
 /// JSON that is nested deeper than this is compared as text.
@@ -17,16 +17,16 @@ const MAX_DEPTH: usize = 64;
 
 /// Normalizes the records and the target's lines of one run, according to their format and types.
 #[derive(Debug)]
-pub(crate) struct Spelling {
+pub(crate) struct Normalizer {
     pub(crate) input: Input,
     /// If the config has `types`, the columns to compare. Other fields are ignored.
     columns: Option<Schema>,
 }
 
-impl Spelling {
+impl Normalizer {
     pub(crate) fn new(samples: &Samples, refused: Option<&Refused>) -> Self {
         let refused = refused
-            .map(|(Refused::Record(record) | Refused::Fields(record))| Row::read(record))
+            .map(|(Refused::Record(record) | Refused::Fields(record))| TestRow::read(record))
             .unwrap_or_default();
         let columns = samples.table().map(|table| table.compared(&refused));
         Self {

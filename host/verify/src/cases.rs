@@ -35,14 +35,14 @@ mod writing;
 use std::pin::Pin;
 
 use crate::answer::Checked;
-use crate::bench::Bench;
+use crate::bench::TestBench;
 use crate::trial::Trial;
 
 #[cfg(test)]
 pub(super) use writing::LONGEST_NAME;
 
 /// The future of a running case.
-pub(super) type Running<'t> = Pin<Box<dyn Future<Output = Checked> + Send + 't>>;
+pub(super) type CaseFuture<'t> = Pin<Box<dyn Future<Output = Checked> + Send + 't>>;
 
 /// A test of one rule of the contract.
 #[derive(Clone)]
@@ -51,12 +51,12 @@ pub struct Case {
     pub name: String,
     /// The name of the module that defines the case. Some modules need certain config keys.
     group: &'static str,
-    pub(crate) run: for<'t> fn(&'t mut Trial) -> Running<'t>,
+    pub(crate) run: for<'t> fn(&'t mut Trial) -> CaseFuture<'t>,
 }
 
 impl Case {
     /// Whether the config has the keys that this case needs.
-    pub(super) fn is_set_up(&self, bench: &Bench) -> bool {
+    pub(super) fn is_set_up(&self, bench: &TestBench) -> bool {
         match self.group {
             "columns" => bench.samples.table().is_some(),
             "copies" => bench.samples.copy().is_some(),
@@ -79,7 +79,7 @@ macro_rules! cases {
             vec![$($(Case {
                 name: stringify!($name).replace('_', "-"),
                 group: stringify!($module),
-                run: |trial: &mut Trial| -> Running<'_> { Box::pin($module::$name(trial)) },
+                run: |trial: &mut Trial| -> CaseFuture<'_> { Box::pin($module::$name(trial)) },
             },)+)+]
         }
     };

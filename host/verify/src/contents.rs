@@ -7,15 +7,15 @@ use weir_records::Format;
 use weir_records::secrets::hide;
 use weir_records::text::clean_line;
 
-use crate::canonical::Spelling;
-use crate::journal::Expected;
+use crate::canonical::Normalizer;
+use crate::journal::ExpectedRecords;
 
 /// How much of a record a message shows, in bytes.
 const SHOWN_BYTES: usize = 300;
 
 /// A multiset of lines: each distinct line, and how often it occurs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Lines(BTreeMap<Vec<u8>, i64>);
+pub(crate) struct LineCounts(BTreeMap<Vec<u8>, i64>);
 
 /// How a target differs from the expected records.
 #[derive(Debug, PartialEq, Eq)]
@@ -23,13 +23,13 @@ pub(crate) struct Mismatch {
     pub(crate) expected: String,
     pub(crate) found: String,
     /// Whether records are only missing, so that a slow target may still publish them.
-    pub(crate) may_heal: bool,
+    pub(crate) may_catch_up: bool,
 }
 
 /// How often one record is expected at the target, and how often it appeared.
-struct Tally<'l> {
+struct RecordCopies<'l> {
     /// The record as it was first written or printed, for messages.
-    spelling: &'l [u8],
+    example: &'l [u8],
     /// The number of copies that the target must show.
     must: i64,
     /// The number of further copies that the target may show.
@@ -41,12 +41,12 @@ struct Tally<'l> {
 /// The number of records that are wrong in one way, such as missing, and the first of them as an
 /// example.
 #[derive(Default)]
-struct Finding<'l> {
+struct WrongRecords<'l> {
     records: i64,
     first: Option<&'l [u8]>,
 }
 
-impl Lines {
+impl LineCounts {
     pub(crate) fn add(&mut self, line: &[u8]) {
         match self.0.get_mut(line) {
             Some(times) => *times += 1,
@@ -96,12 +96,12 @@ impl Lines {
 
 /// Counts the expected and the gained copies of each record, by its normalized form.
 fn count_copies<'l>(
-    spelling: &Spelling,
-    must: &'l Lines,
-    may: &'l Lines,
-    before: &'l Lines,
-    now: &'l Lines,
-) -> BTreeMap<Vec<u8>, Tally<'l>> {
+    normalizer: &Normalizer,
+    must: &'l LineCounts,
+    may: &'l LineCounts,
+    before: &'l LineCounts,
+    now: &'l LineCounts,
+) -> BTreeMap<Vec<u8>, RecordCopies<'l>> {
     let must = must.0.iter().map(|(line, times)| (line, [*times, 0, 0]));
     let may = may.0.iter().map(|(line, times)| (line, [0, *times, 0]));
     let gained = now
@@ -109,11 +109,11 @@ fn count_copies<'l>(
         .map(|(line, gained)| (line, [0, 0, gained]));
     let mut tallies = BTreeMap::new();
     for (line, [must, may, gained]) in must.chain(may).chain(gained) {
-        let Some(form) = spelling.form(line) else {
+        let Some(form) = normalizer.form(line) else {
             continue;
         };
-        let tally = tallies.entry(form).or_insert(Tally {
-            spelling: line,
+        let tally = tallies.entry(form).or_insert(RecordCopies {
+            example: line,
             must: 0,
             may: 0,
             gained: 0,
@@ -129,29 +129,30 @@ fn count_copies<'l>(
 /// records. Returns `None` if they match. A target may print a null record in any way, so each null
 /// record excuses one unknown line.
 pub(crate) fn compare(
-    spelling: &Spelling,
-    expected: &Expected,
-    before: &Lines,
-    now: &Lines,
+    normalizer: &Normalizer,
+    expected: &ExpectedRecords,
+    before: &LineCounts,
+    now: &LineCounts,
 ) -> Option<Mismatch> {
-    let input = &spelling.input;
-    let must = Lines::of_records(input.format, &expected.must);
-    let may = Lines::of_records(input.format, &expected.may);
-    let tallies = count_copies(spelling, &must, &may, before, now);
-    let [mut missing, mut gone, mut repeated, mut unknown] = [(); 4].map(|()| Finding::default());
-    for Tally {
-        spelling,
+    let input = &normalizer.input;
+    let must = LineCounts::of_records(input.format, &expected.must);
+    let may = LineCounts::of_records(input.format, &expected.may);
+    let tallies = count_copies(normalizer, &must, &may, before, now);
+    let [mut missing, mut gone, mut repeated, mut unknown] =
+        [(); 4].map(|()| WrongRecords::default());
+    for RecordCopies {
+        example,
         must,
         may,
         gained,
     } in tallies.into_values()
     {
-        missing.add(must - gained.max(0), spelling);
-        gone.add(-gained, spelling);
+        missing.add(must - gained.max(0), example);
+        gone.add(-gained, example);
         if must + may == 0 {
-            unknown.add(gained, spelling);
+            unknown.add(gained, example);
         } else if !expected.may_repeat {
-            repeated.add(gained - must - may, spelling);
+            repeated.add(gained - must - may, example);
         }
     }
     let nulls = expected
@@ -161,9 +162,9 @@ pub(crate) fn compare(
         .filter(|record| record.is_none())
         .count();
     if usize::try_from(unknown.records).is_ok_and(|unknown| unknown <= nulls) {
-        unknown = Finding::default();
+        unknown = WrongRecords::default();
     }
-    let may_heal = repeated.records + unknown.records == 0;
+    let may_catch_up = repeated.records + unknown.records == 0;
     let findings = [
         (missing, "missing"),
         (repeated, "too many"),
@@ -177,11 +178,11 @@ pub(crate) fn compare(
     (!found.is_empty()).then(|| Mismatch {
         expected: format!("those from before, and {expected}"),
         found: found.join("; "),
-        may_heal,
+        may_catch_up,
     })
 }
 
-impl<'l> Finding<'l> {
+impl<'l> WrongRecords<'l> {
     fn add(&mut self, records: i64, line: &'l [u8]) {
         if records > 0 {
             self.records += records;
@@ -208,33 +209,33 @@ mod tests {
     use super::*;
 
     /// Builds the expected records of a test. The text `NULL` stands for a null record.
-    fn expected(must: &[&'static str], may: &[&'static str]) -> Expected {
+    fn expected(must: &[&'static str], may: &[&'static str]) -> ExpectedRecords {
         let records = |records: &[&'static str]| {
             records
                 .iter()
                 .map(|record| (*record != "NULL").then(|| (*record).into()))
                 .collect()
         };
-        Expected {
+        ExpectedRecords {
             must: records(must),
             may: records(may),
-            ..Expected::default()
+            ..ExpectedRecords::default()
         }
     }
 
     fn found(
         format: Format,
-        expected: &Expected,
+        expected: &ExpectedRecords,
         before: &[&str],
         now: &[&str],
     ) -> Option<(String, bool)> {
         let mismatch = compare(
-            &Spelling::plain(format),
+            &Normalizer::plain(format),
             expected,
-            &Lines::of(before),
-            &Lines::of(now),
+            &LineCounts::of(before),
+            &LineCounts::of(now),
         );
-        mismatch.map(|mismatch| (mismatch.found, mismatch.may_heal))
+        mismatch.map(|mismatch| (mismatch.found, mismatch.may_catch_up))
     }
 
     #[test]
@@ -247,26 +248,26 @@ mod tests {
                 now,
             )
         };
-        let said = |text: &str, may_heal| Some((text.to_owned(), may_heal));
+        let mismatch = |text: &str, may_catch_up| Some((text.to_owned(), may_catch_up));
         assert_eq!(check(&["b", "a", "", "old", "a"]), None);
         assert_eq!(
             check(&["old", "a", "b"]),
-            said("1 missing, such as `a`", true)
+            mismatch("1 missing, such as `a`", true)
         );
         assert_eq!(
             check(&["old", "a", "a", "a"]),
-            said("1 missing, such as `b`; 1 too many, such as `a`", false)
+            mismatch("1 missing, such as `b`; 1 too many, such as `a`", false)
         );
         assert_eq!(
             check(&["old", "a", "a", "b\r"]),
-            said(
+            mismatch(
                 "1 missing, such as `b`; 1 unexpected, such as `b\\r`",
                 false
             )
         );
         assert_eq!(
             check(&["a", "a", "b"]),
-            said("1 from before gone, such as `old`", true)
+            mismatch("1 from before gone, such as `old`", true)
         );
     }
 
@@ -279,7 +280,7 @@ mod tests {
         assert_eq!(
             found(
                 Format::Lines,
-                &Expected {
+                &ExpectedRecords {
                     may_repeat: true,
                     ..early
                 },

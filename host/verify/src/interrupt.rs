@@ -10,10 +10,10 @@ use weir_pipeline::clock;
 use weir_protocol::Verdict;
 use weir_records::{Batch, Cause};
 
-use crate::answer::{Checked, Kind};
-use crate::points::{MAX_POINTS, Mishap};
-use crate::subject::Subject;
-use crate::trial::{BATCHES, RECORDS, Ready, Trial, is_conflict};
+use crate::answer::{Checked, ErrorClass};
+use crate::points::{FaultKind, MAX_POINTS};
+use crate::subject::TestInstance;
+use crate::trial::{BATCHES, PreparedTransaction, RECORDS, Trial, is_conflict};
 
 /// The number of batches in an interrupted transaction, and of records in each batch. Two are
 /// needed, because the first may take another code path through the plugin than later ones.
@@ -25,7 +25,7 @@ const LARGE_POINTS: usize = 4;
 
 /// A sequence of calls into which faults are injected.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Scene {
+pub(crate) enum FaultScenario {
     /// The calls of one transaction from `begin` to `precommit`.
     Writing,
     Abort,
@@ -44,19 +44,19 @@ pub(crate) enum Scene {
 /// Runs scenarios with one kind of fault.
 pub(crate) struct Interrupter<'t> {
     trial: &'t mut Trial,
-    mishap: Mishap,
+    fault_kind: FaultKind,
     /// The committer that commits or aborts what the interrupted instances leave behind.
-    successor: Subject,
+    successor: TestInstance,
     /// The transactions that the successor has aborted.
     aborted: Vec<Claim>,
 }
 
 impl<'t> Interrupter<'t> {
-    pub(crate) async fn new(trial: &'t mut Trial, mishap: Mishap) -> Checked<Self> {
+    pub(crate) async fn new(trial: &'t mut Trial, fault_kind: FaultKind) -> Checked<Self> {
         let successor = trial.committer().await?;
         Ok(Self {
             trial,
-            mishap,
+            fault_kind,
             successor,
             aborted: Vec::new(),
         })
@@ -64,18 +64,18 @@ impl<'t> Interrupter<'t> {
 
     /// Runs a scenario with a fault at each of its points, up to `MAX_POINTS`. Returns the number
     /// of points that the scenario has without a fault.
-    pub(crate) async fn at_each_point(&mut self, scene: Scene) -> Checked<u32> {
-        let whole = self.undisturbed(scene).await?;
-        self.disturb(scene, &whole, MAX_POINTS).await?;
-        Ok(self.mishap.points(&whole))
+    pub(crate) async fn at_each_point(&mut self, scenario: FaultScenario) -> Checked<u32> {
+        let whole = self.undisturbed(scenario).await?;
+        self.disturb(scenario, &whole, MAX_POINTS).await?;
+        Ok(self.fault_kind.points(&whole))
     }
 
     /// Runs a scenario with a fault at up to `LARGE_POINTS` points, if it has more than `known`
     /// points.
-    pub(crate) async fn at_new_points(&mut self, scene: Scene, known: u32) -> Checked {
-        let whole = self.undisturbed(scene).await?;
-        if self.mishap.points(&whole) > known {
-            self.disturb(scene, &whole, LARGE_POINTS).await
+    pub(crate) async fn at_new_points(&mut self, scenario: FaultScenario, known: u32) -> Checked {
+        let whole = self.undisturbed(scenario).await?;
+        if self.fault_kind.points(&whole) > known {
+            self.disturb(scenario, &whole, LARGE_POINTS).await
         } else {
             Ok(())
         }
@@ -88,25 +88,25 @@ impl<'t> Interrupter<'t> {
         Ok(self.aborted)
     }
 
-    async fn undisturbed(&mut self, scene: Scene) -> Checked<Activity> {
-        let played = self.play(scene, None).await;
-        match self.mishap {
-            Mishap::Death => played.map_err(|halt| {
-                halt.after(&format!(
+    async fn undisturbed(&mut self, scenario: FaultScenario) -> Checked<Activity> {
+        let played = self.play(scenario, None).await;
+        match self.fault_kind {
+            FaultKind::Crash => played.map_err(|exit| {
+                exit.after(&format!(
                     "an instance ended after the last write of {}",
-                    scene.words()
+                    scenario.words()
                 ))
             }),
-            Mishap::DroppedAnswer | Mishap::FailedWrite => played,
+            FaultKind::DroppedAnswer | FaultKind::FailedWrite => played,
         }
     }
 
     /// Runs a scenario once for each chosen fault, and notes in the report how many points were
     /// tried. `whole` is the plugin's activity without a fault.
-    async fn disturb(&mut self, scene: Scene, whole: &Activity, most: usize) -> Checked {
-        let all = self.mishap.points(whole);
-        let calls = scene.words();
-        let faults = self.mishap.faults(whole, most);
+    async fn disturb(&mut self, scenario: FaultScenario, whole: &Activity, most: usize) -> Checked {
+        let all = self.fault_kind.points(whole);
+        let calls = scenario.words();
+        let faults = self.fault_kind.faults(whole, most);
         for fault in &faults {
             let what = match fault {
                 Fault::EndAfterWrite(write) => {
@@ -128,22 +128,22 @@ impl<'t> Interrupter<'t> {
                     )
                 }
             };
-            self.play(scene, Some(*fault))
+            self.play(scenario, Some(*fault))
                 .await
-                .map_err(|halt| halt.after(&what))?;
+                .map_err(|exit| exit.after(&what))?;
         }
-        let (tried, points) = match self.mishap {
-            Mishap::Death => (faults.len() + usize::from(all > 0), "writes"),
-            Mishap::DroppedAnswer => (faults.len(), "answers"),
-            Mishap::FailedWrite => (most.min(all as usize), "writes"),
+        let (tried, points) = match self.fault_kind {
+            FaultKind::Crash => (faults.len() + usize::from(all > 0), "writes"),
+            FaultKind::DroppedAnswer => (faults.len(), "answers"),
+            FaultKind::FailedWrite => (most.min(all as usize), "writes"),
         };
         if tried < all as usize {
-            let mishap = if self.mishap == Mishap::FailedWrite {
+            let event = if self.fault_kind == FaultKind::FailedWrite {
                 "a failure"
             } else {
                 "an interruption"
             };
-            let what = format!("{mishap} at each of the {all} {points} in {calls}");
+            let what = format!("{event} at each of the {all} {points} in {calls}");
             self.trial.bench.skip(
                 what,
                 format!("that would take too long, so the suite tried {tried}"),
@@ -156,15 +156,15 @@ impl<'t> Interrupter<'t> {
         Ok(())
     }
 
-    async fn play(&mut self, scene: Scene, fault: Option<Fault>) -> Checked<Activity> {
-        match scene {
-            Scene::Writing => self.writing(fault).await,
-            Scene::Abort => self.abort(fault).await,
-            Scene::Commit => self.commit(RECORDS, fault).await,
-            Scene::WithdrawnCommit => self.withdrawn_commit(fault).await,
-            Scene::LargeCommit(records) => self.commit(records, fault).await,
-            Scene::Send => self.send(RECORDS, fault).await,
-            Scene::LargeSend(records) => self.send(records, fault).await,
+    async fn play(&mut self, scenario: FaultScenario, fault: Option<Fault>) -> Checked<Activity> {
+        match scenario {
+            FaultScenario::Writing => self.writing(fault).await,
+            FaultScenario::Abort => self.abort(fault).await,
+            FaultScenario::Commit => self.commit(RECORDS, fault).await,
+            FaultScenario::WithdrawnCommit => self.withdrawn_commit(fault).await,
+            FaultScenario::LargeCommit(records) => self.commit(records, fault).await,
+            FaultScenario::Send => self.send(RECORDS, fault).await,
+            FaultScenario::LargeSend(records) => self.send(records, fault).await,
         }
     }
 
@@ -179,7 +179,7 @@ impl<'t> Interrupter<'t> {
         let activity = writer.activity();
         writer.end().await?;
         match written.ready {
-            Some(mut ready) if self.mishap != Mishap::Death => {
+            Some(mut ready) if self.fault_kind != FaultKind::Crash => {
                 let expected = "committed, already-committed or lost: it is prepared and decided";
                 let verdict = self
                     .trial
@@ -228,14 +228,15 @@ impl<'t> Interrupter<'t> {
         let ready = self.prepared(RECORDS).await?;
         let mut committer = self.trial.committer().await?;
         committer.plan(fault);
-        let said = committer.abort(&ready.claim).await?;
+        let reply = committer.abort(&ready.claim).await?;
         let activity = committer.activity();
         committer.end().await?;
-        said.in_time_and(
-            "success or an error, but no conflict: it is not committed",
-            |answer| !is_conflict(answer),
-        )
-        .map(drop)?;
+        reply
+            .in_time_and(
+                "success or an error, but no conflict: it is not committed",
+                |answer| !is_conflict(answer),
+            )
+            .map(drop)?;
         self.discard(ready.claim).await?;
         Ok(activity)
     }
@@ -244,17 +245,18 @@ impl<'t> Interrupter<'t> {
         let mut ready = self.prepared(records).await?;
         let mut committer = self.trial.committer().await?;
         committer.plan(fault);
-        let said = committer.commit(&ready.claim, &ready.handle).await?;
+        let reply = committer.commit(&ready.claim, &ready.handle).await?;
         let activity = committer.activity();
         committer.end().await?;
         let expected =
             "success or an error, but not lost: it is prepared, and a retry can commit it";
-        let answer =
-            said.in_time_and(expected, |answer| *answer != Ok::<_, Kind>(Verdict::Lost))?;
-        if self.mishap != Mishap::Death
+        let answer = reply.in_time_and(expected, |answer| {
+            *answer != Ok::<_, ErrorClass>(Verdict::Lost)
+        })?;
+        if self.fault_kind != FaultKind::Crash
             && matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
         {
-            self.trial.tally(&mut ready);
+            self.trial.mark_committed(&mut ready);
             self.trial
                 .shows_exactly("after the commit succeeded all the same")
                 .await?;
@@ -278,8 +280,8 @@ impl<'t> Interrupter<'t> {
             .map(drop)?;
         let activity = committer.activity();
         committer.end().await?;
-        let said = self.successor.undo(&ready.claim).await?;
-        if said
+        let reply = self.successor.abort_with_retries(&ready.claim).await?;
+        if reply
             .is("success, or the error conflict", |answer| {
                 answer.is_ok() || is_conflict(answer)
             })?
@@ -302,17 +304,17 @@ impl<'t> Interrupter<'t> {
         let mut sender = self.trial.committer().await?;
         let part = self.trial.part(records)?;
         sender.plan(fault);
-        let said = sender.send(&part).await;
+        let reply = sender.send(&part).await;
         let activity = sender.activity();
         sender.end().await?;
         let expected = "success or an error, but not bad-data: the host may then set these valid \
                         records aside";
-        let stored_nothing = said
+        let stored_nothing = reply
             .answer
             .as_ref()
             .is_err_and(|error| error.known_cause() == Some(Cause::StoredNothing));
-        if said
-            .in_time_and(expected, |answer| *answer != Err(Kind::BadData))?
+        if reply
+            .in_time_and(expected, |answer| *answer != Err(ErrorClass::BadData))?
             .is_ok()
         {
             self.trial.shows_exactly("after send succeeded").await?;
@@ -329,7 +331,7 @@ impl<'t> Interrupter<'t> {
         Ok(activity)
     }
 
-    async fn prepared(&mut self, records: u32) -> Checked<Ready> {
+    async fn prepared(&mut self, records: u32) -> Checked<PreparedTransaction> {
         let mut writer = self.trial.writer().await?;
         let batches = self.trial.batches(BATCHES, records);
         let ready = self.trial.prepare_these(&mut writer, &batches).await?;
@@ -346,7 +348,7 @@ impl<'t> Interrupter<'t> {
     }
 }
 
-impl Scene {
+impl FaultScenario {
     fn words(self) -> &'static str {
         match self {
             Self::Writing => "begin, invoke and precommit",
@@ -361,19 +363,19 @@ impl Scene {
 
 /// How far an interrupted transaction got.
 #[derive(Default)]
-struct Written {
+struct InterruptedWrite {
     /// The number of rejected records in each batch that the plugin answered.
     rejected: Vec<usize>,
     /// The prepared transaction, or `None` if a host would abort it.
-    ready: Option<Ready>,
+    ready: Option<PreparedTransaction>,
 }
 
 async fn try_to_prepare(
-    writer: &mut Subject,
+    writer: &mut TestInstance,
     claim: &Claim,
     batches: &[Batch],
-) -> Checked<Written> {
-    let mut written = Written::default();
+) -> Checked<InterruptedWrite> {
+    let mut written = InterruptedWrite::default();
     let mut taken = 0;
     if writer.begin(claim).await.in_time()?.is_err() {
         return Ok(written);
@@ -387,6 +389,6 @@ async fn try_to_prepare(
     }
     let prepared = writer.precommit(claim).await.in_time()?.ok();
     let prepared = prepared.filter(|prepared| prepared.records.is_none_or(|held| held == taken));
-    written.ready = prepared.map(|prepared| Ready::new(claim, prepared.handle));
+    written.ready = prepared.map(|prepared| PreparedTransaction::new(claim, prepared.handle));
     Ok(written)
 }

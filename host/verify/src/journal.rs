@@ -9,26 +9,26 @@ use bytes::Bytes;
 use weir_protocol::Label;
 use weir_records::{Batch, Framing, Guarantee, PluginError, Rejection};
 
-use crate::answer::{Kind, kind};
-use crate::table::{Row, Table};
+use crate::answer::{ErrorClass, kind};
+use crate::table::{RowGenerator, TestRow};
 
 /// The batches that a case has written, with their outcomes. All instances of a case share one
 /// journal.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Journal(Arc<Mutex<Vec<Entry>>>);
+pub(crate) struct Journal(Arc<Mutex<Vec<JournalEntry>>>);
 
 /// The batch of one `invoke` call, or one run of records of a deferred sink's part.
 #[derive(Debug)]
-struct Entry {
+struct JournalEntry {
     /// The transaction's label, or the part's key.
     name: String,
     batch: Batch,
     rejected: BTreeSet<u32>,
-    state: State,
+    state: EntryState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum EntryState {
     Offered,
     /// The plugin has refused the entry's records, so a replay would fail, too.
     Refused,
@@ -37,7 +37,7 @@ enum State {
 
 /// The record values that a target should gain during a case. `None` is a null record.
 #[derive(Debug, Default)]
-pub(crate) struct Expected {
+pub(crate) struct ExpectedRecords {
     /// The committed records, which the target must show.
     pub(crate) must: Vec<Option<Bytes>>,
     /// The records that the target may show or not, such as uncommitted records of a sink without
@@ -65,13 +65,13 @@ impl Journal {
             .collect();
         let state = if answer
             .as_ref()
-            .is_err_and(|error| kind(error) == Kind::BadData)
+            .is_err_and(|error| kind(error) == ErrorClass::BadData)
         {
-            State::Refused
+            EntryState::Refused
         } else {
-            State::Offered
+            EntryState::Offered
         };
-        self.entries().push(Entry {
+        self.entries().push(JournalEntry {
             name: label.to_string(),
             batch: batch.clone(),
             rejected,
@@ -86,11 +86,11 @@ impl Journal {
         let mut entries = self.entries();
         let is_new = entries.iter().all(|entry| entry.name != key);
         if is_new {
-            let entry = |run: &Batch| Entry {
+            let entry = |run: &Batch| JournalEntry {
                 name: key.to_owned(),
                 batch: run.clone(),
                 rejected: BTreeSet::new(),
-                state: State::Offered,
+                state: EntryState::Offered,
             };
             entries.extend(runs.iter().map(entry));
         }
@@ -101,20 +101,20 @@ impl Journal {
     /// that it has stored nothing under this key.
     pub(crate) fn take_back(&self, key: &str) {
         self.entries()
-            .retain(|entry| entry.name != key || entry.state == State::Committed);
+            .retain(|entry| entry.name != key || entry.state == EntryState::Committed);
     }
 
     /// Marks the records of this label as refused, because a host would not replay them unchanged.
     pub(crate) fn give_up(&self, label: &str) {
-        self.set_state(label, State::Refused);
+        self.set_state(label, EntryState::Refused);
     }
 
     /// Marks the records of this label or key as committed, so that the target must show them.
     pub(crate) fn commit(&self, name: &str) {
-        self.set_state(name, State::Committed);
+        self.set_state(name, EntryState::Committed);
     }
 
-    fn set_state(&self, name: &str, state: State) {
+    fn set_state(&self, name: &str, state: EntryState) {
         for entry in self.entries().iter_mut() {
             if entry.name == name {
                 entry.state = state;
@@ -125,10 +125,10 @@ impl Journal {
     /// The uncommitted batches that a host would replay, ordered by split and record number.
     pub(crate) fn uncommitted(&self) -> Vec<Batch> {
         let mut batches = BTreeMap::new();
-        for Entry { batch, state, .. } in self.entries().iter() {
+        for JournalEntry { batch, state, .. } in self.entries().iter() {
             batches.insert(
                 (batch.split.clone(), batch.first),
-                (*state == State::Offered).then(|| batch.clone()),
+                (*state == EntryState::Offered).then(|| batch.clone()),
             );
         }
         batches.into_values().flatten().collect()
@@ -136,24 +136,26 @@ impl Journal {
 
     /// The rows that a copy of a table should show. Each key shows its last committed change, or a
     /// later uncommitted one if the sink has no transactions.
-    pub(crate) fn expected_rows(&self, guarantee: Guarantee, table: &Table) -> Expected {
-        let mut expected = Expected {
+    pub(crate) fn expected_rows(
+        &self,
+        guarantee: Guarantee,
+        table: &RowGenerator,
+    ) -> ExpectedRecords {
+        let mut expected = ExpectedRecords {
             are_rows: true,
-            ..Expected::default()
+            ..ExpectedRecords::default()
         };
         let mut keys: BTreeMap<Option<String>, (Option<Bytes>, Vec<Bytes>)> = BTreeMap::new();
-        for entry in self
-            .entries()
-            .iter()
-            .filter(|entry| entry.state == State::Committed || guarantee != Guarantee::ExactlyOnce)
-        {
+        for entry in self.entries().iter().filter(|entry| {
+            entry.state == EntryState::Committed || guarantee != Guarantee::ExactlyOnce
+        }) {
             for index in (0..entry.batch.count).filter(|index| !entry.rejected.contains(index)) {
                 let Some(change) = value(&entry.batch, index) else {
                     expected.may.push(None);
                     continue;
                 };
                 let (committed, early) = keys.entry(table.key_of(&change)).or_default();
-                if entry.state != State::Committed {
+                if entry.state != EntryState::Committed {
                     early.push(change);
                 } else if committed
                     .as_ref()
@@ -174,7 +176,7 @@ impl Journal {
                 committed
                     .into_iter()
                     .chain(early)
-                    .filter(|change| !Row::read(change).is_delete())
+                    .filter(|change| !TestRow::read(change).is_delete())
                     .map(Some),
             );
         }
@@ -183,14 +185,14 @@ impl Journal {
 
     /// The records that the target should show under `guarantee`, for a sink that is not a copy of
     /// a table.
-    pub(crate) fn expected(&self, guarantee: Guarantee) -> Expected {
+    pub(crate) fn expected(&self, guarantee: Guarantee) -> ExpectedRecords {
         let entries = self.entries();
         let (committed, others): (Vec<_>, Vec<_>) = entries
             .iter()
-            .partition(|entry| entry.state == State::Committed);
+            .partition(|entry| entry.state == EntryState::Committed);
         let ignores_ids = matches!(guarantee, Guarantee::ExactlyOnce | Guarantee::Deferred);
         let mut ids = BTreeSet::new();
-        let mut values = |entries: Vec<&Entry>| {
+        let mut values = |entries: Vec<&JournalEntry>| {
             let mut values = Vec::new();
             for entry in entries {
                 let is_new = |index: &u32| {
@@ -212,7 +214,7 @@ impl Journal {
             // A deferred sink cannot reject a null record, so it may skip one.
             may.extend(must.extract_if(.., |value| value.is_none()));
         }
-        Expected {
+        ExpectedRecords {
             must,
             may,
             may_repeat: guarantee == Guarantee::AtLeastOnce,
@@ -220,7 +222,7 @@ impl Journal {
         }
     }
 
-    fn entries(&self) -> MutexGuard<'_, Vec<Entry>> {
+    fn entries(&self) -> MutexGuard<'_, Vec<JournalEntry>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -250,7 +252,7 @@ fn value(batch: &Batch, index: u32) -> Option<Bytes> {
     )
 }
 
-impl fmt::Display for Expected {
+impl fmt::Display for ExpectedRecords {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = self.must.len();
         let times = if self.may_repeat {

@@ -56,18 +56,18 @@ use weir_config::verify::VerifyConfig;
 use weir_engine::Plugin;
 use weir_pipeline::clock;
 
-pub use answer::{Breach, Trouble};
+pub use answer::{Breach, SuiteError, SuiteError as Trouble};
 pub use cases::{Case, all, deferred};
 pub use unchecked::Unchecked;
 
-use answer::{Checked, Halt};
-use bench::Bench;
+use answer::{CaseExit, Checked};
+use bench::TestBench;
 use trial::Trial;
 
 /// The conformance suite for one sink plugin with one config.
 #[derive(Debug)]
 pub struct Suite {
-    bench: Arc<Bench>,
+    bench: Arc<TestBench>,
 }
 
 /// The result of a case.
@@ -108,21 +108,21 @@ fn as_millis<S: serde::Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::E
 
 impl Suite {
     /// Creates the suite, after a probe confirms that the target accepts the sink.
-    pub async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, Trouble> {
+    pub async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, SuiteError> {
         Ok(Self {
-            bench: Arc::new(Bench::new(plugin, config).await?),
+            bench: Arc::new(TestBench::new(plugin, config).await?),
         })
     }
 
     /// Whether the suite counts the target's records.
     pub fn counts(&self) -> bool {
-        self.bench.target.is_seen()
+        self.bench.target.can_inspect()
     }
 
     /// Whether the suite compares the contents of the target's records, which needs a `read`
     /// command.
     pub fn compares(&self) -> bool {
-        self.bench.target.is_read()
+        self.bench.target.can_read()
     }
 
     /// Whether the config has the keys that a case is about, such as `types`.
@@ -137,11 +137,11 @@ impl Suite {
 
     /// Runs a case. Afterwards its transactions are committed or aborted. An error means that the
     /// suite cannot continue; a plugin that breaks the contract gives a report instead.
-    pub async fn run(&self, case: &Case) -> Result<CaseReport, Trouble> {
+    pub async fn run(&self, case: &Case) -> Result<CaseReport, SuiteError> {
         let began = clock::now();
         let mut trial = Trial::new(self.bench.clone()).await?;
         let mut ended = (case.run)(&mut trial).await;
-        if matches!(ended, Ok(()) | Err(Halt::NotApplicable(_))) {
+        if matches!(ended, Ok(()) | Err(CaseExit::NotApplicable(_))) {
             ended = trial.finish().await.and(ended);
         }
         if ended.is_err() {
@@ -156,13 +156,13 @@ impl Suite {
     }
 }
 
-fn outcome(ended: Checked, notes: &[String]) -> Result<Outcome, Trouble> {
+fn outcome(ended: Checked, notes: &[String]) -> Result<Outcome, SuiteError> {
     match ended {
         Ok(()) => Ok(Outcome::Passed {
             notes: notes.to_vec(),
         }),
-        Err(Halt::Breach(breach)) => Ok(Outcome::Failed(breach)),
-        Err(Halt::NotApplicable(reason)) => Ok(Outcome::NotApplicable { reason }),
-        Err(Halt::Trouble(trouble)) => Err(trouble),
+        Err(CaseExit::Breach(breach)) => Ok(Outcome::Failed(breach)),
+        Err(CaseExit::NotApplicable(reason)) => Ok(Outcome::NotApplicable { reason }),
+        Err(CaseExit::SuiteError(error)) => Err(error),
     }
 }

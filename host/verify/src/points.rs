@@ -14,21 +14,21 @@ const STATUSES: [u16; 3] = [429, 500, 503];
 
 /// The kind of fault that interrupts a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mishap {
+pub(crate) enum FaultKind {
     /// The instance ends after a write.
-    Death,
+    Crash,
     /// The answer to a write does not arrive.
     DroppedAnswer,
     /// A write does not reach the target.
     FailedWrite,
 }
 
-impl Mishap {
+impl FaultKind {
     /// The number of points at which this kind of fault can strike, given the activity of an
     /// undisturbed call.
     pub(crate) fn points(self, whole: &Activity) -> u32 {
         match self {
-            Self::Death | Self::FailedWrite => whole.writes,
+            Self::Crash | Self::FailedWrite => whole.writes,
             Self::DroppedAnswer => whole.answers,
         }
     }
@@ -37,7 +37,7 @@ impl Mishap {
     /// left out, because the undisturbed call already ends that way.
     pub(crate) fn faults(self, whole: &Activity, most: usize) -> Vec<Fault> {
         match self {
-            Self::Death => {
+            Self::Crash => {
                 // The ends of requests come first, because a half-sent request seldom has an
                 // effect.
                 let mut chosen = sample(&whole.pauses, most - most / 4);
@@ -110,11 +110,11 @@ mod tests {
                 ..Activity::default()
             };
             assert_eq!(
-                Mishap::Death.faults(&whole, MAX_POINTS),
+                FaultKind::Crash.faults(&whole, MAX_POINTS),
                 (1..writes).map(Fault::EndAfterWrite).collect::<Vec<_>>()
             );
             assert_eq!(
-                Mishap::DroppedAnswer.faults(&whole, MAX_POINTS),
+                FaultKind::DroppedAnswer.faults(&whole, MAX_POINTS),
                 (1..=whole.answers)
                     .map(Fault::DropAnswer)
                     .collect::<Vec<_>>()
@@ -130,14 +130,14 @@ mod tests {
             pauses: vec![4_321],
             ..Activity::default()
         };
-        let deaths = Mishap::Death.faults(&whole, MAX_POINTS);
+        let deaths = FaultKind::Crash.faults(&whole, MAX_POINTS);
         assert!(
             [1, 4_321, 9_999]
                 .iter()
                 .all(|write| deaths.contains(&Fault::EndAfterWrite(*write))),
             "{deaths:?}"
         );
-        let drops = Mishap::DroppedAnswer.faults(&whole, MAX_POINTS);
+        let drops = FaultKind::DroppedAnswer.faults(&whole, MAX_POINTS);
         assert!(
             drops.contains(&Fault::DropAnswer(1)) && drops.contains(&Fault::DropAnswer(5_000)),
             "{drops:?}"

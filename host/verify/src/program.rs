@@ -9,8 +9,8 @@ use tokio::process::Command;
 use weir_protocol::Code;
 use weir_records::text::clean_line;
 
-use crate::answer::Trouble;
-use crate::contents::Lines;
+use crate::answer::SuiteError;
+use crate::contents::LineCounts;
 
 /// The timeout of a command.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -21,13 +21,13 @@ const BUFFER_BYTES: usize = 64 * 1024;
 
 /// One of the user's commands, with its working folder and the error code for its failures.
 #[derive(Clone, Debug)]
-pub(crate) struct Program {
+pub(crate) struct UserCommand {
     command: Vec<String>,
     folder: PathBuf,
     code: Code,
 }
 
-impl Program {
+impl UserCommand {
     /// Returns `None` if `command` is empty, which means that the user has configured none.
     pub(crate) fn new(command: &[String], folder: &Path, code: Code) -> Option<Self> {
         (!command.is_empty()).then(|| Self {
@@ -38,12 +38,12 @@ impl Program {
     }
 
     /// Runs the command, and parses its output as a number of records.
-    pub(crate) async fn number(&self) -> Result<u64, Trouble> {
+    pub(crate) async fn number(&self) -> Result<u64, SuiteError> {
         let mut printed = Vec::new();
         self.run(|line| printed.extend_from_slice(line)).await?;
         let number = String::from_utf8_lossy(&printed).trim().parse();
         number.map_err(|_| {
-            self.trouble(&format!(
+            self.error(&format!(
                 "printed `{}`, which is not a number of records",
                 shown(&printed)
             ))
@@ -51,8 +51,8 @@ impl Program {
     }
 
     /// Runs the command, and collects the lines that it prints.
-    pub(crate) async fn lines(&self) -> Result<Lines, Trouble> {
-        let mut lines = Lines::default();
+    pub(crate) async fn lines(&self) -> Result<LineCounts, SuiteError> {
+        let mut lines = LineCounts::default();
         self.run(|line| lines.add(line.strip_suffix(b"\n").unwrap_or(line)))
             .await?;
         Ok(lines)
@@ -60,7 +60,7 @@ impl Program {
 
     /// Runs the command, and passes each line to `take` as it arrives, because a target can hold
     /// more than fits into memory.
-    async fn run(&self, mut take: impl FnMut(&[u8])) -> Result<(), Trouble> {
+    async fn run(&self, mut take: impl FnMut(&[u8])) -> Result<(), SuiteError> {
         let mut words = self.command.iter();
         let mut command = Command::new(words.next().map(String::as_str).unwrap_or_default());
         command
@@ -72,7 +72,7 @@ impl Program {
         let mut child = command
             .kill_on_drop(true)
             .spawn()
-            .map_err(|error| self.trouble(&format!("cannot be started: {error}")))?;
+            .map_err(|error| self.error(&format!("cannot be started: {error}")))?;
         let stdout = child.stdout.take();
         let reading = async {
             let Some(stdout) = stdout else { return Ok(()) };
@@ -87,20 +87,18 @@ impl Program {
         let finished = async { tokio::try_join!(reading, child.wait_with_output()) };
         match tokio::time::timeout(LIMIT, finished).await {
             Ok(Ok(((), output))) if output.status.success() => Ok(()),
-            Ok(Ok(((), output))) => Err(self.trouble(&format!(
+            Ok(Ok(((), output))) => Err(self.error(&format!(
                 "ended with {}: {}\n  help: it must succeed even if the target is empty",
                 output.status,
                 shown(&output.stderr)
             ))),
-            Ok(Err(error)) => {
-                Err(self.trouble(&format!("has output that cannot be read: {error}")))
-            }
-            Err(_) => Err(self.trouble(&format!("has not ended after {} s", LIMIT.as_secs()))),
+            Ok(Err(error)) => Err(self.error(&format!("has output that cannot be read: {error}"))),
+            Err(_) => Err(self.error(&format!("has not ended after {} s", LIMIT.as_secs()))),
         }
     }
 
-    fn trouble(&self, what: &str) -> Trouble {
-        Trouble {
+    fn error(&self, what: &str) -> SuiteError {
+        SuiteError {
             code: self.code,
             message: format!("the command `{}` {what}", self.command.join(" ")),
         }
@@ -122,8 +120,8 @@ mod tests {
     use super::*;
     use crate::codes;
 
-    fn program(command: &[&str]) -> Option<Program> {
-        Program::new(
+    fn program(command: &[&str]) -> Option<UserCommand> {
+        UserCommand::new(
             &command.iter().map(ToString::to_string).collect::<Vec<_>>(),
             Path::new("/"),
             codes::VERIFY_COUNT,
@@ -137,7 +135,7 @@ mod tests {
                 .unwrap()
                 .number()
                 .await
-                .map_err(|trouble| trouble.message)
+                .map_err(|error| error.message)
         };
         assert_eq!(count("echo ' 12 '").await, Ok(12));
         assert!(
@@ -177,6 +175,6 @@ mod tests {
             .lines()
             .await
             .unwrap();
-        assert_eq!(printed, Lines::of(&["a", "a", "b"]));
+        assert_eq!(printed, LineCounts::of(&["a", "a", "b"]));
     }
 }

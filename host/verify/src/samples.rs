@@ -13,12 +13,12 @@ use weir_records::source::{
 use weir_records::{Batch, Column, Format, Framing, HeaderColumns, Input, Profile};
 use weir_sources::generate::{GenerateFormat, GenerateSource, GenerateSourceConfig};
 
-use crate::answer::Trouble;
-use crate::table::Table;
+use crate::answer::SuiteError;
+use crate::table::RowGenerator;
 use crate::trial::random;
 
 /// The number of distinct generated records. A case that needs more repeats them.
-const MADE_UP: u64 = 1_000;
+const GENERATED_RECORDS: u64 = 1_000;
 /// The time of record 0, in milliseconds since 1970; each record is a second later than the one
 /// before.
 const FIRST_TIMESTAMP_MS: i64 = 1_700_000_000_000;
@@ -31,17 +31,17 @@ pub(crate) struct Samples {
     are_generated: bool,
     schema: Option<Arc<Schema>>,
     /// The generator of rows, if the records are JSON and the config has `types`.
-    table: Option<Arc<Table>>,
+    table: Option<Arc<RowGenerator>>,
 }
 
 /// How large a batch may be for one profile, in bytes and in records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Room {
+pub(crate) struct BatchCapacity {
     pub(crate) bytes: usize,
     pub(crate) records: u32,
 }
 
-impl Room {
+impl BatchCapacity {
     /// The batch limits for a profile: the smallest of the host's limits, the plugin's limits, and
     /// its bounds on a transaction.
     pub(crate) fn of(profile: &Profile) -> Self {
@@ -60,7 +60,7 @@ impl Room {
 
 impl Samples {
     /// Uses the config's records, or generates some.
-    pub(crate) async fn new(config: &VerifyConfig) -> Result<Self, Trouble> {
+    pub(crate) async fn new(config: &VerifyConfig) -> Result<Self, SuiteError> {
         let (input, records) = or_generated(
             Input {
                 format: config.format,
@@ -76,7 +76,8 @@ impl Samples {
                 None,
             ),
             (Some(typed), _) => {
-                let table = Table::new(typed, &config.samples, u32::from_be_bytes(random()?));
+                let table =
+                    RowGenerator::new(typed, &config.samples, u32::from_be_bytes(random()?));
                 (Some(table.schema.clone()), Some(Arc::new(table)))
             }
         };
@@ -95,11 +96,11 @@ impl Samples {
 
     /// The generator of rows, if the table has a key. The records are then upserts and deletes for
     /// a copy of that table.
-    pub(crate) fn copy(&self) -> Option<&Arc<Table>> {
+    pub(crate) fn copy(&self) -> Option<&Arc<RowGenerator>> {
         self.table().filter(|table| table.key().next().is_some())
     }
 
-    pub(crate) fn table(&self) -> Option<&Arc<Table>> {
+    pub(crate) fn table(&self) -> Option<&Arc<RowGenerator>> {
         self.table.as_ref()
     }
 
@@ -140,15 +141,15 @@ impl Samples {
         split: &SplitId,
         first: u64,
         wanted: u32,
-        room: Room,
+        capacity: BatchCapacity,
         framing: Framing,
     ) -> Batch {
-        let numbers = first..first.saturating_add(u64::from(wanted.min(room.records)));
+        let numbers = first..first.saturating_add(u64::from(wanted.min(capacity.records)));
         let mut bytes = 0_usize;
         let fitting = numbers.map_while(|number| {
             let record = self.record(split, number);
             bytes += record.len() + 1;
-            (bytes <= room.bytes).then_some(record)
+            (bytes <= capacity.bytes).then_some(record)
         });
         Batch {
             schema: self.schema.clone(),
@@ -185,7 +186,7 @@ impl Samples {
 pub(super) async fn or_generated(
     input: Input,
     given: Vec<Bytes>,
-) -> Result<(Input, Vec<Bytes>), Trouble> {
+) -> Result<(Input, Vec<Bytes>), SuiteError> {
     match input.format {
         _ if !given.is_empty() => Ok((input, given)),
         Format::Json => orders(GenerateFormat::Json).await,
@@ -248,9 +249,10 @@ fn column(values: impl Iterator<Item = Vec<u8>>) -> Column {
 }
 
 /// Generates orders of a shop, with the source `generate`.
-async fn orders(format: GenerateFormat) -> Result<(Input, Vec<Bytes>), Trouble> {
+async fn orders(format: GenerateFormat) -> Result<(Input, Vec<Bytes>), SuiteError> {
     let failed = |error: SourceError| internal(error.to_string());
-    let mut source = GenerateSource::new(GenerateSourceConfig::new(Some(MADE_UP), format));
+    let mut source =
+        GenerateSource::new(GenerateSourceConfig::new(Some(GENERATED_RECORDS), format));
     let input = source.prepare().await.map_err(failed)?;
     let mut records = Vec::new();
     for split in source.discover(&Positions::new()).await.map_err(failed)? {
@@ -279,7 +281,7 @@ fn numbered(format: Format) -> Vec<Bytes> {
     } else {
         b""
     };
-    (0..MADE_UP)
+    (0..GENERATED_RECORDS)
         .map(|number| {
             Bytes::from(
                 [
@@ -292,8 +294,8 @@ fn numbered(format: Format) -> Vec<Bytes> {
         .collect()
 }
 
-fn internal(message: String) -> Trouble {
-    Trouble {
+fn internal(message: String) -> SuiteError {
+    SuiteError {
         code: INTERNAL,
         message,
     }

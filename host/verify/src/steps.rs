@@ -12,9 +12,9 @@ use weir_engine::{OpenStep, StepPlugin, StepSetup};
 use weir_pipeline::clock;
 use weir_records::Input;
 
-use crate::answer::{Checked, Halt};
+use crate::answer::{CaseExit, Checked};
 use crate::codes;
-use crate::{CaseReport, Trouble, outcome, samples};
+use crate::{CaseReport, SuiteError, outcome, samples};
 
 pub use cases::{Case, all};
 
@@ -36,7 +36,7 @@ pub struct Suite {
 
 impl Suite {
     /// Creates the suite, if the step opens with the config.
-    pub async fn new(plugin: StepPlugin, config: VerifyStepConfig) -> Result<Self, Trouble> {
+    pub async fn new(plugin: StepPlugin, config: VerifyStepConfig) -> Result<Self, SuiteError> {
         let VerifyStepConfig {
             config_json,
             limits,
@@ -60,7 +60,7 @@ impl Suite {
         let output = plugin
             .check(&setup, &input)
             .await
-            .map_err(|error| Trouble {
+            .map_err(|error| SuiteError {
                 code: codes::VERIFY_TARGET,
                 message: format!(
                     "the step does not open: {error}\n  help: give it a `config` and an \
@@ -77,7 +77,7 @@ impl Suite {
     }
 
     /// Runs a case, in instances of its own.
-    pub async fn run(&self, case: &Case) -> Result<CaseReport, Trouble> {
+    pub async fn run(&self, case: &Case) -> Result<CaseReport, SuiteError> {
         let began = clock::now();
         let outcome = outcome((case.run)(self).await, &[])?;
         Ok(CaseReport {
@@ -90,7 +90,7 @@ impl Suite {
     async fn open(&self) -> Checked<OpenStep> {
         let opened = self.plugin.open(&self.setup, &self.input).await;
         opened.map_err(|failed| {
-            Halt::failed(
+            CaseExit::failed(
                 "open in a new instance".to_owned(),
                 "success, as before",
                 &failed.error,

@@ -11,20 +11,20 @@ use weir_protocol::{Label, Verdict};
 use weir_records::schema::Schema;
 use weir_records::{Batch, Call, Cause, PluginError, Prepared, Profile, Rejection, SendCall, Size};
 
-use crate::answer::{Checked, Said};
-use crate::bench::Bench;
+use crate::answer::{Checked, PluginReply};
+use crate::bench::TestBench;
 use crate::journal::Journal;
-use crate::trial::{Part, Ready};
+use crate::trial::{PreparedTransaction, TestPart};
 
 /// The maximum number of attempts for a call that answers `unavailable`.
-const TRIES: u32 = 20;
+const MAX_ATTEMPTS: u32 = 20;
 /// The pause before a call that answered `unavailable` is retried.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// An open plugin instance that a case calls.
-pub(crate) struct Subject {
+pub(crate) struct TestInstance {
     instance: Unordered,
-    bench: Arc<Bench>,
+    bench: Arc<TestBench>,
     journal: Journal,
     /// The instance's name in the report, such as `writer 2`.
     name: String,
@@ -39,10 +39,10 @@ pub(crate) struct Subject {
     reason = "the suite calls plugins out of order, under a ledger of its own, and without a \
               pipeline"
 )]
-impl Subject {
+impl TestInstance {
     pub(crate) fn new(
         instance: Unordered,
-        bench: Arc<Bench>,
+        bench: Arc<TestBench>,
         journal: Journal,
         name: String,
     ) -> Self {
@@ -89,7 +89,7 @@ impl Subject {
         self.instance.announce(schemas);
     }
 
-    pub(crate) async fn begin(&mut self, claim: &Claim) -> Said<()> {
+    pub(crate) async fn begin(&mut self, claim: &Claim) -> PluginReply<()> {
         self.announce(Vec::from_iter(self.bench.samples.schema().cloned()));
         self.given = Size::default();
         let called = self.called(Call::Begin, &claim.transaction().label);
@@ -101,10 +101,14 @@ impl Subject {
                 self.instance.begin(claim.transaction()),
             )
             .await;
-        self.said(called, answer)
+        self.reply(called, answer)
     }
 
-    pub(crate) async fn invoke(&mut self, claim: &Claim, batch: &Batch) -> Said<Vec<Rejection>> {
+    pub(crate) async fn invoke(
+        &mut self,
+        claim: &Claim,
+        batch: &Batch,
+    ) -> PluginReply<Vec<Rejection>> {
         let about = format!(
             "{} with {} records in {} bytes",
             claim.transaction().label,
@@ -122,10 +126,10 @@ impl Subject {
             .await;
         self.journal
             .offer(&claim.transaction().label, batch, &answer);
-        self.said(called, answer)
+        self.reply(called, answer)
     }
 
-    pub(crate) async fn precommit(&mut self, claim: &Claim) -> Said<Prepared> {
+    pub(crate) async fn precommit(&mut self, claim: &Claim) -> PluginReply<Prepared> {
         let called = self.called(Call::Precommit, &claim.transaction().label);
         let answer = self
             .bench
@@ -135,22 +139,29 @@ impl Subject {
                 self.instance.precommit(claim.transaction()),
             )
             .await;
-        self.said(called, answer)
+        self.reply(called, answer)
     }
 
     /// Calls `commit` once, without a retry.
-    pub(crate) async fn commit(&mut self, claim: &Claim, handle: &[u8]) -> Checked<Said<Verdict>> {
+    pub(crate) async fn commit(
+        &mut self,
+        claim: &Claim,
+        handle: &[u8],
+    ) -> Checked<PluginReply<Verdict>> {
         let permit = claim.to_commit(&self.format, handle)?;
         let called = self.called(Call::Commit, &claim.transaction().label);
         let answer = self
             .bench
             .timed(Call::Commit, &called, self.instance.commit(permit))
             .await;
-        Ok(self.said(called, answer))
+        Ok(self.reply(called, answer))
     }
 
     /// Calls the joint commit, and retries on `unavailable`.
-    pub(crate) async fn commit_all(&mut self, all: &[Ready]) -> Checked<Said<Vec<Verdict>>> {
+    pub(crate) async fn commit_all(
+        &mut self,
+        all: &[PreparedTransaction],
+    ) -> Checked<PluginReply<Vec<Verdict>>> {
         let permits = all
             .iter()
             .map(|ready| ready.claim.to_commit(&self.format, &ready.handle))
@@ -160,63 +171,63 @@ impl Subject {
             .map(|ready| ready.claim.transaction().label.as_str())
             .collect();
         let called = format!("commit-all of {} in {}", labels.join(" and "), self.name);
-        let mut tries = 1..TRIES;
+        let mut tries = 1..MAX_ATTEMPTS;
         loop {
             let answer = self
                 .bench
                 .timed(Call::Commit, &called, self.instance.commit_all(&permits))
                 .await;
-            let said = self.said(called.clone(), answer);
-            if !said.is_unavailable() || tries.next().is_none() {
-                return Ok(said);
+            let reply = self.reply(called.clone(), answer);
+            if !reply.is_unavailable() || tries.next().is_none() {
+                return Ok(reply);
             }
             clock::sleep(PAUSE).await;
         }
     }
 
     /// Calls `abort` once, without a retry.
-    pub(crate) async fn abort(&mut self, claim: &Claim) -> Checked<Said<()>> {
+    pub(crate) async fn abort(&mut self, claim: &Claim) -> Checked<PluginReply<()>> {
         let permit = claim.to_abort()?;
         let called = self.called(Call::Abort, &claim.transaction().label);
         let answer = self
             .bench
             .timed(Call::Abort, &called, self.instance.abort(&permit))
             .await;
-        Ok(self.said(called, answer))
+        Ok(self.reply(called, answer))
     }
 
     /// Calls `commit`, and retries on `unavailable`.
-    pub(crate) async fn commit_at_last(
+    pub(crate) async fn commit_with_retries(
         &mut self,
         claim: &Claim,
         handle: &[u8],
-    ) -> Checked<Said<Verdict>> {
-        let mut said = self.commit(claim, handle).await?;
-        for _ in 1..TRIES {
-            if !said.is_unavailable() {
+    ) -> Checked<PluginReply<Verdict>> {
+        let mut reply = self.commit(claim, handle).await?;
+        for _ in 1..MAX_ATTEMPTS {
+            if !reply.is_unavailable() {
                 break;
             }
             clock::sleep(PAUSE).await;
-            said = self.commit(claim, handle).await?;
+            reply = self.commit(claim, handle).await?;
         }
-        Ok(said)
+        Ok(reply)
     }
 
     /// Calls `abort`, and retries on `unavailable`.
-    pub(crate) async fn undo(&mut self, claim: &Claim) -> Checked<Said<()>> {
-        let mut said = self.abort(claim).await?;
-        for _ in 1..TRIES {
-            if !said.is_unavailable() {
+    pub(crate) async fn abort_with_retries(&mut self, claim: &Claim) -> Checked<PluginReply<()>> {
+        let mut reply = self.abort(claim).await?;
+        for _ in 1..MAX_ATTEMPTS {
+            if !reply.is_unavailable() {
                 break;
             }
             clock::sleep(PAUSE).await;
-            said = self.abort(claim).await?;
+            reply = self.abort(claim).await?;
         }
-        Ok(said)
+        Ok(reply)
     }
 
     /// Calls `send` once, without a retry. After a success, the target must show the part.
-    pub(crate) async fn send(&mut self, part: &Part) -> Said<()> {
+    pub(crate) async fn send(&mut self, part: &TestPart) -> PluginReply<()> {
         let key = part.key();
         let called = format!(
             "send of {key} with {} records in {} runs in {}",
@@ -245,25 +256,25 @@ impl Subject {
             }
             Err(_) => {}
         }
-        self.said(called, answer)
+        self.reply(called, answer)
     }
 
     /// Calls `send`, and retries on `unavailable`.
-    pub(crate) async fn send_at_last(&mut self, part: &Part) -> Said<()> {
-        let mut said = self.send(part).await;
-        for _ in 1..TRIES {
-            if !said.is_unavailable() {
+    pub(crate) async fn send_with_retries(&mut self, part: &TestPart) -> PluginReply<()> {
+        let mut reply = self.send(part).await;
+        for _ in 1..MAX_ATTEMPTS {
+            if !reply.is_unavailable() {
                 break;
             }
             clock::sleep(PAUSE).await;
-            said = self.send(part).await;
+            reply = self.send(part).await;
         }
-        said
+        reply
     }
 
     /// Calls `send`, retries on `unavailable`, and requires a success.
-    pub(crate) async fn deliver(&mut self, part: &Part) -> Checked {
-        self.send_at_last(part)
+    pub(crate) async fn deliver(&mut self, part: &TestPart) -> Checked {
+        self.send_with_retries(part)
             .await
             .ok("success: the records are valid, and a known key is no error")
     }
@@ -307,21 +318,25 @@ impl Subject {
     }
 
     /// Calls `precommit`. If the plugin reports a record count, that count must equal `records`.
-    pub(crate) async fn prepared(&mut self, claim: &Claim, records: u64) -> Checked<Ready> {
-        let said = self.precommit(claim).await;
+    pub(crate) async fn prepared(
+        &mut self,
+        claim: &Claim,
+        records: u64,
+    ) -> Checked<PreparedTransaction> {
+        let reply = self.precommit(claim).await;
         let expected = format!(
             "a handle, and {records} records if it reports a count: that is the number sent and \
              not rejected"
         );
-        let counted = |prepared: &Prepared| prepared.records.is_none_or(|said| said == records);
-        let holds = matches!(&said.answer, Ok(prepared) if counted(prepared));
-        let handle = said
+        let counted = |prepared: &Prepared| prepared.records.is_none_or(|count| count == records);
+        let holds = matches!(&reply.answer, Ok(prepared) if counted(prepared));
+        let handle = reply
             .answer
             .as_ref()
             .map(|prepared| prepared.handle.clone())
             .unwrap_or_default();
-        said.must(&expected, |_| holds)?;
-        Ok(Ready::new(claim, handle))
+        reply.must(&expected, |_| holds)?;
+        Ok(PreparedTransaction::new(claim, handle))
     }
 
     /// Ends the instance without another call, as a crash would.
@@ -333,7 +348,7 @@ impl Subject {
             .err()
             .map(|error: &PluginError| error.log().to_vec())
             .unwrap_or_default();
-        Said {
+        PluginReply {
             called,
             answer,
             log,
@@ -345,8 +360,8 @@ impl Subject {
         format!("{call} of {label} in {}", self.name)
     }
 
-    fn said<T>(&self, called: String, answer: Result<T, PluginError>) -> Said<T> {
-        Said {
+    fn reply<T>(&self, called: String, answer: Result<T, PluginError>) -> PluginReply<T> {
+        PluginReply {
             called,
             answer,
             log: self.instance.log(),

@@ -22,19 +22,19 @@ const FIRST_VERSION: u64 = 1_800_000_000_000_000_000;
 /// Generates the rows of a table. A row has a number, which determines its key, and a revision,
 /// which determines its other values.
 #[derive(Debug)]
-pub(crate) struct Table {
+pub(crate) struct RowGenerator {
     pub(crate) schema: Arc<Schema>,
     key_columns: Schema,
     config: TableConfig,
     /// The records from the config's `input`, which supply the rows' values if there are any.
-    templates: Vec<Row>,
-    numbers: Mutex<Numbers>,
+    templates: Vec<TestRow>,
+    numbers: Mutex<RowNumbers>,
 }
 
 /// Hands out row numbers. They are consecutive, so that they rarely collide with those of an
 /// earlier run.
 #[derive(Debug)]
-struct Numbers {
+struct RowNumbers {
     next: u64,
     /// The row number that each record id has received.
     of_records: BTreeMap<(SplitId, u64), u64>,
@@ -42,9 +42,9 @@ struct Numbers {
 
 /// The fields of a record, with their values in JSON.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Row(Vec<(String, String)>);
+pub(crate) struct TestRow(Vec<(String, String)>);
 
-impl Table {
+impl RowGenerator {
     /// Creates the generator. `own` holds the config's records, and `seed` chooses the keys of this
     /// run.
     pub(crate) fn new(config: TableConfig, own: &[Bytes], seed: u32) -> Self {
@@ -72,7 +72,7 @@ impl Table {
             .chain(mark)
             .chain(version)
             .collect();
-        let numbers = Mutex::new(Numbers {
+        let numbers = Mutex::new(RowNumbers {
             next: u64::from(seed % FIRST_KEYS),
             of_records: BTreeMap::new(),
         });
@@ -82,7 +82,7 @@ impl Table {
             .filter(|column| column.key)
             .cloned()
             .collect();
-        let templates = own.iter().map(|record| Row::read(record)).collect();
+        let templates = own.iter().map(|record| TestRow::read(record)).collect();
         Self {
             schema: schema.into(),
             key_columns,
@@ -104,7 +104,7 @@ impl Table {
     /// compare as equal.
     pub(crate) fn version_of(&self, change: &[u8]) -> Option<u64> {
         let name = self.config.version.as_ref()?;
-        Row::read(change)
+        TestRow::read(change)
             .0
             .iter()
             .find(|(own, _)| own == name)?
@@ -137,7 +137,7 @@ impl Table {
 
     /// The columns to compare at the target: all that a test record may have, except for the host's
     /// metadata.
-    pub(crate) fn compared(&self, refused: &Row) -> Schema {
+    pub(crate) fn compared(&self, refused: &TestRow) -> Schema {
         let fields = self
             .templates
             .iter()
@@ -186,7 +186,7 @@ impl Table {
     /// The row for a record id. Each id gets a key of its own, and the same row again in a replay.
     pub(crate) fn record(&self, split: &SplitId, record: u64) -> Bytes {
         let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
-        let Numbers { next, of_records } = &mut *numbers;
+        let RowNumbers { next, of_records } = &mut *numbers;
         let number = *of_records
             .entry((split.clone(), record))
             .or_insert_with(|| {
@@ -197,38 +197,39 @@ impl Table {
     }
 
     /// An insert or update of the row `number`, with the values of `revision`.
-    pub(crate) fn upsert(&self, number: u64, revision: u64) -> Row {
+    pub(crate) fn upsert(&self, number: u64, revision: u64) -> TestRow {
         let varied = number + revision;
         let row = match self
             .templates
             .get(varied as usize % self.templates.len().max(1))
         {
             Some(template) => template.clone(),
-            None => Row(self
-                .others()
-                .map(|column| {
-                    (
-                        column.name.clone(),
-                        values::ordinary(column, varied % values::SMALL),
-                    )
-                })
-                .collect()),
+            None => TestRow(
+                self.others()
+                    .map(|column| {
+                        (
+                            column.name.clone(),
+                            values::ordinary(column, varied % values::SMALL),
+                        )
+                    })
+                    .collect(),
+            ),
         };
         self.complete(row, number, revision, false)
     }
 
     /// A delete that has only the row's key, like a Kafka tombstone.
-    pub(crate) fn delete(&self, number: u64, revision: u64) -> Row {
-        self.complete(Row::default(), number, revision, true)
+    pub(crate) fn delete(&self, number: u64, revision: u64) -> TestRow {
+        self.complete(TestRow::default(), number, revision, true)
     }
 
     /// A delete with the row's values, as Debezium sends it.
-    pub(crate) fn delete_with_values(&self, number: u64, revision: u64) -> Row {
+    pub(crate) fn delete_with_values(&self, number: u64, revision: u64) -> TestRow {
         self.upsert(number, revision).with(DELETED, "true")
     }
 
     /// Adds the key, the delete flag and the version to a row's values.
-    fn complete(&self, row: Row, number: u64, revision: u64, is_delete: bool) -> Row {
+    fn complete(&self, row: TestRow, number: u64, revision: u64, is_delete: bool) -> TestRow {
         let key = self
             .key()
             .map(|column| (column.name.as_str(), values::ordinary(column, number)));
@@ -247,7 +248,7 @@ impl Table {
     }
 }
 
-impl Row {
+impl TestRow {
     /// Parses a JSON record. Anything but a JSON object gives a row without fields.
     pub(crate) fn read(record: &[u8]) -> Self {
         Self(

@@ -9,12 +9,12 @@ use weir_config::verify::VerifyConfig;
 use weir_engine::Grants;
 use weir_pipeline::clock;
 
-use crate::answer::{Checked, Halt, Trouble};
-use crate::canonical::Spelling;
+use crate::answer::{CaseExit, Checked, SuiteError};
+use crate::canonical::Normalizer;
 use crate::codes;
-use crate::contents::{self, Lines, Mismatch};
-use crate::journal::Expected;
-use crate::program::Program;
+use crate::contents::{self, LineCounts, Mismatch};
+use crate::journal::ExpectedRecords;
+use crate::program::UserCommand;
 
 /// How long records may take to become visible after a commit. Some targets publish with a delay.
 const PUBLISH_LIMIT: Duration = Duration::from_secs(10);
@@ -25,45 +25,45 @@ const MAX_FILES: usize = 100_000;
 
 /// Inspects the target's records through the user's `count` and `read` commands.
 #[derive(Debug)]
-pub(crate) struct Target {
-    count: Option<Program>,
-    read: Option<Program>,
-    spelling: Spelling,
+pub(crate) struct TargetInspector {
+    count: Option<UserCommand>,
+    read: Option<UserCommand>,
+    normalizer: Normalizer,
     /// The view at the end of the last case, if that case passed.
-    kept: Mutex<Option<View>>,
+    kept: Mutex<Option<TargetView>>,
 }
 
 /// The output of the `count` and `read` commands at one moment. A field is `None` if its command is
 /// not configured.
 #[derive(Debug, Default)]
-pub(crate) struct View {
+pub(crate) struct TargetView {
     count: Option<u64>,
-    lines: Option<Lines>,
+    lines: Option<LineCounts>,
 }
 
-impl Target {
-    pub(crate) fn new(config: &VerifyConfig, spelling: Spelling) -> Self {
-        let count = Program::new(&config.count, &config.folder, codes::VERIFY_COUNT);
+impl TargetInspector {
+    pub(crate) fn new(config: &VerifyConfig, normalizer: Normalizer) -> Self {
+        let count = UserCommand::new(&config.count, &config.folder, codes::VERIFY_COUNT);
         Self {
             count,
-            read: Program::new(&config.read, &config.folder, codes::VERIFY_READ),
-            spelling,
+            read: UserCommand::new(&config.read, &config.folder, codes::VERIFY_READ),
+            normalizer,
             kept: Mutex::default(),
         }
     }
 
     /// Whether the user has configured a `count` or a `read` command.
-    pub(crate) fn is_seen(&self) -> bool {
-        self.count.is_some() || self.is_read()
+    pub(crate) fn can_inspect(&self) -> bool {
+        self.count.is_some() || self.can_read()
     }
 
-    pub(crate) fn is_read(&self) -> bool {
+    pub(crate) fn can_read(&self) -> bool {
         self.read.is_some()
     }
 
     /// The target's state at the start of a case. The last view of the previous case is reused if
     /// there is one.
-    pub(crate) async fn at_start(&self) -> Result<View, Trouble> {
+    pub(crate) async fn at_start(&self) -> Result<TargetView, SuiteError> {
         let kept = self
             .kept
             .lock()
@@ -75,7 +75,7 @@ impl Target {
         }
     }
 
-    pub(crate) fn keep(&self, view: View) {
+    pub(crate) fn keep(&self, view: TargetView) {
         *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = Some(view);
     }
 
@@ -83,17 +83,18 @@ impl Target {
     /// `PUBLISH_LIMIT` while the target may only be slow.
     pub(crate) async fn require(
         &self,
-        before: &View,
-        expected: &Expected,
+        before: &TargetView,
+        expected: &ExpectedRecords,
         when: &str,
-    ) -> Checked<View> {
+    ) -> Checked<TargetView> {
         let deadline = clock::now() + PUBLISH_LIMIT;
         loop {
             let is_last = clock::now() >= deadline;
             let now = self.view().await?;
             let lines = before.lines.as_ref().zip(now.lines.as_ref());
-            let lines = lines
-                .and_then(|(before, now)| contents::compare(&self.spelling, expected, before, now));
+            let lines = lines.and_then(|(before, now)| {
+                contents::compare(&self.normalizer, expected, before, now)
+            });
             let count = before
                 .count
                 .zip(now.count)
@@ -105,8 +106,8 @@ impl Target {
                 return Ok(now);
             };
             // A copy of a table is polled on any mismatch, because a slow one still shows old rows.
-            if is_last || !(mismatch.may_heal || expected.are_rows) {
-                return Err(Halt::found(
+            if is_last || !(mismatch.may_catch_up || expected.are_rows) {
+                return Err(CaseExit::found(
                     format!("the {what} that the target shows {when}"),
                     mismatch.expected,
                     mismatch.found,
@@ -116,8 +117,8 @@ impl Target {
         }
     }
 
-    async fn view(&self) -> Result<View, Trouble> {
-        let mut view = View::default();
+    async fn view(&self) -> Result<TargetView, SuiteError> {
+        let mut view = TargetView::default();
         if let Some(count) = &self.count {
             view.count = Some(count.number().await?);
         }
@@ -128,7 +129,7 @@ impl Target {
     }
 }
 
-fn compare_counts(expected: &Expected, before: u64, now: u64) -> Option<Mismatch> {
+fn compare_counts(expected: &ExpectedRecords, before: u64, now: u64) -> Option<Mismatch> {
     let least = before.saturating_add(expected.must.len() as u64);
     let most = if expected.may_repeat {
         u64::MAX
@@ -139,15 +140,15 @@ fn compare_counts(expected: &Expected, before: u64, now: u64) -> Option<Mismatch
     (!(least..=most).contains(&now)).then(|| Mismatch {
         expected,
         found: now.to_string(),
-        may_heal: now < least,
+        may_catch_up: now < least,
     })
 }
 
 /// The files in the writable granted folders, each with its size and modification time.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Snapshot(BTreeMap<PathBuf, (u64, Option<SystemTime>)>);
+pub(crate) struct FolderSnapshot(BTreeMap<PathBuf, (u64, Option<SystemTime>)>);
 
-impl Snapshot {
+impl FolderSnapshot {
     pub(crate) fn take(grants: &Grants) -> Self {
         let mut files = BTreeMap::new();
         let mut folders: Vec<PathBuf> = writable(grants).map(Path::to_owned).collect();
@@ -220,17 +221,17 @@ mod tests {
 
     #[test]
     fn a_count_includes_the_committed_records_and_may_include_early_ones() {
-        let expected = Expected {
+        let expected = ExpectedRecords {
             must: vec![None; 2],
             may: vec![None],
-            ..Expected::default()
+            ..ExpectedRecords::default()
         };
-        let may_heal = [11, 12, 13, 14]
-            .map(|now| compare_counts(&expected, 10, now).map(|mismatch| mismatch.may_heal));
-        assert_eq!(may_heal, [Some(true), None, None, Some(false)]);
+        let may_catch_up = [11, 12, 13, 14]
+            .map(|now| compare_counts(&expected, 10, now).map(|mismatch| mismatch.may_catch_up));
+        assert_eq!(may_catch_up, [Some(true), None, None, Some(false)]);
         assert_eq!(
             compare_counts(
-                &Expected {
+                &ExpectedRecords {
                     may_repeat: true,
                     ..expected
                 },
@@ -253,16 +254,16 @@ mod tests {
             folders: vec![granted],
             ..Grants::default()
         };
-        let empty = Snapshot::take(&grants);
-        assert_eq!(empty.difference(&Snapshot::take(&grants)), None);
+        let empty = FolderSnapshot::take(&grants);
+        assert_eq!(empty.difference(&FolderSnapshot::take(&grants)), None);
         std::fs::create_dir(folder.path().join("in")).unwrap();
         std::fs::write(folder.path().join("in/a"), "1").unwrap();
-        let one = Snapshot::take(&grants);
+        let one = FolderSnapshot::take(&grants);
         assert!(empty.difference(&one).unwrap().ends_with("in is new"));
         assert!(one.difference(&empty).unwrap().ends_with("in is gone"));
         std::fs::write(folder.path().join("in/a"), "12").unwrap();
         assert!(
-            one.difference(&Snapshot::take(&grants))
+            one.difference(&FolderSnapshot::take(&grants))
                 .unwrap()
                 .ends_with("in/a has changed")
         );

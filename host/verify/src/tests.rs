@@ -8,7 +8,7 @@ use weir_protocol::{LedgerId, SinkId, SplitId};
 use weir_records::{Format, Framing, Profile};
 
 use crate::cases::{LONGEST_NAME, all, deferred};
-use crate::samples::{Room, Samples};
+use crate::samples::{BatchCapacity, Samples};
 
 fn rights(pipeline: &str) -> Rights {
     Rights::new(
@@ -105,18 +105,18 @@ async fn a_batch_has_what_fits_and_says_where_each_record_ends() {
     let samples = Samples::new(&config(Format::Lines, &["a", "bcd"]))
         .await
         .unwrap();
-    let room = Room {
+    let capacity = BatchCapacity {
         bytes: 8,
         records: 10,
     };
     let split = SplitId::try_from("split".to_owned()).unwrap();
-    let batch = samples.batch(&split, 1, 5, room, Framing::LineFeed);
+    let batch = samples.batch(&split, 1, 5, capacity, Framing::LineFeed);
     assert_eq!(
         (batch.first, batch.count, &batch.bytes[..]),
         (1, 2, &b"bcd\na\n"[..])
     );
     assert_eq!(batch.ends.as_deref(), Some(&[4, 6][..]));
-    let batch = samples.batch(&split, 0, 2, room, Framing::Bare);
+    let batch = samples.batch(&split, 0, 2, capacity, Framing::Bare);
     assert_eq!(
         (batch.count, &batch.bytes[..], batch.ends.as_deref()),
         (2, &b"abcd"[..], Some(&[1, 4][..]))
@@ -127,7 +127,7 @@ async fn a_batch_has_what_fits_and_says_where_each_record_ends() {
                 &split,
                 0,
                 9,
-                Room {
+                BatchCapacity {
                     bytes: 100,
                     records: 3
                 },
@@ -141,40 +141,40 @@ async fn a_batch_has_what_fits_and_says_where_each_record_ends() {
 
 #[test]
 fn a_profiles_wishes_set_the_size_of_a_batch_within_the_hosts_limits() {
-    let room = |long_records, bytes, records| {
-        Room::of(&Profile {
+    let capacity = |long_records, bytes, records| {
+        BatchCapacity::of(&Profile {
             max_batch_bytes: bytes,
             max_batch_records: records,
             long_records,
             ..Profile::default()
         })
     };
-    let wishes = |bytes, records| room(true, bytes, records);
+    let wishes = |bytes, records| capacity(true, bytes, records);
     assert_eq!(
         wishes(None, None),
-        Room {
+        BatchCapacity {
             bytes: 1 << 20,
             records: 65_536
         }
     );
     assert_eq!(
         wishes(Some(1), Some(7)),
-        Room {
+        BatchCapacity {
             bytes: 1,
             records: 7
         }
     );
     assert_eq!(
         wishes(Some(u32::MAX), Some(u32::MAX)),
-        Room {
+        BatchCapacity {
             bytes: 4 << 20,
             records: 65_536
         }
     );
     // Contract 0.1.0 has neither long records nor large batches.
     assert_eq!(
-        room(false, Some(u32::MAX), Some(u32::MAX)),
-        Room {
+        capacity(false, Some(u32::MAX), Some(u32::MAX)),
+        BatchCapacity {
             bytes: 1 << 20,
             records: 65_536
         }

@@ -12,16 +12,16 @@ use weir_pipeline::codes::INTERNAL;
 use weir_protocol::{Lane, LedgerId, PipelineId, SplitId, Verdict};
 use weir_records::{Batch, Bounds, Framing, Guarantee, Role, Size};
 
-use crate::answer::{Checked, Halt, Kind, Said, Trouble};
-use crate::bench::Bench;
+use crate::answer::{CaseExit, Checked, ErrorClass, PluginReply, SuiteError};
+use crate::bench::TestBench;
 use crate::journal::Journal;
-use crate::samples::Room;
-use crate::subject::Subject;
-use crate::table::Table;
-use crate::target::View;
+use crate::samples::BatchCapacity;
+use crate::subject::TestInstance;
+use crate::table::RowGenerator;
+use crate::target::TargetView;
 
-pub(crate) use offering::Fate;
-pub(crate) use sending::Part;
+pub(crate) use offering::OfferOutcome;
+pub(crate) use sending::TestPart;
 
 /// The number of batches in an ordinary epoch of a case.
 pub(crate) const BATCHES: u32 = 3;
@@ -38,7 +38,7 @@ const PIPELINE: &str = "verify";
 /// The state of one running case. A case opens its instances and gets its labels and records here.
 #[derive(Debug)]
 pub(crate) struct Trial {
-    pub(crate) bench: Arc<Bench>,
+    pub(crate) bench: Arc<TestBench>,
     pipeline: PipelineId,
     /// A private ledger in memory, which issues labels and permits.
     rights: Rights,
@@ -46,7 +46,7 @@ pub(crate) struct Trial {
     /// case or run.
     split: SplitId,
     /// What the target showed before the case.
-    before: View,
+    before: TargetView,
     journal: Journal,
     next_record: u64,
     /// The number of instances that the case has opened.
@@ -58,26 +58,26 @@ pub(crate) struct Trial {
 
 /// A prepared transaction.
 #[derive(Clone, Debug)]
-pub(crate) struct Ready {
+pub(crate) struct PreparedTransaction {
     pub(crate) claim: Claim,
     pub(crate) handle: Vec<u8>,
     /// Whether the journal already lists this transaction as committed.
-    tallied: bool,
+    is_committed: bool,
 }
 
-impl Ready {
+impl PreparedTransaction {
     pub(crate) fn new(claim: &Claim, handle: Vec<u8>) -> Self {
         Self {
             claim: claim.clone(),
             handle,
-            tallied: false,
+            is_committed: false,
         }
     }
 }
 
 impl Trial {
     /// Starts a case, and records what the target shows before it.
-    pub(crate) async fn new(bench: Arc<Bench>) -> Result<Self, Trouble> {
+    pub(crate) async fn new(bench: Arc<TestBench>) -> Result<Self, SuiteError> {
         let before = bench.target.at_start().await?;
         let (pipeline, rights) = rights(&bench, PIPELINE)?;
         let split = split(format!("verify-{:016x}", u64::from_be_bytes(random()?)))?;
@@ -120,54 +120,56 @@ impl Trial {
     pub(crate) fn needs_transactions(&self) -> Checked {
         match self.guarantee() {
             Guarantee::ExactlyOnce => Ok(()),
-            Guarantee::Idempotent => Halt::not_applicable(
+            Guarantee::Idempotent => CaseExit::not_applicable(
                 "the plugin promises no transactions, only that a replay overwrites",
             ),
             Guarantee::AtLeastOnce => {
-                Halt::not_applicable("the plugin promises no transactions, only at-least-once")
+                CaseExit::not_applicable("the plugin promises no transactions, only at-least-once")
             }
-            Guarantee::Deferred => {
-                Halt::not_applicable("the plugin is deferred, so the host keeps its transactions")
-            }
+            Guarantee::Deferred => CaseExit::not_applicable(
+                "the plugin is deferred, so the host keeps its transactions",
+            ),
         }
     }
 
     /// Skips the case unless the sink is idempotent, and the suite can see the effect of a replay.
     pub(crate) fn needs_replays(&self) -> Checked {
         match self.guarantee() {
-            Guarantee::Idempotent => self.needs_a_view(),
+            Guarantee::Idempotent => self.needs_inspection(),
             Guarantee::ExactlyOnce | Guarantee::AtLeastOnce | Guarantee::Deferred => {
-                Halt::not_applicable("only for idempotent plugins")
+                CaseExit::not_applicable("only for idempotent plugins")
             }
         }
     }
 
     /// Returns the generator of typed rows. Skips the case if the config has no `types`, or if the
     /// suite cannot inspect the target.
-    pub(crate) fn table(&self) -> Checked<Arc<Table>> {
-        self.needs_a_view()?;
+    pub(crate) fn table(&self) -> Checked<Arc<RowGenerator>> {
+        self.needs_inspection()?;
         self.bench.samples.table().cloned().map_or_else(
-            || Halt::not_applicable("the config has no `types` for JSON records"),
+            || CaseExit::not_applicable("the config has no `types` for JSON records"),
             Ok,
         )
     }
 
     /// Returns the generator of upserts and deletes. Skips the case if the config has no `types`
     /// with a key, or if the suite cannot inspect the target.
-    pub(crate) fn copy(&self) -> Checked<Arc<Table>> {
-        self.needs_a_view()?;
+    pub(crate) fn copy(&self) -> Checked<Arc<RowGenerator>> {
+        self.needs_inspection()?;
         self.bench.samples.copy().cloned().map_or_else(
-            || Halt::not_applicable("the config has no `types` with a key"),
+            || CaseExit::not_applicable("the config has no `types` with a key"),
             Ok,
         )
     }
 
     /// Skips the case without a `count` or a `read` command.
-    pub(crate) fn needs_a_view(&self) -> Checked {
+    pub(crate) fn needs_inspection(&self) -> Checked {
         if self.counts() {
             Ok(())
         } else {
-            Halt::not_applicable("the suite cannot inspect the target; add a command under `read`")
+            CaseExit::not_applicable(
+                "the suite cannot inspect the target; add a command under `read`",
+            )
         }
     }
 
@@ -175,7 +177,7 @@ impl Trial {
         self.bench.plugin.description().guarantee
     }
 
-    pub(crate) async fn open(&mut self, role: Role, lane: Lane) -> Checked<Subject> {
+    pub(crate) async fn open(&mut self, role: Role, lane: Lane) -> Checked<TestInstance> {
         self.opened += 1;
         let name = format!("{} {}", role.as_str(), self.opened);
         let answer = self.bench.open(&self.pipeline, role, lane).await;
@@ -184,13 +186,13 @@ impl Trial {
             .err()
             .map(|error| error.log().to_vec())
             .unwrap_or_default();
-        let said = Said {
+        let reply = PluginReply {
             called: format!("open of {name}"),
             answer,
             log,
         };
-        let instance = said.ok("success: a probe was opened under the same config")?;
-        Ok(Subject::new(
+        let instance = reply.ok("success: a probe was opened under the same config")?;
+        Ok(TestInstance::new(
             instance,
             self.bench.clone(),
             self.journal.clone(),
@@ -199,11 +201,11 @@ impl Trial {
     }
 
     /// Opens a writer of lane 0.
-    pub(crate) async fn writer(&mut self) -> Checked<Subject> {
+    pub(crate) async fn writer(&mut self) -> Checked<TestInstance> {
         self.open(Role::Writer, Lane(0)).await
     }
 
-    pub(crate) async fn committer(&mut self) -> Checked<Subject> {
+    pub(crate) async fn committer(&mut self) -> Checked<TestInstance> {
         self.open(Role::Committer, Lane(0)).await
     }
 
@@ -246,11 +248,11 @@ impl Trial {
 
     /// A batch of the next `records` records, or of fewer if the profile's limits require that.
     pub(crate) fn batch(&mut self, records: u32, framing: Framing) -> Batch {
-        let room = Room::of(&self.bench.profile);
-        let batch = self
-            .bench
-            .samples
-            .batch(&self.split, self.next_record, records, room, framing);
+        let capacity = BatchCapacity::of(&self.bench.profile);
+        let batch =
+            self.bench
+                .samples
+                .batch(&self.split, self.next_record, records, capacity, framing);
         self.next_record += u64::from(batch.count);
         batch
     }
@@ -258,13 +260,13 @@ impl Trial {
     /// The number of records per batch with which a case of `batches` batches stays quick. That is
     /// a full batch, unless the plugin waits for its target after each record. To find out, this
     /// function delivers `PROBE_RECORDS` records.
-    pub(crate) async fn affordable(&mut self, batches: u32) -> Checked<u32> {
+    pub(crate) async fn affordable_records(&mut self, batches: u32) -> Checked<u32> {
         let waits = if self.bench.plugin.is_deferred() {
             self.waits_of_a_part().await?
         } else {
             self.waits_of_an_epoch().await?
         };
-        let full = Room::of(&self.bench.profile).records;
+        let full = BatchCapacity::of(&self.bench.profile).records;
         Ok(if waits < PROBE_RECORDS {
             full
         } else {
@@ -296,7 +298,10 @@ impl Trial {
     }
 
     /// Writes and prepares a transaction of the next epoch, with a few new records.
-    pub(crate) async fn prepare(&mut self, writer: &mut Subject) -> Checked<Ready> {
+    pub(crate) async fn prepare(
+        &mut self,
+        writer: &mut TestInstance,
+    ) -> Checked<PreparedTransaction> {
         let batches = self.batches(BATCHES, RECORDS);
         self.prepare_these(writer, &batches).await
     }
@@ -304,9 +309,9 @@ impl Trial {
     /// Writes and prepares a transaction of the next epoch, with these batches.
     pub(crate) async fn prepare_these(
         &mut self,
-        writer: &mut Subject,
+        writer: &mut TestInstance,
         batches: &[Batch],
-    ) -> Checked<Ready> {
+    ) -> Checked<PreparedTransaction> {
         let claim = self.claim()?;
         let taken = writer.write(&claim, batches).await?;
         writer.prepared(&claim, taken).await
@@ -315,8 +320,8 @@ impl Trial {
     /// Commits a prepared transaction. Retries on `unavailable`, as a host does.
     pub(crate) async fn commit(
         &mut self,
-        committer: &mut Subject,
-        ready: &mut Ready,
+        committer: &mut TestInstance,
+        ready: &mut PreparedTransaction,
     ) -> Checked<Verdict> {
         let expected = "committed or already-committed: it is prepared and decided";
         self.verdict(committer, ready, expected, |verdict| {
@@ -328,22 +333,22 @@ impl Trial {
     /// Commits a prepared transaction with retries, and requires a verdict that satisfies `holds`.
     pub(crate) async fn verdict(
         &mut self,
-        committer: &mut Subject,
-        ready: &mut Ready,
+        committer: &mut TestInstance,
+        ready: &mut PreparedTransaction,
         expected: &str,
         holds: impl Fn(Verdict) -> bool,
     ) -> Checked<Verdict> {
-        let said = committer
-            .commit_at_last(&ready.claim, &ready.handle)
+        let reply = committer
+            .commit_with_retries(&ready.claim, &ready.handle)
             .await?;
-        let answer = said.is(
+        let answer = reply.is(
             expected,
             |answer| matches!(answer, Ok(verdict) if holds(*verdict)),
         )?;
         match answer {
             Ok(verdict) => {
                 if matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted) {
-                    self.tally(ready);
+                    self.mark_committed(ready);
                 }
                 Ok(verdict)
             }
@@ -352,8 +357,8 @@ impl Trial {
     }
 
     /// Marks a transaction as committed in the journal, so that the target must show its records.
-    pub(crate) fn tally(&mut self, ready: &mut Ready) {
-        if !std::mem::replace(&mut ready.tallied, true) {
+    pub(crate) fn mark_committed(&mut self, ready: &mut PreparedTransaction) {
+        if !std::mem::replace(&mut ready.is_committed, true) {
             self.journal
                 .commit(ready.claim.transaction().label.as_str());
         }
@@ -362,18 +367,21 @@ impl Trial {
     /// Aborts an undecided transaction. Retries on `unavailable`, as a host does.
     pub(crate) async fn abort(
         &mut self,
-        subject: &mut Subject,
+        subject: &mut TestInstance,
         claim: &Claim,
         what: &str,
     ) -> Checked {
-        subject.undo(claim).await?.ok(&format!("success: {what}"))
+        subject
+            .abort_with_retries(claim)
+            .await?
+            .ok(&format!("success: {what}"))
     }
 
     /// Writes, prepares and commits an ordinary epoch.
     pub(crate) async fn prepare_and_commit(
         &mut self,
-        writer: &mut Subject,
-        committer: &mut Subject,
+        writer: &mut TestInstance,
+        committer: &mut TestInstance,
     ) -> Checked {
         let mut ready = self.prepare(writer).await?;
         self.commit(committer, &mut ready).await.map(drop)
@@ -406,7 +414,7 @@ impl Trial {
 
     /// Whether there is a `count` or a `read` command.
     pub(crate) fn counts(&self) -> bool {
-        self.bench.target.is_seen()
+        self.bench.target.can_inspect()
     }
 
     /// Checks that the target has gained the committed records, and no others unless the plugin's
@@ -416,9 +424,9 @@ impl Trial {
         self.view(when).await.map(drop)
     }
 
-    async fn view(&self, when: &str) -> Checked<View> {
+    async fn view(&self, when: &str) -> Checked<TargetView> {
         if !self.counts() {
-            return Ok(View::default());
+            return Ok(TargetView::default());
         }
         let expected = match self.bench.samples.copy() {
             Some(table) => self.journal.expected_rows(self.guarantee(), table),
@@ -477,8 +485,8 @@ impl Trial {
     }
 }
 
-fn rights(bench: &Bench, pipeline: &str) -> Result<(PipelineId, Rights), Trouble> {
-    let pipeline: PipelineId = pipeline.parse().map_err(|error| Trouble {
+fn rights(bench: &TestBench, pipeline: &str) -> Result<(PipelineId, Rights), SuiteError> {
+    let pipeline: PipelineId = pipeline.parse().map_err(|error| SuiteError {
         code: INTERNAL,
         message: format!("{error}"),
     })?;
@@ -490,30 +498,30 @@ fn rights(bench: &Bench, pipeline: &str) -> Result<(PipelineId, Rights), Trouble
     Ok((pipeline, rights))
 }
 
-fn split(name: String) -> Result<SplitId, Trouble> {
-    SplitId::try_from(name).map_err(|error| Trouble {
+fn split(name: String) -> Result<SplitId, SuiteError> {
+    SplitId::try_from(name).map_err(|error| SuiteError {
         code: INTERNAL,
         message: error.to_string(),
     })
 }
 
-pub(crate) fn random<const N: usize>() -> Result<[u8; N], Trouble> {
+pub(crate) fn random<const N: usize>() -> Result<[u8; N], SuiteError> {
     let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).map_err(|error| Trouble {
+    getrandom::fill(&mut bytes).map_err(|error| SuiteError {
         code: INTERNAL,
         message: format!("no randomness: {error}"),
     })?;
     Ok(bytes)
 }
 
-pub(crate) fn bug(what: &str) -> Halt {
-    Halt::Trouble(Trouble {
+pub(crate) fn bug(what: &str) -> CaseExit {
+    CaseExit::SuiteError(SuiteError {
         code: INTERNAL,
         message: format!("{what}; this is a bug in the suite, please report it"),
     })
 }
 
 /// Whether an answer is the contract's error `conflict`.
-pub(crate) fn is_conflict<T>(answer: &Result<T, Kind>) -> bool {
-    matches!(answer, Err(Kind::Conflict))
+pub(crate) fn is_conflict<T>(answer: &Result<T, ErrorClass>) -> bool {
+    matches!(answer, Err(ErrorClass::Conflict))
 }

@@ -4,7 +4,7 @@ use serde::Serialize;
 use weir_records::Guarantee;
 use weir_records::schema::Wanted;
 
-use crate::bench::Bench;
+use crate::bench::TestBench;
 use crate::cases::refusing;
 
 /// Something that a passing plugin may still get wrong.
@@ -27,7 +27,7 @@ impl Unchecked {
 }
 
 /// What the suite cannot test with this plugin and config, whichever cases run.
-pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
+pub(super) fn of(bench: &TestBench) -> Vec<Unchecked> {
     let profile = &bench.profile;
     let guarantee = bench.plugin.description().guarantee;
     let copy = bench.samples.copy();
@@ -35,12 +35,12 @@ pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
     // Each row has a condition, what stays unchecked under that condition, and why.
     let rows = [
         (
-            !bench.target.is_seen(),
+            !bench.target.can_inspect(),
             "missing, doubled or changed records",
             "the config has no `read`; add a command that prints the records",
         ),
         (
-            bench.target.is_seen() && !bench.target.is_read(),
+            bench.target.can_inspect() && !bench.target.can_read(),
             "the contents of records",
             "the config has only `count`; add a `read` command that prints the records",
         ),
@@ -71,7 +71,7 @@ pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
         ),
         (
             bench.refused.is_none(),
-            refusing::WHAT,
+            refusing::UNCHECKED_REFUSALS,
             "the config has no `refused`; write a record there that the target refuses",
         ),
         (

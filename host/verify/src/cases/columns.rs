@@ -7,9 +7,9 @@ use weir_records::schema::{Column, Type};
 use super::copies::{apply, batches_of};
 use super::values::AWKWARD;
 use crate::answer::Checked;
-use crate::table::values::{self, Edge};
-use crate::table::{Row, Table};
-use crate::trial::{Fate, Trial};
+use crate::table::values::{self, EdgeValue};
+use crate::table::{RowGenerator, TestRow};
+use crate::trial::{OfferOutcome, Trial};
 
 pub(super) async fn a_table_takes_a_new_column_or_says_why_not(trial: &mut Trial) -> Checked {
     let table = trial.table()?;
@@ -50,14 +50,14 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
     let numbers = AWKWARD
         .iter()
         .map(|(_, number, _)| (Type::Long, number.to_string()));
-    let awkward = texts.chain(numbers).map(|(kind, value)| Edge {
+    let awkward = texts.chain(numbers).map(|(kind, value)| EdgeValue {
         kind,
         value,
         is_valid: true,
     });
     let mut left_out = Vec::new();
     let mut first_reason = None;
-    for Edge {
+    for EdgeValue {
         kind,
         value,
         is_valid,
@@ -75,10 +75,10 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
         let row = table
             .upsert(table.new_number(), 0)
             .with(&column.name, value);
-        let fate = offer(trial, &table, &column, [row])
+        let outcome = offer(trial, &table, &column, [row])
             .await
-            .map_err(|halt| halt.after(&format!("the suite wrote {what}")))?;
-        if is_valid && let Some(reason) = fate.objection() {
+            .map_err(|exit| exit.after(&format!("the suite wrote {what}")))?;
+        if is_valid && let Some(reason) = outcome.objection() {
             first_reason.get_or_insert_with(|| reason.to_owned());
             left_out.push(format!("`{kind}`"));
         }
@@ -99,10 +99,10 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
 /// Writes `rows` in one epoch, under a schema that includes `column`.
 async fn offer(
     trial: &mut Trial,
-    table: &Table,
+    table: &RowGenerator,
     column: &Column,
-    rows: impl IntoIterator<Item = Row>,
-) -> Checked<Fate> {
+    rows: impl IntoIterator<Item = TestRow>,
+) -> Checked<OfferOutcome> {
     let with_column = |batch| Batch {
         schema: Some(table.schema_with(column)),
         ..batch
@@ -111,5 +111,5 @@ async fn offer(
         .into_iter()
         .map(with_column)
         .collect();
-    Ok(trial.offer(&batches).await?.fate)
+    Ok(trial.offer(&batches).await?.outcome)
 }

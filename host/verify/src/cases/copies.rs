@@ -9,8 +9,8 @@ use weir_protocol::Verdict;
 use weir_records::schema::{Column, Type};
 use weir_records::{Batch, Guarantee};
 
-use crate::answer::{Checked, Halt};
-use crate::table::{Row, Table, values};
+use crate::answer::{CaseExit, Checked};
+use crate::table::{RowGenerator, TestRow, values};
 use crate::trial::{RECORDS, Trial};
 
 /// The number of changes that each key gets in the cases about order. There is one key for each
@@ -37,7 +37,7 @@ pub(super) async fn a_copy_replaces_the_row_of_a_key(trial: &mut Trial) -> Check
         "after updates",
     )
     .await?;
-    let nulls = |row: Row| {
+    let nulls = |row: TestRow| {
         table
             .others()
             .filter(|column| !column.required)
@@ -50,7 +50,7 @@ pub(super) async fn a_copy_replaces_the_row_of_a_key(trial: &mut Trial) -> Check
             .skip(2)
             .map(|number| nulls(table.upsert(*number, 2))),
     );
-    if let Some(reason) = trial.offer(&batches).await?.fate.objection() {
+    if let Some(reason) = trial.offer(&batches).await?.outcome.objection() {
         trial.bench.skip(
             "updates to null",
             format!("the plugin did not take them: {reason}"),
@@ -64,7 +64,7 @@ pub(super) async fn a_copy_replaces_the_row_of_a_key(trial: &mut Trial) -> Check
 pub(super) async fn a_copy_removes_the_row_of_a_delete(trial: &mut Trial) -> Checked {
     let table = trial.copy()?;
     if !table.has_deletes() {
-        return Halt::not_applicable("the config has `deletes: false`");
+        return CaseExit::not_applicable("the config has `deletes: false`");
     }
     let [bare, full, kept, unknown] = [(); 4].map(|()| table.new_number());
     apply(
@@ -148,24 +148,25 @@ pub(super) async fn a_copy_keeps_the_order_of_epochs_that_overlap(trial: &mut Tr
             Some(ready) => ready,
             None => first.prepared(&claim, taken).await?,
         };
-        let said = committer
-            .commit_at_last(&ready.claim, &ready.handle)
+        let reply = committer
+            .commit_with_retries(&ready.claim, &ready.handle)
             .await?;
         let is_success = |answer: &Result<_, _>| {
             matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
         };
-        said.must(
-            "committed or already-committed: it is prepared and decided",
-            is_success,
-        )
-        .map(|()| ready)
+        reply
+            .must(
+                "committed or already-committed: it is prepared and decided",
+                is_success,
+            )
+            .map(|()| ready)
     };
     let overtaking = async {
         let taken = second.write(&next_claim, &late).await?;
         second.prepared(&next_claim, taken).await
     };
     let (ready, next) = tokio::join!(ending, overtaking);
-    trial.tally(&mut ready?);
+    trial.mark_committed(&mut ready?);
     trial.commit(&mut committer, &mut next?).await?;
     for subject in [first, second, committer] {
         subject.end().await?;
@@ -218,7 +219,7 @@ pub(super) async fn a_copy_is_the_same_after_a_replay(trial: &mut Trial) -> Chec
 pub(super) async fn a_copy_ignores_an_older_version(trial: &mut Trial) -> Checked {
     let table = trial.copy()?;
     if !table.has_versions() {
-        return Halt::not_applicable("the config has no `version`");
+        return CaseExit::not_applicable("the config has no `version`");
     }
     let together = table.new_number();
     let apart = table.new_number();
@@ -254,9 +255,9 @@ pub(super) async fn a_copy_keeps_similar_keys_apart(trial: &mut Trial) -> Checke
     let table = trial.copy()?;
     for (what, one, other) in similar_keys(&table) {
         let number = table.new_number();
-        let row = |key: &Row, revision| table.upsert(number, revision).with_all(key);
+        let row = |key: &TestRow, revision| table.upsert(number, revision).with_all(key);
         let batches = batches_of(trial, [row(&one, 0), row(&other, 1)]);
-        if let Some(reason) = trial.offer(&batches).await?.fate.objection() {
+        if let Some(reason) = trial.offer(&batches).await?.outcome.objection() {
             trial.bench.skip(
                 format!("keys {what}"),
                 format!("the plugin did not take them: {reason}"),
@@ -283,10 +284,10 @@ pub(super) async fn a_copy_keeps_similar_keys_apart(trial: &mut Trial) -> Checke
 
 /// Pairs of keys that a careless sink confuses, each with a description. A key is given as the
 /// columns in which it differs from an ordinary row.
-fn similar_keys(table: &Table) -> Vec<(&'static str, Row, Row)> {
+fn similar_keys(table: &RowGenerator) -> Vec<(&'static str, TestRow, TestRow)> {
     let mut pairs = Vec::new();
     for column in table.key() {
-        let key = |value: String| Row::default().with(&column.name, value);
+        let key = |value: String| TestRow::default().with(&column.name, value);
         pairs.extend(
             similar_values(column, table.new_number())
                 .into_iter()
@@ -306,7 +307,7 @@ fn similar_keys(table: &Table) -> Vec<(&'static str, Row, Row)> {
             }
         };
         let key = |one: &str, other| {
-            Row::default()
+            TestRow::default()
                 .with(&left.name, spelled(left, one.into()))
                 .with(&right.name, spelled(right, other))
         };
@@ -371,7 +372,7 @@ fn similar_values(column: &Column, number: u64) -> Vec<(&'static str, String, St
 
 /// Makes `STEPS` rounds of changes for some new keys, with one change per key in each round. The
 /// bits of a key's index say which of its changes are deletes.
-fn steps(table: &Table) -> Vec<Vec<Row>> {
+fn steps(table: &RowGenerator) -> Vec<Vec<TestRow>> {
     let numbers = new_numbers(table, 1 << STEPS);
     let change = |step: u64, (index, number): (u64, &u64)| {
         if table.has_deletes() && (index >> step) & 1 == 1 {
@@ -385,7 +386,7 @@ fn steps(table: &Table) -> Vec<Vec<Row>> {
         .collect()
 }
 
-fn new_numbers(table: &Table, count: u64) -> Vec<u64> {
+fn new_numbers(table: &RowGenerator, count: u64) -> Vec<u64> {
     (0..count).map(|_| table.new_number()).collect()
 }
 
@@ -398,7 +399,7 @@ fn in_pieces(batches: &[Batch], size: u32) -> Vec<Batch> {
     batches.iter().flat_map(pieces).collect()
 }
 
-pub(super) fn batches_of(trial: &mut Trial, rows: impl IntoIterator<Item = Row>) -> Vec<Batch> {
+pub(super) fn batches_of(trial: &mut Trial, rows: impl IntoIterator<Item = TestRow>) -> Vec<Batch> {
     trial.batches_of(
         &rows
             .into_iter()
@@ -411,7 +412,7 @@ pub(super) fn batches_of(trial: &mut Trial, rows: impl IntoIterator<Item = Row>)
 /// for the report.
 pub(super) async fn apply(
     trial: &mut Trial,
-    rows: impl IntoIterator<Item = Row>,
+    rows: impl IntoIterator<Item = TestRow>,
     when: &str,
 ) -> Checked {
     let batches = batches_of(trial, rows);

@@ -4,8 +4,8 @@
 use weir_ledger::Claim;
 
 use crate::answer::Checked;
-use crate::interrupt::{Interrupter, Scene};
-use crate::points::Mishap;
+use crate::interrupt::{FaultScenario, Interrupter};
+use crate::points::FaultKind;
 use crate::trial::{self, RECORDS, Trial};
 
 /// The number of records in each batch of a large transaction. Together, the batches exceed the
@@ -78,20 +78,20 @@ pub(super) async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
 pub(super) async fn a_call_that_is_cut_off_before_the_decision_leaves_nothing_either(
     trial: &mut Trial,
 ) -> Checked {
-    before_the_decision(trial, Mishap::Death).await
+    before_the_decision(trial, FaultKind::Crash).await
 }
 
 pub(super) async fn a_dropped_answer_before_the_decision_loses_and_doubles_nothing(
     trial: &mut Trial,
 ) -> Checked {
-    before_the_decision(trial, Mishap::DroppedAnswer).await
+    before_the_decision(trial, FaultKind::DroppedAnswer).await
 }
 
-async fn before_the_decision(trial: &mut Trial, mishap: Mishap) -> Checked {
+async fn before_the_decision(trial: &mut Trial, fault_kind: FaultKind) -> Checked {
     trial.needs_transactions()?;
-    let mut interrupter = Interrupter::new(trial, mishap).await?;
-    interrupter.at_each_point(Scene::Writing).await?;
-    interrupter.at_each_point(Scene::Abort).await?;
+    let mut interrupter = Interrupter::new(trial, fault_kind).await?;
+    interrupter.at_each_point(FaultScenario::Writing).await?;
+    interrupter.at_each_point(FaultScenario::Abort).await?;
     let left = interrupter.end().await?;
     sweep(trial, &left).await
 }
@@ -117,14 +117,17 @@ pub(super) async fn a_prepared_transaction_outlives_every_instance(trial: &mut T
 pub(super) async fn a_commit_whose_answer_was_lost_is_settled_by_another_instance(
     trial: &mut Trial,
 ) -> Checked {
-    let large = trial.affordable(trial::BATCHES).await?.min(LARGE_RECORDS);
-    let mut interrupter = Interrupter::new(trial, Mishap::Death).await?;
-    let writes = interrupter.at_each_point(Scene::Commit).await?;
+    let large = trial
+        .affordable_records(trial::BATCHES)
+        .await?
+        .min(LARGE_RECORDS);
+    let mut interrupter = Interrupter::new(trial, FaultKind::Crash).await?;
+    let writes = interrupter.at_each_point(FaultScenario::Commit).await?;
     // A large transaction shows new points only if the commit writes in chunks. A commit that
     // writes nothing has none, and one that writes once per record has already shown them.
     if (1..trial::BATCHES * RECORDS).contains(&writes) {
         interrupter
-            .at_new_points(Scene::LargeCommit(large), writes)
+            .at_new_points(FaultScenario::LargeCommit(large), writes)
             .await?;
     }
     interrupter.end().await.map(drop)
@@ -133,8 +136,8 @@ pub(super) async fn a_commit_whose_answer_was_lost_is_settled_by_another_instanc
 pub(super) async fn a_commit_whose_answer_was_dropped_succeeds_when_it_is_retried(
     trial: &mut Trial,
 ) -> Checked {
-    let mut interrupter = Interrupter::new(trial, Mishap::DroppedAnswer).await?;
-    interrupter.at_each_point(Scene::Commit).await?;
+    let mut interrupter = Interrupter::new(trial, FaultKind::DroppedAnswer).await?;
+    interrupter.at_each_point(FaultScenario::Commit).await?;
     interrupter.end().await.map(drop)
 }
 
@@ -142,8 +145,10 @@ pub(super) async fn an_abort_after_an_interrupted_commit_is_a_conflict_or_leaves
     trial: &mut Trial,
 ) -> Checked {
     trial.needs_transactions()?;
-    trial.needs_a_view()?;
-    let mut interrupter = Interrupter::new(trial, Mishap::Death).await?;
-    interrupter.at_each_point(Scene::WithdrawnCommit).await?;
+    trial.needs_inspection()?;
+    let mut interrupter = Interrupter::new(trial, FaultKind::Crash).await?;
+    interrupter
+        .at_each_point(FaultScenario::WithdrawnCommit)
+        .await?;
     interrupter.end().await.map(drop)
 }

@@ -6,8 +6,8 @@ use serde::Serialize;
 use weir_protocol::Lane;
 use weir_records::{Call, PluginError, Profile, Role};
 
-use crate::answer::{Checked, Halt};
-use crate::target::{Snapshot, writable};
+use crate::answer::{CaseExit, Checked};
+use crate::target::{FolderSnapshot, writable};
 use crate::trial::Trial;
 
 pub(super) async fn the_description_is_sound(trial: &mut Trial) -> Checked {
@@ -63,7 +63,7 @@ pub(crate) fn sound_schema(schema: &serde_json::Value) -> Checked {
 }
 
 fn broken(expected: &str, found: String) -> Checked {
-    Err(Halt::found("the answer to describe", expected, found))
+    Err(CaseExit::found("the answer to describe", expected, found))
 }
 
 pub(super) async fn a_repeated_describe_gives_the_same_answer(trial: &mut Trial) -> Checked {
@@ -80,7 +80,7 @@ pub(crate) fn same_descriptions<D: PartialEq + Serialize>(
     again: Result<[D; 2], PluginError>,
 ) -> Checked {
     let again = again.map_err(|error| {
-        Halt::found(
+        CaseExit::found(
             "describe, twice in another instance",
             "the same answer each time",
             error.to_string(),
@@ -95,7 +95,11 @@ pub(crate) fn same_descriptions<D: PartialEq + Serialize>(
     {
         if description != first {
             let found = serde_json::to_string(description).unwrap_or_default();
-            return Err(Halt::found(which, "the answer that it gave before", found));
+            return Err(CaseExit::found(
+                which,
+                "the answer that it gave before",
+                found,
+            ));
         }
     }
     Ok(())
@@ -124,7 +128,7 @@ pub(super) async fn every_instance_names_the_same_target(trial: &mut Trial) -> C
                     "`{field}` in the profile of a {} of lane {lane}",
                     role.as_str()
                 );
-                return Err(Halt::found(
+                return Err(CaseExit::found(
                     looked_at,
                     format!("{wanted}, as a probe says under the same config"),
                     found,
@@ -132,8 +136,8 @@ pub(super) async fn every_instance_names_the_same_target(trial: &mut Trial) -> C
             }
         }
     }
-    for (field, said) in wanted {
-        trial.note(format!("{field}: {said}"));
+    for (field, value) in wanted {
+        trial.note(format!("{field}: {value}"));
     }
     Ok(())
 }
@@ -196,11 +200,11 @@ pub(super) async fn a_sender_changes_nothing_in_open(trial: &mut Trial) -> Check
 /// the target's records.
 async fn unchanged_by(trial: &mut Trial, role: Role) -> Checked {
     let grants = trial.bench.sink.grants.clone();
-    let before = Snapshot::take(&grants);
+    let before = FolderSnapshot::take(&grants);
     trial.open(role, Lane(1)).await?.end().await?;
-    if let Some(difference) = before.difference(&Snapshot::take(&grants)) {
+    if let Some(difference) = before.difference(&FolderSnapshot::take(&grants)) {
         let looked_at = format!("the granted folders after open of a {}", role.as_str());
-        return Err(Halt::found(
+        return Err(CaseExit::found(
             looked_at,
             "the files that were there before, unchanged",
             difference,
@@ -213,7 +217,7 @@ async fn unchanged_by(trial: &mut Trial, role: Role) -> Checked {
 
 pub(super) async fn a_probe_writes_nothing(trial: &mut Trial) -> Checked {
     if !trial.counts() && writable(&trial.bench.sink.grants).next().is_none() {
-        return Halt::not_applicable(
+        return CaseExit::not_applicable(
             "the suite cannot inspect the target; add a command under `read`",
         );
     }

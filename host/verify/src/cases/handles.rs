@@ -3,9 +3,9 @@
 
 use weir_protocol::{MAX_HANDLE_BYTES, Verdict};
 
-use crate::answer::{Checked, Halt, Kind};
-use crate::subject::Subject;
-use crate::trial::{RECORDS, Ready, Trial, random};
+use crate::answer::{CaseExit, Checked, ErrorClass};
+use crate::subject::TestInstance;
+use crate::trial::{PreparedTransaction, RECORDS, Trial, random};
 
 /// The length of the handle that consists of random bytes.
 const RANDOM_BYTES: usize = 48;
@@ -17,7 +17,7 @@ pub(super) async fn a_handle_that_is_not_the_transactions_own_commits_nothing(
     let own = trial.prepare(&mut writer).await?;
     trial.discard(&own.claim).await?;
     if own.handle.is_empty() {
-        return Halt::not_applicable(
+        return CaseExit::not_applicable(
             "the plugin's own handles are empty, so it uses only the label",
         );
     }
@@ -60,7 +60,7 @@ pub(super) async fn the_handle_of_another_transaction_commits_nothing(
     if other.handle == ready.handle {
         trial.discard(&other.claim).await?;
         trial.discard(&ready.claim).await?;
-        return Halt::not_applicable(
+        return CaseExit::not_applicable(
             "the plugin's handles are all the same, so it uses only the label",
         );
     }
@@ -81,18 +81,18 @@ pub(super) async fn the_handle_of_another_transaction_commits_nothing(
 /// afterwards, unless the verdict was lost.
 async fn commits_nothing(
     trial: &mut Trial,
-    mut ready: Ready,
+    mut ready: PreparedTransaction,
     what: &str,
     handle: &[u8],
 ) -> Checked {
     let mut committer = trial.committer().await?;
-    let mut said = committer.commit(&ready.claim, handle).await?;
-    said.called = format!("{}, with {what}", said.called);
+    let mut reply = committer.commit(&ready.claim, handle).await?;
+    reply.called = format!("{}, with {what}", reply.called);
     let expected =
         "an error of the contract, lost or unknown: the handle does not belong to this transaction";
-    let answer = said.is(expected, |answer| match answer {
+    let answer = reply.is(expected, |answer| match answer {
         Ok(verdict) => matches!(verdict, Verdict::Lost | Verdict::Unknown),
-        Err(kind) => *kind != Kind::Ended,
+        Err(kind) => *kind != ErrorClass::Ended,
     })?;
     trial
         .shows_exactly(&format!("after a commit with {what}"))
@@ -104,11 +104,15 @@ async fn commits_nothing(
     committer.end().await
 }
 
-async fn still_lost(trial: &mut Trial, mut committer: Subject, ready: &Ready) -> Checked {
-    let said = committer
-        .commit_at_last(&ready.claim, &ready.handle)
+async fn still_lost(
+    trial: &mut Trial,
+    mut committer: TestInstance,
+    ready: &PreparedTransaction,
+) -> Checked {
+    let reply = committer
+        .commit_with_retries(&ready.claim, &ready.handle)
         .await?;
-    said.must("lost: that is final", |answer| {
+    reply.must("lost: that is final", |answer| {
         matches!(answer, Ok(Verdict::Lost))
     })?;
     trial.discard(&ready.claim).await?;

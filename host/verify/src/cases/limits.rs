@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::answer::{Checked, Halt};
-use crate::samples::Room;
-use crate::subject::Subject;
+use crate::answer::{CaseExit, Checked};
+use crate::samples::BatchCapacity;
+use crate::subject::TestInstance;
 use crate::trial::Trial;
 
 /// The number of epochs before memory is first measured, so that the plugin can allocate its
@@ -44,13 +44,13 @@ pub(super) async fn memory_does_not_grow_with_the_number_of_epochs(trial: &mut T
     for _ in 0..WARM_UP_EPOCHS {
         epoch(trial, &mut writer, &mut committer, records).await?;
     }
-    let mut watch = Watch::new(&writer);
+    let mut memory = MemoryTracker::new(&writer);
     loop {
         let mut written = 0;
-        for _ in 0..EPOCHS * watch.next_round("the epochs of one writer")? {
+        for _ in 0..EPOCHS * memory.next_round("the epochs of one writer")? {
             written += epoch(trial, &mut writer, &mut committer, records).await?;
         }
-        if watch.is_flat(&writer, written) {
+        if memory.is_flat(&writer, written) {
             break;
         }
     }
@@ -61,8 +61,8 @@ pub(super) async fn memory_does_not_grow_with_the_number_of_epochs(trial: &mut T
 /// Commits one epoch, and returns its size in bytes.
 async fn epoch(
     trial: &mut Trial,
-    writer: &mut Subject,
-    committer: &mut Subject,
+    writer: &mut TestInstance,
+    committer: &mut TestInstance,
     records: u32,
 ) -> Checked<usize> {
     let batches = trial.batches(BATCHES, records);
@@ -82,21 +82,21 @@ pub(super) async fn memory_does_not_grow_with_the_length_of_an_epoch(trial: &mut
     let claim = trial.claim()?;
     let warm_up = trial.batches(WARM_UP_BATCHES, records);
     let mut taken = writer.write(&claim, &warm_up).await?;
-    let mut watch = Watch::new(&writer);
+    let mut memory = MemoryTracker::new(&writer);
     loop {
         let mut written = 0;
-        for _ in 0..LONG_BATCHES * watch.next_round("one epoch")? {
+        for _ in 0..LONG_BATCHES * memory.next_round("one epoch")? {
             for batch in trial.batches(1, records) {
                 taken += writer.take(&claim, &batch).await?;
                 written += batch.bytes.len();
             }
         }
-        if watch.is_flat(&writer, written) {
+        if memory.is_flat(&writer, written) {
             break;
         }
     }
     let mut ready = writer.prepared(&claim, taken).await?;
-    watch.ends_flat(&writer)?;
+    memory.ends_flat(&writer)?;
     writer.end().await?;
     let mut committer = trial.committer().await?;
     trial.commit(&mut committer, &mut ready).await?;
@@ -108,16 +108,16 @@ pub(super) async fn a_sender_does_not_grow_with_the_number_of_parts(trial: &mut 
         batch_records(trial, WARM_UP_PARTS + PARTS, "memory over many large parts").await?;
     let mut sender = trial.committer().await?;
     parts(trial, &mut sender, WARM_UP_PARTS, records).await?;
-    let mut watch = Watch::new(&sender);
+    let mut memory = MemoryTracker::new(&sender);
     loop {
         let sent = parts(
             trial,
             &mut sender,
-            PARTS * watch.next_round("the parts of one sender")?,
+            PARTS * memory.next_round("the parts of one sender")?,
             records,
         )
         .await?;
-        if watch.is_flat(&sender, sent) {
+        if memory.is_flat(&sender, sent) {
             return sender.end().await;
         }
     }
@@ -126,7 +126,7 @@ pub(super) async fn a_sender_does_not_grow_with_the_number_of_parts(trial: &mut 
 /// Sends `count` parts of `records` records each, and returns their total size in bytes.
 async fn parts(
     trial: &mut Trial,
-    sender: &mut Subject,
+    sender: &mut TestInstance,
     count: u32,
     records: u32,
 ) -> Checked<usize> {
@@ -142,8 +142,8 @@ async fn parts(
 /// The number of records per batch for a case that writes `batches` batches. That is a full batch
 /// unless the plugin is too slow, in which case the report lists `what` as unchecked.
 async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u32> {
-    let records = trial.affordable(batches).await?;
-    if records < Room::of(&trial.bench.profile).records {
+    let records = trial.affordable_records(batches).await?;
+    if records < BatchCapacity::of(&trial.bench.profile).records {
         trial.bench.skip(
             what,
             format!(
@@ -156,7 +156,7 @@ async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u
 }
 
 /// Tracks the growth of an instance's memory from round to round.
-struct Watch {
+struct MemoryTracker {
     /// The instance's memory before the first round, in bytes.
     first: usize,
     /// The instance's memory after the latest round, in bytes.
@@ -166,8 +166,8 @@ struct Watch {
     rounds: std::slice::Iter<'static, u32>,
 }
 
-impl Watch {
-    fn new(subject: &Subject) -> Self {
+impl MemoryTracker {
+    fn new(subject: &TestInstance) -> Self {
         Self {
             first: subject.memory_bytes(),
             last: subject.memory_bytes(),
@@ -191,7 +191,7 @@ impl Watch {
                     "the {} bytes that it had before, or a growth that ends",
                     self.first
                 );
-                Err(Halt::found(
+                Err(CaseExit::found(
                     looked_at,
                     expected,
                     format!("{grown} bytes more, and still growing"),
@@ -202,7 +202,7 @@ impl Watch {
 
     /// Ends a round. Returns whether memory grew by at most half of the bytes `written`, or by at
     /// most `NOISE_BYTES`.
-    fn is_flat(&mut self, subject: &Subject, written: usize) -> bool {
+    fn is_flat(&mut self, subject: &TestInstance, written: usize) -> bool {
         let grown = subject.memory_bytes().saturating_sub(self.last);
         self.last += grown;
         self.written += written;
@@ -210,13 +210,13 @@ impl Watch {
     }
 
     /// Fails if memory grew during `precommit` as if the plugin had loaded the whole epoch.
-    fn ends_flat(mut self, subject: &Subject) -> Checked {
+    fn ends_flat(mut self, subject: &TestInstance) -> Checked {
         let before = self.last;
         if self.is_flat(subject, self.written) {
             return Ok(());
         }
         let expected = format!("the {before} bytes that it had before, or little more");
-        Err(Halt::found(
+        Err(CaseExit::found(
             "the instance's memory in the precommit of a long epoch",
             expected,
             format!("{} bytes more", self.last - before),
@@ -236,7 +236,7 @@ pub(super) async fn every_call_ends_within_its_limit(trial: &mut Trial) -> Check
             "an answer within {}, and the plugin's own time-outs below that",
             humantime::format_duration(limit)
         );
-        return Err(Halt::found(call, expected, "none"));
+        return Err(CaseExit::found(call, expected, "none"));
     }
     let slowest = trial
         .bench

@@ -6,34 +6,38 @@ use weir_protocol::{Lane, Verdict};
 use weir_records::Role;
 
 use crate::answer::Checked;
-use crate::subject::Subject;
+use crate::subject::TestInstance;
 use crate::trial::{RECORDS, Trial};
 
 pub(super) async fn a_call_out_of_order_is_refused_or_harmless(trial: &mut Trial) -> Checked {
     trial.needs_transactions()?;
     // Each call has the index of one of two transactions.
-    let calls: [&[(Step, usize)]; 6] = [
-        &[(Step::Invoke, 0)],
-        &[(Step::Precommit, 0)],
+    let calls: [&[(WriterCall, usize)]; 6] = [
+        &[(WriterCall::Invoke, 0)],
+        &[(WriterCall::Precommit, 0)],
         &[
-            (Step::Begin, 0),
-            (Step::Begin, 1),
-            (Step::Invoke, 0),
-            (Step::Invoke, 1),
-        ],
-        &[(Step::Begin, 0), (Step::Invoke, 1), (Step::Precommit, 1)],
-        &[
-            (Step::Begin, 0),
-            (Step::Invoke, 0),
-            (Step::Precommit, 0),
-            (Step::Invoke, 0),
-            (Step::Precommit, 0),
+            (WriterCall::Begin, 0),
+            (WriterCall::Begin, 1),
+            (WriterCall::Invoke, 0),
+            (WriterCall::Invoke, 1),
         ],
         &[
-            (Step::Begin, 0),
-            (Step::Precommit, 0),
-            (Step::Precommit, 0),
-            (Step::Begin, 0),
+            (WriterCall::Begin, 0),
+            (WriterCall::Invoke, 1),
+            (WriterCall::Precommit, 1),
+        ],
+        &[
+            (WriterCall::Begin, 0),
+            (WriterCall::Invoke, 0),
+            (WriterCall::Precommit, 0),
+            (WriterCall::Invoke, 0),
+            (WriterCall::Precommit, 0),
+        ],
+        &[
+            (WriterCall::Begin, 0),
+            (WriterCall::Precommit, 0),
+            (WriterCall::Precommit, 0),
+            (WriterCall::Begin, 0),
         ],
     ];
     for calls in calls {
@@ -56,24 +60,26 @@ pub(super) async fn a_call_out_of_order_is_refused_or_harmless(trial: &mut Trial
 
 /// One of the contract's functions for writers.
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum WriterCall {
     Begin,
     Invoke,
     Precommit,
 }
 
-impl Step {
+impl WriterCall {
     async fn call(
         self,
-        subject: &mut Subject,
+        subject: &mut TestInstance,
         claim: &Claim,
         batch: Option<&weir_records::Batch>,
     ) -> Checked {
         match (self, batch) {
-            (Step::Begin, _) => subject.begin(claim).await.in_time().map(drop),
-            (Step::Invoke, Some(batch)) => subject.invoke(claim, batch).await.in_time().map(drop),
-            (Step::Invoke, None) => Ok(()),
-            (Step::Precommit, _) => subject.precommit(claim).await.in_time().map(drop),
+            (WriterCall::Begin, _) => subject.begin(claim).await.in_time().map(drop),
+            (WriterCall::Invoke, Some(batch)) => {
+                subject.invoke(claim, batch).await.in_time().map(drop)
+            }
+            (WriterCall::Invoke, None) => Ok(()),
+            (WriterCall::Precommit, _) => subject.precommit(claim).await.in_time().map(drop),
         }
     }
 }
@@ -86,7 +92,7 @@ pub(super) async fn a_call_to_an_instance_of_another_role_is_refused_or_harmless
     for role in [Role::Committer, Role::Probe] {
         let mut subject = trial.open(role, Lane(0)).await?;
         let claim = trial.claim()?;
-        for step in [Step::Begin, Step::Invoke, Step::Precommit] {
+        for step in [WriterCall::Begin, WriterCall::Invoke, WriterCall::Precommit] {
             step.call(&mut subject, &claim, batches.first()).await?;
         }
         subject.end().await?;
@@ -107,7 +113,7 @@ pub(super) async fn a_call_to_an_instance_of_another_role_is_refused_or_harmless
         if matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted)) {
             // The transaction is decided, so a success is harmless if the records really are
             // visible.
-            trial.tally(&mut ready);
+            trial.mark_committed(&mut ready);
         }
         subject.end().await?;
         trial

@@ -4,9 +4,9 @@ use weir_pipeline::deferred::PartLimits;
 use weir_records::{Bounds, Format, Framing};
 
 use super::writing::with_empty_and_null;
-use crate::answer::{Checked, Halt, Kind};
-use crate::samples::Room;
-use crate::trial::{Part, RECORDS, Trial};
+use crate::answer::{CaseExit, Checked, ErrorClass};
+use crate::samples::BatchCapacity;
+use crate::trial::{RECORDS, TestPart, Trial};
 
 /// The name suffixes of the splits in the part with many runs.
 const SPLITS: [&str; 3] = ["-a", "-b", "-c"];
@@ -39,14 +39,14 @@ pub(super) async fn a_sender_delivers_a_part_with_many_runs(trial: &mut Trial) -
                 &split,
                 trial.take_numbers(3),
                 2,
-                Room::of(&bench.profile),
+                BatchCapacity::of(&bench.profile),
                 framing,
             ));
         }
     }
     let part = trial.part_of(batches)?;
     if part.runs.len() < 2 {
-        return Halt::not_applicable("the profile allows too few records in a part");
+        return CaseExit::not_applicable("the profile allows too few records in a part");
     }
     delivered_twice(trial, &part).await
 }
@@ -58,10 +58,10 @@ pub(super) async fn a_sender_takes_empty_and_null_values_or_answers_bad_data(
     let parts = trial.parts_of(vec![batch])?;
     let mut sender = trial.committer().await?;
     for part in &parts {
-        let said = sender.send_at_last(part).await;
-        if said
+        let reply = sender.send_with_retries(part).await;
+        if reply
             .is("success, or the error bad-data", |answer| {
-                matches!(answer, Ok(()) | Err(Kind::BadData))
+                matches!(answer, Ok(()) | Err(ErrorClass::BadData))
             })?
             .is_err()
         {
@@ -76,13 +76,13 @@ pub(super) async fn a_sender_takes_empty_and_null_values_or_answers_bad_data(
 
 pub(super) async fn a_sender_delivers_the_largest_part(trial: &mut Trial) -> Checked {
     // A batch counts its line feeds, and a part does not. So one batch may not fill a part.
-    let room = Room::of(&trial.bench.profile);
+    let capacity = BatchCapacity::of(&trial.bench.profile);
     let limits = PartLimits::of(&trial.bench.profile);
     let mut batches = trial.batches_beyond(Bounds {
         records: Some(limits.records.into()),
         bytes: Some(limits.bytes as u64),
     });
-    batches.extend(trial.batches(1, room.records));
+    batches.extend(trial.batches(1, capacity.records));
     let part = trial.part_of(batches)?;
     trial.note(format!(
         "it had {} records in {} bytes",
@@ -94,7 +94,7 @@ pub(super) async fn a_sender_delivers_the_largest_part(trial: &mut Trial) -> Che
 
 /// Sends a part twice, from two instances. A plugin or target that cuts a part into pieces must
 /// recognize each piece as a duplicate.
-async fn delivered_twice(trial: &mut Trial, part: &Part) -> Checked {
+async fn delivered_twice(trial: &mut Trial, part: &TestPart) -> Checked {
     trial.deliver(part).await?;
     trial.shows_exactly("after the part was sent").await?;
     trial.deliver(part).await?;

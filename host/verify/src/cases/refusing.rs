@@ -4,9 +4,9 @@
 use bytes::Bytes;
 use weir_config::verify::Refused;
 
-use crate::answer::{Checked, Halt};
-use crate::table::Row;
-use crate::trial::{Fate, Trial};
+use crate::answer::{CaseExit, Checked};
+use crate::table::TestRow;
+use crate::trial::{OfferOutcome, Trial};
 
 /// The index of the refused record in its batch. The same number of records follows it.
 const MIDDLE: usize = 4;
@@ -15,23 +15,23 @@ pub(super) async fn a_record_that_the_target_refuses_is_rejected_alone(
     trial: &mut Trial,
 ) -> Checked {
     let Some(refused) = trial.bench.refused.clone() else {
-        return Halt::not_applicable("the config has no `refused`");
+        return CaseExit::not_applicable("the config has no `refused`");
     };
-    trial.needs_a_view()?;
+    trial.needs_inspection()?;
     let alone = records(trial, &refused)?.swap_remove(MIDDLE);
     let batches = trial.batches_of(&[alone]);
     let offered = trial.offer(&batches).await?;
-    let Some(reason) = offered.fate.objection() else {
+    let Some(reason) = offered.outcome.objection() else {
         trial
             .shows_exactly("after the plugin had reported no error for the record under `refused`")
             .await?;
         let why = "the target has taken the record under `refused`; write one that it refuses";
-        trial.bench.skip(WHAT, why);
-        return Halt::not_applicable(why);
+        trial.bench.skip(UNCHECKED_REFUSALS, why);
+        return CaseExit::not_applicable(why);
     };
     if !offered.reached_target {
         trial.bench.skip(
-            WHAT,
+            UNCHECKED_REFUSALS,
             format!(
                 "the plugin itself rejects the record under `refused`: {reason}; write one that \
                  passes its checks"
@@ -46,26 +46,27 @@ pub(super) async fn a_record_that_the_target_refuses_is_rejected_alone(
         2 * MIDDLE
     );
     let wrong = |found: String| {
-        Err(Halt::found(
+        Err(CaseExit::found(
             "the answer to a batch with the record under `refused` in its middle",
             &expected,
             found,
         ))
     };
-    match trial.offer(&batches).await?.fate {
-        Fate::Committed(rejected) if rejected.iter().map(|(number, _)| *number).eq([number]) => {}
-        Fate::Committed(rejected) => {
+    match trial.offer(&batches).await?.outcome {
+        OfferOutcome::Committed(rejected)
+            if rejected.iter().map(|(number, _)| *number).eq([number]) => {}
+        OfferOutcome::Committed(rejected) => {
             return wrong(format!(
                 "rejections of {:?}",
                 Vec::from_iter(rejected.iter().map(|(own, _)| own + MIDDLE as u64 - number))
             ));
         }
-        Fate::Stopped(message) => {
+        OfferOutcome::Stopped(message) => {
             return wrong(format!(
                 "the error refused, which stops a pipeline: {message}"
             ));
         }
-        Fate::BadData(_) => {
+        OfferOutcome::BadData(_) => {
             trial.note("the plugin answered bad-data, so a host searches for the record");
             let each = batches.iter().flat_map(|batch| {
                 (0..batch.count).filter_map(|index| batch.part(index..index + 1))
@@ -80,7 +81,7 @@ pub(super) async fn a_record_that_the_target_refuses_is_rejected_alone(
 }
 
 /// The report's words for what stays unchecked without a record that the target refuses.
-pub(crate) const WHAT: &str =
+pub(crate) const UNCHECKED_REFUSALS: &str =
     "records that the target refuses one by one, as in the items of a bulk request";
 
 /// Makes ordinary records, with the refused one at the index `MIDDLE`. For a copy of a table, the
@@ -108,12 +109,14 @@ fn records(trial: &mut Trial, refused: &Refused) -> Checked<Vec<Bytes>> {
             table.upsert(repeated, 1),
             table.upsert(updated, 1),
         ];
-        records.splice(..=MIDDLE, rows.iter().map(Row::bytes));
+        records.splice(..=MIDDLE, rows.iter().map(TestRow::bytes));
     }
     if let Some(middle) = records.get_mut(MIDDLE) {
         *middle = match refused {
             Refused::Record(record) => record.clone(),
-            Refused::Fields(fields) => Row::read(middle).with_all(&Row::read(fields)).bytes(),
+            Refused::Fields(fields) => TestRow::read(middle)
+                .with_all(&TestRow::read(fields))
+                .bytes(),
         };
     }
     Ok(records)

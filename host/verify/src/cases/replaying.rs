@@ -5,10 +5,10 @@ use weir_protocol::{Lane, MAX_SPLIT_ID_BYTES, SplitId};
 use weir_records::{Batch, Role};
 
 use super::crashing::sweep;
-use crate::answer::{Checked, Halt};
-use crate::interrupt::{Interrupter, Scene};
-use crate::points::Mishap;
-use crate::samples::Room;
+use crate::answer::{CaseExit, Checked};
+use crate::interrupt::{FaultScenario, Interrupter};
+use crate::points::FaultKind;
+use crate::samples::BatchCapacity;
 use crate::trial::Trial;
 
 /// The number of records in each split, chosen so that record numbers have one and two digits.
@@ -72,7 +72,7 @@ pub(super) async fn records_of_two_splits_with_the_same_numbers_are_kept_apart(
 pub(super) async fn equal_records_with_other_numbers_are_kept_apart(trial: &mut Trial) -> Checked {
     trial.needs_replays()?;
     if trial.bench.samples.copy().is_some() {
-        return Halt::not_applicable("a copy of a table has one row for equal records");
+        return CaseExit::not_applicable("a copy of a table has one row for equal records");
     }
     let split = trial.split("")?;
     let value = [trial.bench.samples.record(&split, 0)];
@@ -87,9 +87,9 @@ pub(super) async fn a_replay_after_an_interrupted_write_shows_each_record_once(
 ) -> Checked {
     trial.needs_replays()?;
     let mut left = Vec::new();
-    for mishap in [Mishap::Death, Mishap::DroppedAnswer] {
-        let mut interrupter = Interrupter::new(trial, mishap).await?;
-        interrupter.at_each_point(Scene::Writing).await?;
+    for fault_kind in [FaultKind::Crash, FaultKind::DroppedAnswer] {
+        let mut interrupter = Interrupter::new(trial, fault_kind).await?;
+        interrupter.at_each_point(FaultScenario::Writing).await?;
         left.extend(interrupter.end().await?);
     }
     sweep(trial, &left).await?;
@@ -102,11 +102,11 @@ pub(super) async fn a_replay_after_an_interrupted_write_shows_each_record_once(
 /// The records with these numbers, in batches of at most `size`.
 fn cut(trial: &Trial, split: &SplitId, mut numbers: std::ops::Range<u64>, size: u32) -> Vec<Batch> {
     let samples = &trial.bench.samples;
-    let room = Room::of(&trial.bench.profile);
+    let capacity = BatchCapacity::of(&trial.bench.profile);
     let mut batches = Vec::new();
     while !numbers.is_empty() {
         let wanted = u32::try_from(numbers.end - numbers.start).map_or(size, |left| left.min(size));
-        let batch = samples.batch(split, numbers.start, wanted, room, samples.framing());
+        let batch = samples.batch(split, numbers.start, wanted, capacity, samples.framing());
         numbers.start += u64::from(batch.count.max(1));
         batches.push(batch);
     }

@@ -7,9 +7,9 @@ use tokio::sync::Barrier;
 use weir_pipeline::codes::INTERNAL;
 use weir_protocol::Verdict;
 
-use crate::answer::{Checked, Halt, Kind, Said, Trouble};
-use crate::subject::Subject;
-use crate::trial::{BATCHES, RECORDS, Ready, Trial, is_conflict};
+use crate::answer::{CaseExit, Checked, ErrorClass, PluginReply, SuiteError};
+use crate::subject::TestInstance;
+use crate::trial::{BATCHES, PreparedTransaction, RECORDS, Trial, is_conflict};
 
 /// How often two instances race each other in a case. It takes several rounds to hit an occasional
 /// race condition.
@@ -77,18 +77,18 @@ pub(super) async fn commits_from_two_instances_at_once_both_succeed(trial: &mut 
         let [first, second] = committers;
         let one = tokio::spawn(commit_at(barrier.clone(), first, ready.clone()));
         let other = tokio::spawn(commit_at(barrier, second, ready.clone()));
-        let one = one.await.map_err(died)?;
-        let other = other.await.map_err(died)?;
+        let one = one.await.map_err(task_failed)?;
+        let other = other.await.map_err(task_failed)?;
         let mut verdicts = Vec::new();
-        for said in [one.1?, other.1?] {
+        for reply in [one.1?, other.1?] {
             let expected =
                 "committed or already-committed, while another instance commits the same";
-            let success = |answer: &Result<Verdict, Kind>| {
+            let success = |answer: &Result<Verdict, ErrorClass>| {
                 matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
             };
-            verdicts.extend(said.is(expected, success)?);
+            verdicts.extend(reply.is(expected, success)?);
         }
-        trial.tally(&mut ready);
+        trial.mark_committed(&mut ready);
         committers = [one.0, other.0];
         let [first, _] = &mut committers;
         again(trial, first, &mut ready).await?;
@@ -101,16 +101,18 @@ pub(super) async fn commits_from_two_instances_at_once_both_succeed(trial: &mut 
 
 async fn commit_at(
     barrier: Arc<Barrier>,
-    mut committer: Subject,
-    ready: Ready,
-) -> (Subject, Checked<Said<Verdict>>) {
+    mut committer: TestInstance,
+    ready: PreparedTransaction,
+) -> (TestInstance, Checked<PluginReply<Verdict>>) {
     barrier.wait().await;
-    let said = committer.commit_at_last(&ready.claim, &ready.handle).await;
-    (committer, said)
+    let reply = committer
+        .commit_with_retries(&ready.claim, &ready.handle)
+        .await;
+    (committer, reply)
 }
 
-pub(super) fn died(error: tokio::task::JoinError) -> Halt {
-    Halt::Trouble(Trouble {
+pub(super) fn task_failed(error: tokio::task::JoinError) -> CaseExit {
+    CaseExit::SuiteError(SuiteError {
         code: INTERNAL,
         message: format!("a task of the suite died: {error}"),
     })
@@ -193,8 +195,8 @@ pub(super) async fn an_abort_of_a_committed_transaction_is_a_conflict(
     let mut fresh = trial.committer().await?;
     let mut writer = trial.writer().await?;
     for subject in [&mut committer, &mut fresh, &mut writer] {
-        let said = subject.undo(&ready.claim).await?;
-        said.must("the error conflict: it is committed", is_conflict)?;
+        let reply = subject.abort_with_retries(&ready.claim).await?;
+        reply.must("the error conflict: it is committed", is_conflict)?;
     }
     again(trial, &mut fresh, &mut ready).await?;
     committer.end().await?;
@@ -217,7 +219,7 @@ pub(super) async fn a_commit_after_an_abort_is_lost_for_ever(trial: &mut Trial) 
                 "commit of {} again, after the verdict lost",
                 ready.claim.transaction().label
             );
-            return Err(Halt::found(
+            return Err(CaseExit::found(
                 looked_at,
                 "lost: that is final",
                 format!("{now:?}"),
@@ -234,7 +236,11 @@ pub(super) async fn a_commit_after_an_abort_is_lost_for_ever(trial: &mut Trial) 
 /// committed ones may answer already-committed. That is safe, because a host never commits a
 /// transaction that it aborted. A target whose prepared transactions expire must know the
 /// difference.
-async fn after_abort(trial: &mut Trial, subject: &mut Subject, ready: &Ready) -> Checked<Verdict> {
+async fn after_abort(
+    trial: &mut Trial,
+    subject: &mut TestInstance,
+    ready: &PreparedTransaction,
+) -> Checked<Verdict> {
     let for_ever = trial.bench.profile.prepared_lifetime.is_none();
     let expected = if for_ever {
         "lost or unknown (or already-committed, as prepared transactions never expire in this \
@@ -247,8 +253,10 @@ async fn after_abort(trial: &mut Trial, subject: &mut Subject, ready: &Ready) ->
         Verdict::AlreadyCommitted => for_ever,
         Verdict::Committed => false,
     };
-    let said = subject.commit_at_last(&ready.claim, &ready.handle).await?;
-    let answer = said.is(
+    let reply = subject
+        .commit_with_retries(&ready.claim, &ready.handle)
+        .await?;
+    let answer = reply.is(
         expected,
         |answer| matches!(answer, Ok(verdict) if allowed(*verdict)),
     )?;
@@ -273,8 +281,8 @@ pub(super) async fn a_begin_of_a_label_that_is_taken_is_a_conflict(trial: &mut T
     )
     .await?;
     // Repeat `begin` in the instance that prepared the transaction. The call may end that instance.
-    let said = writer.begin(&ready.claim).await;
-    said.must(
+    let reply = writer.begin(&ready.claim).await;
+    reply.must(
         "the error conflict: this instance has prepared the label",
         is_conflict,
     )?;
@@ -292,7 +300,7 @@ pub(super) async fn a_begin_of_a_label_that_is_taken_is_a_conflict(trial: &mut T
 }
 
 /// Requires that a new writer answers `conflict` to a `begin` with this transaction's label.
-async fn taken(trial: &mut Trial, ready: &Ready, expected: &str) -> Checked {
+async fn taken(trial: &mut Trial, ready: &PreparedTransaction, expected: &str) -> Checked {
     let mut writer = trial.writer().await?;
     writer
         .begin(&ready.claim)
@@ -320,13 +328,13 @@ pub(super) async fn a_label_used_again_after_its_abort_is_refused_or_harmless(
         .shows_exactly("after an aborted label was used again")
         .await?;
     if accepted && verdict == Verdict::Lost {
-        let said = committer
-            .commit_at_last(&ready.claim, &ready.handle)
+        let reply = committer
+            .commit_with_retries(&ready.claim, &ready.handle)
             .await?;
-        let never = |answer: &Result<Verdict, Kind>| {
+        let never = |answer: &Result<Verdict, ErrorClass>| {
             !matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
         };
-        said.must("no success: this handle was lost, and that is final", never)?;
+        reply.must("no success: this handle was lost, and that is final", never)?;
     }
     trial
         .abort(
@@ -340,7 +348,7 @@ pub(super) async fn a_label_used_again_after_its_abort_is_refused_or_harmless(
 }
 
 /// Prepares and commits a transaction, and returns it with its committer.
-async fn committed(trial: &mut Trial) -> Checked<(Subject, Ready)> {
+async fn committed(trial: &mut Trial) -> Checked<(TestInstance, PreparedTransaction)> {
     let mut writer = trial.writer().await?;
     let mut ready = trial.prepare(&mut writer).await?;
     writer.end().await?;
@@ -350,7 +358,7 @@ async fn committed(trial: &mut Trial) -> Checked<(Subject, Ready)> {
 }
 
 /// Prepares and aborts a transaction, and returns it with the committer that aborted it.
-async fn aborted(trial: &mut Trial) -> Checked<(Subject, Ready)> {
+async fn aborted(trial: &mut Trial) -> Checked<(TestInstance, PreparedTransaction)> {
     let mut writer = trial.writer().await?;
     let ready = trial.prepare(&mut writer).await?;
     writer.end().await?;
@@ -366,7 +374,11 @@ async fn aborted(trial: &mut Trial) -> Checked<(Subject, Ready)> {
 }
 
 /// Commits a committed transaction again, and requires the verdict `already-committed`.
-async fn again(trial: &mut Trial, committer: &mut Subject, ready: &mut Ready) -> Checked {
+async fn again(
+    trial: &mut Trial,
+    committer: &mut TestInstance,
+    ready: &mut PreparedTransaction,
+) -> Checked {
     // A sink without transactions may write the records again under the same ids, and answer
     // `committed`.
     let writes_again = trial.needs_transactions().is_err();

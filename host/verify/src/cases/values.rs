@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use weir_records::Format;
 
-use crate::answer::{Checked, Halt};
-use crate::trial::{Fate, Trial};
+use crate::answer::{CaseExit, Checked};
+use crate::trial::{OfferOutcome, Trial};
 
 /// The awkward values, each as a description and the `id` and `product` of an order. Each text fits
 /// a short column.
@@ -29,7 +29,9 @@ pub(super) const AWKWARD: [(&str, u64, &str); 6] = [
 pub(super) async fn awkward_values_arrive_unchanged(trial: &mut Trial) -> Checked {
     let bench = trial.bench.clone();
     if bench.samples.table().is_some() {
-        return Halt::not_applicable("with `types`, the case about the values of a table has them");
+        return CaseExit::not_applicable(
+            "with `types`, the case about the values of a table has them",
+        );
     }
     if !bench.samples.are_generated() {
         let why = "the config has its own records; add such values under `input`";
@@ -37,28 +39,28 @@ pub(super) async fn awkward_values_arrive_unchanged(trial: &mut Trial) -> Checke
             "quotes, backslashes, letters beyond ASCII and 64-bit numbers",
             why,
         );
-        return Halt::not_applicable(why);
+        return CaseExit::not_applicable(why);
     }
     for (what, id, product) in AWKWARD {
         let record = Bytes::from(record(bench.samples.input().format, id, product));
         let batches = trial.batches_of(&[record]);
         let written = format!("the suite wrote a record with {what}");
-        let fate = trial
+        let outcome = trial
             .offer(&batches)
             .await
-            .map_err(|halt| halt.after(&written))?
-            .fate;
-        if let Fate::Stopped(message) = fate {
+            .map_err(|exit| exit.after(&written))?
+            .outcome;
+        if let OfferOutcome::Stopped(message) = outcome {
             let expected = "success; if the target's types cannot hold the value, a rejection or \
                             the error bad-data";
-            return Err(Halt::found(
+            return Err(CaseExit::found(
                 "the answer to that record",
                 expected,
                 format!("the error refused: {message}"),
             )
             .after(&written));
         }
-        if fate.objection().is_some() {
+        if outcome.objection().is_some() {
             bench.skip(format!("a record with {what}"), "the plugin rejected it");
         }
         trial

@@ -5,9 +5,9 @@ use weir_protocol::{Lane, Verdict};
 use weir_records::{Batch, Bounds, Guarantee, Role};
 
 use super::replaying::committed;
-use crate::answer::{Checked, Halt};
-use crate::subject::Subject;
-use crate::trial::{BATCHES, RECORDS, Ready, Trial, bug};
+use crate::answer::{CaseExit, Checked};
+use crate::subject::TestInstance;
+use crate::trial::{BATCHES, PreparedTransaction, RECORDS, Trial, bug};
 
 /// The largest transaction that the suite writes.
 const LARGEST: Bounds = Bounds {
@@ -17,7 +17,7 @@ const LARGEST: Bounds = Bounds {
 
 pub(super) async fn records_behind_gaps_keep_their_numbers(trial: &mut Trial) -> Checked {
     if !trial.bench.profile.gaps {
-        return Halt::not_applicable("the profile does not ask for gaps");
+        return CaseExit::not_applicable("the profile does not ask for gaps");
     }
     let whole = trial.batch(RECORDS, trial.bench.samples.framing());
     // The last gap does not fit into 32 bits.
@@ -48,12 +48,16 @@ pub(super) async fn a_repair_takes_the_same_records(trial: &mut Trial) -> Checke
     let taken = writer.write(&lost, &batches).await?;
     writer.prepared(&lost, taken).await?;
     let mut committer = trial.committer().await?;
-    committer.undo(&lost).await?.in_time().map(drop)?;
+    committer
+        .abort_with_retries(&lost)
+        .await?
+        .in_time()
+        .map(drop)?;
     writer.announce_repairs();
     let claim = trial.claim()?;
     let again = writer.write(&claim, &batches).await?;
     if again < taken {
-        return Err(Halt::found(
+        return Err(CaseExit::found(
             "the records that a repair takes",
             format!("{taken}, as the first time"),
             again.to_string(),
@@ -71,7 +75,7 @@ pub(super) async fn the_largest_transaction_that_the_profile_allows_is_committed
 ) -> Checked {
     let bounds = trial.bench.profile.bounds;
     if bounds.is_unbounded() {
-        return Halt::not_applicable("the profile does not bound a transaction");
+        return CaseExit::not_applicable("the profile does not bound a transaction");
     }
     let batches = trial.batches_beyond(bounds.and(LARGEST));
     let size = batches
@@ -101,18 +105,18 @@ pub(super) async fn a_joint_commit_gives_each_transaction_its_own_verdict(
         .abort(&mut committer, &lost.claim, "no decision names it")
         .await?;
     let alone = committer
-        .commit_at_last(&lost.claim, &lost.handle)
+        .commit_with_retries(&lost.claim, &lost.handle)
         .await?
         .ok("a verdict")?;
     let expected = "the verdict of a single commit for the first, which was aborted, and a \
                     success for the second";
-    let said = committer.commit_all(&all).await?;
-    said.must(expected, |answer| match answer.as_deref() {
+    let reply = committer.commit_all(&all).await?;
+    reply.must(expected, |answer| match answer.as_deref() {
         Ok([first, second]) => *first == alone && is_success(second),
         _ => false,
     })?;
     let [_, kept] = &mut all;
-    trial.tally(kept);
+    trial.mark_committed(kept);
     committer.end().await
 }
 
@@ -136,15 +140,19 @@ pub(super) async fn a_joint_commit_may_be_repeated_with_any_subset_and_after_sin
     committer.end().await
 }
 
-async fn jointly(trial: &mut Trial, committer: &mut Subject, all: &mut [Ready]) -> Checked {
-    let said = committer.commit_all(all).await?;
-    said.must("committed or already-committed for each", |answer| {
+async fn jointly(
+    trial: &mut Trial,
+    committer: &mut TestInstance,
+    all: &mut [PreparedTransaction],
+) -> Checked {
+    let reply = committer.commit_all(all).await?;
+    reply.must("committed or already-committed for each", |answer| {
         answer
             .as_ref()
             .is_ok_and(|verdicts| verdicts.iter().all(is_success))
     })?;
     for ready in all {
-        trial.tally(ready);
+        trial.mark_committed(ready);
     }
     trial.shows_exactly("after a joint commit").await
 }
@@ -155,9 +163,9 @@ fn is_success(verdict: &Verdict) -> bool {
 
 /// Prepares one epoch, with a transaction in each of the two lanes. Skips the case if the sink has
 /// no joint commit.
-async fn prepared_epoch(trial: &mut Trial) -> Checked<[Ready; 2]> {
+async fn prepared_epoch(trial: &mut Trial) -> Checked<[PreparedTransaction; 2]> {
     if !trial.bench.profile.joint_commit {
-        return Halt::not_applicable("the profile offers no joint commit");
+        return CaseExit::not_applicable("the profile offers no joint commit");
     }
     let mut all = Vec::new();
     for claim in trial.claims_of_all_lanes()? {

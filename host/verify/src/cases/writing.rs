@@ -7,16 +7,16 @@ use bytes::Bytes;
 use weir_protocol::Lane;
 use weir_records::{Batch, Format, Framing, Role};
 
-use crate::answer::{Checked, Halt, Kind};
-use crate::samples::Room;
-use crate::subject::Subject;
-use crate::trial::{RECORDS, Ready, Trial};
+use crate::answer::{CaseExit, Checked, ErrorClass};
+use crate::samples::BatchCapacity;
+use crate::subject::TestInstance;
+use crate::trial::{PreparedTransaction, RECORDS, Trial};
 
 /// A pipeline name of the maximum length. Its labels have 64 characters, which is the limit.
 pub(crate) const LONGEST_NAME: &str =
     "a-pipeline-whose-name-is-as-long-as-the-name-of-a-pipeline-is-o";
 /// The number of batches in the case with many small batches.
-const MANY: u32 = 200;
+const SMALL_BATCHES: u32 = 200;
 /// The number of epochs in the case that writes each epoch before the previous one is committed.
 const EPOCHS: usize = 5;
 
@@ -32,7 +32,7 @@ pub(super) async fn an_epoch_of_several_batches_is_prepared_with_the_right_count
     {
         let expected = "some that the target takes; otherwise the suite tests nothing, so give it \
                         other `input` or `types`";
-        return Err(Halt::found(
+        return Err(CaseExit::found(
             "the records of an epoch",
             expected,
             format!("all are rejected: {reason}"),
@@ -49,21 +49,21 @@ pub(super) async fn an_epoch_of_one_record_is_prepared_and_committed(trial: &mut
 }
 
 pub(super) async fn many_small_batches_make_one_epoch(trial: &mut Trial) -> Checked {
-    let batches = trial.batches(MANY, 1);
+    let batches = trial.batches(SMALL_BATCHES, 1);
     written(trial, &batches).await
 }
 
 pub(super) async fn the_largest_batch_that_the_profile_allows_is_taken(
     trial: &mut Trial,
 ) -> Checked {
-    let room = Room::of(&trial.bench.profile);
-    let batches = trial.batches(2, room.records);
+    let capacity = BatchCapacity::of(&trial.bench.profile);
+    let batches = trial.batches(2, capacity.records);
     written(trial, &batches).await
 }
 
 pub(super) async fn records_with_and_without_line_feeds_are_taken(trial: &mut Trial) -> Checked {
     if trial.bench.samples.input().format == Format::Opaque {
-        return Halt::not_applicable("opaque records come without line feeds only");
+        return CaseExit::not_applicable("opaque records come without line feeds only");
     }
     let batches = [
         trial.batch(RECORDS, Framing::LineFeed),
@@ -84,13 +84,13 @@ async fn written(trial: &mut Trial, batches: &[Batch]) -> Checked {
 
 pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Trial) -> Checked {
     let batch = with_empty_and_null(trial)?;
-    if Room::of(&trial.bench.profile).records < batch.count {
+    if BatchCapacity::of(&trial.bench.profile).records < batch.count {
         let why = format!(
             "the profile allows fewer than {} records in a batch",
             batch.count
         );
         trial.bench.skip("empty and null values", &why);
-        return Halt::not_applicable(why);
+        return CaseExit::not_applicable(why);
     }
     let mut writer = trial.writer().await?;
     let claim = trial.claim()?;
@@ -98,13 +98,13 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
         .begin(&claim)
         .await
         .ok("success: no transaction is open, and the label is new")?;
-    let said = writer.invoke(&claim, &batch).await;
-    let taken = said.answer.as_ref().map_or(0, |rejected| {
+    let reply = writer.invoke(&claim, &batch).await;
+    let taken = reply.answer.as_ref().map_or(0, |rejected| {
         u64::from(batch.count).saturating_sub(rejected.len() as u64)
     });
     let expected = "success, with a rejection for each invalid record, or the error bad-data";
-    let answer = said.is(expected, |answer| {
-        matches!(answer, Ok(_) | Err(Kind::BadData))
+    let answer = reply.is(expected, |answer| {
+        matches!(answer, Ok(_) | Err(ErrorClass::BadData))
     })?;
     let ready = match answer {
         Ok(_) => writer.prepared(&claim, taken).await,
@@ -143,7 +143,7 @@ pub(super) fn with_empty_and_null(trial: &mut Trial) -> Checked<Batch> {
         .batch_of(&trial.split("")?, first, &records, Some(absent)))
 }
 
-async fn refused(trial: &mut Trial, writer: Subject, claim: &weir_ledger::Claim) -> Checked {
+async fn refused(trial: &mut Trial, writer: TestInstance, claim: &weir_ledger::Claim) -> Checked {
     writer.end().await?;
     let mut committer = trial.committer().await?;
     trial
@@ -191,7 +191,7 @@ pub(super) async fn an_epoch_is_written_while_the_one_before_waits_for_its_commi
 ) -> Checked {
     let mut writer = trial.writer().await?;
     let mut committer = trial.committer().await?;
-    let mut before: Option<Ready> = None;
+    let mut before: Option<PreparedTransaction> = None;
     for _ in 0..EPOCHS {
         let next = trial.prepare(&mut writer).await?;
         if let Some(mut ready) = before.replace(next) {
@@ -221,7 +221,7 @@ pub(super) async fn a_label_of_64_characters_is_taken(trial: &mut Trial) -> Chec
     committer.end().await
 }
 
-async fn commit_all(trial: &mut Trial, prepared: Vec<Ready>) -> Checked {
+async fn commit_all(trial: &mut Trial, prepared: Vec<PreparedTransaction>) -> Checked {
     let mut committer = trial.committer().await?;
     for mut ready in prepared {
         trial.commit(&mut committer, &mut ready).await?;

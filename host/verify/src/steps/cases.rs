@@ -6,9 +6,9 @@ use weir_protocol::Hash;
 use weir_records::{Format, Input};
 
 use super::Suite;
-use super::results::{Applied, Record, WHOLE, apply, call, fitting, gives, shown};
-use crate::answer::{Checked, Halt};
-use crate::cases::Running;
+use super::results::{Record, StepResult, WHOLE, apply, call, fitting, gives, shown};
+use crate::answer::{CaseExit, Checked};
+use crate::cases::CaseFuture;
 use crate::cases::describing::{same_descriptions, sound_schema};
 
 /// A test of one rule of the contract for steps.
@@ -16,7 +16,7 @@ use crate::cases::describing::{same_descriptions, sound_schema};
 pub struct Case {
     /// The rule as a sentence that begins with `a-step-`.
     pub name: String,
-    pub(super) run: for<'s> fn(&'s Suite) -> Running<'s>,
+    pub(super) run: for<'s> fn(&'s Suite) -> CaseFuture<'s>,
 }
 
 macro_rules! cases {
@@ -44,7 +44,7 @@ cases! {
 
 /// Opens an instance, and applies it to all samples. Cases compare later results with the ones
 /// returned here.
-async fn first_run(suite: &Suite) -> Checked<(OpenStep, Vec<Applied>)> {
+async fn first_run(suite: &Suite) -> Checked<(OpenStep, Vec<StepResult>)> {
     let records: Vec<Record> = suite.samples.iter().cloned().map(Some).collect();
     let mut step = suite.open().await?;
     let results = apply(&mut step, &records, WHOLE).await?;
@@ -61,7 +61,7 @@ async fn has_a_sound_and_stable_description(suite: &Suite) -> Checked {
 
 async fn opens_before_the_csv_header_is_read(suite: &Suite) -> Checked {
     if suite.input.format != Format::Csv {
-        return Halt::not_applicable("the input is not CSV");
+        return CaseExit::not_applicable("the input is not CSV");
     }
     let called = "open with CSV that has no column names yet";
     let input = Input {
@@ -70,12 +70,16 @@ async fn opens_before_the_csv_header_is_read(suite: &Suite) -> Checked {
     };
     match suite.plugin.check(&suite.setup, &input).await {
         Ok(output) if output.format == suite.output.format => Ok(()),
-        Ok(_) => Err(Halt::found(
+        Ok(_) => Err(CaseExit::found(
             called,
             "the same output format as with column names",
             "another format",
         )),
-        Err(failed) => Err(Halt::failed(called.to_owned(), "success", &failed.error)),
+        Err(failed) => Err(CaseExit::failed(
+            called.to_owned(),
+            "success",
+            &failed.error,
+        )),
     }
 }
 
@@ -84,7 +88,7 @@ async fn answers_in_its_output_format(suite: &Suite) -> Checked {
     if let Some(first) = results.first()
         && results.iter().all(|result| result.output.is_empty())
     {
-        return Halt::not_applicable(format!(
+        return CaseExit::not_applicable(format!(
             "no sample has any output, so give other records under `input`; the first gave {first}"
         ));
     }
@@ -93,9 +97,9 @@ async fn answers_in_its_output_format(suite: &Suite) -> Checked {
 
 /// Requires that the output records are valid in the step's output format. A record that passes
 /// unchanged in an unchanged format is exempt.
-fn in_format(suite: &Suite, results: &[Applied]) -> Checked {
+fn in_format(suite: &Suite, results: &[StepResult]) -> Checked {
     let columns = suite.output.columns.len();
-    for Applied { input, output, .. } in results {
+    for StepResult { input, output, .. } in results {
         for record in output
             .iter()
             .filter(|record| *record != input || suite.output != suite.input)
@@ -109,7 +113,7 @@ fn in_format(suite: &Suite, results: &[Applied]) -> Checked {
                 }
                 _ => continue,
             };
-            return Err(Halt::found(
+            return Err(CaseExit::found(
                 format!("apply to {}", shown(input)),
                 expected,
                 shown(record),
@@ -144,7 +148,7 @@ async fn takes_an_empty_batch(suite: &Suite) -> Checked {
 
 async fn passes_null_records_unchanged(suite: &Suite) -> Checked {
     let (mut step, results) = first_run(suite).await?;
-    let null = [Applied {
+    let null = [StepResult {
         input: None,
         output: vec![None],
         rejection: None,
@@ -192,19 +196,19 @@ async fn survives_bad_bytes(suite: &Suite) -> Checked {
 }
 
 /// Interleaves the `odd` records with `results`, so that one of them precedes each result.
-fn mixed(odd: &[Applied], results: Vec<Applied>) -> Vec<Applied> {
+fn mixed(odd: &[StepResult], results: Vec<StepResult>) -> Vec<StepResult> {
     odd.iter()
         .cloned()
         .cycle()
         .zip(results)
-        .flat_map(<[Applied; 2]>::from)
+        .flat_map(<[StepResult; 2]>::from)
         .collect()
 }
 
 async fn takes_the_largest_batch(suite: &Suite) -> Checked {
     let (mut step, results) = first_run(suite).await?;
     let count = fitting(results.iter().cycle().map(|result| &result.input));
-    let largest: Vec<Applied> = results.iter().cycle().take(count).cloned().collect();
+    let largest: Vec<StepResult> = results.iter().cycle().take(count).cloned().collect();
     gives(
         &mut step,
         &largest,

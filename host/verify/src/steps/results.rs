@@ -7,7 +7,7 @@ use weir_engine::OpenStep;
 use weir_records::source::{MAX_BATCH_BYTES, MAX_BATCH_RECORDS};
 use weir_records::text::clean_line;
 
-use crate::answer::{Checked, Halt};
+use crate::answer::{CaseExit, Checked};
 
 /// How much of a record or a result the report shows, in bytes.
 const SHOWN_BYTES: usize = 300;
@@ -19,13 +19,13 @@ pub(super) type Record = Option<Bytes>;
 
 /// An input record with the step's result for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Applied {
+pub(super) struct StepResult {
     pub(super) input: Record,
     pub(super) output: Vec<Record>,
     pub(super) rejection: Option<String>,
 }
 
-impl fmt::Display for Applied {
+impl fmt::Display for StepResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match &self.rejection {
             Some(reason) => format!("a rejection: {reason}"),
@@ -60,10 +60,10 @@ pub(super) fn fitting<'a>(records: impl Iterator<Item = &'a Record>) -> usize {
 }
 
 /// Applies the step to `records` in a single call, and returns the result for each record.
-pub(super) async fn call(step: &mut OpenStep, records: &[Record]) -> Checked<Vec<Applied>> {
+pub(super) async fn call(step: &mut OpenStep, records: &[Record]) -> Checked<Vec<StepResult>> {
     let column = records.iter().map(Option::as_deref).collect();
     let passed = step.call(&column).await.map_err(|error| {
-        Halt::failed(
+        CaseExit::failed(
             format!("apply to a batch of {}", records.len()),
             "a valid answer, which may reject records",
             &error,
@@ -71,7 +71,7 @@ pub(super) async fn call(step: &mut OpenStep, records: &[Record]) -> Checked<Vec
     })?;
     let mut results: Vec<_> = records
         .iter()
-        .map(|input| Applied {
+        .map(|input| StepResult {
             input: input.clone(),
             output: Vec::new(),
             rejection: None,
@@ -97,7 +97,7 @@ pub(super) async fn apply(
     step: &mut OpenStep,
     mut records: &[Record],
     size: usize,
-) -> Checked<Vec<Applied>> {
+) -> Checked<Vec<StepResult>> {
     let mut results = Vec::new();
     while let Some((batch, rest)) = records.split_at_checked(fitting(records.iter().take(size))) {
         results.extend(call(step, batch).await?);
@@ -110,7 +110,7 @@ pub(super) async fn apply(
 /// results. `how` describes the circumstances for the report.
 pub(super) async fn gives(
     step: &mut OpenStep,
-    expected: &[Applied],
+    expected: &[StepResult],
     size: usize,
     how: &str,
 ) -> Checked {
@@ -121,7 +121,7 @@ pub(super) async fn gives(
         .zip(found)
         .find(|(expected, found)| *expected != found)
     {
-        Some((expected, found)) => Err(Halt::found(
+        Some((expected, found)) => Err(CaseExit::found(
             format!("apply to {}, {how}", shown(&found.input)),
             expected.to_string(),
             found.to_string(),

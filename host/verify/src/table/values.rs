@@ -13,14 +13,14 @@ pub(super) const SMALL: u64 = 10_000;
 const SUITE: &str = include_str!("values.txt");
 
 /// A value at the edge of its type, or beyond it.
-pub(crate) struct Edge {
+pub(crate) struct EdgeValue {
     pub(crate) kind: Type,
     pub(crate) value: String,
     /// Whether the value is valid for its type.
     pub(crate) is_valid: bool,
 }
 
-pub(crate) fn edges() -> impl Iterator<Item = Edge> {
+pub(crate) fn edges() -> impl Iterator<Item = EdgeValue> {
     SUITE
         .lines()
         .filter(|line| !line.starts_with('#'))
@@ -29,7 +29,7 @@ pub(crate) fn edges() -> impl Iterator<Item = Edge> {
             let kind = cells.next()?.parse().ok()?;
             let value = cells.next()?;
             let outcome = cells.next()?;
-            Some(Edge {
+            Some(EdgeValue {
                 kind,
                 value: value.to_owned(),
                 is_valid: outcome.starts_with("equal"),
@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn ordinary_values_are_json_and_differ_from_their_neighbours() {
-        for Edge { kind, .. } in edges() {
+        for EdgeValue { kind, .. } in edges() {
             let one = of_type(&kind, 9_998);
             let next = of_type(&kind, 9_999);
             assert_eq!(

@@ -8,14 +8,14 @@ use weir_pipeline::schemas::needs_columns;
 use weir_records::schema::Schema;
 use weir_records::{Batch, Prepared};
 
-use super::{Ready, Trial};
-use crate::answer::{Checked, Halt, Kind, Said};
-use crate::samples::Room;
-use crate::subject::Subject;
+use super::{PreparedTransaction, Trial};
+use crate::answer::{CaseExit, Checked, ErrorClass, PluginReply};
+use crate::samples::BatchCapacity;
+use crate::subject::TestInstance;
 
 /// What became of the records that were offered to a sink.
 #[derive(Debug)]
-pub(crate) enum Fate {
+pub(crate) enum OfferOutcome {
     /// The records are committed, except for the rejected ones, which are listed with their numbers
     /// and reasons.
     Committed(Vec<(u64, String)>),
@@ -27,14 +27,14 @@ pub(crate) enum Fate {
 
 /// The result of [`Trial::offer`].
 #[derive(Debug)]
-pub(crate) struct Offered {
-    pub(crate) fate: Fate,
+pub(crate) struct OfferResult {
+    pub(crate) outcome: OfferOutcome,
     /// Whether any record was accepted or sent to the target. If not, the plugin rejected them all
     /// by itself.
     pub(crate) reached_target: bool,
 }
 
-impl Fate {
+impl OfferOutcome {
     /// The first reason why a record was not taken.
     pub(crate) fn objection(&self) -> Option<&str> {
         match self {
@@ -46,7 +46,7 @@ impl Fate {
 
 /// What a writer has accepted, rejected and written in its open transaction so far.
 #[derive(Default)]
-struct Filled {
+struct WriteProgress {
     rejected: Vec<(u64, String)>,
     taken: u64,
     writes: u32,
@@ -56,14 +56,15 @@ impl Trial {
     /// Gives these records the next record numbers, and packs them into as few batches as the
     /// profile allows.
     pub(crate) fn batches_of(&mut self, records: &[Bytes]) -> Vec<Batch> {
-        let room = Room::of(&self.bench.profile);
+        let capacity = BatchCapacity::of(&self.bench.profile);
         let largest = records
             .iter()
             .map(Bytes::len)
             .max()
             .unwrap_or_default()
             .max(1);
-        let chunks = records.chunks((room.bytes / largest).clamp(1, room.records.max(1) as usize));
+        let chunks =
+            records.chunks((capacity.bytes / largest).clamp(1, capacity.records.max(1) as usize));
         let batch = |records: &[Bytes]| {
             let first = self.take_numbers(records.len() as u64);
             self.bench
@@ -75,7 +76,7 @@ impl Trial {
 
     /// Writes and commits these batches as one epoch, in new instances. The plugin may reject or
     /// refuse the records.
-    pub(crate) async fn offer(&mut self, batches: &[Batch]) -> Checked<Offered> {
+    pub(crate) async fn offer(&mut self, batches: &[Batch]) -> Checked<OfferResult> {
         if self.bench.plugin.is_deferred() {
             self.offer_parts(batches).await
         } else {
@@ -86,8 +87,8 @@ impl Trial {
     /// Writes and commits these batches as one epoch, and requires that the plugin takes every
     /// record.
     pub(crate) async fn apply(&mut self, batches: &[Batch]) -> Checked {
-        match self.offer(batches).await?.fate.objection() {
-            Some(reason) => Err(Halt::found(
+        match self.offer(batches).await?.outcome.objection() {
+            Some(reason) => Err(CaseExit::found(
                 "the answer to ordinary records",
                 "success: they fit their types",
                 reason,
@@ -96,42 +97,42 @@ impl Trial {
         }
     }
 
-    async fn offer_parts(&mut self, batches: &[Batch]) -> Checked<Offered> {
+    async fn offer_parts(&mut self, batches: &[Batch]) -> Checked<OfferResult> {
         let mut sender = self.committer().await?;
-        let mut fate = Fate::Committed(Vec::new());
+        let mut outcome = OfferOutcome::Committed(Vec::new());
         sender.plan(None);
         for part in self.parts_of(batches.to_vec())? {
-            if let Err(failed) = sender.send_at_last(&part).await.or_failed() {
-                fate = fate_of(*failed)?;
+            if let Err(failed) = sender.send_with_retries(&part).await.or_failed() {
+                outcome = outcome_of(*failed)?;
                 break;
             }
         }
         let reached_target = sender.activity().writes > 0;
         sender.end().await?;
-        Ok(Offered {
-            fate,
+        Ok(OfferResult {
+            outcome,
             reached_target,
         })
     }
 
     /// Offers the batches in a transaction. If the plugin asks for new columns, the transaction is
     /// repeated with the batches' schemas announced in `begin`, as a host does.
-    async fn offer_transaction(&mut self, batches: &[Batch]) -> Checked<Offered> {
-        let (mut filled, mut ended) = self.attempt(batches, Vec::new()).await?;
+    async fn offer_transaction(&mut self, batches: &[Batch]) -> Checked<OfferResult> {
+        let (mut progress, mut ended) = self.attempt(batches, Vec::new()).await?;
         if ended
             .as_ref()
             .is_err_and(|failed| failed.answer.as_ref().is_err_and(needs_columns))
         {
             let schemas = batches.iter().filter_map(|batch| batch.schema.clone());
-            (filled, ended) = self.attempt(batches, schemas.collect()).await?;
+            (progress, ended) = self.attempt(batches, schemas.collect()).await?;
         }
-        let reached_target = filled.taken > 0 || filled.writes > 0;
-        let fate = ended.map_or_else(
-            |failed| fate_of(*failed),
-            |()| Ok(Fate::Committed(filled.rejected)),
+        let reached_target = progress.taken > 0 || progress.writes > 0;
+        let outcome = ended.map_or_else(
+            |failed| outcome_of(*failed),
+            |()| Ok(OfferOutcome::Committed(progress.rejected)),
         )?;
-        Ok(Offered {
-            fate,
+        Ok(OfferResult {
+            outcome,
             reached_target,
         })
     }
@@ -142,51 +143,57 @@ impl Trial {
         &mut self,
         batches: &[Batch],
         awaited: Vec<Arc<Schema>>,
-    ) -> Checked<(Filled, Result<(), Box<Said<()>>>)> {
+    ) -> Checked<(WriteProgress, Result<(), Box<PluginReply<()>>>)> {
         let mut writer = self.writer().await?;
         let claim = self.claim()?;
-        let mut filled = Filled::default();
+        let mut progress = WriteProgress::default();
         writer.announce(awaited);
-        let prepared = fill(&mut writer, &claim, batches, &mut filled).await;
+        let prepared = fill(&mut writer, &claim, batches, &mut progress).await;
         writer.end().await?;
         let Prepared { handle, records } = match prepared {
             Ok(prepared) => prepared,
             Err(failed) => {
                 self.discard(&claim).await?;
                 self.journal.give_up(claim.transaction().label.as_str());
-                return Ok((filled, Err(failed)));
+                return Ok((progress, Err(failed)));
             }
         };
-        if let Some(counted) = records.filter(|counted| *counted != filled.taken) {
-            let expected = format!("{}: that is the number sent and not rejected", filled.taken);
-            return Err(Halt::found(
+        if let Some(counted) = records.filter(|counted| *counted != progress.taken) {
+            let expected = format!(
+                "{}: that is the number sent and not rejected",
+                progress.taken
+            );
+            return Err(CaseExit::found(
                 "the number of records that precommit reports",
                 expected,
                 counted.to_string(),
             ));
         }
         let mut committer = self.committer().await?;
-        self.commit(&mut committer, &mut Ready::new(&claim, handle))
-            .await?;
+        self.commit(
+            &mut committer,
+            &mut PreparedTransaction::new(&claim, handle),
+        )
+        .await?;
         committer.end().await?;
-        Ok((filled, Ok(())))
+        Ok((progress, Ok(())))
     }
 }
 
 async fn fill(
-    writer: &mut Subject,
+    writer: &mut TestInstance,
     claim: &Claim,
     batches: &[Batch],
-    filled: &mut Filled,
-) -> Result<Prepared, Box<Said<()>>> {
+    progress: &mut WriteProgress,
+) -> Result<Prepared, Box<PluginReply<()>>> {
     writer.begin(claim).await.or_failed()?;
     writer.plan(None);
     for batch in batches {
-        let said = writer.invoke(claim, batch).await;
-        filled.writes = writer.activity().writes;
-        let rejected = said.or_failed()?;
-        filled.taken += u64::from(batch.count) - rejected.len() as u64;
-        filled.rejected.extend(
+        let reply = writer.invoke(claim, batch).await;
+        progress.writes = writer.activity().writes;
+        let rejected = reply.or_failed()?;
+        progress.taken += u64::from(batch.count) - rejected.len() as u64;
+        progress.rejected.extend(
             rejected
                 .into_iter()
                 .map(|rejection| (batch.number(rejection.index), rejection.reason)),
@@ -196,7 +203,7 @@ async fn fill(
 }
 
 /// Classifies a failed call. Any error but `bad-data` and `refused` is a breach.
-fn fate_of(failed: Said<()>) -> Checked<Fate> {
+fn outcome_of(failed: PluginReply<()>) -> Checked<OfferOutcome> {
     let message = failed
         .answer
         .as_ref()
@@ -206,9 +213,9 @@ fn fate_of(failed: Said<()>) -> Checked<Fate> {
     let expected =
         "success; if the target cannot take a record, its rejection or the error bad-data";
     match failed.is(expected, |answer| {
-        matches!(answer, Err(Kind::BadData | Kind::Refused))
+        matches!(answer, Err(ErrorClass::BadData | ErrorClass::Refused))
     })? {
-        Err(Kind::BadData) => Ok(Fate::BadData(message)),
-        _ => Ok(Fate::Stopped(message)),
+        Err(ErrorClass::BadData) => Ok(OfferOutcome::BadData(message)),
+        _ => Ok(OfferOutcome::Stopped(message)),
     }
 }

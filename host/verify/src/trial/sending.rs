@@ -12,7 +12,7 @@ use crate::answer::Checked;
 
 /// A part for a deferred sink: the records of one `send`, under one idempotency key.
 #[derive(Clone, Debug)]
-pub(crate) struct Part {
+pub(crate) struct TestPart {
     /// The random bits from which the idempotency key is formed.
     pub(crate) number: u128,
     pub(crate) runs: Vec<Batch>,
@@ -23,7 +23,7 @@ pub(crate) struct Part {
     pub(crate) sent_before: Option<Duration>,
 }
 
-impl Part {
+impl TestPart {
     /// The part's idempotency key. It is a version 8 UUID, like the keys of a host.
     pub(crate) fn key(&self) -> String {
         let digits =
@@ -59,7 +59,7 @@ impl Part {
 
 impl Trial {
     /// Cuts these records into parts as a host does. Each part has a new key.
-    pub(crate) fn parts_of(&self, batches: Vec<Batch>) -> Checked<Vec<Part>> {
+    pub(crate) fn parts_of(&self, batches: Vec<Batch>) -> Checked<Vec<TestPart>> {
         let profile = &self.bench.profile;
         let mut cutter = Cutter::new(PartLimits::of(profile));
         for mut batch in batches {
@@ -82,7 +82,7 @@ impl Trial {
             .map_err(|error| bug(&error.to_string()))?
             .or_else(|| cutter.take_rest())
         {
-            parts.push(Part {
+            parts.push(TestPart {
                 number: u128::from_be_bytes(random()?),
                 runs,
                 made: clock::now(),
@@ -93,7 +93,7 @@ impl Trial {
     }
 
     /// A part with as many of these records as fit.
-    pub(crate) fn part_of(&self, batches: Vec<Batch>) -> Checked<Part> {
+    pub(crate) fn part_of(&self, batches: Vec<Batch>) -> Checked<TestPart> {
         self.parts_of(batches)?
             .into_iter()
             .next()
@@ -101,13 +101,13 @@ impl Trial {
     }
 
     /// A part of the next `records` records, or of fewer if they do not fit.
-    pub(crate) fn part(&mut self, records: u32) -> Checked<Part> {
+    pub(crate) fn part(&mut self, records: u32) -> Checked<TestPart> {
         let batches = self.batches(1, records);
         self.part_of(batches)
     }
 
     /// Sends a part in an instance of its own.
-    pub(crate) async fn deliver(&mut self, part: &Part) -> Checked {
+    pub(crate) async fn deliver(&mut self, part: &TestPart) -> Checked {
         let mut sender = self.committer().await?;
         sender.deliver(part).await?;
         sender.end().await
@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn a_key_is_a_uuid_and_similar_keys_differ_at_its_ends() {
-        let part = Part {
+        let part = TestPart {
             number: 0x0123_4567_89ab_cdef_0123_4567_89ab_cdef,
             runs: Vec::new(),
             made: clock::now(),
