@@ -15,7 +15,7 @@ pub(crate) const MESSAGE: &str = "message";
 pub(crate) struct Reader {
     format: Reading,
     /// Of the current record, in its order.
-    values: Vec<Place>,
+    values: Vec<ValueLocation>,
     spans: Vec<Range<usize>>,
 }
 
@@ -26,8 +26,10 @@ enum Reading {
     Text(Order),
 }
 
+/// Where one top-level value lies in its record, and how to write that value as JSON.
 #[derive(Clone)]
-pub(crate) struct Place {
+pub(crate) struct ValueLocation {
+    /// The range of the value's bytes in the record, including any quotes.
     pub(crate) written: Range<usize>,
     pub(crate) form: Form,
 }
@@ -54,7 +56,7 @@ pub(crate) struct Cut<'r, 'a> {
     pub(crate) bytes: &'a [u8],
     /// The same. It is empty for a row of CSV that is not UTF-8.
     pub(crate) text: &'a str,
-    pub(crate) values: &'r [Place],
+    pub(crate) values: &'r [ValueLocation],
     /// Where the [paths](crate::paths) lie in the record, for its objects and lists.
     pub(crate) spans: &'r [Range<usize>],
     pub(crate) order: &'r Order,
@@ -110,7 +112,7 @@ impl Reader {
                     .map_or_else(|| str::from_utf8(bytes), Ok)
                     .map_err(|error| format!("the record is not UTF-8: {error}"))?;
                 values.clear();
-                values.push(Place {
+                values.push(ValueLocation {
                     written: 0..bytes.len(),
                     form: Form::Text,
                 });
@@ -128,7 +130,12 @@ impl Reader {
     }
 }
 
-fn cut_row(row: &[u8], is_utf8: bool, count: usize, values: &mut Vec<Place>) -> Result<(), String> {
+fn cut_row(
+    row: &[u8],
+    is_utf8: bool,
+    count: usize,
+    values: &mut Vec<ValueLocation>,
+) -> Result<(), String> {
     if count == 0 {
         return Err("the CSV columns have no names; set `columns` at the source".to_owned());
     }
@@ -145,7 +152,7 @@ fn cut_row(row: &[u8], is_utf8: bool, count: usize, values: &mut Vec<Place>) -> 
             [b'"', ..] if json::plain_text(row, start + 1) + 1 == end => Form::Spelt(written.len()),
             _ => Form::Csv,
         };
-        values.push(Place {
+        values.push(ValueLocation {
             written: start..end,
             form,
         });
@@ -171,17 +178,19 @@ fn cut_row(row: &[u8], is_utf8: bool, count: usize, values: &mut Vec<Place>) -> 
 impl<'a> Cut<'_, 'a> {
     /// A value of JSON as it is written.
     #[inline(always)]
-    pub(crate) fn written(&self, place: &Place) -> &'a str {
-        self.text.get(place.written.clone()).unwrap_or_default()
+    pub(crate) fn written(&self, location: &ValueLocation) -> &'a str {
+        self.text.get(location.written.clone()).unwrap_or_default()
     }
 
     /// `None` for text that is not Unicode.
     #[inline]
-    pub(crate) fn value(&self, place: &Place) -> Option<weir_formats::Value<'a>> {
-        match place.form {
-            Form::Bare | Form::Text => Some(weir_formats::Value::Text(self.written(place).into())),
-            Form::Csv => csv::value(self.bytes.get(place.written.clone())?),
-            Form::Spelt(_) | Form::Nested | Form::Other => json::value(self.written(place)),
+    pub(crate) fn value(&self, location: &ValueLocation) -> Option<weir_formats::Value<'a>> {
+        match location.form {
+            Form::Bare | Form::Text => {
+                Some(weir_formats::Value::Text(self.written(location).into()))
+            }
+            Form::Csv => csv::value(self.bytes.get(location.written.clone())?),
+            Form::Spelt(_) | Form::Nested | Form::Other => json::value(self.written(location)),
         }
     }
 }

@@ -7,7 +7,7 @@ use std::ops::Range;
 use weir_formats::json::{self, quick};
 use weir_formats::short::{Interner, append};
 
-use crate::input::{Form, Place};
+use crate::input::{Form, ValueLocation};
 use crate::order::Order;
 use crate::splice::Template;
 use crate::uses::Named;
@@ -47,7 +47,7 @@ impl Layouts {
         &mut self,
         record: &str,
         program: &Named,
-        values: &mut Vec<Place>,
+        values: &mut Vec<ValueLocation>,
         spans: &mut [Range<usize>],
     ) -> Result<&Layout, String> {
         let fits = self
@@ -72,7 +72,7 @@ impl Layouts {
         &mut self,
         record: &str,
         program: &Named,
-        values: &mut Vec<Place>,
+        values: &mut Vec<ValueLocation>,
     ) -> Result<usize, String> {
         if self.scan(record, values).is_none() {
             self.scan_fully(record, values)?;
@@ -122,24 +122,24 @@ impl Layouts {
     }
 
     /// Sets the key and the values of an ordinary object.
-    fn scan(&mut self, record: &str, values: &mut Vec<Place>) -> Option<()> {
+    fn scan(&mut self, record: &str, values: &mut Vec<ValueLocation>) -> Option<()> {
         self.key.clear();
         values.clear();
         quick::members(record, |name, written, is_plain| {
             append(&mut self.key, name);
             self.key.push(NAME_END);
-            values.push(place(record, written, is_plain));
+            values.push(locate(record, written, is_plain));
             Some(())
         })
     }
 
-    fn scan_fully(&mut self, record: &str, values: &mut Vec<Place>) -> Result<(), String> {
+    fn scan_fully(&mut self, record: &str, values: &mut Vec<ValueLocation>) -> Result<(), String> {
         self.key.clear();
         values.clear();
         for (name, written) in json::members(record.as_bytes())? {
             self.key
                 .extend(decode::unicode(name)?.bytes().chain([NAME_END]));
-            values.push(place(record, written, false));
+            values.push(locate(record, written, false));
         }
         Ok(())
     }
@@ -156,7 +156,7 @@ impl Layout {
         &self,
         text: &str,
         program: &Named,
-        values: &mut Vec<Place>,
+        values: &mut Vec<ValueLocation>,
         spans: &mut [Range<usize>],
     ) -> Option<()> {
         let record = text.as_bytes();
@@ -180,7 +180,7 @@ impl Layout {
                 first => quick::value(record, start)
                     .map(|(end, is_plain)| (end - start, form(*first, end - start, is_plain)))?,
             };
-            values.push(Place {
+            values.push(ValueLocation {
                 written: start..start + length,
                 form,
             });
@@ -195,7 +195,7 @@ impl Layout {
         &self,
         record: &str,
         program: &Named,
-        values: &[Place],
+        values: &[ValueLocation],
         spans: &mut [Range<usize>],
     ) -> Option<()> {
         for (field, index) in program
@@ -204,7 +204,7 @@ impl Layout {
             .zip(&self.order.named)
             .filter(|(field, _)| !field.reads.is_empty())
         {
-            if let Some(Place {
+            if let Some(ValueLocation {
                 written,
                 form: Form::Nested | Form::Other,
             }) = index.and_then(|index| values.get(index))
@@ -216,9 +216,9 @@ impl Layout {
     }
 }
 
-/// `written` is a part of the record.
+/// Locates the JSON value `written`, which must be a slice of `record`.
 #[inline(always)]
-fn place(record: &str, written: &str, is_plain: bool) -> Place {
+fn locate(record: &str, written: &str, is_plain: bool) -> ValueLocation {
     let (start, bytes) = (
         written.as_ptr().addr() - record.as_ptr().addr(),
         written.as_bytes(),
@@ -229,7 +229,7 @@ fn place(record: &str, written: &str, is_plain: bool) -> Place {
             .map_or(Form::Other, Form::Spelt),
         first => form(first.copied().unwrap_or_default(), bytes.len(), is_plain),
     };
-    Place {
+    ValueLocation {
         written: start..start + bytes.len(),
         form,
     }

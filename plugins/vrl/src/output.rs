@@ -6,7 +6,7 @@ use weir_formats::short::{append, append_first};
 
 use crate::decode::{self, NOT_UNICODE, Rest, Text, Unused, in_field};
 use crate::each::Column;
-use crate::input::{Cut, Form, MESSAGE, Place};
+use crate::input::{Cut, Form, MESSAGE, ValueLocation};
 use crate::order::Entry;
 use crate::record::{Record, Slot, State};
 use crate::{nesting, numbers};
@@ -47,8 +47,8 @@ fn write_fields(slots: &[Slot], cut: &Cut, out: &mut Vec<u8>) -> Result<(), Stri
         match entry {
             Entry::Kept(kept) => {
                 cut.order.write_label(kept, out);
-                let place = cut.values.get(kept.index).ok_or("a value is missing")?;
-                write_place(cut, place, out)
+                let location = cut.values.get(kept.index).ok_or("a value is missing")?;
+                write_located(cut, location, out)
                     .map_err(|reason| in_field(cut.order.name(kept))(reason))?;
             }
             Entry::Named(place) => slots
@@ -80,25 +80,29 @@ fn write_slot(Slot { field, state, .. }: &Slot, out: &mut Vec<u8>) -> Result<(),
 
 /// Writes the value of a top-level field that the program does not use.
 #[inline(always)]
-pub(crate) fn write_place(cut: &Cut, place: &Place, out: &mut Vec<u8>) -> Result<(), String> {
-    let rest = cut.bytes.get(place.written.start..).unwrap_or_default();
-    match place.form {
+pub(crate) fn write_located(
+    cut: &Cut,
+    location: &ValueLocation,
+    out: &mut Vec<u8>,
+) -> Result<(), String> {
+    let rest = cut.bytes.get(location.written.start..).unwrap_or_default();
+    match location.form {
         Form::Spelt(length) => append_first(out, rest, length),
         Form::Bare => {
             out.push(b'"');
-            append_first(out, rest, place.written.len());
+            append_first(out, rest, location.written.len());
             out.push(b'"');
         }
-        Form::Nested => return respell(cut.written(place), 1, out),
-        Form::Other => return write_kept(cut.written(place), 1, out),
-        Form::Csv | Form::Text => return write_text(cut, place, out),
+        Form::Nested => return respell(cut.written(location), 1, out),
+        Form::Other => return write_kept(cut.written(location), 1, out),
+        Form::Csv | Form::Text => return write_text(cut, location, out),
     }
     Ok(())
 }
 
 #[inline(never)]
-fn write_text(cut: &Cut, place: &Place, out: &mut Vec<u8>) -> Result<(), String> {
-    json::write(&cut.value(place).ok_or(NOT_UNICODE)?, out);
+fn write_text(cut: &Cut, location: &ValueLocation, out: &mut Vec<u8>) -> Result<(), String> {
+    json::write(&cut.value(location).ok_or(NOT_UNICODE)?, out);
     Ok(())
 }
 

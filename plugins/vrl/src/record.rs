@@ -78,26 +78,28 @@ impl<'a> Record<'a> {
         }
         if self.program.uses_all {
             let mut fields = ObjectMap::new();
-            for (name, place) in cut
+            for (name, location) in cut
                 .order
                 .kept()
                 .filter_map(|kept| Some((cut.order.name(kept), cut.values.get(kept.index)?)))
             {
                 fields.insert(
                     name.into(),
-                    self.text.value(cut.value(place)).map_err(in_field(name))?,
+                    self.text
+                        .value(cut.value(location))
+                        .map_err(in_field(name))?,
                 );
             }
             self.whole = Some(Value::Object(fields));
         }
         for (slot, index) in self.slots.iter_mut().zip(&cut.order.named) {
-            let Some(place) = index.and_then(|index| cut.values.get(index)) else {
+            let Some(location) = index.and_then(|index| cut.values.get(index)) else {
                 slot.state = State::Missing;
                 continue;
             };
-            let written = cut.written(place);
-            let is_nested = matches!(place.form, Form::Other) && written.starts_with(['{', '[']);
-            if matches!(place.form, Form::Nested) || is_nested && decode::is_readable(written) {
+            let written = cut.written(location);
+            let is_nested = matches!(location.form, Form::Other) && written.starts_with(['{', '[']);
+            if matches!(location.form, Form::Nested) || is_nested && decode::is_readable(written) {
                 slot.state = State::Written(written);
                 for (read, found) in slot.field.reads.iter().zip(&mut slot.reads) {
                     *found = (
@@ -113,7 +115,7 @@ impl<'a> Record<'a> {
             } else {
                 slot.state = State::Decoded(
                     self.text
-                        .value(cut.value(place))
+                        .value(cut.value(location))
                         .map_err(in_field(&slot.field.name))?,
                     Rest::new(),
                 );

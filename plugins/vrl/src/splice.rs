@@ -74,7 +74,7 @@ impl Template {
         let is_safe = |index: &usize| {
             cut.values
                 .get(*index)
-                .is_some_and(|place| matches!(place.form, Form::Spelt(_) | Form::Nested))
+                .is_some_and(|location| matches!(location.form, Form::Spelt(_) | Form::Nested))
         };
         cut.order
             .named
@@ -84,7 +84,7 @@ impl Template {
             .then_some(())?;
         for (text, index) in &self.pieces {
             append(out, text);
-            output::write_place(cut, cut.values.get(*index)?, out).ok()?;
+            output::write_located(cut, cut.values.get(*index)?, out).ok()?;
         }
         append(out, &self.end);
         Some(())
