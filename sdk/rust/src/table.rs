@@ -1,9 +1,17 @@
-//! Turns JSON and CSV records into the rows of a SQL table. A sink's config has a [`Server`] and
-//! the [`Keys`]. The sink reads its table's [`Column`]s, and supplies a [`Dialect`]. A [`Mapping`]
-//! then says which field fills which column, and a [`Converter`] writes the rows. [`changes`] has
-//! the rules of deletes and versions. [`number`], [`time`] and [`bytes`] find values that a column
-//! would change, [`search`] finds the rows that the server refuses, and [`labels`] tells how a
-//! transaction ended. [`model`] compares the table with the records' types, and changes it.
+//! Converts JSON and CSV records into the rows of a SQL table.
+//!
+//! A sink's configuration contains a [`Server`] and the [`Keys`]. The sink reads its table's
+//! [`Column`]s from the database, and implements a [`Dialect`]. A [`Mapping`] then says which field
+//! fills which column, and a [`Converter`] writes the rows.
+//!
+//! | module | task |
+//! | --- | --- |
+//! | [`model`], [`ddl`] | compare the table with the records' types, and create or alter it |
+//! | [`changes`], [`effects`] | apply deletes and versions, and count the changes without an effect |
+//! | [`number`], [`time`] | find values that a column would round or truncate |
+//! | [`bytes`], [`geometry`] | decode binary and spatial values |
+//! | [`search`] | finds the rows that made the server refuse a statement |
+//! | [`labels`] | tells from a table of labels how a transaction ended |
 
 pub mod bytes;
 pub mod changes;
@@ -48,65 +56,70 @@ pub use server::Server;
 pub(crate) use shuffled::value_of;
 pub use url::{Product, Url};
 
-/// How one database spells values and rows.
+/// The wire format of one database: how it encodes values and rows for loading.
 pub trait Dialect {
-    /// A column's type.
+    /// The dialect's description of a column's type.
     type Type;
 
-    /// Whether the column gets a JSON field as it is written, so that a string keeps its quotes.
+    /// Whether a column of the type `to` receives a field as raw JSON, so that a string keeps its
+    /// quotes.
     fn takes_json(&self, to: &Self::Type) -> bool;
 
-    /// Appends a value and a separator. An error is the reason for rejecting the record.
+    /// Appends a value for a column of the type `to`, followed by a separator. An error is the
+    /// reason for rejecting the record.
     fn value(&self, to: &Self::Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String>;
 
-    /// Like [`Dialect::value`], for the object or list that `json` begins with. That is not checked
-    /// yet, so a dialect that takes it apart needs only one pass. It gives the bytes that it has
-    /// read, or `None` for a mistake.
+    /// Like [`Dialect::value`], for the object or list at the start of `json`. That JSON is not
+    /// validated yet, so a dialect that parses it needs only one pass. Returns the number of bytes
+    /// read, or `None` if the value is invalid or does not fit.
     fn nested(&self, to: &Self::Type, json: &str, out: &mut Vec<u8>) -> Option<usize> {
         check_nested(self, to, json, out)
     }
 
-    /// With `deleted`, this is called after a row's last value, for hard and soft deletes alike.
+    /// Appends the flag that says whether the row is a delete. If the configuration has `deleted`,
+    /// this is called after each row's last value, for hard and soft deletes alike.
     fn mark(&self, is_delete: bool, out: &mut Vec<u8>);
 
-    /// Called last for each row.
+    /// Finishes a row. This is the last call for each row.
     fn end_row(&self, out: &mut Vec<u8>);
 }
 
-/// A field's value. Only `Json` is certain to be UTF-8.
+/// A field's value, as a [`Dialect`] receives it. Only `Json` is guaranteed to be UTF-8.
 #[derive(Clone, Copy)]
 pub enum Value<'a> {
     /// JSON's `null`, or CSV's unquoted `\N`.
     Null,
-    /// The record lacks the field, and the config has `missing_fields: default`.
+    /// The column gets its default: the record lacks the field, and the configuration has
+    /// `missing_fields: default`.
     Default,
-    /// The record is a delete, and the column is neither its key, its version nor its mark.
+    /// The value does not matter: the record is a delete, and the column is not part of the key,
+    /// the version or the delete marker.
     Unused,
-    /// A CSV field. An empty one may stand for NULL.
+    /// A CSV field. An empty field may stand for NULL.
     Cell(&'a [u8]),
-    /// A JSON string, decoded.
+    /// A JSON string, with its escapes decoded.
     Text(&'a [u8]),
     /// A JSON string without a control character, a double quote or a backslash.
     PlainText(&'a [u8]),
     /// A JSON number or boolean, as written.
     Literal(&'a [u8]),
-    /// An object or a list. For a column that [takes JSON](Dialect::takes_json), any value but
-    /// `null`.
+    /// A JSON object or list. A column that [takes JSON](Dialect::takes_json) receives every value
+    /// except `null` in this form.
     Json(&'a str),
 }
 
-/// A column, as the database's catalogue describes it.
+/// A column, as the database's catalog describes it. `K` is the sink's description of its type.
 #[derive(Clone, Default, Deserialize)]
 pub struct Column<K> {
-    /// Without quotes.
+    /// The column's name, without quotes.
     pub name: String,
-    /// Its value if it is not written.
+    /// How the server fills the column if the sink does not write it.
     pub fill: Fill,
-    /// Whether it refuses NULL.
+    /// Whether the column is `NOT NULL`.
     pub not_null: bool,
-    /// Whether it is part of the primary key.
+    /// Whether the column is part of the primary key.
     pub is_primary: bool,
-    /// Its type, in the catalogue's terms.
+    /// The column's type, as the catalog describes it.
     pub kind: K,
 }
 
@@ -114,13 +127,13 @@ pub struct Column<K> {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Fill {
-    /// It has no default.
+    /// The column has no default, and becomes NULL.
     #[default]
     Null,
-    /// With a constant or an expression.
+    /// The column's default is a constant or an expression.
     Default,
-    /// With the next number: a serial, identity or auto-increment column.
+    /// The column gets the next number: it is a serial, identity or auto-increment column.
     Sequence,
-    /// From the other columns. It cannot be written.
+    /// The server computes the column from other columns. The sink cannot write it.
     Generated,
 }

@@ -8,12 +8,14 @@ use serde::{Deserialize, Serialize};
 
 use super::Keys;
 
-/// With 32-bit addresses, the encoder panics from 8 MiB on.
+/// The most bytes that one call of the hex encoder gets. With 32-bit addresses, the encoder panics
+/// on 8 MiB or more.
 const HEX_PIECE_BYTES: usize = 1 << 20;
-/// Room for the rest of a row.
+/// Extra capacity that is reserved after a binary value, for the rest of its row.
 const SPARE_BYTES: usize = 4096;
 
-/// Base64 of this length has only hexadecimal digits once in 5,000 values.
+/// The minimum length of a value from which the decoder guesses its encoding. Only one in 5,000
+/// base64 values of this length consists of hexadecimal digits alone.
 const TELLING_DIGITS: usize = 8;
 
 /// How records spell bytes.
@@ -29,17 +31,18 @@ pub enum Spelling {
     Hex,
 }
 
-/// Reads bytes that are not spelled as text.
+/// Decodes binary values that the records encode in base64 or hexadecimal.
 #[derive(Clone, Copy)]
 pub struct Decoder {
     is_hex: bool,
-    /// The name of the config's key, if that is not set.
+    /// The name of the configuration key that selects the encoding, if the user has not set it.
     unset_key: Option<&'static str>,
 }
 
 impl Decoder {
-    /// `given` is the value of the sink's `key`. Its default is base64 in a change stream. `None`
-    /// for text.
+    /// Creates the decoder that the sink's configuration key `key` selects. `given` is that key's
+    /// value, whose default is base64 in a change stream and text otherwise. Returns `None` for
+    /// text, which needs no decoding.
     pub fn new(key: &'static str, given: Option<Spelling>, keys: &Keys) -> Option<Self> {
         let is_encoded = given.map_or(keys.deleted.field().is_some(), |given| {
             given != Spelling::Text
@@ -50,8 +53,10 @@ impl Decoder {
         })
     }
 
-    /// Hexadecimal digits are often valid base64, too. So it warns if the first long value has no
-    /// others.
+    /// Decodes a value, or returns `None` if it is invalid.
+    ///
+    /// Hexadecimal digits are often valid base64, too. If the user has not chosen an encoding, this
+    /// warns when the first value of at least 8 bytes looks hexadecimal.
     pub fn decode(self, value: &[u8]) -> Option<Vec<u8>> {
         thread_local!(static HAS_LOOKED: Cell<bool> = const { Cell::new(false) });
         if let Some(key) = self.unset_key
@@ -73,13 +78,13 @@ impl Decoder {
     }
 }
 
-/// Takes both cases.
+/// Decodes hexadecimal digits in upper or lower case. Returns `None` for invalid input.
 pub fn from_hex(value: &[u8]) -> Option<Vec<u8>> {
     HEXLOWER_PERMISSIVE.decode(value).ok()
 }
 
-/// The binary digits of Debezium's bits, which are a little-endian number in base64. `None` if they
-/// need more digits.
+/// Converts Debezium's bit string, a little-endian number in base64, to `length` binary digits.
+/// Returns `None` if the value is invalid or needs more digits.
 pub fn bits_from_base64(value: &[u8], length: usize) -> Option<Vec<u8>> {
     let bytes = from_base64(value)?;
     let bit = |at: usize| bytes.get(at / 8).map_or(0, |byte| byte >> (at % 8) & 1);
@@ -88,7 +93,8 @@ pub fn bits_from_base64(value: &[u8], length: usize) -> Option<Vec<u8>> {
         .then(|| (0..length).rev().map(|at| b'0' + bit(at)).collect())
 }
 
-/// Takes both alphabets, with or without padding and line ends.
+/// Decodes standard or URL-safe base64, with or without padding and line breaks. Returns `None` for
+/// invalid input.
 pub fn from_base64(value: &[u8]) -> Option<Vec<u8>> {
     let mut digits: Vec<_> = value
         .iter()
@@ -102,16 +108,15 @@ pub fn from_base64(value: &[u8]) -> Option<Vec<u8>> {
         .ok()
 }
 
-/// Appends two lower-case digits for each byte. A large value is not copied again, and does not
-/// double the buffer.
+/// Appends two lower-case hexadecimal digits for each byte. The space is reserved in advance, so a
+/// large value is not copied again and does not double the buffer.
 pub fn write_hex(value: &[u8], out: &mut Vec<u8>) {
     let start = out.len();
     out.reserve(2 * value.len() + SPARE_BYTES);
     out.resize(start + 2 * value.len(), 0);
-    for (piece, digits) in value
-        .chunks(HEX_PIECE_BYTES)
-        .zip(out.split_at_mut(start).1.chunks_mut(2 * HEX_PIECE_BYTES))
-    {
+    let pieces = value.chunks(HEX_PIECE_BYTES);
+    let outputs = out.split_at_mut(start).1.chunks_mut(2 * HEX_PIECE_BYTES);
+    for (piece, digits) in pieces.zip(outputs) {
         HEXLOWER.encode_mut(piece, digits);
     }
 }

@@ -1,4 +1,5 @@
-//! The rules of change streams, which all keyed sinks share. A change is a flat row.
+//! The rules for change streams (CDC), which all keyed sinks share. A change is a flat row, and
+//! three configuration keys say how to apply it:
 //!
 //! * `key` names the columns that find its row.
 //! * `deleted` names the field that marks a delete. Every record must have it. If a column takes
@@ -6,19 +7,20 @@
 //! * `version` names a column. A change applies unless the stored version is greater. On a tie, the
 //!   later record wins.
 //!
-//! Only the key and the version of a delete count, because a source may invent its other values.
+//! Only the key and the version of a delete are used, because a source may invent its other values.
 
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// The key `deleted`: a field's name, or `false` for a sink that takes each change as a plain row.
+/// The configuration key `deleted`: the name of the field that marks a delete, or `false` for a
+/// sink that writes each change as a plain row.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Deleted(Option<String>);
 
 impl Deleted {
-    /// The field that marks a delete.
+    /// Returns the name of the field that marks a delete, or `None` if every record is a row.
     pub fn field(&self) -> Option<&str> {
         self.0.as_deref()
     }
@@ -28,7 +30,7 @@ impl<'de> Deserialize<'de> for Deleted {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         match serde_json::Value::deserialize(from)? {
             serde_json::Value::Bool(false) => Ok(Self(None)),
-            // An option on Flink is always a string.
+            // Flink passes every option as a string, so the string "false" also means false.
             serde_json::Value::String(word) if word == "false" => Ok(Self(None)),
             serde_json::Value::String(field) if !field.is_empty() => Ok(Self(Some(field))),
             _ => Err(serde::de::Error::custom(
@@ -48,32 +50,32 @@ impl JsonSchema for Deleted {
     }
 }
 
-/// What a delete does to its row. Handles store it.
+/// What a delete does to its row. Sinks store this value in their transaction handles.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Deletes {
-    /// It removes the row.
+    /// A delete removes the row.
     Hard,
-    /// It sets this column to 1.
+    /// A delete keeps the row, and sets the column with this name to 1.
     Soft(String),
 }
 
-/// The meaning of a column in a change.
+/// The role of a column in a change: key, version, delete marker or plain value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// It is in `key`.
+    /// The column is part of the key that identifies the row.
     Key,
-    /// It is the `version`.
+    /// The column holds the row's `version`.
     Version,
-    /// It takes the mark of a soft delete.
+    /// The column holds the marker of a soft delete.
     Mark,
     /// Any other column. A delete has no value for it.
     Value,
 }
 
 impl Part {
-    /// Fails if every change needs a value in this column. Call it for a field that is missing or
-    /// null.
+    /// Fails if every change needs a value in a column with this role. Call this when `field` is
+    /// missing or null. The error is the reason for rejecting the record.
     pub fn allow_none(self, field: &str) -> Result<(), String> {
         match self {
             Self::Key => Err(format!(
@@ -88,8 +90,9 @@ impl Part {
     }
 }
 
-/// Reads the mark in the field that `deleted` names. `written` is its JSON as written, or its CSV
-/// cell, and `None` if the record lacks it. An error is the reason for rejecting the record.
+/// Reads the delete marker from `field`, the field that `deleted` names. `written` is the field's
+/// raw JSON or CSV text, or `None` if the record lacks it. An error is the reason for rejecting the
+/// record.
 pub fn is_delete(field: &str, written: Option<&[u8]>) -> Result<bool, String> {
     let written = written.ok_or_else(|| no_mark(field))?;
     let word = if let [b'"', inside @ .., b'"'] = written {
@@ -102,8 +105,9 @@ pub fn is_delete(field: &str, written: Option<&[u8]>) -> Result<bool, String> {
     })
 }
 
-/// Warns at an instance's first delete whose version is the zero of its type. `written` is as for
-/// [`is_delete`].
+/// Warns, once for each instance, if the version of a delete is the zero value of its type.
+/// Debezium invents such values, and the delete then loses against the stored row. `written` is the
+/// version's raw JSON or CSV text.
 pub fn check_version_of_delete(column: &str, written: &[u8]) {
     thread_local!(static HAS_WARNED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
     if weir_formats::changes::looks_invented(written) && !HAS_WARNED.replace(true) {
@@ -115,10 +119,10 @@ pub fn check_version_of_delete(column: &str, written: &[u8]) {
     }
 }
 
-/// Refuses to replay dead letters into a table where a late change could undo a newer one. Call it
-/// in each writer and probe that applies deletes.
+/// Refuses to replay dead letters into a table where a late change could undo a newer one. Call
+/// this in each writer and probe that applies deletes.
 pub fn check_replay(has_version: bool, has_soft_deletes: bool) -> Result<(), crate::Error> {
-    if has_version && has_soft_deletes || !crate::context::is_replay() {
+    if (has_version && has_soft_deletes) || !crate::context::is_replay() {
         return Ok(());
     }
     Err(crate::error::refused(
@@ -127,7 +131,8 @@ pub fn check_replay(has_version: bool, has_soft_deletes: bool) -> Result<(), cra
     ))
 }
 
-/// Call it once if the column that takes the mark holds text.
+/// Warns that the marker of soft deletes is written as 0 and 1. Call this once if the marker's
+/// column holds text.
 pub fn warn_of_text_mark(column: &str) {
     crate::warn!(
         "the text column {column:?} gets 0 and 1, where Debezium's transform writes false and \
@@ -135,7 +140,7 @@ pub fn warn_of_text_mark(column: &str) {
     );
 }
 
-/// The reason for rejecting a record that lacks the mark.
+/// Returns the reason for rejecting a record that lacks `field`, the delete marker.
 pub fn no_mark(field: &str) -> String {
     format!(
         "the field {field:?} is missing, so the record may be a delete; keep the field in each \
@@ -168,13 +173,13 @@ mod tests {
             (r#"false "False" 0 f"#, Some(false)),
             (r#"null "" 2 "d""#, None),
         ] {
-            marks.split(' ').for_each(|mark| {
+            for mark in marks.split(' ') {
                 assert_eq!(
                     is_delete("d", Some(mark.as_bytes())).ok(),
                     expected,
                     "{mark}"
-                )
-            });
+                );
+            }
         }
         assert_eq!(is_delete("d", None), Err(no_mark("d")));
     }

@@ -1,4 +1,4 @@
-//! Connects to a database server, and words the failures of a connection.
+//! Connects to a database server, and turns connection failures into errors for the user.
 
 use std::io;
 use std::time::Duration;
@@ -9,9 +9,10 @@ use crate::error::{refused, unavailable};
 use crate::tcp::{ErrorCode, Socket, TlsError};
 
 impl<const PORT: u16> Server<PORT> {
-    /// A plain connection.
+    /// Opens an unencrypted TCP connection to the server, with the timeout `limit`.
     pub fn connect(&self, limit: Duration) -> Result<Socket, Error> {
-        let (host, port) = (&self.host, self.port());
+        let host = &self.host;
+        let port = self.port();
         Socket::connect(host, port, limit).map_err(|code| match code {
             ErrorCode::AccessDenied => refused(format!(
                 "the sink may not connect to {host}:{port}; add it to `grant.tcp`"
@@ -23,9 +24,11 @@ impl<const PORT: u16> Server<PORT> {
         })
     }
 
-    /// Encrypts a connection, after the server has agreed to that.
+    /// Upgrades a connection to TLS, with the timeout `limit`. Call this after the server has
+    /// agreed to the upgrade.
     pub fn start_tls(&self, socket: Socket, limit: Duration) -> Result<Socket, Error> {
-        let (host, port) = (&self.host, self.port());
+        let host = &self.host;
+        let port = self.port();
         socket.start_tls(host, limit).map_err(|error| match error {
             TlsError::Refused(why) => refused(format!(
                 "TLS with {host}:{port} failed: {why}; check `host` and `grant.ca_file`"
@@ -37,7 +40,8 @@ impl<const PORT: u16> Server<PORT> {
     }
 }
 
-/// The error for a failed read or write.
+/// Converts the I/O error of a failed read or write on a database connection into a sink error.
+/// Only a TLS failure is permanent; the host retries the others.
 pub fn cut_off(error: io::Error) -> Error {
     match error.kind() {
         io::ErrorKind::TimedOut => unavailable(

@@ -1,5 +1,5 @@
-//! The keys `create` and `add_columns`. [`model`](super::model) has their rules. A [`Follower`]
-//! applies those for a sink that knows its columns only by their types in SQL.
+//! The configuration keys `create` and `add_columns`, which let a sink run DDL. A
+//! [`Keeper`](super::model::Keeper) from the module [`model`](super::model) applies them.
 
 mod follower;
 
@@ -14,9 +14,11 @@ pub use super::model::Statement;
 use super::{Missing, Mode, Unknown};
 pub use follower::{Definition, Follower, Syntax};
 
-/// How long a statement may wait for its lock. All other users of the table wait behind it.
+/// How long a DDL statement may wait for its table lock. The time is short because all other users
+/// of the table queue up behind the statement.
 pub const LOCK_WAIT: Duration = Duration::from_secs(1);
-/// The most columns that Weir gives a table. InnoDB takes 1,017, and staging needs a few more.
+/// The most columns that Weir gives a table. InnoDB allows 1,017, and a staging table needs a few
+/// more than its target.
 pub const MAX_COLUMNS: usize = 1000;
 
 /// Flatten it into a sink's config.
@@ -29,13 +31,15 @@ pub struct Keys {
     /// NULL in a new row.
     #[serde(default)]
     pub add_columns: bool,
-    /// With `add_columns`: the config's `missing_fields`, for the fields that the schema has.
+    /// With `add_columns`, the configured `missing_fields`. It then applies only to the fields that
+    /// the record's schema has.
     #[serde(skip)]
     pub(super) missing: Option<Missing>,
 }
 
 impl Keys {
-    /// For a sink that has these keys among its own.
+    /// Creates the keys from their values, for a sink that declares `create` and `add_columns` in
+    /// its own configuration type.
     pub fn new(create: bool, add_columns: bool) -> Self {
         Self {
             create,
@@ -44,12 +48,13 @@ impl Keys {
         }
     }
 
-    /// Whether one of them is set.
+    /// Whether `create` or `add_columns` is set.
     pub fn are_set(self) -> bool {
         self.create || self.add_columns
     }
 
-    /// Lets the sink keep the stored values of columns that a schema lacks. Call it once.
+    /// With `add_columns`, changes `keys` so that the sink keeps the stored values of columns that
+    /// a record's schema lacks. Call this exactly once, after parsing the configuration.
     pub fn adapt(&mut self, keys: &mut super::Keys) {
         self.missing = self
             .add_columns
@@ -57,27 +62,36 @@ impl Keys {
     }
 }
 
-/// What the sink's other keys say about its columns.
+/// The configuration keys that say how a sink maps fields to columns, in the form that the table
+/// model needs.
 #[derive(Default)]
-#[expect(missing_docs, reason = "they are the keys of these names")]
 pub struct Rules {
     /// The table's name, for messages.
     pub relation: String,
     /// Whether the table has one row for each key.
     pub is_keyed: bool,
+    /// The key columns that the configuration names. Empty if it leaves the choice to the table.
     pub key: Vec<String>,
+    /// The field that marks a record as a delete.
     pub deleted: Option<String>,
+    /// The column whose value decides which of two changes is newer.
     pub version: Option<String>,
+    /// Maps a column to the field that fills it, where their names differ.
     pub columns: BTreeMap<String, String>,
+    /// The columns that the sink does not write.
     pub omit: Vec<String>,
+    /// The columns, or paths of nested fields, whose values may be rounded.
     pub round: Vec<String>,
+    /// What to do with a field that has no column.
     pub unknown_fields: Unknown,
-    /// The sink's key for the spelling of bytes, and its value.
+    /// The name of the sink's configuration key for the encoding of binary values, and its value.
     pub bytes: Option<(&'static str, Spelling)>,
 }
 
 impl Rules {
-    /// Those of a SQL sink.
+    /// Builds the rules from the keys of a SQL sink. `relation` names the table in messages. The
+    /// last argument is the name and the value of the key for binary values, whose default is
+    /// base64.
     pub fn of(
         keys: &super::Keys,
         relation: String,

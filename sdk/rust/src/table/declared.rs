@@ -1,4 +1,4 @@
-//! Maps fields to columns that the config declares, as for Parquet.
+//! Maps fields to columns that come from the configuration or a table format, as for Parquet files.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,9 @@ use super::{Column, Fill, Keys, Mapping, Missing, Mode, Unknown};
 use crate::{Error, Input};
 
 impl<T: Clone> Mapping<T> {
-    /// Each column is nullable, and the field of its name fills it.
+    /// Creates a mapping in which each column is nullable, and is filled by the field of the same
+    /// name. `is_table` says whether the columns come from a table format, and not from the
+    /// configuration.
     pub(crate) fn declared(
         columns: Vec<(String, T)>,
         is_table: bool,
@@ -41,12 +43,13 @@ impl<T: Clone> Mapping<T> {
             is_primary: false,
             kind,
         });
+        let origin = if is_table {
+            Origin::Format
+        } else {
+            Origin::Config
+        };
         Self::of(
-            if is_table {
-                Origin::Format
-            } else {
-                Origin::Config
-            },
+            origin,
             renamed,
             columns.collect(),
             |column| Ok(column.kind.clone()),

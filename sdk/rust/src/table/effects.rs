@@ -1,37 +1,40 @@
 //! Counts the changes that leave a table as it was, and warns if that looks like a mistake.
 //!
-//! Some are normal. A tombstone repeats its delete, and a late change should lose. So only a
-//! majority gives a warning.
+//! Some changes without an effect are normal: a tombstone repeats its delete, and a late change
+//! should lose. The module therefore warns only if they are the majority.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-/// So many changes of one transaction count by themselves, whatever came before.
+/// If one transaction has at least this many changes without an effect, a majority within that
+/// transaction is enough for a warning, whatever the earlier transactions had.
 const MANY: u64 = 10;
 const WARN_EVERY: Duration = Duration::from_secs(60);
 
 thread_local! {
-    /// This instance's sums, and the time of its last warning.
+    /// The totals of this instance's transactions, and the time of its last warning.
     static SO_FAR: Cell<(Effects, Option<Instant>)> = Cell::default();
 }
 
-/// Of one transaction. A key's deletes count once.
+/// Counts the changes of one transaction, and those among them that had no effect. Several deletes
+/// of one key count as one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effects {
-    /// All deletes.
+    /// The number of all deletes.
     pub deletes: u64,
-    /// The deletes whose key is neither in the table nor among the transaction's rows.
+    /// The number of deletes whose key is neither in the table nor among the transaction's rows.
     pub missed_deletes: u64,
-    /// The deletes that met a greater version.
+    /// The number of deletes that were skipped because the stored row has a greater version.
     pub old_deletes: u64,
-    /// The other changes, if they have versions.
+    /// The number of inserts and updates, if they have versions.
     pub rows: u64,
-    /// Those that met a greater version.
+    /// The number of inserts and updates that were skipped because the stored row has a greater
+    /// version.
     pub old_rows: u64,
 }
 
 impl Effects {
-    /// Reads five numbers, in the order of the fields.
+    /// Parses five numbers, in the order of this struct's fields. A missing or invalid number is 0.
     pub fn of(numbers: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let mut numbers = numbers
             .into_iter()
@@ -47,13 +50,17 @@ impl Effects {
         }
     }
 
-    /// Logs the counts. Call it after the commit.
+    /// Logs the counts for the table `relation`, as a warning if they suggest a mistake. Call this
+    /// after the commit.
     pub fn report(self, relation: &str) {
         let (earlier, warned) = SO_FAR.get();
-        let (all, old) = (self.plus(earlier), self.old_deletes + self.old_rows);
-        let advice = self
-            .advice(all)
-            .filter(|_| warned.is_none_or(|warned| warned.elapsed() >= WARN_EVERY));
+        let all = self.plus(earlier);
+        let old = self.old_deletes + self.old_rows;
+        let may_warn = || warned.is_none_or(|warned| warned.elapsed() >= WARN_EVERY);
+        let advice = match self.advice(all) {
+            Some(advice) if may_warn() => Some(advice),
+            _ => None,
+        };
         SO_FAR.set((all, advice.map(|_| Instant::now()).or(warned)));
         let counts = format!(
             "in {relation}, {} of {} deletes met no row, and {old} of {} changes met a greater \
@@ -82,10 +89,15 @@ impl Effects {
         }
     }
 
+    /// Returns advice for the user if most changes had no effect, either in this transaction or in
+    /// `all`, the totals that include it.
     fn advice(self, all: Self) -> Option<&'static str> {
         let is_odd = |share: fn(Self) -> (u64, u64)| {
-            let ((part, whole), (all_parts, all)) = (share(self), share(all));
-            part > 0 && 2 * all_parts > all || part >= MANY && 2 * part > whole
+            let (skipped, changes) = share(self);
+            let (all_skipped, all_changes) = share(all);
+            let is_majority_overall = skipped > 0 && 2 * all_skipped > all_changes;
+            let is_majority_now = skipped >= MANY && 2 * skipped > changes;
+            is_majority_overall || is_majority_now
         };
         if is_odd(|it| (it.missed_deletes, it.deletes)) {
             return Some("Check that each delete has the key of its row");

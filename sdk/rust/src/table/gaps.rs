@@ -1,40 +1,47 @@
 //! Decides when small batches share one statement.
 //!
-//! A batch ends at each gap in a repair, on Flink, and beside a sink that takes no gaps. So a
-//! compacted topic can have one for each record. So can a change stream, whose tombstones have a
-//! schema of their own. A round trip for each would be slow. But a sink can reject a record only in
-//! its own batch's call. So if the server refuses a shared statement, the sink notes that beside
-//! its labels and fails. The host reads the epoch again, and for some minutes all writers of the
-//! table send each batch alone.
+//! A batch ends at each gap in the record numbers during a repair, on Flink, and next to a sink
+//! that accepts no gaps. A compacted topic can then produce one batch for each record. A change
+//! stream can do the same, because its tombstones have their own schema. One round trip for each of
+//! these batches would be slow, so they share a statement.
+//!
+//! However, a sink can reject a record only during the call for that record's batch. If the server
+//! refuses a shared statement, the sink therefore notes the refusal in its table of labels, and
+//! fails. The host reads the epoch again, and for [`Gaps::CAREFUL_MINUTES`] all writers of the
+//! table send each batch in its own statement.
 
 use crate::{Batch, Error};
 
-/// A transaction with fewer gaps sends each batch alone.
+/// The number of gaps in a transaction from which its small batches share statements.
 const MANY_GAPS: u32 = 32;
-/// A change of schema counts as so many. Only tombstones bring several in one transaction.
+/// The number of gaps that one change of schema counts as. Only tombstones cause several changes of
+/// schema in one transaction.
 const GAPS_PER_SCHEMA: u32 = 8;
-/// A larger batch is worth its own round trip.
+/// A batch of this size or more is worth its own round trip, and never waits for others.
 const SMALL_BYTES: usize = 64 << 10;
 
-/// Counts the gaps and the changes of schema in one transaction.
+/// Decides when small batches may share one statement, by counting the gaps in record numbers and
+/// the changes of schema. Use a new value for each transaction.
 #[derive(Default)]
 pub struct Gaps {
-    /// The last batch's split, and the number after its last record.
+    /// The split of the last batch.
     split: String,
+    /// The record number that follows the last batch.
     next: u64,
-    /// The id of its schema.
+    /// The id of the last batch's schema.
     schema: Option<u64>,
     count: u32,
-    /// Asked once, when there are many gaps.
+    /// Whether sharing is allowed. The sink is asked once, when the count reaches [`MANY_GAPS`].
     may_share: Option<bool>,
 }
 
 impl Gaps {
-    /// How long the writers of a table send each batch alone, after the server has refused a shared
-    /// statement.
+    /// For how many minutes the writers of a table send each batch in its own statement, after the
+    /// server has refused a shared statement.
     pub const CAREFUL_MINUTES: u32 = 10;
 
-    /// Whether the batch may wait for later ones. `may_share` looks for the note of a refusal.
+    /// Whether the batch may wait to share a statement with later batches. `may_share` is called at
+    /// most once, and must return false if the server has recently refused a shared statement.
     pub fn may_wait(
         &mut self,
         batch: Batch<'_>,
@@ -59,7 +66,8 @@ impl Gaps {
         Ok(*self.may_share.insert(answer))
     }
 
-    /// More records are likely to be refused.
+    /// Stops sharing statements for the rest of the transaction. Call this when the server has
+    /// refused a record, because it is likely to refuse more.
     pub fn stop_sharing(&mut self) {
         self.may_share = Some(false);
     }

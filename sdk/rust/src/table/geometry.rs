@@ -1,18 +1,20 @@
-//! Reads Debezium's shapes: objects with `wkb`, in the OGC's well-known binary, and `srid`.
+//! Parses Debezium's geometry values: JSON objects with the fields `wkb`, in the OGC's well-known
+//! binary format, and `srid`.
 
 use serde::Deserialize;
 
 use super::bytes;
 
-/// A shape.
+/// A spatial value, such as a point or a polygon.
 pub struct Geometry {
-    /// Its well-known binary.
+    /// The value in well-known binary (WKB).
     pub wkb: Vec<u8>,
-    /// Its reference system, or 0.
+    /// The id of the value's spatial reference system, or 0 if it has none.
     pub srid: u32,
 }
 
 impl Geometry {
+    /// Parses a JSON object with `wkb`, in base64 or hexadecimal, and an optional `srid`. Returns
     /// `None` for any other JSON.
     pub fn of(json: &str) -> Option<Self> {
         #[derive(Deserialize)]
@@ -21,7 +23,7 @@ impl Geometry {
             srid: Option<u32>,
         }
         let Written { wkb, srid } = serde_json::from_str(json).ok()?;
-        // The first byte is 0 or 1, so base64 begins with an `A`.
+        // The first byte of WKB is 0 or 1, so hexadecimal begins with `0`, and base64 with `A`.
         let decode = if wkb.starts_with('0') {
             bytes::from_hex
         } else {
@@ -33,7 +35,8 @@ impl Geometry {
         })
     }
 
-    /// The corners of a point, a line, or a polygon without holes, in little-endian order.
+    /// Returns the coordinates of a point, a line, or a polygon without holes. Returns `None` for
+    /// other shapes, and for big-endian WKB.
     pub fn points(&self) -> Option<Vec<[f64; 2]>> {
         let numbers = match self.wkb.as_slice() {
             [1, 1, 0, 0, 0, rest @ ..]

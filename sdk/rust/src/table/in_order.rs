@@ -1,16 +1,19 @@
-//! A fast path for the usual JSON record: an object with exactly the written fields, in their
-//! order. With the full parser alone, a sink takes as much CPU as the server.
+//! A fast path for the usual JSON record: an object with exactly the written fields, in the order
+//! of the columns. With the full parser alone, a sink uses as much CPU as the database server.
 
 use weir_formats::json::{self, Layout, quick};
 
 use super::shuffled::value_of;
 use super::{Dialect, Mapping, Value, Written};
 
-/// The layouts of such records, without and with a space after each comma. They come from the
-/// columns and not from an earlier record, so a record takes the same path in any batch.
+/// Builds the two layouts that the fast path accepts: without and with a space after each comma.
+/// They come from the columns and not from an earlier record, so a record takes the same path in
+/// any batch.
 pub(super) fn layouts<T>(columns: &[Written<T>]) -> [Layout; 2] {
     [",", ", "].map(|comma| {
-        let (mut layout, mut text, mut values) = (Layout::default(), Vec::new(), Vec::new());
+        let mut layout = Layout::default();
+        let mut text = Vec::new();
+        let mut values = Vec::new();
         for column in columns {
             text.extend_from_slice(if text.is_empty() { "{" } else { comma }.as_bytes());
             json::write_text(&column.field, &mut text);
@@ -23,8 +26,10 @@ pub(super) fn layouts<T>(columns: &[Written<T>]) -> [Layout; 2] {
     })
 }
 
-/// False leaves the record to the full parser, and appends nothing. The server checks the UTF-8 of
-/// a record that has only simple values. `text` is a buffer.
+/// Appends the record's values if it matches one of the mapping's layouts. Otherwise this appends
+/// nothing and returns false, and the caller must use a slower path. `text` is a scratch buffer.
+///
+/// If a record has only simple values, its UTF-8 is left for the server to check.
 pub(super) fn append<D: Dialect>(
     dialect: &D,
     mapping: &Mapping<D::Type>,
@@ -32,15 +37,14 @@ pub(super) fn append<D: Dialect>(
     text: &mut Vec<u8>,
     out: &mut Vec<u8>,
 ) -> bool {
-    let (start, mut checked) = (out.len(), None);
+    let start = out.len();
+    let mut checked = None;
     for layout in &mapping.layouts {
         let mut columns = mapping.written.iter();
         let end = layout.walk(record, 0, |at, ()| {
             let column = columns.next()?;
-            let (start, takes_json) = (
-                at + usize::from(record.get(at) == Some(&b' ')),
-                dialect.takes_json(&column.kind),
-            );
+            let start = at + usize::from(record.get(at) == Some(&b' '));
+            let takes_json = dialect.takes_json(&column.kind);
             let mut as_text = || (*checked.get_or_insert_with(|| json::utf8(record))).ok();
             let first = *record.get(start)?;
             if matches!(first, b'{' | b'[') {
@@ -67,6 +71,7 @@ pub(super) fn append<D: Dialect>(
     false
 }
 
+/// Calls [`value_of`] without inlining it, which keeps the loop for simple values small.
 #[inline(never)]
 fn other_value<'a>(
     written: &'a str,
@@ -77,7 +82,8 @@ fn other_value<'a>(
     value_of(written, is_plain, takes_json, text)
 }
 
-/// The usual [`Dialect::nested`].
+/// The default implementation of [`Dialect::nested`]: validates the object or list at the start of
+/// `json`, and passes it to [`Dialect::value`].
 #[inline(never)]
 pub(crate) fn check_nested<D: Dialect + ?Sized>(
     dialect: &D,

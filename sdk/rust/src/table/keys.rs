@@ -1,4 +1,5 @@
-//! The keys that all SQL sinks have. Users read their doc comments in the schema.
+//! The configuration keys that all SQL sinks have. The doc comments of these types appear in each
+//! sink's JSON Schema, where users read them.
 
 use std::collections::BTreeMap;
 
@@ -72,8 +73,8 @@ pub struct Keys {
 }
 
 impl Keys {
-    /// Checks the keys together. [`Mapping::new`](super::Mapping::new) checks them against the
-    /// table.
+    /// Checks that the keys are consistent with each other. [`Mapping::new`](super::Mapping::new)
+    /// checks them against the table.
     pub fn check(&self) -> Result<(), Error> {
         let given = [
             ("key", !self.key.is_empty()),
@@ -97,8 +98,9 @@ impl Keys {
         Ok(())
     }
 
-    /// Chooses staging, unless the config has a `mode`. `why` names the lasting setting that rules
-    /// out prepared transactions. A handle has its own mode, so the choice may change between runs.
+    /// Switches to `mode: staged`, unless the configuration sets a `mode`. `why` names the
+    /// permanent server setting that rules out prepared transactions. Each transaction's handle
+    /// stores its own mode, so the choice may change between runs.
     pub fn stage_by_default(&mut self, setup: &crate::Setup, why: &str) {
         #[derive(Deserialize)]
         struct Written {
@@ -115,7 +117,8 @@ impl Keys {
         }
     }
 
-    /// `key`, or the primary key in an upsert without one.
+    /// Returns the key columns: the configured `key`, or the table's primary key in an upsert
+    /// without `key`.
     pub fn key_in<K>(&self, columns: &[Column<K>]) -> Vec<String> {
         let primary = columns
             .iter()
@@ -128,7 +131,7 @@ impl Keys {
         }
     }
 
-    /// How the records write numbers and times.
+    /// Returns the keys that say how the records write numbers and times.
     pub fn spelling(&self) -> super::model::Spelling {
         let time_unit = self.time_unit.map(Into::into);
         super::model::Spelling {
@@ -138,22 +141,24 @@ impl Keys {
         }
     }
 
-    /// Whether `null` is a document, in a JSON column that takes no NULL. A change stream spells
-    /// both alike.
+    /// Whether `null` is stored as a JSON document in a `NOT NULL` JSON column. A change stream
+    /// writes SQL's NULL and JSON's `null` in the same way.
     pub fn takes_null_as_json(&self) -> bool {
         self.deleted.field().is_some() && self.missing_fields != Missing::SetNull
     }
 
-    /// Whether the config explicitly says to write the column.
+    /// Whether `columns`, `key` or `version` names the column, so that it must be written.
     pub(super) fn asks_for(&self, column: &String) -> bool {
         self.columns.contains_key(column)
             || self.key.contains(column)
             || self.version.as_ref() == Some(column)
     }
 
-    /// The profile of a sink that keeps [labels](super::labels). `settle_ms` stays 0, because an
-    /// abort leaves a row that stops every late request. A batch of bad records must fit into one
-    /// call, so `ms_per_bad_record` limits its size.
+    /// Returns the profile of a sink that keeps a table of [labels](super::labels).
+    ///
+    /// `settle_ms` stays 0, because an abort leaves a row that stops every late request. A batch of
+    /// only bad records must fit into one call, so `ms_per_bad_record` limits the records in a
+    /// batch.
     pub fn profile(
         &self,
         target: String,
@@ -170,8 +175,8 @@ impl Keys {
         }
     }
 
-    /// Warns if an older record of a key can replace a newer one. Call it once in each writer and
-    /// probe.
+    /// Warns if an older record can replace a newer record with the same key. Call this once in
+    /// each writer and probe.
     pub fn warn_if_unordered(&self, relation: &str) {
         if self.mode == Mode::Upsert && self.version.is_none() {
             crate::log::warn_if_unordered(&format!("table {relation}"));

@@ -1,5 +1,5 @@
-//! The rules of a table of labels. Each transaction writes its label into that table, so any
-//! process can find out how it ended. The sink supplies the SQL.
+//! The rules for a table of transaction labels. Each transaction writes its label into that table,
+//! so any process can find out whether it was committed. The sink supplies the SQL.
 
 use std::time::{Duration, Instant};
 
@@ -9,20 +9,21 @@ use sha2::{Digest, Sha256};
 use crate::error::{broken, conflict, refused};
 use crate::{Error, Verdict};
 
-/// The label of the row that says since when no label was deleted, quoted for SQL. It is in the
-/// same table, so that `TRUNCATE` and `DROP` remove it with the labels.
+/// The label, quoted for SQL, of the special row that holds the time since which no label has been
+/// deleted. The row is in the table of labels, so that `TRUNCATE` and `DROP` remove it with them.
 pub const HORIZON: &str = "'(complete since)'";
-/// Keeps one cleaning short.
+/// The most expired labels that one cleanup deletes. The limit keeps each cleanup short.
 pub const MAX_CLEANED_ROWS: u32 = 50_000;
-/// The longest time between two cleanings by a busy writer.
+/// The longest time between two cleanups by a busy writer, in seconds.
 const CLEAN_EVERY_S: u32 = 60;
 
-/// Stands for a label in names, which may be shorter than a label. It has 32 hex digits.
+/// Hashes a label to 32 hexadecimal digits, for database names that are too short for the label.
 pub fn hash(label: &str) -> String {
     data_encoding::HEXLOWER.encode(Sha256::digest(label).split_at(16).0)
 }
 
-/// Reads a handle in JSON, and refuses that of another label.
+/// Parses a transaction's handle from JSON. Fails if the handle is invalid, or if `label_of` finds
+/// another label in it than `label`.
 pub fn read_handle<H: DeserializeOwned>(
     bytes: &[u8],
     label: &str,
@@ -34,17 +35,18 @@ pub fn read_handle<H: DeserializeOwned>(
     handle.ok_or_else(|| broken(format!("the handle does not belong to {label}")))
 }
 
-/// The error of a `begin` whose label has a row or a writer.
+/// Returns the error for a `begin` whose label already has a row, or is in use by another writer.
 pub fn taken(label: &str) -> Error {
     conflict(format!("the server already knows the label {label}"))
 }
 
-/// Tells a writer when to delete expired labels. The first time is at once.
+/// Schedules a writer's deletion of expired labels. The first cleanup is due immediately.
 #[derive(Default)]
 pub struct Cleaning(Option<Instant>);
 
 impl Cleaning {
-    /// Runs `clean` if it is due.
+    /// Runs `clean` if a cleanup is due. The next one is due after 60 seconds, or after
+    /// `labels_kept_s` if that is shorter.
     pub fn run(
         &mut self,
         labels_kept_s: u32,
@@ -59,18 +61,18 @@ impl Cleaning {
     }
 }
 
-/// The final state of a label.
+/// How the transaction with a label has ended.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// Its records are visible.
+    /// The transaction is committed, and its records are visible.
     Committed,
-    /// Also for a label whose row was missing.
+    /// The transaction is aborted, or its label had no row.
     Aborted,
 }
 
 impl Outcome {
-    /// Reads the state in a label's row, after the sink has made it final. `table` is for the
-    /// message.
+    /// Parses the state in a label's row, after the sink has made that state final. `table` names
+    /// the table of labels in the error message.
     pub fn of(state: Option<&str>, label: &str, table: &str) -> Result<Self, Error> {
         match state {
             Some("committed") => Ok(Self::Committed),
@@ -81,8 +83,9 @@ impl Outcome {
         }
     }
 
-    /// The answer to `commit`. `has_committed`: this call did it. `is_complete` asks whether the
-    /// [`HORIZON`] lies before the transaction's begin.
+    /// Returns the verdict for the sink's `commit`. `has_committed` says whether this very call
+    /// committed the transaction. `is_complete` must check that the [`HORIZON`] is earlier than the
+    /// start of the transaction.
     pub fn verdict(
         self,
         has_committed: bool,
@@ -98,7 +101,7 @@ impl Outcome {
         })
     }
 
-    /// The answer to `abort`.
+    /// Returns the result for the sink's `abort`, which fails if the transaction is committed.
     pub fn confirm_abort(self, label: &str) -> Result<(), Error> {
         match self {
             Self::Aborted => Ok(()),

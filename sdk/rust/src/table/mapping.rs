@@ -1,5 +1,5 @@
-//! Decides which columns are written, and from which fields. Only the table, the config and the CSV
-//! header count, so a record gives the same row in any batch.
+//! Decides which columns are written, and from which fields. The decision depends only on the
+//! table, the configuration and the CSV header, so a record gives the same row in any batch.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,80 +15,87 @@ use crate::error::refused;
 use crate::schema::Schema;
 use crate::{Error, Format, Input};
 
-/// How many dropped fields an instance names, and how much of each name.
+/// The most fields that one instance warns about.
 const MAX_NAMED: usize = 20;
+/// The most bytes of a dropped field's name that a warning shows.
 const MAX_NAME_BYTES: usize = 100;
-/// Part of the reason for rejecting a record with an unknown field.
+/// A phrase that occurs in the reason whenever a record is rejected for an unknown field.
 pub const NO_COLUMN: &str = "has no written column";
 const OTHER_CASE: &str = "differs from its column only in case or spacing";
 
 thread_local! {
-    /// The dropped fields that this instance has named. A mapping lasts only for one transaction.
+    /// The fields that this instance has warned about. The set is not part of a mapping, because a
+    /// mapping lasts only for one transaction.
     static NAMED: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
 }
 
-/// The written columns of a table, and their fields. `T` is the dialect's type.
+/// The columns of a table that a sink writes, and the field that fills each. `T` is the [dialect's
+/// type](super::Dialect::Type) of a column.
 pub struct Mapping<T> {
-    /// In the order of a row's values. For CSV, that is the order of the header.
+    /// The written columns, in the order of a row's values. For CSV, that is the order of the
+    /// header.
     pub written: Vec<Written<T>>,
-    /// Columns that are neither written nor generated.
+    /// The columns that get their defaults, because they are neither written nor generated.
     pub defaulted: Vec<String>,
-    /// In an upsert: `key`, or else the primary key.
+    /// The key columns of an upsert: the configured `key`, or else the table's primary key.
     pub key: Vec<String>,
-    /// With `deleted`: what a delete does.
+    /// What a delete does to its row, if the configuration has `deleted`.
     pub deletes: Option<Deletes>,
-    /// With `deleted`: the mark's field. For hard deletes, its place is just behind the written
-    /// columns.
+    /// The field that marks a delete, if the configuration has `deleted`. With hard deletes it has
+    /// no column, and its index is `written.len()`.
     pub(super) mark: Option<Mark>,
     /// Whether the config has `deleted` or `version`.
     pub(super) takes_changes: bool,
-    /// Each field's index in `written`.
+    /// Maps each field's name to its index in `written`.
     pub(super) places: BTreeMap<String, usize>,
-    /// For the fast path of JSON.
+    /// The record layouts that the JSON fast path in `in_order` accepts.
     pub(super) layouts: [Layout; 2],
-    /// The same as `places`, for the written fields.
+    /// A faster lookup from the name of a written field to its index, for the path in `shuffled`.
     pub(super) names: Interner,
-    /// For CSV only.
+    /// What to do with each field of a CSV row. `None` for JSON.
     pub(super) header: Option<Vec<Use>>,
-    /// For the field of each column that is not written: why, and how to write it.
+    /// Maps the field of each unwritten column to advice that says why it is not written, and how
+    /// to write it.
     unwritten: BTreeMap<String, String>,
     missing: Missing,
     unknown: Unknown,
     origin: Origin,
-    /// With `create` or `add_columns`: the fields in `omit`.
+    /// The fields in `omit`, which are dropped silently. Empty without `create` or `add_columns`.
     omitted: Vec<String>,
-    /// With `add_columns`: what happens if a field is missing although the record's schema has it.
+    /// With `add_columns`, what happens if a record lacks a field that its schema has.
     missing_in_schema: Option<Missing>,
     /// Whether a field may be missing if its type is not required.
     allows_optional: bool,
-    /// With `create`: whether records may be older than a column.
+    /// Whether a record may lack a field because its schema is older than the column. This needs
+    /// `create`.
     allows_older: bool,
-    /// Finds a written column by another name.
+    /// Finds a written column for a field with a similar name, or with its name before a rename.
     matcher: Matcher,
     /// The names in the setup's CSV header.
     pub(super) first_header: Vec<String>,
 }
 
-/// Where the columns come from. The remedies in messages depend on it.
+/// Where a mapping's columns come from. The advice in error messages depends on this.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Origin {
-    /// From a database. The key `columns` maps fields to them.
+    /// The columns come from a database's catalog, and the key `columns` maps fields to them.
     Catalogue,
-    /// From the key `columns`.
+    /// The configuration declares the columns in the key `columns`.
     Config,
-    /// From a table format.
+    /// The columns come from a table format, such as Iceberg.
     Format,
-    /// From a database, into which the sink adds them.
+    /// The columns come from a database table that the sink creates or extends from the records'
+    /// schema.
     Schema,
 }
 
 /// A column that the sink writes.
 pub struct Written<T> {
-    /// Its name.
+    /// The column's name, without quotes.
     pub column: String,
-    /// Its type.
+    /// The column's type in the sink's dialect.
     pub kind: T,
-    /// Its meaning in a change.
+    /// The column's role in a change: key, version, delete marker or plain value.
     pub part: Part,
     pub(super) field: String,
     has_default: bool,
@@ -97,21 +104,24 @@ pub struct Written<T> {
 /// The field that marks a delete.
 pub(super) struct Mark {
     pub(super) field: String,
-    /// Its index among the fields of a CSV row, or else its entry in `places`.
+    /// The marker's position in a CSV row, or for JSON its index in [`Mapping::places`].
     pub(super) index: usize,
 }
 
-/// What happens to a field of a CSV row.
+/// What the converter does with one field of a CSV row.
 pub(super) enum Use {
     Write,
     Ignore,
-    /// Spreadsheets leave columns without a name. They may be dropped while they are empty.
+    /// The field has no name, as in some spreadsheet exports. It is dropped if it is empty, and
+    /// otherwise the record is rejected.
     ExpectEmpty,
 }
 
 impl<T> Mapping<T> {
-    /// `type_of` is asked only about written columns, and may refuse one. `relation` names the
-    /// table in messages.
+    /// Maps the fields of `input` to a table's `columns`, and checks `keys` against the table.
+    ///
+    /// `type_of` converts a column's type for the dialect. It is called only for written columns,
+    /// and may refuse one. `relation` names the table in messages.
     pub fn new<K>(
         columns: Vec<Column<K>>,
         type_of: impl Fn(&Column<K>) -> Result<T, Error>,
@@ -122,7 +132,7 @@ impl<T> Mapping<T> {
         Self::with_ddl(Default::default(), columns, type_of, keys, relation, input)
     }
 
-    /// The same for a sink with `create` and `add_columns`.
+    /// Like [`Mapping::new`], for a sink that has the keys `create` and `add_columns`.
     pub fn with_ddl<K>(
         ddl: super::ddl::Keys,
         columns: Vec<Column<K>>,
@@ -142,7 +152,8 @@ impl<T> Mapping<T> {
         )
     }
 
-    /// The same for a sink with a [`Keeper`](super::model::Keeper).
+    /// Like [`Mapping::with_ddl`], for a sink with a [`Keeper`](super::model::Keeper). This also
+    /// applies the key `renamed`, and the model's rules for missing fields.
     pub fn with_model<K>(
         ddl: super::ddl::Keys,
         model: &super::model::Keys,
@@ -217,8 +228,8 @@ impl<T> Mapping<T> {
             Some(header) if header.iter().any(|field| renamed.contains_key(field)) => {
                 with(respelled(header))
             }
-            // A header that fits as it is keeps its meaning, even if `unknown_fields` drops a
-            // similar field.
+            // Try the header's exact names first. A header that fits as it is keeps its meaning,
+            // even if `unknown_fields` then drops a field with a similar name.
             Some(header) => with(fields.clone()).or_else(|_| with(respelled(header))),
             None => with(fields.clone()),
         }?;
@@ -232,7 +243,8 @@ impl<T> Mapping<T> {
         Ok(mapping)
     }
 
-    /// `fields` has the field of each column.
+    /// Builds the mapping in which each column is filled by the field at the same index of
+    /// `fields`.
     fn with_fields<K>(
         origin: Origin,
         columns: &[Column<K>],
@@ -241,7 +253,9 @@ impl<T> Mapping<T> {
         config: &Rules<'_>,
         header: Option<&Vec<String>>,
     ) -> Result<Self, Error> {
-        let (mut written, mut defaulted, mut unwritten) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let mut written = Vec::new();
+        let mut defaulted = Vec::new();
+        let mut unwritten = BTreeMap::new();
         for (column, field) in columns.iter().zip(fields) {
             if config.is_written(column, header.is_none_or(|header| header.contains(&field)))? {
                 written.push(Written {
@@ -253,7 +267,9 @@ impl<T> Mapping<T> {
                 });
             } else {
                 unwritten.insert(field, why_unwritten(column, config.keys));
-                defaulted.extend((column.fill != Fill::Generated).then(|| column.name.clone()));
+                if column.fill != Fill::Generated {
+                    defaulted.push(column.name.clone());
+                }
             }
         }
         written.sort_by_cached_key(|one| {
@@ -296,16 +312,16 @@ impl<T> Mapping<T> {
                 field,
             }
         });
-        let (key, deletes, takes_changes) = (
-            config.key.clone(),
-            config.deletes.clone(),
-            mark.is_some() || version.is_some(),
-        );
-        let (missing, unknown, layouts) = (*missing, *unknown, in_order::layouts(&written));
+        let key = config.key.clone();
+        let deletes = config.deletes.clone();
+        let takes_changes = mark.is_some() || version.is_some();
+        let missing = *missing;
+        let unknown = *unknown;
+        let layouts = in_order::layouts(&written);
         let mut names = Interner::default();
-        written
-            .iter()
-            .for_each(|one| _ = names.add(one.field.as_bytes()));
+        for one in &written {
+            _ = names.add(one.field.as_bytes());
+        }
         let mut mapping = Self {
             names,
             written,
@@ -338,7 +354,8 @@ impl<T> Mapping<T> {
         Ok(mapping)
     }
 
-    /// `fields` is the header in the spelling of the written fields.
+    /// Decides what to do with each field of a CSV header, or fails if the header does not fit the
+    /// table. `fields` is `header` with each name spelled as the mapping knows it.
     fn fit(
         &self,
         header: &[String],
@@ -350,7 +367,8 @@ impl<T> Mapping<T> {
             .map_err(|why| refused(misfit(header, &why)))
     }
 
-    /// The use and the place of each field under another CSV header than the first.
+    /// Matches a CSV header that differs from the first header. Returns, for each of its fields,
+    /// what to do with it and the index of its column.
     pub(super) fn under(
         &self,
         header: &[String],
@@ -364,15 +382,16 @@ impl<T> Mapping<T> {
             .collect())
     }
 
+    /// Replaces each name in `fields` with the mapping's name for the column at its entry of
+    /// `places`.
     fn respelled(&self, fields: &[String], places: Vec<Option<usize>>) -> Vec<String> {
         let written = places.into_iter().map(|place| self.written.get(place?));
         fields
             .iter()
             .zip(written)
-            .map(|(name, to)| {
-                to.filter(|_| !self.is_left_out(name))
-                    .map_or(name, |to| &to.field)
-                    .clone()
+            .map(|(name, to)| match to {
+                Some(to) if !self.is_left_out(name) => to.field.clone(),
+                _ => name.clone(),
             })
             .collect()
     }
@@ -381,8 +400,9 @@ impl<T> Mapping<T> {
         self.unwritten.contains_key(field) || self.omitted.iter().any(|omitted| omitted == field)
     }
 
-    /// The place for a JSON field without a column of its name. A similar name counts in a table
-    /// format, and in a schema.
+    /// Finds the index of a column for a JSON field that has no column of exactly its name. A
+    /// renamed field always matches. A similar name matches only in a table format, or if the
+    /// schema has the field. `is_free` says whether a column is still unfilled.
     pub(super) fn other_place(
         &self,
         field: &str,
@@ -391,7 +411,7 @@ impl<T> Mapping<T> {
     ) -> Option<usize> {
         let may_differ = self.origin == Origin::Format
             || schema.is_some_and(|schema| schema.get(field).is_some());
-        if !may_differ && self.matcher.renamed(field).is_none()
+        if (!may_differ && self.matcher.renamed(field).is_none())
             || self.is_left_out(field)
             || !(0..self.written.len()).any(&is_free)
         {
@@ -405,7 +425,8 @@ impl<T> Mapping<T> {
         self.written.iter().map(|one| &one.column)
     }
 
-    /// Warns if records with these fields do not fit. A probe gets the fields of the first records.
+    /// Warns if records with these fields would be rejected, or would become rows of only NULL. A
+    /// probe calls this with the fields of the source's first records.
     pub fn warn_of_misfit(&self, fields: &[String]) {
         let schema = crate::schema::expected();
         let is_free = |place| {
@@ -414,8 +435,8 @@ impl<T> Mapping<T> {
                 .is_some_and(|to: &Written<T>| !fields.contains(&to.field))
         };
         let place = |field: &String| {
-            self.other_place(field, Some(&schema), is_free)
-                .filter(|_| !self.places.contains_key(field))
+            let place = self.other_place(field, Some(&schema), is_free)?;
+            (!self.places.contains_key(field)).then_some(place)
         };
         let fields = &self.respelled(fields, fields.iter().map(place).collect());
         if let Err(why) = self.uses(fields, Some(&schema)) {
@@ -426,7 +447,7 @@ impl<T> Mapping<T> {
     }
 
     /// Fails if none of these fields is written. With `unknown_fields: ignore` and
-    /// `missing_fields: set_null`, they would become rows of only NULL.
+    /// `missing_fields: set_null`, such records would become rows of only NULL.
     fn reads_any(&self, fields: &[String]) -> Result<(), String> {
         if fields.is_empty() || fields.iter().any(|field| self.places.contains_key(field)) {
             return Ok(());
@@ -444,13 +465,14 @@ impl<T> Mapping<T> {
         ))
     }
 
-    /// Fails if a record with these fields does not fit.
+    /// Decides what to do with each of these fields. Fails if a record with them does not fit the
+    /// table.
     fn uses(&self, fields: &[String], schema: Option<&Schema>) -> Result<Vec<Use>, String> {
-        // A probe gets no JSON keys from an empty source.
-        if let Some(mark) = self
-            .mark
-            .as_ref()
-            .filter(|mark| !fields.is_empty() && !fields.contains(&mark.field))
+        // `fields` is empty when a probe finds no JSON records in the source. That is not a
+        // mismatch.
+        if let Some(mark) = &self.mark
+            && !fields.is_empty()
+            && !fields.contains(&mark.field)
         {
             return Err(no_mark(&mark.field));
         }
@@ -459,8 +481,9 @@ impl<T> Mapping<T> {
             .iter()
             .filter(|one| !fields.is_empty() && !fields.contains(&one.field));
         let complete = absent.try_for_each(|one| self.allow_missing(one, schema).map(drop));
-        // An unknown field explains a missing one. But no field is named as dropped unless the rest
-        // fits.
+        // An unknown field often explains a missing one, so its error normally comes first. With
+        // `unknown_fields: ignore`, fail now, so that no field is reported as dropped unless the
+        // rest fits.
         if self.unknown == Unknown::Ignore {
             complete.clone()?;
         }
@@ -474,7 +497,8 @@ impl<T> Mapping<T> {
         complete.map(|()| uses)
     }
 
-    /// Fails, or names the dropped field once.
+    /// Handles a field without a column: fails with the reason for a rejection, or warns once that
+    /// the field is dropped, as `unknown_fields` says.
     pub(super) fn allow_unknown(&self, field: &str) -> Result<(), String> {
         if self.omitted.iter().any(|omitted| omitted == field) {
             return Ok(());
@@ -524,7 +548,8 @@ impl<T> Mapping<T> {
         }
     }
 
-    /// The value of a column whose field is missing.
+    /// Returns the value for a column whose field is missing, or the reason for rejecting the
+    /// record.
     pub(super) fn allow_missing(
         &self,
         Written {
@@ -536,7 +561,7 @@ impl<T> Mapping<T> {
         schema: Option<&Schema>,
     ) -> Result<Value<'static>, String> {
         let typed = schema.and_then(|schema| schema.get(field));
-        // The record is older than this column of the key.
+        // A schema whose key lacks this field was written before the column became part of the key.
         let has_other_key = || {
             typed.is_none()
                 && schema.is_some_and(|schema| schema.columns().iter().any(|field| field.key))
@@ -548,12 +573,11 @@ impl<T> Mapping<T> {
         if self.takes_changes {
             part.allow_none(field)?;
         }
-        let is_due = |_: &Missing| *part != Part::Value || typed.is_some();
-        match self
-            .missing_in_schema
-            .filter(is_due)
-            .unwrap_or(self.missing)
-        {
+        let policy = match self.missing_in_schema {
+            Some(policy) if *part != Part::Value || typed.is_some() => policy,
+            _ => self.missing,
+        };
+        match policy {
             Missing::SetNull => Ok(Value::Null),
             Missing::Default => Ok(Value::Default),
             Missing::Reject
@@ -592,7 +616,8 @@ impl<T> Mapping<T> {
     }
 }
 
-/// Names a field that `unknown_fields: ignore` drops, once in each instance.
+/// Warns that `unknown_fields: ignore` drops a field. `advice` tells the user how to write it. An
+/// instance warns once for each field, and for at most 20 fields.
 pub fn warn_of_dropped(field: &str, advice: impl FnOnce() -> String) {
     let shown = field.split_at(field.floor_char_boundary(MAX_NAME_BYTES)).0;
     if is_first_mention(shown) {
@@ -628,7 +653,7 @@ fn why_unwritten<K>(Column { name, fill, .. }: &Column<K>, config: &Keys) -> Str
     }
 }
 
-/// The message for a CSV header that does not fit the table. It names the likely cause.
+/// Returns the message for a CSV header that does not fit the table, with the likely cause.
 fn misfit(header: &[String], why: &str) -> String {
     let advice = match header {
         _ if header.iter().any(|name| name.contains([';', '\t', '|'])) => {

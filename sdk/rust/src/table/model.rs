@@ -1,8 +1,20 @@
-//! One idea of a table, for all sinks. Design note 42 has the reasons.
+//! The table model that all sinks share. It compares the schema of the records with a table, plans
+//! the DDL statements that make them fit, and checks each value against its column.
+//! docs/design/0042-tables.md gives the reasons for the design.
 //!
-//! A sink maps its catalogue to a [`Table`], and spells its statements as a [`Target`]. [`compare`]
-//! says how a schema fits that table, and a [`Checker`] whether a column holds a value. A
-//! [`Keeper`] asks both for each batch.
+//! A sink describes its table from the database's catalog as a [`Table`], and implements [`Target`]
+//! to write DDL in its own SQL dialect. [`compare()`] says how a schema fits that table, and a
+//! [`Checker`] says whether a column can hold a value. A [`Keeper`], the schema manager of one
+//! table, uses both for each batch.
+//!
+//! | module | task |
+//! | --- | --- |
+//! | `domain` | describes the values that a column can hold |
+//! | `check` | checks one value against one column |
+//! | `compare` | compares a schema with a table, without I/O |
+//! | `keeper` | plans the DDL statements, and caches a validator for each schema |
+//! | `validator` | validates and rewrites each batch before the sink writes it |
+//! | `options` | holds the configuration that the other modules need |
 
 mod check;
 mod compare;
@@ -26,40 +38,42 @@ pub(crate) use screen::Screen;
 use crate::Error;
 use crate::schema::Type;
 
-/// In a printed statement, the user replaces this word with a value.
+/// The placeholder for a default value in a statement that Weir prints for the user to run. The
+/// user replaces it with the value that the older rows have at the source.
 pub const PLACEHOLDER: &str = "OLD_VALUE";
 
-/// A table, as its catalogue describes it.
+/// A table, as the database's catalog describes it. A table without columns does not exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Table {
-    /// In their order.
+    /// The table's columns, in their order.
     pub columns: Vec<Column>,
-    /// The names of the key's columns, in its order.
+    /// The names of the key's columns, in the order of the key.
     pub key: Vec<String>,
     /// The name of the key's constraint, if a statement needs it.
     pub key_name: String,
-    /// The present name for each earlier one, if the catalogue remembers them. Those inside structs
-    /// have dots.
+    /// Maps each earlier name of a column to its current name, if the catalog remembers renames. A
+    /// field inside a struct is named by its path, with dots.
     pub renamed: BTreeMap<String, String>,
 }
 
-/// A column, or a part of a nested one.
+/// A column of a table, or a part of a nested column: a struct's field, a list's element or a map's
+/// value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Column {
-    /// Without quotes.
+    /// The column's name, without quotes.
     pub name: String,
-    /// Its type in the target's spelling.
+    /// The column's type, as the target writes it in SQL.
     pub sql: String,
-    /// The values that it holds.
+    /// The values that the column can hold.
     pub domain: Domain,
-    /// Whether it refuses null.
+    /// Whether the column is `NOT NULL`.
     pub not_null: bool,
-    /// Whether the target fills it if a record does not.
+    /// Whether the target fills the column when a record has no value for it.
     pub has_default: bool,
 }
 
 impl Column {
-    /// A nullable one without a default.
+    /// Creates a nullable column without a default. `sql` is its type in the target's SQL.
     pub fn new(name: &str, sql: impl Into<String>, domain: impl Into<Domain>) -> Self {
         Self {
             name: name.to_owned(),
@@ -70,35 +84,37 @@ impl Column {
         }
     }
 
-    /// One that holds just the values of a type.
+    /// Creates a nullable column that holds exactly the values of the type `kind`.
     pub fn of(name: &str, kind: &Type) -> Self {
         Self::new(name, kind.to_string(), Domain::of(kind, &Self::of))
     }
 }
 
-/// A new column, or a new definition of one.
+/// One change to a table: a new column, or a new definition of an existing column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// The names of the columns around it, from the outermost.
+    /// The names of the nested columns that enclose the changed column, outermost first. Empty for
+    /// a top-level column.
     pub outer: Vec<String>,
-    /// `None` if the table lacks it.
+    /// The column's current definition, or `None` if the column is new.
     pub old: Option<Column>,
-    /// What it becomes.
+    /// The column's definition after the change.
     pub new: Column,
 }
 
 impl Table {
-    /// The table as it will be after a statement.
+    /// Applies a change to this description, so that it shows the table after the statement.
     fn apply(&mut self, Change { outer, new, .. }: &Change) {
         let mut root = Domain::Struct(std::mem::take(&mut self.columns));
-        match outer.iter().try_fold(&mut root, |domain, name| {
+        let parent = outer.iter().try_fold(&mut root, |domain, name| {
             Some(&mut domain.part_mut(name)?.domain)
-        }) {
+        });
+        match parent {
             Some(Domain::Struct(all)) if all.iter().all(|old| old.name != new.name) => {
                 all.push(new.clone())
             }
-            around => {
-                if let Some(old) = around.and_then(|domain| domain.part_mut(&new.name)) {
+            parent => {
+                if let Some(old) = parent.and_then(|domain| domain.part_mut(&new.name)) {
                     *old = new.clone();
                 }
             }
@@ -109,44 +125,48 @@ impl Table {
     }
 }
 
-/// The columns and statements of one kind of target, for one table. Each name in a statement must
-/// be quoted.
+/// The DDL dialect of a target, for one table: it chooses column types and writes statements. An
+/// implementation must quote each name in a statement.
 pub trait Target {
-    /// The column for a type. For a column of the key, `key` has the types of all of them.
+    /// Returns the column that the target uses for a field of the type `kind`. If the column is
+    /// part of the key, `key` has the types of all key columns. Otherwise `key` is empty.
     fn column(&self, name: &str, kind: &Type, key: &[&Type]) -> Column;
 
-    /// `CREATE TABLE`.
+    /// Returns the `CREATE TABLE` statement for `table`.
     fn create(&self, table: &Table) -> Result<String, Error>;
 
-    /// `ALTER TABLE`, with new columns.
+    /// Returns the `ALTER TABLE` statement that adds these columns.
     fn add(&self, columns: &[Change]) -> String;
 
-    /// `ALTER TABLE`, with a column's new type, its new nullability, or a [default](PLACEHOLDER).
+    /// Returns the `ALTER TABLE` statement that gives a column a new type, a new nullability, or
+    /// the default [`PLACEHOLDER`].
     fn alter(&self, table: &Table, column: &Change) -> String;
 
-    /// `ALTER TABLE`, with another key. A new column of it gets a [default](PLACEHOLDER).
+    /// Returns the `ALTER TABLE` statement that replaces the table's key, or `None` if the target
+    /// has no such statement. A new key column gets the default [`PLACEHOLDER`].
     fn rekey(&self, _table: &Table, _key: &[Change]) -> Option<String> {
         None
     }
 
-    /// Whether the target makes this widening without rewriting the table.
+    /// Whether the target can widen a column in this way without rewriting the table.
     fn widens(&self, _column: &Change) -> bool {
         false
     }
 
-    /// Whether the sink itself rejects each value that violates a type, in the column for that
-    /// type.
+    /// Whether the sink itself rejects every value that is invalid for the type `kind`, when it
+    /// writes the column that [`Target::column`] gives for that type. If not, the [`Keeper`] checks
+    /// the values of fields that are declared with that type.
     fn enforces(&self, _kind: &Type) -> bool {
         true
     }
 
-    /// Whether statements can name the parts of lists, maps and structs. Such a sink also turns
-    /// JSON into text itself.
+    /// Whether statements can address the parts of lists, maps and structs. A sink that returns
+    /// true must itself convert JSON values for text columns.
     fn has_nested_columns(&self) -> bool {
         false
     }
 
-    /// The most bytes in a column's name.
+    /// The maximum length of a column's name, in bytes.
     fn max_name_bytes(&self) -> usize {
         usize::MAX
     }

@@ -1,5 +1,5 @@
-//! Finds numbers that a column would round, and rounds them on request. Reads numbers as countries
-//! write them.
+//! Finds numbers that a column would round, and rounds them on request. Also parses numbers with a
+//! decimal comma or with thousands separators.
 
 use std::fmt::LowerExp;
 use std::str::FromStr;
@@ -14,18 +14,19 @@ const NEEDS_MARK: &str = "a comma in a number marks decimals or thousands, depen
                           country; set `decimal_mark` to comma or point";
 const OTHER_MARK: &str =
     "the number is not spelled as `decimal_mark` says, with its thousands in groups of three";
-/// The reason for text that is no number.
+/// The reason for rejecting text that is not a number.
 pub const NO_NUMBER: &str = "the value is not a number; a `map` step can convert another \
                              spelling, and a CSV source's `null` names a word for NULL";
-/// The reason for text with too many characters.
+/// The reason for rejecting text that has more characters than its column holds.
 pub const TOO_LONG: &str = "the value is too long for the column";
 pub(super) const TOO_LARGE: &str =
     "the number is too large for its column; give the column a wider type";
-/// Without an exponent, a number of this length is neither near zero nor too large for a float.
+/// A number of at most this length without an exponent neither underflows nor overflows a float.
 const MODERATE_BYTES: usize = 30;
 
-/// Rewrites a number such as `1.234,5` as `1234.5`. Thousands must be in groups of three, so `1.5`
-/// is never taken for 15. Other text is left to later checks.
+/// Rewrites a number such as `1.234,5` as `1234.5`. `mark` is its decimal separator, and `None` is
+/// an error. Thousands must be in groups of three, so `1.5` is never read as 15. Text that is not a
+/// number is left to later checks.
 pub fn with_point(number: &[u8], mark: Option<DecimalMark>) -> Result<String, &'static str> {
     let mark = if mark.ok_or(NEEDS_MARK)? == DecimalMark::Comma {
         Mark::Comma
@@ -38,18 +39,24 @@ pub fn with_point(number: &[u8], mark: Option<DecimalMark>) -> Result<String, &'
         .ok_or(OTHER_MARK)
 }
 
-/// Fails if the number needs more than `scale` decimals. A negative scale counts zeros before the
-/// point.
+/// Fails if the number needs more than `scale` digits after the point. A negative scale is the
+/// number of zeros that it must have before the point.
 #[inline]
 pub fn check_scale(number: &[u8], scale: i64) -> Result<(), &'static str> {
     let (mantissa, exponent) = split(number);
-    // Counts the digits behind the point, and the zeros at the end.
-    let (mut behind_point, mut decimals, mut zeros, mut is_zero) = (false, 0, 0, true);
+    // Count the digits after the point, and the trailing zeros.
+    let mut behind_point = false;
+    let mut decimals = 0;
+    let mut zeros = 0;
+    let mut is_zero = true;
     for byte in mantissa {
         match byte {
             b'.' => behind_point = true,
             b'0' => zeros += 1,
-            b'1'..=b'9' => (zeros, is_zero) = (0, false),
+            b'1'..=b'9' => {
+                zeros = 0;
+                is_zero = false;
+            }
             b'x' | b'X' | b'o' | b'O' | b'b' | b'B' if scale < 0 => {
                 return Err("the number is not decimal");
             }
@@ -70,8 +77,8 @@ pub fn check_scale(number: &[u8], scale: i64) -> Result<(), &'static str> {
     }
 }
 
-/// A number fits if the nearest float prints with the same digits. That always holds up to
-/// `safe_digits`, except near zero.
+/// Fails if the float type `F` would round the number. A number fits if the nearest float prints
+/// with the same digits. That always holds for up to `safe_digits` digits, except near zero.
 pub fn check_float<F: FromStr + LowerExp>(
     number: &[u8],
     safe_digits: u32,
@@ -79,10 +86,8 @@ pub fn check_float<F: FromStr + LowerExp>(
     if number.len() <= safe_digits as usize && split(number).1.is_empty() {
         return Ok(());
     }
-    let (float, digits) = (
-        parse::<F>(number).ok_or("the value is not a decimal number")?,
-        significant(number).count(),
-    );
+    let float = parse::<F>(number).ok_or("the value is not a decimal number")?;
+    let digits = significant(number).count();
     if digits <= safe_digits as usize
         && number.len() <= MODERATE_BYTES
         && split(number).1.is_empty()
@@ -90,7 +95,7 @@ pub fn check_float<F: FromStr + LowerExp>(
         return Ok(());
     }
     let same = |printed: String| significant(printed.as_bytes()).eq(significant(number));
-    // `format!` panics above this precision.
+    // `format!` panics if the precision is too large, so cap it.
     let precision = digits.saturating_sub(1).min(usize::from(u16::MAX - 1));
     if same(format!("{float:e}")) || same(format!("{float:.precision$e}")) {
         Ok(())
@@ -99,8 +104,8 @@ pub fn check_float<F: FromStr + LowerExp>(
     }
 }
 
-/// Like [`check_float`], for a float of 16 bits. It keeps three digits, and 11 bits of a number
-/// that is not tiny.
+/// Like [`check_float`], for a 16-bit float. That type keeps three decimal digits, or 11 bits of a
+/// number that is not subnormal.
 pub fn check_half(number: &[u8]) -> Result<(), &'static str> {
     check_float::<f32>(number, f32::DIGITS)?;
     let size = parse::<f32>(number)
@@ -115,12 +120,12 @@ pub fn check_half(number: &[u8]) -> Result<(), &'static str> {
     }
 }
 
-/// The number with exactly `scale` decimals, with halves rounded away from zero. `None` if it is
-/// not decimal, or has more than 38 digits.
+/// Rounds a number to exactly `scale` digits after the point, with halves rounded away from zero.
+/// Returns `None` if the text is not a decimal number, or has more than 38 digits.
 pub fn round(number: &[u8], scale: usize) -> Option<String> {
     let mut plain = Vec::new();
     Number::parse(number.trim_ascii())?.write(&mut plain);
-    // Only a tiny or a huge number keeps an exponent.
+    // Only a tiny or a huge number is still written with an exponent. A tiny one rounds to zero.
     let plain = str::from_utf8(&plain)
         .ok()
         .map(|plain| if plain.contains("e-") { "0" } else { plain })?;
@@ -140,14 +145,15 @@ pub fn round(number: &[u8], scale: usize) -> Option<String> {
     ))
 }
 
-/// Rewrites `3.0` and `1e3`, which data frames write, as plain integers. `None` if the number has a
-/// fraction and may not be rounded.
+/// Rewrites numbers such as `3.0` and `1e3`, which data frames write, as plain integers. Returns
+/// `None` if the text is not a number, or has a fraction and `may_round` is false.
 pub fn integer(number: &[u8], may_round: bool) -> Option<String> {
-    round(number, 0).filter(|_| may_round || check_scale(number, 0).is_ok())
+    let rounded = round(number, 0)?;
+    (may_round || check_scale(number, 0).is_ok()).then_some(rounded)
 }
 
-/// The number in units of its last decimal, if it has `scale` of them: `1.5` is 150 with a scale of
-/// 2.
+/// Returns the unscaled value of a decimal with this `scale`: `1.5` is 150 with a scale of 2. Fails
+/// if the number has more digits after the point, unless `may_round` is true.
 #[inline]
 pub fn units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'static str> {
     plain::units(number, scale).map_or_else(
@@ -167,14 +173,15 @@ fn other_units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'s
         .ok_or(TOO_LARGE)
 }
 
-/// The nearest float, if it [fits](check_float) or may be rounded. The words `NaN`, `inf` and
-/// `Infinity` are floats too, but no number becomes infinite.
+/// Parses a number to the nearest float, if it [fits](check_float) or may be rounded. The words
+/// `NaN`, `inf` and `Infinity` are accepted, but a number that overflows is an error.
 pub fn float<F: FromStr + LowerExp + Into<f64> + Copy>(
     number: &[u8],
     safe_digits: u32,
     may_round: bool,
 ) -> Result<F, &'static str> {
-    let (number, float) = (number.trim_ascii(), parse::<F>(number).ok_or(NO_NUMBER)?);
+    let number = number.trim_ascii();
+    let float = parse::<F>(number).ok_or(NO_NUMBER)?;
     match float.into().is_finite() {
         false if number.iter().any(u8::is_ascii_digit) => Err(TOO_LARGE),
         true if !may_round
@@ -186,14 +193,17 @@ pub fn float<F: FromStr + LowerExp + Into<f64> + Copy>(
     }
 }
 
-/// Most long numbers are doubles that another program has printed.
+/// Whether `number` is the shortest printed form of `double`. This is a fast check for the usual
+/// long number, which another program printed from a double.
 fn is_printed_double(double: f64, number: &[u8]) -> bool {
     number.len() > plain::DOUBLE_DIGITS
         && significant(plain::printed(double, &mut Default::default())).eq(significant(number))
 }
 
+/// Returns the significant digits of a number, without leading and trailing zeros.
 fn significant(number: &[u8]) -> impl Iterator<Item = &u8> {
-    let (mantissa, counts) = (split(number).0, |byte: &u8| matches!(byte, b'1'..=b'9'));
+    let mantissa = split(number).0;
+    let counts = |byte: &u8| matches!(byte, b'1'..=b'9');
     let ends = mantissa
         .iter()
         .position(counts)
@@ -204,7 +214,8 @@ fn significant(number: &[u8]) -> impl Iterator<Item = &u8> {
         .filter(|byte| byte.is_ascii_digit())
 }
 
-/// Splits before the exponent's letter.
+/// Splits a number into its mantissa and its exponent. The exponent keeps its letter, and may be
+/// empty.
 #[inline]
 fn split(number: &[u8]) -> (&[u8], &[u8]) {
     number.split_at(

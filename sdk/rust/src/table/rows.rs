@@ -1,4 +1,4 @@
-//! Reads the fields of records, and hands them to the dialect in the order of the columns.
+//! Reads the fields of records, and passes them to the dialect in the order of the columns.
 
 use weir_formats::{csv, json};
 
@@ -14,7 +14,7 @@ const TOO_FEW: &str = "the row has fewer fields than the header";
 const UNNAMED: &str = "a column without a name has a value";
 const TOO_MANY: &str = "the row has more fields than the header";
 
-/// Converts the records of one batch, and reuses its buffers.
+/// Converts the records of one batch into rows, and reuses its buffers between records.
 pub struct Converter<'a, D: Dialect> {
     dialect: D,
     mapping: &'a Mapping<D::Type>,
@@ -23,12 +23,13 @@ pub struct Converter<'a, D: Dialect> {
     /// Whether the current record is a delete.
     is_delete: bool,
     schema: Option<&'a Schema>,
-    /// The use and the place of each field, if the batch has another CSV header than the mapping.
+    /// For each CSV field, what to do with it and the index of its column. Empty unless the batch
+    /// has a different CSV header than the mapping.
     own_header: Vec<(Use, Option<usize>)>,
 }
 
 impl<'a, D: Dialect> Converter<'a, D> {
-    /// Make one for each batch.
+    /// Creates a converter. Use a new one for each batch.
     pub fn new(dialect: D, mapping: &'a Mapping<D::Type>) -> Self {
         Self {
             dialect,
@@ -41,13 +42,14 @@ impl<'a, D: Dialect> Converter<'a, D> {
         }
     }
 
-    /// With the batch's schema, for `add_columns`.
+    /// Sets the batch's schema. With `add_columns`, the schema decides how a missing field is
+    /// handled.
     pub fn with_schema(self, schema: Option<&'a Schema>) -> Self {
         Self { schema, ..self }
     }
 
-    /// For a sink that has [asked for other CSV headers](schema::table::ask_for_headers). It fails
-    /// if the batch's does not fit.
+    /// Uses the current batch's CSV header, for a sink that has [asked for changing
+    /// headers](schema::table::ask_for_headers). Fails if that header does not fit the table.
     pub fn with_own_header(mut self) -> Result<Self, Error> {
         let header = self
             .mapping
@@ -60,7 +62,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
         Ok(self)
     }
 
-    /// Converts a batch, and keeps only its rejections.
+    /// Converts a batch as a dry run: discards the rows, and returns the rejections.
     pub fn rejections(mut self, batch: Batch<'a>) -> Result<Vec<Rejection>, Error> {
         let mut row = Vec::new();
         let rejection = |(index, record)| {
@@ -73,9 +75,11 @@ impl<'a, D: Dialect> Converter<'a, D> {
         Ok(batch.values()?.filter_map(rejection).collect())
     }
 
-    /// Appends one row, or nothing if it returns the reason for a rejection.
+    /// Appends the row for one record to `out`. An error is the reason for rejecting the record,
+    /// and then nothing is appended.
     pub fn append(&mut self, record: Option<&'a [u8]>, out: &mut Vec<u8>) -> Result<(), String> {
-        let (record, start) = (record.ok_or("the record is null")?, out.len());
+        let record = record.ok_or("the record is null")?;
+        let start = out.len();
         match &self.mapping.header {
             Some(header) if self.own_header.is_empty() => self.csv(header, record, out),
             Some(_) => self.csv_in_any_order(record, out),
@@ -110,16 +114,11 @@ impl<'a, D: Dialect> Converter<'a, D> {
     #[inline(never)]
     fn csv(&mut self, header: &[Use], row: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
         if let Some(Mark { field, index }) = &self.mapping.mark {
-            self.is_delete = is_delete(
-                field,
-                csv::fields(row)
-                    .nth(*index)
-                    .transpose()?
-                    .flatten()
-                    .as_deref(),
-            )?;
+            let marker = csv::fields(row).nth(*index).transpose()?.flatten();
+            self.is_delete = is_delete(field, marker.as_deref())?;
         }
-        let (mut fields, mut columns) = (csv::fields(row), self.mapping.written.iter());
+        let mut fields = csv::fields(row);
+        let mut columns = self.mapping.written.iter();
         for usage in header {
             let value = fields.next().ok_or(TOO_FEW)??;
             match usage {
@@ -149,13 +148,9 @@ impl<'a, D: Dialect> Converter<'a, D> {
             }
         }
         if let Some(Mark { field, .. }) = &mapping.mark {
-            self.is_delete = is_delete(
-                field,
-                mapping
-                    .places
-                    .get(field)
-                    .and_then(|place| cells.get(*place)?.as_ref()?.as_deref()),
-            )?;
+            let place = mapping.places.get(field);
+            let marker = place.and_then(|place| cells.get(*place)?.as_ref()?.as_deref());
+            self.is_delete = is_delete(field, marker)?;
         }
         for (to, cell) in mapping.written.iter().zip(cells) {
             match cell {
@@ -168,9 +163,13 @@ impl<'a, D: Dialect> Converter<'a, D> {
         fields.next().map_or(Ok(()), |_| Err(TOO_MANY.into()))
     }
 
+    /// Converts a JSON record with the full parser. This is the general path, which handles every
+    /// record and gives the reason for each rejection.
     #[inline(never)]
     pub(crate) fn json(&mut self, record: &'a [u8], out: &mut Vec<u8>) -> Result<(), String> {
-        let (mapping, mut next, mut unknown) = (self.mapping, 0, Vec::new());
+        let mapping = self.mapping;
+        let mut next = 0;
+        let mut unknown = Vec::new();
         self.fields.clear();
         self.fields.resize(mapping.written.len() + 1, None);
         for (name, written) in
@@ -199,14 +198,8 @@ impl<'a, D: Dialect> Converter<'a, D> {
             next = place + 1;
         }
         if let Some(Mark { field, index }) = &mapping.mark {
-            self.is_delete = is_delete(
-                field,
-                self.fields
-                    .get(*index)
-                    .copied()
-                    .flatten()
-                    .map(str::as_bytes),
-            )?;
+            let marker = self.fields.get(*index).copied().flatten();
+            self.is_delete = is_delete(field, marker.map(str::as_bytes))?;
         }
         for (name, written) in unknown {
             let place = mapping.other_place(&name, self.schema, |place| {
@@ -244,7 +237,8 @@ impl<'a, D: Dialect> Converter<'a, D> {
             })
     }
 
-    /// The value of a column whose field does not count as it is written.
+    /// Returns the value that replaces a field's own: `Unused` for the plain values of a delete,
+    /// and 0 or 1 for the delete marker. Returns `None` if the field is written as it is.
     #[inline(always)]
     fn replacement(&self, to: &Written<D::Type>) -> Option<Value<'static>> {
         match to.part {
@@ -282,7 +276,8 @@ impl<'a, D: Dialect> Converter<'a, D> {
     }
 }
 
-/// Hands on the value of valid JSON, such as an item of a list.
+/// Decodes `written`, which must be valid JSON such as an item of a list, and passes its value to
+/// `then`.
 #[inline]
 pub fn decode<E: From<&'static str>>(
     written: &str,

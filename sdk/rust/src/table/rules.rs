@@ -1,22 +1,22 @@
-//! Checks the keys against a table, and finds the meaning of each column.
+//! Checks the configuration keys against a table, and finds the role of each column.
 
 use super::changes::{Deletes, Part};
 use super::{Column, Fill, Keys, Mode};
 use crate::Error;
 use crate::error::refused;
 
-/// The keys, as they apply to one table.
+/// The configuration keys, resolved against the columns of one table.
 pub(super) struct Rules<'a> {
     pub(super) keys: &'a Keys,
     pub(super) relation: &'a str,
-    /// `key`, or the primary key in an upsert without one.
+    /// The key columns: the configured `key`, or the primary key in an upsert without `key`.
     pub(super) key: Vec<String>,
     pub(super) deletes: Option<Deletes>,
 }
 
 impl<'a> Rules<'a> {
-    /// `fields` has the field of each column. For a table that `may_grow`, keys can name later
-    /// columns.
+    /// Checks `keys` against a table. `fields` has the field for each of the `columns`. If the
+    /// table `may_grow`, then `columns`, `omit` and `round` may name columns that do not exist yet.
     pub(super) fn new<K>(
         keys: &'a Keys,
         relation: &'a str,
@@ -29,12 +29,10 @@ impl<'a> Rules<'a> {
                 .iter()
                 .any(|column| path.starts_with(&format!("{}.", column.name)))
         });
-        let mut named = keys
-            .columns
-            .keys()
-            .chain(&keys.omit)
-            .chain(rounded)
-            .filter(|_| !may_grow)
+        let must_exist = (!may_grow).then(|| keys.columns.keys().chain(&keys.omit).chain(rounded));
+        let mut named = must_exist
+            .into_iter()
+            .flatten()
             .chain(&keys.key)
             .chain(&keys.version);
         if let Some(name) = named.find(|name| columns.iter().all(|column| column.name != **name)) {
@@ -55,9 +53,9 @@ impl<'a> Rules<'a> {
                 None => Deletes::Hard,
             }
         });
-        deletes.iter().try_for_each(|deletes| {
-            super::changes::check_replay(keys.version.is_some(), *deletes != Deletes::Hard)
-        })?;
+        if let Some(deletes) = &deletes {
+            super::changes::check_replay(keys.version.is_some(), *deletes != Deletes::Hard)?;
+        }
         let rules = Self {
             keys,
             relation,
@@ -103,6 +101,8 @@ impl<'a> Rules<'a> {
         }
     }
 
+    /// Whether the sink writes this column. `may_have_field` is false if the CSV header lacks the
+    /// column's field.
     pub(super) fn is_written<K>(
         &self,
         Column {
@@ -113,10 +113,8 @@ impl<'a> Rules<'a> {
         }: &Column<K>,
         may_have_field: bool,
     ) -> Result<bool, Error> {
-        let (asked, omitted) = (
-            self.keys.asks_for(name) || self.part(name) != Part::Value,
-            self.keys.omit.contains(name),
-        );
+        let asked = self.keys.asks_for(name) || self.part(name) != Part::Value;
+        let omitted = self.keys.omit.contains(name);
         match fill {
             Fill::Generated if asked => Err(refused(format!(
                 "column {name:?} is generated; `columns`, `key` and `version` cannot use it"

@@ -1,10 +1,11 @@
-//! Finds the bad rows of a failed statement, and writes the others in their order.
+//! Bisects a failed statement to find its bad rows, and writes the other rows in their order.
 //!
-//! A row is rejected only if it fails alone, after all rows before it are settled. The server's
-//! line number is just a short cut: the server checks keys late, so an earlier row may be bad, too.
+//! A row is rejected only if it fails alone, after all rows before it are written or rejected. The
+//! line number in the server's error is only a hint: the server checks keys late, so an earlier row
+//! may be bad, too.
 //!
-//! Each bad row costs round trips. If a search meets its [`Deadline`], the sink notes that beside
-//! its labels, as for [`Gaps`](super::Gaps), and fails. The next writers then ask for [smaller
+//! Each bad row costs round trips. If a search reaches its [`Deadline`], the sink notes that in its
+//! table of labels, as for [`Gaps`](super::Gaps), and fails. The next writers then ask for [smaller
 //! batches](careful_ms).
 
 use std::ops::Range;
@@ -14,20 +15,21 @@ use crate::Error;
 use crate::error::unavailable;
 
 const TOO_SLOW: &str = "slow-search";
-/// A record costs up to two attempts of two round trips each. The rest is a margin.
+/// The round trips to allow for each bad record. It needs up to two attempts of two round trips
+/// each, and the rest is a margin.
 const TRIPS_PER_RECORD: u32 = 8;
 
-/// The time at which a call gives up its search.
+/// The time at which a call gives up its search for bad rows.
 #[derive(Clone, Copy)]
 pub struct Deadline(Instant);
 
 impl Deadline {
-    /// For a call that begins now.
+    /// Returns the deadline for a call that begins now: three quarters of the call's time `limit`.
     pub fn of_call(limit: Duration) -> Self {
         Self(Instant::now() + limit * 3 / 4)
     }
 
-    /// Call it before each attempt.
+    /// Fails with a retryable error if the deadline has passed. Call this before each attempt.
     pub fn check(self) -> Result<(), Error> {
         let why = "the server refuses too many rows for one call, so the epoch is written again \
                    in smaller batches";
@@ -38,14 +40,14 @@ impl Deadline {
         }
     }
 
-    /// Whether [`Deadline::check`] gave this error.
+    /// Whether `error` came from [`Deadline::check`].
     pub fn has_caused(error: &Error) -> bool {
         error.code == TOO_SLOW
     }
 }
 
-/// The milliseconds to allow for a bad record, after `usual_ms` were too few. `ping` makes one
-/// round trip.
+/// Returns the milliseconds to allow for each bad record, after a search with `usual_ms` ran out of
+/// time. `ping` must make one round trip to the server, which this function measures.
 pub fn careful_ms(
     usual_ms: u32,
     mut ping: impl FnMut() -> Result<(), Error>,
@@ -55,26 +57,32 @@ pub fn careful_ms(
     Ok(4 * usual_ms + (start.elapsed() / 2 * TRIPS_PER_RECORD).as_millis() as u32)
 }
 
-/// Why a statement was undone.
+/// The server's reason for refusing a statement, which it has rolled back.
 pub struct Refusal {
-    /// From 1. Foreign keys and skipped rows have none.
+    /// The number of the offending row in the statement, counted from 1. The server gives none for
+    /// a foreign key violation or a skipped row.
     pub line: Option<usize>,
-    /// The server's words.
+    /// The server's error message.
     pub reason: String,
 }
 
-/// `first` is the refusal of all `count` rows. `send` writes all of a range or nothing. Returns the
-/// bad rows with their reasons.
+/// Finds the bad rows among `count` rows, and writes the others. `first` is the refusal of the
+/// statement with all rows. `send` must write a range of rows atomically, or return the server's
+/// refusal. Returns the index and the reason of each bad row.
 pub fn search(
     count: usize,
     first: Refusal,
     mut send: impl FnMut(Range<usize>) -> Result<Option<Refusal>, Error>,
 ) -> Result<Vec<(usize, String)>, Error> {
-    let (mut bad, mut suspects) = (Vec::new(), 0..0);
-    let (mut sent, mut answer) = (0..count, Some(first));
-    // The good rows since the last bad one, and between the last two. They limit each attempt, so
-    // that the resent rows grow with the batch and not with its square.
-    let (mut run, mut last_run) = (0, 0);
+    let mut bad = Vec::new();
+    let mut suspects = 0..0;
+    let mut sent = 0..count;
+    let mut answer = Some(first);
+    // `run` counts the good rows since the last bad row, and `last_run` those between the last two
+    // bad rows. They limit the size of each attempt, so that the number of resent rows grows
+    // linearly with the batch, and not quadratically.
+    let mut run = 0;
+    let mut last_run = 0;
     loop {
         let next = match answer {
             None => {
@@ -83,7 +91,9 @@ pub fn search(
             }
             Some(Refusal { reason, .. }) if sent.len() == 1 => {
                 bad.push((sent.start, reason));
-                (suspects, last_run, run) = (0..0, run, 0);
+                suspects = 0..0;
+                last_run = run;
+                run = 0;
                 sent.end
             }
             Some(Refusal { line, .. }) => {
@@ -108,7 +118,8 @@ pub fn search(
 mod tests {
     use super::*;
 
-    /// Returns the number of rows that were sent.
+    /// Runs a search, asserts that exactly the bad rows are rejected, and returns the number of
+    /// rows sent.
     fn check(
         count: usize,
         is_bad: impl Fn(usize) -> bool,
@@ -123,11 +134,14 @@ mod tests {
         let Some(first) = refusal(0..count) else {
             return Ok(0);
         };
-        let (mut written, mut sent) = (Vec::new(), 0);
+        let mut written = Vec::new();
+        let mut sent = 0;
         let bad = search(count, first, |rows| {
             let answer = refusal(rows.clone());
             sent += rows.len();
-            written.extend(rows.filter(|_| answer.is_none()));
+            if answer.is_none() {
+                written.extend(rows);
+            }
             Ok(answer)
         })?;
         assert_eq!(

@@ -1,4 +1,4 @@
-//! The keys that name a database server and its login.
+//! The configuration keys for a database server's address and credentials.
 
 use std::net::Ipv6Addr;
 
@@ -39,8 +39,10 @@ pub struct Server<const PORT: u16> {
 }
 
 impl<const PORT: u16> Server<PORT> {
-    /// Sets the keys that the config leaves out from `url`. `parameter` gets each parameter of the
-    /// URL but `user` and `password`. Its error continues a sentence that begins with "`url`".
+    /// Fills the keys that the configuration leaves out from the connection URL in `url`.
+    ///
+    /// `parameter` is called with the name and value of each query parameter except `user` and
+    /// `password`. Its error must continue a sentence that begins with "`url`".
     pub fn apply_url(
         &mut self,
         product: &Product,
@@ -52,10 +54,9 @@ impl<const PORT: u16> Server<PORT> {
         let url = Url::parse(text.trim(), product, PORT, parameter)
             .map_err(|why| refused(format!("`url` {why}")))?;
         let port = (!url.port.is_empty()).then(|| url.port.parse()).transpose();
-        self.port =
-            self.port.or(port.map_err(|_| {
-                refused(format!("`url` has no valid port; {}", product.form(PORT)))
-            })?);
+        let port =
+            port.map_err(|_| refused(format!("`url` has no valid port; {}", product.form(PORT))))?;
+        self.port = self.port.or(port);
         for (key, value) in [
             (&mut self.host, url.host),
             (&mut self.user, url.user),
@@ -70,8 +71,9 @@ impl<const PORT: u16> Server<PORT> {
         Ok(())
     }
 
-    /// Checks these keys, and the other keys in `names`, which hold names of the product's objects.
-    /// The messages leave out the value, because it may be a URL with a password.
+    /// Validates `host`, `database` and `user`, and further names of database objects. Each item of
+    /// `names` is a configuration key and its value. The error messages leave out the value,
+    /// because it may be a URL with a password.
     pub fn check<'a>(
         &'a self,
         product: &Product,
@@ -116,7 +118,7 @@ impl<const PORT: u16> Server<PORT> {
                     "`{key}` takes only a name; put a connection URL into `url`"
                 )));
             }
-            // A server may cut a long name, and then find another object.
+            // A server may truncate a long name, and then find a different object.
             if !(1..=*most).contains(&name.len()) || name.contains('\0') {
                 return Err(refused(format!(
                     "`{key}` is not a name in {product}; write 1 to {most} bytes without NUL"
@@ -126,17 +128,18 @@ impl<const PORT: u16> Server<PORT> {
         Ok(())
     }
 
-    /// `port`, or its default.
+    /// Returns the configured port, or the default `PORT`.
     pub fn port(&self) -> u16 {
         self.port.unwrap_or(PORT)
     }
 
-    /// `tls`, or its default.
+    /// Whether connections use TLS. The default is false.
     pub fn tls(&self) -> bool {
         self.tls.unwrap_or_default()
     }
 
-    /// Call it when the server asks for the password.
+    /// Returns the password, or an error that asks the user to set one. Call this when the server
+    /// asks for a password.
     pub fn password(&self) -> Result<&[u8], Error> {
         self.password
             .as_deref()

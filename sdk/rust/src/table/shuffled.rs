@@ -1,22 +1,27 @@
-//! The second fast path: JSON whose fields come in any order, or are missing or ignored.
+//! The second fast path for JSON, after `in_order`: it handles records whose fields come in any
+//! order, are missing, or are ignored.
 
 use weir_formats::json::{self, quick};
 
 use super::{Dialect, Mapping, Value};
 use crate::schema::Schema;
 
-/// Buffers that all records of a batch use.
+/// The buffers of the fast path for fields in any order. All records of a batch reuse them.
 #[derive(Default)]
 pub(super) struct Shuffled<'a> {
-    /// For each column: its field as written, and whether that is plain.
+    /// For each column, its field's raw JSON, and whether that has no escapes. A missing field is
+    /// empty.
     fields: Vec<(&'a str, bool)>,
-    /// The same for the fields without a column of their name.
+    /// The fields that have no column of exactly their name: each name, with the raw JSON and
+    /// whether that has no escapes.
     others: Vec<(&'a [u8], (&'a str, bool))>,
+    /// A scratch buffer for unescaped strings.
     pub(super) text: Vec<u8>,
 }
 
 impl<'a> Shuffled<'a> {
-    /// False leaves the record to the full parser, and appends nothing.
+    /// Appends the values of a record. If this path cannot convert the record, it appends nothing
+    /// and returns false, and the caller must use the full parser.
     pub(super) fn append<D: Dialect>(
         &mut self,
         dialect: &D,
@@ -49,10 +54,12 @@ impl<'a> Shuffled<'a> {
         quick::members(
             json::utf8(record).ok()?,
             |name, written, is_plain| match mapping.names.get(name) {
-                Some(place) => std::mem::replace(self.fields.get_mut(place)?, (written, is_plain))
-                    .0
-                    .is_empty()
-                    .then_some(()),
+                Some(place) => {
+                    let slot = self.fields.get_mut(place)?;
+                    let (earlier, _) = std::mem::replace(slot, (written, is_plain));
+                    // The full parser reports a duplicate field.
+                    earlier.is_empty().then_some(())
+                }
                 None => {
                     self.others.push((name, (written, is_plain)));
                     Some(())
@@ -108,8 +115,9 @@ impl<'a> Shuffled<'a> {
     }
 }
 
-/// Decodes valid JSON, if need be into the buffer `text`. `None` leaves it to
-/// [`decode`](super::decode).
+/// Decodes the valid JSON value `written`. `is_plain` says that a string has no escapes; any other
+/// string is unescaped into `text`. Returns `None` if the caller must use [`decode`](super::decode)
+/// instead.
 #[inline(always)]
 pub(crate) fn value_of<'a>(
     written: &'a str,

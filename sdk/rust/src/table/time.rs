@@ -1,5 +1,6 @@
-//! Writes times in ISO 8601, and finds those that a column would change. Servers guess at
-//! `01/02/03`, read `today`, and drop the parts that a column lacks.
+//! Writes times in ISO 8601, and finds the times that a column would change. The sink cannot leave
+//! this to the server: servers guess at `01/02/03`, accept `today`, and silently drop the parts
+//! that a column lacks.
 
 use weir_formats::Number;
 use weir_formats::time::{Clock, Order, Parts, Problem, TimeZone, Unit, Zone};
@@ -34,31 +35,34 @@ const NO_ZONE: &str =
 const BAD_YEAR: &str = "in UTC, the time is outside the years 1 to 9999";
 const LEAP_SECOND: &str =
     "the column cannot keep a leap second; to cut it, put the column in `round`";
-/// The reason for a fraction of a second that is too long.
+/// The reason for rejecting a time whose seconds have more fractional digits than its column keeps.
 pub const ROUNDED: &str = "the time has more decimals than the column keeps, and would be \
                            rounded; to allow that, put the column in `round`";
 
-/// The parts that a column keeps, and the keys that apply to it.
+/// The format of a date or time column: the parts of a time that it keeps, and the configuration
+/// keys that apply to it.
 #[derive(Clone, Copy)]
 pub struct Shape {
-    /// Whether it keeps the day.
+    /// Whether the column keeps the date.
     pub date: bool,
-    /// Whether it keeps the time of day.
+    /// Whether the column keeps the time of day.
     pub clock: bool,
-    /// Whether it needs a zone. A value without one gets UTC, whatever the session's zone is.
+    /// Whether the column needs a time zone. A value without one gets UTC, whatever the session's
+    /// zone is.
     pub zone: bool,
-    /// The digits of a second's fraction, up to 9.
+    /// The number of fractional digits that the column keeps in its seconds, up to 9.
     pub decimals: usize,
-    /// Cut what the column cannot keep. Unlike rounding, that never changes the date.
+    /// Whether to truncate what the column cannot keep. Unlike rounding, truncation never changes
+    /// the date.
     pub round: bool,
-    /// The unit of numbers, which count from 1970.
+    /// The unit of a time that is written as a number since 1970.
     pub unit: Option<Unit>,
-    /// The order of dates such as `01/02/2024`.
+    /// The order of day and month in dates such as `01/02/2024`.
     pub order: Option<Order>,
 }
 
 impl Shape {
-    /// That of a column of the [model](super::model).
+    /// Returns the shape of a time column of the [table model](super::model).
     pub fn of(clock: schema::Clock, decimals: usize, round: bool, spelling: Spelling) -> Self {
         Self {
             date: clock != schema::Clock::TimeOfDay,
@@ -71,13 +75,14 @@ impl Shape {
         }
     }
 
-    /// Fails if the column would change the time.
+    /// Fails if the value is not a time, or if the column would change it.
     pub fn check(self, value: &[u8]) -> Result<(), &'static str> {
         self.keep(value).map(drop)
     }
 
-    /// Appends the time, or nothing if it returns the reason for a rejection. The server must still
-    /// check the ranges of its numbers.
+    /// Appends the time in ISO 8601. An error is the reason for rejecting the record, and then
+    /// nothing is appended. The server must still check the ranges of the month, the day and the
+    /// other numbers.
     #[inline]
     pub fn write(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
         match self.exact(value) {
@@ -118,13 +123,13 @@ impl Shape {
         Ok(())
     }
 
-    /// The days since 1970, for a column that keeps only the date.
+    /// Converts a value to days since 1970, for a column that keeps only the date.
     pub fn days(self, value: &[u8]) -> Result<i32, &'static str> {
         Ok(self.keep(value)?.date.ok_or(BAD_DATE)?.to_epoch_days())
     }
 
-    /// The microseconds since 1970 UTC, for a column that keeps date, clock and zone. `zone` counts
-    /// if the value names none.
+    /// Converts a value to microseconds since 1970 UTC, for a column that keeps the date, the time
+    /// of day and the zone. A value without a time zone is read in `zone`.
     pub fn micros(self, value: &[u8], zone: &TimeZone) -> Result<i64, &'static str> {
         let parts = self.keep(value)?;
         let ms = parts.ms(Zone::default()).ok_or(BAD_DATE)?;
@@ -139,7 +144,8 @@ impl Shape {
                 .map_or(0, |clock| i64::from(clock.nanos / 1000 % 1000)))
     }
 
-    /// The microseconds since midnight, for a column that keeps only the clock.
+    /// Converts a value to microseconds since midnight, for a column that keeps only the time of
+    /// day.
     pub fn micros_of_day(self, value: &[u8]) -> Result<i64, &'static str> {
         let Clock {
             hour,
@@ -151,14 +157,16 @@ impl Shape {
         Ok(i64::from((hour * 60 + minute) * 60 + second) * 1_000_000 + i64::from(nanos / 1000))
     }
 
-    /// The fast path, for ISO 8601 that fits the column. Returns the text to keep, and what to add.
+    /// The fast path for an ISO 8601 value that fits the column. Returns the text to keep and a
+    /// suffix to add, or `None` if the value needs the full parser.
     #[inline]
     fn exact(self, value: &[u8]) -> Option<(&[u8], &'static str)> {
-        let clock = match if self.date {
+        let after_date = if self.date {
             skip(value, b"9999-99-99")?
         } else {
             value
-        } {
+        };
+        let clock = match after_date {
             [] if self.date => return Some((value, if self.zone { "T00:00Z" } else { "" })),
             [b'T' | b't' | b' ', clock @ ..] if self.date && self.clock => clock,
             _ if self.date => return None,
@@ -189,7 +197,8 @@ impl Shape {
         }
     }
 
-    /// Reads any spelling, and returns the parts that the column keeps.
+    /// Parses a time in any spelling, and returns the parts that the column keeps. A column that
+    /// needs a zone gets UTC if the value has none.
     fn read(self, value: &[u8]) -> Result<Parts, &'static str> {
         self.keep(value).map(|parts| Parts {
             zone: self.zone.then(|| parts.zone.unwrap_or_default()),
@@ -197,7 +206,8 @@ impl Shape {
         })
     }
 
-    /// Like `read`, with the zone as it was written.
+    /// Parses a time in any spelling, and returns the parts that the column keeps, with the zone as
+    /// it was written. Fails if the column would change the time.
     fn keep(self, value: &[u8]) -> Result<Parts, &'static str> {
         let value = without_zone_of_day(value);
         let is_number = self.date && Number::parse(value.trim_ascii()).is_some();
@@ -212,7 +222,8 @@ impl Shape {
             Some(parts) => parts,
             None => return Err(self.why_unreadable(value)),
         };
-        let (clock, zone) = (clock.unwrap_or_default(), written.unwrap_or_default());
+        let clock = clock.unwrap_or_default();
+        let zone = written.unwrap_or_default();
         let nanos = if clock.second > 59 {
             999_999_999
         } else {
@@ -225,28 +236,28 @@ impl Shape {
             is_cut: false,
             ..clock
         };
-        match () {
-            () if !self.clock
-                && !self.round
-                && (clock != Clock::default() || zone.minutes != 0) =>
-            {
-                Err(NO_CLOCK)
-            }
-            () if self.clock && !self.zone && zone.minutes != 0 => Err(NO_ZONE),
-            () if kept != clock && !self.round => Err(if clock.second > 59 {
+        if !self.clock && !self.round && (clock != Clock::default() || zone.minutes != 0) {
+            return Err(NO_CLOCK);
+        }
+        if self.clock && !self.zone && zone.minutes != 0 {
+            return Err(NO_ZONE);
+        }
+        if kept != clock && !self.round {
+            return Err(if clock.second > 59 {
                 LEAP_SECOND
             } else {
                 ROUNDED
-            }),
-            () => Ok(Parts {
-                date,
-                clock: self.clock.then_some(kept),
-                zone: written,
-            }),
+            });
         }
+        Ok(Parts {
+            date,
+            clock: self.clock.then_some(kept),
+            zone: written,
+        })
     }
 
-    /// Reads a count since 1970. One that is in a coarser unit lands in that year.
+    /// Parses a number of `time_unit`s since 1970. A result within 60 days of 1970-01-01 suggests
+    /// that the number has a coarser unit, and causes a warning or a rejection.
     fn count(self, value: &[u8]) -> Result<Parts, &'static str> {
         thread_local!(static HAS_WARNED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
         const DAYS_OF_DOUBT: i32 = 60;
@@ -290,7 +301,8 @@ impl Shape {
     }
 }
 
-/// Debezium's mode `isostring` writes a day as `2024-02-29Z`.
+/// Removes the `Z` from a date such as `2024-02-29Z`, which Debezium's mode `isostring` writes. Any
+/// other value is returned unchanged.
 pub fn without_zone_of_day(value: &[u8]) -> &[u8] {
     value
         .strip_suffix(b"Z")
@@ -298,8 +310,8 @@ pub fn without_zone_of_day(value: &[u8]) -> &[u8] {
         .unwrap_or(value)
 }
 
-/// Whether it is PostgreSQL's infinity, also as the far year that Debezium makes of it. Returns
-/// PostgreSQL's word.
+/// Returns `infinity` or `-infinity` if the value is PostgreSQL's infinite time, either as that
+/// word or as the distant year that Debezium turns it into.
 pub fn infinity(value: &[u8]) -> Option<&'static str> {
     let (word, size) = match value {
         [b'-', size @ ..] => ("-infinity", size),
@@ -310,10 +322,12 @@ pub fn infinity(value: &[u8]) -> Option<&'static str> {
             .iter()
             .any(|day| size.starts_with(day.as_bytes()))
     };
-    (size.eq_ignore_ascii_case(b"infinity") || size.len() < value.len() && is_far()).then_some(word)
+    let has_sign = size.len() < value.len();
+    (size.eq_ignore_ascii_case(b"infinity") || (has_sign && is_far())).then_some(word)
 }
 
-/// Skips the digits behind a point. `None` if the value needs more than `decimals` of them.
+/// Skips the fractional digits at the start of `text`, and returns the rest. Returns `None` if a
+/// digit after the first `decimals` is not zero.
 #[inline]
 pub fn skip_fraction(text: &[u8], decimals: usize) -> Option<&[u8]> {
     let (digits, rest) =
@@ -325,7 +339,8 @@ pub fn skip_fraction(text: &[u8], decimals: usize) -> Option<&[u8]> {
         .then_some(rest)
 }
 
-/// Skips a prefix of that form. A digit in the form stands for any digit up to it.
+/// Skips a prefix of `text` that matches `form`, and returns the rest. A digit in `form` matches
+/// any digit up to itself, so `59` matches a minute.
 #[inline(always)]
 fn skip<'a>(text: &'a [u8], form: &[u8]) -> Option<&'a [u8]> {
     let (start, rest) = text.split_at_checked(form.len())?;

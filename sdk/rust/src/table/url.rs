@@ -1,15 +1,15 @@
-//! Splits a connection URL. No message shows a part of it, because a password with a special
-//! character can end up in any part.
+//! Parses a database connection URL. No error message shows any part of the URL, because a password
+//! with a special character can end up in any part.
 
 use percent_encoding::percent_decode_str;
 
-/// What sets one kind of server apart in URLs and names.
+/// A database product, such as PostgreSQL, with its rules for connection URLs and names.
 pub struct Product {
-    /// For messages, such as `PostgreSQL`.
+    /// The product's name in messages, such as `PostgreSQL`.
     pub name: &'static str,
-    /// The schemes of its URLs. Messages show the first.
+    /// The URL schemes that the product accepts. Messages show the first.
     pub schemes: &'static [&'static str],
-    /// The longest name of a database, a user or a table.
+    /// The maximum length of the name of a database, a user or a table, in bytes.
     pub max_name_bytes: usize,
 }
 
@@ -23,15 +23,20 @@ impl Product {
     }
 }
 
-/// The decoded parts of a URL. An empty one is not given.
+/// The percent-decoded parts of a connection URL. A part that the URL lacks is empty or `None`.
 #[derive(Default)]
-#[expect(missing_docs, reason = "each part has the name of its key")]
 pub struct Url {
+    /// The server's name or address, without the brackets of an IPv6 address.
     pub host: String,
+    /// The server's port, not yet parsed.
     pub port: String,
+    /// The database, from the URL's path.
     pub database: String,
+    /// The user name, from before the `@` or from the parameter `user`.
     pub user: String,
+    /// The password, from before the `@` or from the parameter `password`.
     pub password: Option<String>,
+    /// Whether to use TLS. The sink sets this from its product's own URL parameters.
     pub tls: Option<bool>,
 }
 
@@ -52,19 +57,18 @@ impl Url {
         let decode = |part: &str| {
             String::from_utf8(percent_decode_str(part).collect()).map_err(|_| malformed())
         };
-        // JDBC puts its name before the scheme, and SQLAlchemy a driver's name behind it.
+        // JDBC puts `jdbc:` before the scheme, and SQLAlchemy puts `+driver` after it.
         let (scheme, rest) = text
             .strip_prefix("jdbc:")
             .unwrap_or(text)
             .split_once("://")
             .ok_or_else(malformed)?;
         let (authority, rest) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-        if !scheme
+        let is_known_scheme = scheme
             .split('+')
             .next()
-            .is_some_and(|scheme| product.schemes.contains(&scheme))
-            || rest.contains('@')
-        {
+            .is_some_and(|scheme| product.schemes.contains(&scheme));
+        if !is_known_scheme || rest.contains('@') {
             return Err(malformed());
         }
         let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
@@ -82,10 +86,8 @@ impl Url {
             Some((address, port)) => (address, port.strip_prefix(':').unwrap_or(port)),
             None => server.split_once(':').unwrap_or((server, "")),
         };
-        let (database, password) = (
-            decode(path.strip_prefix('/').unwrap_or(path))?,
-            password.map(decode).transpose()?,
-        );
+        let database = decode(path.strip_prefix('/').unwrap_or(path))?;
+        let password = password.map(decode).transpose()?;
         let mut url = Self {
             host: decode(host)?,
             port: port.into(),

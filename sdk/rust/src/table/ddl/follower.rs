@@ -1,47 +1,55 @@
-//! A [`Keeper`] for a sink that reads its batches as they come.
+//! The deprecated [`Follower`], which adapts a [`Keeper`] to a sink that knows its columns only by
+//! their SQL type names, and writes its batches unchanged.
 
 use super::{Keys, Rules, Statement};
 use crate::schema::{self, Clock, Schema, Type};
 use crate::table::model::{Change, Column, Domain, Keeper, Options, Scalar, Table, Target};
 use crate::{Batch, Error, Setup};
 
-/// A column as the table has it, or as a statement declares it.
+/// A column for a [`Follower`], as the table has it or as a statement declares it.
 #[derive(Clone, Debug)]
 pub struct Definition {
-    /// Without quotes.
+    /// The column's name, without quotes.
     pub name: String,
-    /// Its type in SQL.
+    /// The column's type in SQL.
     pub kind: String,
-    /// Whether it refuses NULL.
+    /// Whether the column is `NOT NULL`.
     pub not_null: bool,
-    /// Whether it is part of the key.
+    /// Whether the column is part of the table's key.
     pub is_key: bool,
 }
 
-/// The statements of one database, for one table. Each name in them must be quoted.
+/// The DDL dialect of a database for a [`Follower`], for one table. An implementation must quote
+/// each name in a statement.
 pub trait Syntax {
-    /// The most bytes in a column's name.
+    /// The maximum length of a column's name, in bytes.
     fn max_name_bytes(&self) -> usize;
 
-    /// The column for a type. `key_columns` is 0 unless it is one of the key's.
+    /// Returns the SQL type of the column for a field of the type `kind`. `key_columns` is the
+    /// number of key columns if this column is one of them, and otherwise 0.
     fn kind(&self, kind: &Type, key_columns: usize) -> String;
 
-    /// `CREATE TABLE`.
+    /// Returns the `CREATE TABLE` statement for these columns.
     fn create(&self, columns: &[Definition]) -> Result<String, Error>;
 
-    /// `ALTER TABLE`, with new columns.
+    /// Returns the `ALTER TABLE` statement that adds these columns.
     fn add(&self, columns: &[Definition]) -> String;
 
-    /// `ALTER TABLE`, with a column's new type or nullability. Weir only prints it.
+    /// Returns the `ALTER TABLE` statement that changes a column's type or nullability. Weir only
+    /// prints this statement for the user, and never runs it.
     fn change(&self, old: &Definition, new: &Definition) -> String;
 }
 
-/// Keeps one table in step with the records' types. In `begin`, a sink runs the statement of
-/// [`Follower::plan`] before it takes any lock. In `invoke`, it calls [`Follower::check`].
+/// An older schema manager, which keeps one table in step with the records' types. New sinks use a
+/// [`Keeper`].
+///
+/// In `begin`, a sink runs the statement from [`Follower::plan`] before it takes any lock. In
+/// `invoke`, it calls [`Follower::check`].
 pub struct Follower(Keeper);
 
 impl Follower {
-    /// Call it in `open`, in every role. `None` unless one of the keys is set.
+    /// Creates the follower, or returns `None` if neither `create` nor `add_columns` is set. Call
+    /// this in `open`, in every role.
     pub fn new(
         keys: Keys,
         rules: Rules,
@@ -57,8 +65,8 @@ impl Follower {
         })
     }
 
-    /// Takes the table's columns, or none if it does not exist. In `begin`, the last call has those
-    /// of the transaction.
+    /// Records the table's current columns, or no columns if the table does not exist. In `begin`,
+    /// the last call must pass the columns that the transaction will write to.
     pub fn see(&mut self, table: Vec<Definition>) {
         let key = table
             .iter()
@@ -77,27 +85,30 @@ impl Follower {
         });
     }
 
-    /// See [`Keeper::open`].
+    /// Checks the table when the sink opens, like [`Keeper::open`]. Returns false if the table may
+    /// still be created or altered.
     pub fn open(&self, setup: &Setup) -> Result<bool, Error> {
         self.0.open(setup, &schema::all_in_hand())
     }
 
-    /// Whether `begin` needs no new look at the table.
+    /// Whether the known table fits the current schemas, so that `begin` need not read it again.
     pub fn is_ready(&self) -> bool {
         self.0.is_ready(&schema::all_in_hand())
     }
 
-    /// What the schemas in hand need.
+    /// Returns the DDL statement that the current schemas need, or `None` if the table fits them.
     pub fn plan(&self) -> Result<Option<Statement>, Error> {
         self.0.plan(&schema::all_in_hand())
     }
 
-    /// Fails if the table must change first. The batch has its ends.
+    /// Fails if the table must change before this batch is written. The batch must include the end
+    /// offsets of its records.
     pub fn check(&mut self, schema: Option<&Schema>, batch: Batch<'_>) -> Result<(), Error> {
         self.0.pass(schema, batch, |_| Ok(Vec::new())).map(drop)
     }
 }
 
+/// Implements [`Target`] with the statements of a [`Syntax`].
 struct BySyntax<S>(S);
 
 impl<S: Syntax> Target for BySyntax<S> {
@@ -148,7 +159,8 @@ fn definition(
     }
 }
 
-/// Knows the usual names of SQL's types.
+/// Builds a column of the table model from a common SQL type name. An unknown name gives
+/// [`Scalar::Other`].
 fn column(name: &str, sql: &str) -> Column {
     if let Some(item) = sql.strip_suffix("[]") {
         return Column::new(name, sql, Domain::List(column("element", item).into()));

@@ -1,4 +1,4 @@
-//! Says whether a column holds a value as it is.
+//! Checks whether a column can store a value without changing it.
 
 use std::fmt;
 
@@ -17,44 +17,48 @@ const NO_PART: &str =
     "the struct or the tuple lacks this field; add it, or set `unknown_fields: ignore`";
 const NO_NUMERAL: &str = "the text would lose a leading zero, a sign or a space as a number";
 
+/// The result of checking one value. The error is the reason why the value does not fit.
 type Checked = Result<(), &'static str>;
 
-/// A sink's own rule for the text of a single value. It gets the shared rule's result.
+/// A sink's own check of a value that is not nested. The function receives the column's type, the
+/// value's text and the result of the shared check, and returns the final result.
 pub type Special = fn(Scalar, &[u8], Checked) -> Checked;
 
-/// How records write numbers and times. These are the sink's keys of the same names.
+/// How records write numbers and times, as the sink's configuration says.
 #[derive(Clone, Copy, Debug, Default)]
-#[expect(missing_docs, reason = "the keys describe them")]
 pub struct Spelling {
+    /// The key `time_unit`: the unit of a number in a date or timestamp column.
     pub time_unit: Option<Unit>,
+    /// The key `date_order`: whether the day or the month comes first in `01/02/2024`.
     pub date_order: Option<Order>,
+    /// The key `decimal_mark`: the decimal separator of numbers that are written as text.
     pub decimal_mark: Option<DecimalMark>,
 }
 
-/// The rules for the values of one sink.
+/// Checks values against columns, with the settings of one sink.
 #[derive(Clone, Copy, Default)]
 pub struct Checker<'a> {
-    /// How to read text.
+    /// How the records write numbers and times.
     pub spelling: Spelling,
-    /// The columns, and the paths into them, whose values may be rounded.
+    /// The columns whose values may be rounded. A path such as `items.price` names a nested field.
     pub round: &'a [String],
-    /// Whether the column stands for a declared type. A real one also takes what only its server
-    /// can read.
+    /// Whether the checked column stands for a type that the user declared. If false, it is a real
+    /// column, and also accepts spellings that only its server can read.
     pub is_declared: bool,
-    /// Whether a column or a part that refuses null does so here.
+    /// Whether to reject null in a `NOT NULL` column or nested field.
     pub checks_nulls: bool,
-    /// Whether a struct refuses fields that it lacks.
+    /// Whether to reject an object with a field that the column's struct does not have.
     pub checks_fields: bool,
-    /// It has the last word.
+    /// The sink's own check, which can overrule the shared check of each value that is not nested.
     pub special: Option<Special>,
 }
 
-/// Why a value does not fit.
+/// Describes why a value does not fit its column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// The column, and the fields inside it, such as `items.price`.
+    /// The column's name, followed by the path of the nested field, such as `items.price`.
     pub path: String,
-    /// The reason.
+    /// The reason why the value does not fit, worded for the user.
     pub why: &'static str,
 }
 
@@ -64,16 +68,20 @@ impl fmt::Display for Fault {
     }
 }
 
-/// A name, and the path around it.
+/// The path of a column or nested field, as a linked list on the stack. It becomes a string only
+/// for a fault, or to look it up in `round`.
 #[derive(Clone, Copy)]
-struct Path<'a>(&'a str, Option<&'a Path<'a>>);
+struct Path<'a> {
+    name: &'a str,
+    parent: Option<&'a Path<'a>>,
+}
 
 impl Path<'_> {
     fn text(self) -> String {
-        self.1.map_or_else(
-            || self.0.to_owned(),
-            |outer| format!("{}.{}", outer.text(), self.0),
-        )
+        match self.parent {
+            Some(parent) => format!("{}.{}", parent.text(), self.name),
+            None => self.name.to_owned(),
+        }
     }
 
     fn fault(self, why: &'static str) -> Fault {
@@ -85,9 +93,14 @@ impl Path<'_> {
 }
 
 impl Checker<'_> {
-    /// Text may hold the JSON of a nested value, as in CSV.
+    /// Checks that `column` can store `value` without changing it. For a nested column, a text
+    /// value may hold JSON, as a CSV field does.
     pub fn check(&self, column: &Column, value: &Value<'_>) -> Result<(), Fault> {
-        self.at(Path(&column.name, None), column, value)
+        let path = Path {
+            name: &column.name,
+            parent: None,
+        };
+        self.at(path, column, value)
     }
 
     fn at(&self, path: Path<'_>, column: &Column, value: &Value<'_>) -> Result<(), Fault> {
@@ -158,28 +171,36 @@ impl Checker<'_> {
             .filter(|part| self.checks_nulls && part.not_null)
             .collect();
         for (index, (name, written)) in members.enumerate() {
-            let path = Path(name.as_ref(), Some(&outer));
-            // Fields usually come in the order of the parts.
-            match parts
-                .get(index)
-                .into_iter()
-                .chain(parts)
-                .find(|part| part.name == path.0)
-            {
+            let path = Path {
+                name: name.as_ref(),
+                parent: Some(&outer),
+            };
+            // A record's fields usually come in the order of the struct, so try that position
+            // first.
+            let mut candidates = parts.get(index).into_iter().chain(parts);
+            match candidates.find(|part| part.name == path.name) {
                 Some(part) => self.part(path, part, written)?,
                 None => require(!self.checks_fields, NO_PART).map_err(|why| path.fault(why))?,
             }
-            absent.retain(|part| part.name != path.0);
+            absent.retain(|part| part.name != path.name);
         }
-        absent.first().map_or(Ok(()), |part| {
-            Err(Path(&part.name, Some(&outer)).fault(NO_NULL))
-        })
+        match absent.first() {
+            Some(part) => {
+                let path = Path {
+                    name: &part.name,
+                    parent: Some(&outer),
+                };
+                Err(path.fault(NO_NULL))
+            }
+            None => Ok(()),
+        }
     }
 
+    /// Whether `round` names this path, or a column or field that encloses it.
     fn may_round(&self, path: Path<'_>) -> bool {
         !self.round.is_empty()
             && (self.round.contains(&path.text())
-                || path.1.is_some_and(|outer| self.may_round(*outer)))
+                || path.parent.is_some_and(|parent| self.may_round(*parent)))
     }
 
     fn single(&self, scalar: Scalar, value: &Value<'_>, text: &[u8], round: bool) -> Checked {
@@ -218,7 +239,7 @@ impl Checker<'_> {
     }
 
     fn number(&self, scalar: Scalar, text: &[u8], round: bool) -> Checked {
-        let is_word = || {
+        let is_nan_or_infinity = || {
             !self.is_declared
                 && number::float::<f64>(text, 0, true).is_ok_and(|float| !float.is_finite())
         };
@@ -227,7 +248,7 @@ impl Checker<'_> {
                 let fits =
                     number::units(text, 0, round).is_ok_and(|integer| range.contains(&integer));
                 require(
-                    fits || !self.is_declared && boolean(text).is_some(),
+                    fits || (!self.is_declared && boolean(text).is_some()),
                     NO_INTEGER,
                 )
             }
@@ -245,7 +266,7 @@ impl Checker<'_> {
                 }
             }
             _ => require(
-                Number::parse(text).is_some() || is_word(),
+                Number::parse(text).is_some() || is_nan_or_infinity(),
                 number::NO_NUMBER,
             ),
         }
@@ -253,15 +274,17 @@ impl Checker<'_> {
 
     fn time(&self, clock: Clock, decimals: usize, text: &[u8], round: bool) -> Checked {
         // Some servers keep durations in a column for the time of day.
-        if time::infinity(text).is_some()
-            || clock == Clock::TimeOfDay
+        let may_be_duration = || {
+            clock == Clock::TimeOfDay
                 && !self.is_declared
                 && text.contains(&b':')
                 && !text.contains(&b'.')
-        {
+        };
+        if time::infinity(text).is_some() || may_be_duration() {
             return Ok(());
         }
-        // A column may keep more than a declared type promises.
+        // A real column may keep more fractional digits than a declared type promises, so a
+        // declared type accepts all nine.
         let decimals = if self.is_declared { 9 } else { decimals };
         Shape::of(clock, decimals, round, self.spelling).check(text)
     }
@@ -271,16 +294,18 @@ fn require(holds: bool, why: &'static str) -> Checked {
     if holds { Ok(()) } else { Err(why) }
 }
 
+/// Whether text can be stored as a number without losing a leading zero, a plus sign or a space.
 fn is_numeral(text: &[u8]) -> bool {
     let size = text.strip_prefix(b"-").unwrap_or(text);
-    // Codes look like `12E3`, and numbers like `1.2E3` or `1E+3`.
+    // Text like `12E3` is probably a product code. Real numbers look like `1.2E3` or `1E+3`.
     let is_code = size.iter().all(u8::is_ascii_alphanumeric)
         && size.iter().any(u8::is_ascii_alphabetic)
         && Number::parse(size).is_some();
     !matches!(size, [b'+', ..] | [b'0', b'0'..=b'9', ..]) && text.trim_ascii() == text && !is_code
 }
 
-/// Reads a boolean. `t` and `f` are how PostgreSQL exports them.
+/// Parses `true`, `false`, `t` and `f` in any case, and `1` and `0`. PostgreSQL exports booleans as
+/// `t` and `f`.
 #[inline]
 pub fn boolean(text: &[u8]) -> Option<bool> {
     match text.trim_ascii() {
@@ -291,7 +316,7 @@ pub fn boolean(text: &[u8]) -> Option<bool> {
     }
 }
 
-/// Reads a UUID in either case, with or without hyphens and braces.
+/// Parses a UUID in upper or lower case, with or without hyphens and braces.
 pub fn uuid(text: &[u8]) -> Option<[u8; 16]> {
     let ([b'{', text @ .., b'}'] | text) = text;
     let digits: Vec<_> = text.iter().copied().filter(|byte| *byte != b'-').collect();

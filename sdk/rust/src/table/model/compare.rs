@@ -1,7 +1,7 @@
-//! Compares a schema with a table. It does no I/O, and logs nothing.
+//! Compares a schema with a table. This module does no I/O, and logs nothing.
 //!
-//! `new` defines new tables and columns, `key` compares the keys, and `types` each field with its
-//! column.
+//! The submodule `new` defines new tables and columns, `key` compares the records' key with the
+//! table's key, and `types` compares each field's type with its column.
 
 mod key;
 mod new;
@@ -15,45 +15,46 @@ use crate::schema::{self, Schema, Type};
 use crate::table::Unknown;
 use crate::table::bytes::Spelling;
 
-/// What must happen before records of a schema are written.
+/// What must happen to a table before records of a schema can be written to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Answer {
-    /// Nothing.
+    /// The table can take the records as it is.
     #[default]
     Fits,
-    /// The table is made.
+    /// The table does not exist, and must be created with this definition.
     Create(Table),
-    /// The table changes.
+    /// The table must be altered.
     Change {
-        /// New columns.
+        /// The columns to add.
         add: Vec<Change>,
-        /// Wider ones.
+        /// The columns that get a wider type, or become nullable.
         widen: Vec<Change>,
     },
-    /// The pipeline stops with this message, which has the remedy.
+    /// The pipeline must stop with this message, which tells the user how to fix the mismatch.
     Stop(String),
 }
 
-/// The result of [`compare`].
+/// The result of comparing a schema with a table. [`compare()`] returns it.
 #[derive(Default)]
 pub struct Comparison {
-    /// What must happen first.
+    /// What must happen to the table before the records are written.
     pub answer: Answer,
-    /// A warning for each difference that remains.
+    /// A warning for each difference between the schema and the table that will remain.
     pub differences: Vec<String>,
-    /// The fields whose values need a look.
+    /// A rule for each field whose values must be checked or rewritten.
     pub(super) watches: Vec<Watch>,
 }
 
-/// A field, and its column if the table has one.
+/// A field of the schema, and the column that it fills if the table has one.
 #[derive(Clone, Copy)]
 struct Pair<'a> {
     field: &'a schema::Column,
-    /// That of its present or its future column.
+    /// The name of the field's column, or the name that the column will get when it is added.
     name: &'a str,
     column: Option<&'a Column>,
 }
 
+/// The inputs of one comparison, and the changes and warnings that it has collected so far.
 struct Comparer<'a> {
     schema: &'a Schema,
     table: &'a Table,
@@ -65,8 +66,8 @@ struct Comparer<'a> {
     differences: Vec<String>,
 }
 
-/// Compares names, types, the key and its order, and required fields. A table without columns does
-/// not exist.
+/// Compares a schema with a table: the names, the types, the key and its order, and the required
+/// fields. A table without columns stands for a table that does not exist.
 pub fn compare(
     schema: &Schema,
     table: &Table,
@@ -102,6 +103,8 @@ pub fn compare(
     }
 }
 
+/// Finds the column for each field of the schema, taking `columns`, `omit` and renames into
+/// account.
 fn pair<'a>(schema: &'a Schema, table: &'a Table, options: &'a Options) -> Vec<Pair<'a>> {
     let (names, fields): (Vec<_>, Vec<_>) = options.fields(schema).into_iter().unzip();
     let renamed = &options.keys.renamed;
@@ -113,30 +116,26 @@ fn pair<'a>(schema: &'a Schema, table: &'a Table, options: &'a Options) -> Vec<P
     let matcher = Matcher::new(columns.iter().map(|column| &*column.name))
         .with_renamed(&table.renamed)
         .with_renamed(renamed);
-    let pair = |((place, name), field): ((Option<usize>, &&'a str), _)| {
-        let column = place.and_then(|place| columns.get(place).copied());
-        let new_name = renamed
-            .get(*name)
-            .filter(|new| !names.contains(&new.as_str()));
-        Pair {
+    let indexes = matcher.pair(&names);
+    let mut pairs = Vec::with_capacity(names.len());
+    for ((index, &name), field) in indexes.into_iter().zip(&names).zip(fields) {
+        let column = index.and_then(|index| columns.get(index).copied());
+        let name = match (column, renamed.get(name)) {
+            (Some(column), _) => column.name.as_str(),
+            (None, Some(new_name)) if !names.contains(&new_name.as_str()) => new_name.as_str(),
+            (None, _) => name,
+        };
+        pairs.push(Pair {
             field,
-            name: column
-                .map(|column| &column.name)
-                .or(new_name)
-                .map_or(*name, String::as_str),
+            name,
             column,
-        }
-    };
-    matcher
-        .pair(&names)
-        .into_iter()
-        .zip(&names)
-        .zip(fields)
-        .map(pair)
-        .collect()
+        });
+    }
+    pairs
 }
 
 impl Comparer<'_> {
+    /// Decides what must happen to the table. An error is the message that stops the pipeline.
     fn answer(&mut self) -> Result<Answer, String> {
         if self.table.columns.is_empty() {
             return if self.options.ddl.create {
@@ -170,6 +169,7 @@ impl Comparer<'_> {
             .map(|pair| pair.field)
     }
 
+    /// For a sink that needs exact names, fails if a field's name is only similar to its column's.
     fn check_names(&self) -> Result<(), String> {
         let Options {
             needs_exact_names,
@@ -193,16 +193,16 @@ impl Comparer<'_> {
         }
     }
 
-    /// Hexadecimal digits are often valid base64, too.
+    /// Fails if the sink is configured to decode another encoding than a binary field has. The
+    /// mistake would otherwise go unnoticed, because hexadecimal digits are often valid base64,
+    /// too.
     fn check_bytes(&self) -> Result<(), String> {
-        let Some((key, given)) = self
-            .options
-            .rules
-            .bytes
-            .filter(|_| self.options.ddl.are_set())
-        else {
+        let Some((key, given)) = self.options.rules.bytes else {
             return Ok(());
         };
+        if !self.options.ddl.are_set() {
+            return Ok(());
+        }
         for (kind, due, word) in [
             (Type::Bytes, Spelling::Base64, "base64"),
             (Type::HexBytes, Spelling::Hex, "hex"),
@@ -223,7 +223,9 @@ impl Comparer<'_> {
         Ok(())
     }
 
-    /// Looks at the columns without a field.
+    /// Handles the columns that no field of the schema fills. Each gets a warning. A `NOT NULL`
+    /// column without a default is made nullable if that is allowed, and otherwise stops the
+    /// pipeline.
     fn compare_unfilled(&mut self) -> Result<(), String> {
         let Options {
             rules,
@@ -232,14 +234,17 @@ impl Comparer<'_> {
             header,
             ..
         } = self.options;
-        // Declared types need not name each field.
-        let is_own = |field: &schema::Column| {
+        // The user's declared types need not list every field, so only a schema from the source
+        // proves that a field is missing.
+        let is_typed_by_source = |field: &schema::Column| {
             !field.key
                 && !field.metadata
                 && field.kind.is_some()
                 && !self.options.is_declared(&field.name)
         };
-        if !ddl.add_columns || header.is_none() && !self.schema.columns().iter().any(is_own) {
+        let lists_all_fields =
+            || header.is_some() || self.schema.columns().iter().any(is_typed_by_source);
+        if !ddl.add_columns || !lists_all_fields() {
             return Ok(());
         }
         for old in &self.table.columns {
@@ -282,6 +287,7 @@ impl Comparer<'_> {
     }
 }
 
+/// Returns the change that drops a column's `NOT NULL`.
 fn nullable(old: &Column) -> Change {
     Change {
         outer: Vec::new(),

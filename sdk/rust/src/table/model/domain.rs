@@ -1,4 +1,4 @@
-//! The values that a column holds.
+//! Describes the set of values that a column can hold, independently of any SQL dialect.
 
 use std::ops::RangeInclusive;
 
@@ -7,55 +7,57 @@ use weir_formats::types::MAX_PRECISION;
 use super::Column;
 use crate::schema::{Clock, Type};
 
-/// Times keep microseconds.
+/// The fractional digits of a second in the schema's time types, which have microsecond precision.
 pub(super) const TIME_DECIMALS: usize = 6;
 
-/// The values of a column.
+/// The set of values that a column can hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Domain {
-    /// One value.
+    /// A value that is not nested.
     Single(Scalar),
-    /// With its `element`.
+    /// A list. The inner column, named `element`, describes its items.
     List(Box<Column>),
-    /// With its `value`.
+    /// A map. The inner column, named `value`, describes its values.
     Map(Box<Column>),
-    /// Parts without names take a list.
+    /// A struct with these fields. A tuple, whose fields have no names, is filled from a JSON list.
     Struct(Vec<Column>),
 }
 
-/// The values of a column that is not nested.
+/// The set of values that a column can hold, for a column that is not nested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Scalar {
-    /// A special type, which its sink or its server judges.
+    /// A type that the model does not know. The sink or its server validates the values.
     Other,
     /// True or false.
     Boolean,
-    /// An integer of so many bits, up to 64.
+    /// A signed integer with this number of bits, at most 64.
     Signed(u32),
-    /// The same without negative numbers.
+    /// An unsigned integer with this number of bits, at most 64.
     Unsigned(u32),
-    /// Its digits, and how many of them are decimals.
+    /// A decimal with this precision (all digits) and scale (the digits after the point).
     Decimal(i64, i64),
     /// A decimal of any size.
     AnyDecimal,
-    /// A float of 32 bits.
+    /// A 32-bit floating-point number.
     Float,
-    /// One of 64 bits.
+    /// A 64-bit floating-point number.
     Double,
-    /// With its most characters.
+    /// Text with this maximum number of characters, or `None` for unlimited text.
     Text(Option<usize>),
-    /// Any bytes.
+    /// Binary data of any length.
     Bytes,
-    /// A UUID in any spelling.
+    /// A native UUID, which accepts any spelling.
     Uuid,
-    /// A UUID as text, which needs one spelling.
+    /// A UUID that is stored as text, so that its values must be normalized to one spelling.
     UuidText,
-    /// Text that a column for numbers gives back as it came. `01067` is none.
+    /// Text that a numeric column can store and return unchanged. `01067` is not a numeral, because
+    /// it would lose its leading zero.
     Numeral,
-    /// Any document.
+    /// Any JSON document.
     Json,
-    /// With the decimals of its seconds. A column that converts zones has [`Clock::Utc`].
+    /// A date, time or timestamp with this number of fractional digits in its seconds. A column
+    /// that converts between time zones has [`Clock::Utc`].
     Time(Clock, usize),
 }
 
@@ -72,7 +74,8 @@ impl From<Scalar> for Domain {
 }
 
 impl Domain {
-    /// Just the values of a type. `part` gives the columns inside a nested one.
+    /// Returns the domain with exactly the values of the type `kind`. For a nested type, `part`
+    /// builds each inner column from its name and type.
     pub fn of(kind: &Type, part: &dyn Fn(&str, &Type) -> Column) -> Self {
         Self::Single(match kind {
             Type::List(item) => return Self::List(part("element", item).into()),
@@ -96,7 +99,7 @@ impl Domain {
         })
     }
 
-    /// `None` if it is nested.
+    /// Returns the domain's scalar type, or `None` for a list, a map or a struct.
     pub fn scalar(&self) -> Option<Scalar> {
         if let Self::Single(scalar) = self {
             Some(*scalar)
@@ -105,7 +108,7 @@ impl Domain {
         }
     }
 
-    /// Whether this holds for one of its single values.
+    /// Whether the predicate `holds` is true for any scalar type in this domain, at any depth.
     pub fn contains(&self, holds: &impl Fn(Scalar) -> bool) -> bool {
         match self {
             Self::Single(scalar) => holds(*scalar),
@@ -114,7 +117,7 @@ impl Domain {
         }
     }
 
-    /// Whether it holds each value of another, as a value of the same kind.
+    /// Whether this domain holds every value of `other`, as a value of the same kind.
     pub fn covers(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Single(own), Self::Single(other)) => own.covers(*other),
@@ -130,7 +133,8 @@ impl Domain {
         }
     }
 
-    /// A type for its values and those of `kind`. Records of both may follow each other.
+    /// Returns a type that holds both the values of this domain and those of `kind`. A widened
+    /// column needs both, because old and new records may alternate.
     pub(super) fn joined(&self, kind: &Type) -> Type {
         let (old, new) = match (self, kind, Column::of("", kind).domain) {
             (Self::List(old), Type::List(item), _) => {
@@ -150,7 +154,8 @@ impl Domain {
                     Type::Decimal(digits, scale as u16)
                 })
             }
-            // The column takes both as it is, so the statement only gives it the new meaning.
+            // The column already accepts both types, so the statement only gives it the new
+            // meaning.
             (Scalar::Text(None) | Scalar::Json, ..)
             | (_, Scalar::Json | Scalar::Uuid, _)
             | (Scalar::Time(..), Scalar::Time(..), _) => kind.clone(),
@@ -161,6 +166,7 @@ impl Domain {
         }
     }
 
+    /// Returns the struct's field with this name, or the only inner column of a list or a map.
     pub(super) fn part_mut(&mut self, name: &str) -> Option<&mut Column> {
         match self {
             Self::Single(_) => None,
@@ -171,7 +177,7 @@ impl Domain {
 }
 
 impl Scalar {
-    /// Whether it is an integer, a decimal or a float.
+    /// Whether this type is an integer, a decimal or a floating-point number.
     pub fn is_number(self) -> bool {
         matches!(
             self,
@@ -184,7 +190,7 @@ impl Scalar {
         )
     }
 
-    /// That of an integer.
+    /// Returns the range of an integer type, or `None` for any other type.
     pub fn range(self) -> Option<RangeInclusive<i128>> {
         match self {
             Self::Signed(bits) => Some(-1 << (bits - 1)..=(1 << (bits - 1)) - 1),
@@ -193,7 +199,7 @@ impl Scalar {
         }
     }
 
-    /// The digits before and behind the point that an exact number can need.
+    /// Returns the maximum digits before and after the point, for an integer or a sized decimal.
     fn places(self) -> Option<(i64, i64)> {
         match self {
             Self::Decimal(digits, scale) => Some((digits - scale, scale)),

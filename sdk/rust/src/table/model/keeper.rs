@@ -1,4 +1,5 @@
-//! Keeps one table in step with the records' types. Design notes 35 and 42 have the protocol.
+//! Schema evolution: keeps one table in step with the types of the records.
+//! docs/design/0035-types.md and docs/design/0042-tables.md describe the protocol.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,22 +12,25 @@ use crate::schema::table::{self as host, Fit};
 use crate::schema::{self, Schema, Type};
 use crate::{Batch, Error, ErrorKind, Rejection, Role, Setup, context};
 
+/// The advice in messages about records that have no types.
 pub(super) const DECLARE: &str =
     "give the pipeline a block `types`, for which `weir check --connect --columns` prints a guess";
-/// With more, the keeper compares the schemas again.
+/// The maximum number of cached validators. A full cache is cleared, and each schema is then
+/// compared with the table again.
 const SCHEMAS_KEPT: usize = 256;
 
-/// A statement that is due.
+/// A DDL statement that the sink must run before it writes the records.
 pub struct Statement {
-    /// Its text. Several have semicolons between them.
+    /// The SQL text. Several statements are separated by semicolons.
     pub sql: String,
-    /// What it does.
+    /// The change that the statement makes to the table.
     pub answer: Answer,
     warnings: Vec<String>,
 }
 
 impl Statement {
-    /// Logs a success. `outcome` is the server's answer.
+    /// Reports the result of running the statement. `outcome` is the server's answer. A success is
+    /// logged with the statement's warnings. An error is returned with the statement added to it.
     pub fn report(&self, outcome: Result<(), Error>) -> Result<(), Error> {
         let line = in_one_line(&self.sql);
         outcome.map_err(|error| match error.kind {
@@ -40,34 +44,40 @@ impl Statement {
         Ok(())
     }
 
-    /// Like [`Statement::report`]. The warnings come first, so that no crash can hide them.
+    /// Runs the statement through `send`, and [reports](Statement::report) the result. The warnings
+    /// are logged first, so that a crash cannot hide them.
     pub fn run(&self, send: impl FnOnce() -> Result<(), Error>) -> Result<(), Error> {
         self.warn();
         self.report(send())
     }
 
-    /// Names what will differ from the source.
+    /// Logs how the table will still differ from the source. An instance logs each warning once.
     pub fn warn(&self) {
         warn_once(&self.warnings);
     }
 }
 
-/// In `begin`, a sink runs the statement of [`Keeper::plan`] before it takes any lock. Each batch
-/// goes through [`Keeper::pass`].
+/// The schema manager of one table: it plans the DDL that the records need, and validates each
+/// batch against the table.
+///
+/// In `begin`, a sink runs the statement from [`Keeper::plan`] before it takes any lock. It then
+/// sends each batch through [`Keeper::pass`].
 pub struct Keeper {
-    /// A deferred sink sets the header of each part.
+    /// The sink's table options. A deferred sink updates `header` here for each part that it sends.
     pub options: Options,
     target: Box<dyn Target>,
     pipeline: String,
     has_types: bool,
-    /// Without columns if it does not exist, or was not seen yet.
+    /// The table as the sink last saw it. It has no columns if it does not exist or was not read
+    /// yet.
     table: Table,
-    /// By the id of each schema that the table fits.
+    /// The validator for each schema that the table is known to fit, by the schema's id.
     screens: BTreeMap<u64, Screen>,
 }
 
 impl Keeper {
-    /// Call it in `open`, in every role.
+    /// Creates the keeper, and asks the host for the records' schemas if the options need them.
+    /// Call this in `open`, in every role.
     pub fn new(options: Options, target: impl Target + 'static, setup: &Setup) -> Self {
         let wants_keys =
             (options.rules.is_keyed || options.sorts_by_key) && options.rules.key.is_empty();
@@ -75,7 +85,8 @@ impl Keeper {
         Self::with_types(has_types, options, target, setup)
     }
 
-    /// The same for a sink that asks for schemas itself.
+    /// Like [`Keeper::new`], for a sink that calls [`schema::ask`] itself. `has_types` is the
+    /// result of that call.
     pub fn with_types(
         has_types: bool,
         options: Options,
@@ -97,7 +108,8 @@ impl Keeper {
         }
     }
 
-    /// Takes the table as it is now. In `begin`, the last call has that of the transaction.
+    /// Records the table's current definition. In `begin`, the last call must pass the definition
+    /// that the transaction will write to.
     pub fn see(&mut self, table: Table) {
         if table != self.table {
             self.table = table;
@@ -105,8 +117,9 @@ impl Keeper {
         }
     }
 
-    /// For `open`, after [`Keeper::see`]. It runs nothing. False if the table may still change, so
-    /// that the sink cannot compare it with its input yet.
+    /// Checks the table when the sink opens, and runs no statement. Call this after
+    /// [`Keeper::see`]. Returns false if the table may still be created or altered, so that the
+    /// sink cannot compare it with its input yet.
     pub fn open(&self, setup: &Setup, schemas: &[Rc<Schema>]) -> Result<bool, Error> {
         let exists = !self.table.columns.is_empty();
         let is_coming = !exists && self.options.ddl.create;
@@ -136,21 +149,25 @@ impl Keeper {
                     self.check_declared(schema, batch, |_| false)
                 })?;
             }
-            None => schemas
-                .iter()
-                .for_each(|schema| warn_once(&self.compare(schema, &self.table).differences)),
+            None => {
+                for schema in schemas {
+                    warn_once(&self.compare(schema, &self.table).differences);
+                }
+            }
         }
         Ok(due.is_none())
     }
 
-    /// The answer to the host's look at a new schema.
+    /// Tells the host whether the table fits a new schema, must change first, or stops the
+    /// pipeline.
     pub fn look(&self, schema: &Schema) -> Fit {
         let Comparison {
             answer, watches, ..
         } = self.compare(schema, &self.table);
         match answer {
             Answer::Stop(_) => Fit::Stops,
-            // Earlier records must not wait for a statement that one of these values will ask for.
+            // A schema whose values may stop the pipeline counts as a change when it is new.
+            // Earlier records then need not wait for the statement that such a value asks for.
             Answer::Fits
                 if self.screens.contains_key(&schema.id())
                     || !watches.iter().any(Watch::may_stop) =>
@@ -161,13 +178,15 @@ impl Keeper {
         }
     }
 
-    /// Whether `begin` needs no new look at the table.
+    /// Whether the known table already fits these schemas, so that `begin` need not read the
+    /// table's definition again.
     pub fn is_ready(&self, schemas: &[Rc<Schema>]) -> bool {
         !self.options.follows()
-            || !self.table.columns.is_empty() && matches!(self.plan(schemas), Ok(None))
+            || (!self.table.columns.is_empty() && matches!(self.plan(schemas), Ok(None)))
     }
 
-    /// What these schemas need.
+    /// Returns the DDL statement that these schemas need, or `None` if the table fits them. Fails
+    /// if the user must fix a mismatch, or if a table that the pipeline has filled is gone.
     pub fn plan(&self, schemas: &[Rc<Schema>]) -> Result<Option<Statement>, Error> {
         self.check_not_gone(schemas)?;
         let merged = self
@@ -180,7 +199,9 @@ impl Keeper {
             .map(Rc::as_ref)
             .filter(|schema| !self.screens.contains_key(&schema.id()));
         let mut table = self.table.clone();
-        let (mut all_added, mut all_widened, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
+        let mut all_added = Vec::new();
+        let mut all_widened = Vec::new();
+        let mut warnings = Vec::new();
         for schema in merged.iter().chain(unknown) {
             let Comparison {
                 answer,
@@ -199,23 +220,22 @@ impl Keeper {
                     }));
                 }
                 Answer::Change { add, widen } => {
-                    add.iter()
-                        .chain(&widen)
-                        .for_each(|change| table.apply(change));
+                    for change in add.iter().chain(&widen) {
+                        table.apply(change);
+                    }
                     all_added.extend(add);
                     all_widened.extend(widen);
                 }
             }
         }
-        let addition = (!all_added.is_empty()).then(|| self.target.add(&all_added));
-        let sql = Vec::from_iter(
-            addition.into_iter().chain(
-                all_widened
-                    .iter()
-                    .map(|change| self.target.alter(&table, change)),
-            ),
-        )
-        .join("; ");
+        let mut statements = Vec::new();
+        if !all_added.is_empty() {
+            statements.push(self.target.add(&all_added));
+        }
+        for change in &all_widened {
+            statements.push(self.target.alter(&table, change));
+        }
+        let sql = statements.join("; ");
         Ok((!sql.is_empty()).then_some(Statement {
             sql,
             answer: Answer::Change {
@@ -226,9 +246,9 @@ impl Keeper {
         }))
     }
 
-    /// Lets `write` have the batch, in the spelling of the columns, and returns all rejections. The
-    /// records that the keeper has rejected are null there. It fails if the table must change
-    /// first.
+    /// Validates a batch, rewrites its values as the columns need them, and passes it to `write`.
+    /// Records that the keeper rejects are null in that batch, so the others keep their indexes.
+    /// Returns the rejections of both the keeper and `write`. Fails if the table must change first.
     pub fn pass(
         &mut self,
         schema: Option<&Schema>,
@@ -267,23 +287,19 @@ impl Keeper {
             .pass(&self.options, batch, write)
     }
 
-    /// For a probe's `open`, if the table is ready: passes the [first
-    /// records](host::try_first_records) as a writer would.
+    /// Sends the [first records](host::try_first_records) of the source through [`Keeper::pass`]
+    /// and `write`, as a writer would. Call this in a probe's `open`, if the table is ready.
     pub fn try_first_records(
         &mut self,
         write: impl FnOnce(Option<&Schema>, Batch<'_>) -> Result<Vec<Rejection>, Error>,
     ) -> Result<(), Error> {
         host::try_first_records(|schema, batch| {
             let mut rejections = self.pass(schema, batch, |batch| write(schema, batch))?;
-            // A writer leaves these to the server.
+            // A writer leaves the following checks to the server. A probe sends nothing, so it
+            // makes them itself.
             if self.target.enforces(&Type::Double) {
-                rejections.extend(
-                    Screen::against_words(&self.table.columns, &self.options).pass(
-                        &self.options,
-                        batch,
-                        |_| Ok(Vec::new()),
-                    )?,
-                );
+                let validator = Screen::against_words(&self.table.columns, &self.options);
+                rejections.extend(validator.pass(&self.options, batch, |_| Ok(Vec::new()))?);
                 rejections.extend(self.check_declared(schema, batch, |kind| {
                     !matches!(kind, Type::Int | Type::Long | Type::Decimal(..))
                 })?);
@@ -292,7 +308,8 @@ impl Keeper {
         })
     }
 
-    /// Checks the values against their declared types, except for those that it `skips`.
+    /// Checks a batch's values against their declared types, except the types for which `skips` is
+    /// true.
     fn check_declared(
         &self,
         schema: Option<&Schema>,
@@ -310,7 +327,8 @@ impl Keeper {
         compare(schema, table, &self.options, &*self.target)
     }
 
-    /// The records of a repair are decided, so it goes on.
+    /// Returns the error that stops the pipeline for a mismatch. A repair only logs a warning if
+    /// the table exists, because its records are already decided.
     fn stop(&self, why: String) -> Result<(), Error> {
         if !context::is_repair() || self.table.columns.is_empty() {
             return Err(refused(why));
@@ -321,13 +339,15 @@ impl Keeper {
         Ok(())
     }
 
+    /// Fails if the table is missing although this pipeline has written to it. Creating it again
+    /// would hide the loss of its rows.
     fn check_not_gone(&self, schemas: &[Rc<Schema>]) -> Result<(), Error> {
         if !self.table.columns.is_empty() || !self.options.ddl.create || !host::has_filled() {
             return Ok(());
         }
         let rewind = format!("run `weir rewind {} --to 0`", self.pipeline);
         let remedy = match self.compare(&schema::merged(schemas), &self.table).answer {
-            // A rewind waits for decided records.
+            // A rewind waits until the decided records are delivered, so these need a table first.
             Answer::Create(new) if self.options.is_deferred => format!(
                 "let the waiting records into a new table, stop Weir, drop that table, and \
                  {rewind}. For a new table, run: {}",
@@ -348,12 +368,13 @@ fn in_one_line(sql: &str) -> String {
     sql.replace("\n  ", " ").replace('\n', " ")
 }
 
+/// Logs each warning that this instance has not logged before.
 fn warn_once(warnings: &[String]) {
     thread_local!(static GIVEN: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) });
-    for warning in warnings
-        .iter()
-        .filter(|warning| GIVEN.with_borrow_mut(|given| given.insert((*warning).clone())))
-    {
-        crate::warn!("{warning}");
+    for warning in warnings {
+        let is_new = GIVEN.with_borrow_mut(|given| given.insert(warning.clone()));
+        if is_new {
+            crate::warn!("{warning}");
+        }
     }
 }

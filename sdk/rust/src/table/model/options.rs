@@ -1,4 +1,4 @@
-//! What a sink's config says about its table.
+//! The parts of a sink's configuration that the table model needs.
 
 use std::collections::BTreeMap;
 
@@ -28,13 +28,14 @@ pub struct Keys {
     /// Whether a record may lack a field whose type is not `required`.
     #[serde(skip)]
     pub(in crate::table) allows_optional: bool,
-    /// Whether it may lack one that its source's schema does not have.
+    /// Whether a record may lack a field that its source's schema does not have.
     #[serde(skip)]
     pub(in crate::table) allows_older: bool,
 }
 
 impl Keys {
-    /// Lets an optional field be missing, unless the config has `missing_fields`.
+    /// Allows records to lack optional fields, unless the configuration sets `missing_fields`. Call
+    /// this in `open`, after parsing the configuration.
     pub fn adapt(&mut self, setup: &Setup) {
         let written = serde_json::from_str::<BTreeMap<String, IgnoredAny>>(&setup.config);
         self.allows_optional = written.is_ok_and(|keys| !keys.contains_key("missing_fields"));
@@ -42,38 +43,40 @@ impl Keys {
     }
 }
 
-/// All that [`compare`](super::compare) and a [`Keeper`](super::Keeper) need of a config.
+/// The settings that [`compare`](super::compare()) and a [`Keeper`](super::Keeper) need from a
+/// sink's configuration.
 #[derive(Default)]
 #[non_exhaustive]
 pub struct Options {
-    /// `create` and `add_columns`.
+    /// The configuration keys `create` and `add_columns`.
     pub ddl: ddl::Keys,
-    /// `widen` and `renamed`.
+    /// The configuration keys `widen` and `renamed`.
     pub keys: Keys,
-    /// The keys about columns.
+    /// The configuration keys that map fields to columns, such as `key`, `columns` and `omit`.
     pub rules: Rules,
-    /// The keys about values.
+    /// The configuration keys that say how records write numbers and times.
     pub spelling: Spelling,
-    /// The fields whose types no source vouches for.
+    /// The fields whose types the user declared. No source guarantees that their values match.
     pub declared: Vec<String>,
-    /// The CSV header of the setup.
+    /// The column names of CSV input, initially from the [`Setup`]. `None` for other formats.
     pub header: Option<Vec<String>>,
-    /// Whether a new table has a key for sorting, although it keeps each record.
+    /// Whether a new table gets a sorting key, even though it keeps every record.
     pub sorts_by_key: bool,
-    /// Whether the target parses the records itself, so that each field needs the name of its
+    /// Whether the target parses the records itself, so that each field must have the name of its
     /// column.
     pub sends_records: bool,
-    /// Whether records are decided before the sink sees them.
+    /// Whether the sink is deferred: its records are decided before it sees them.
     pub is_deferred: bool,
-    /// Whether the records are dead letters. Most lack the rarer keys, so their table may lack
-    /// those, too.
+    /// Whether the records are dead letters. Most dead letters lack the rarer fields, so their
+    /// table may lack those columns, too.
     pub(in crate::table) takes_letters: bool,
-    /// For a released sink, which matches only CSV headers.
+    /// Whether a JSON field must have exactly its column's name. `ddl::Follower` sets this, because
+    /// its sinks match similar names only in CSV headers.
     pub(in crate::table) needs_exact_names: bool,
 }
 
 impl Options {
-    /// With the pipeline's `types` as the declared ones.
+    /// Creates the options. The fields in the pipeline's `types` count as declared.
     pub fn new(ddl: ddl::Keys, keys: Keys, rules: Rules, setup: &Setup) -> Self {
         let header = (setup.input.format == Format::Csv).then(|| setup.input.columns.clone());
         let takes_letters = setup.sink == DEAD_LETTER_SINK;
@@ -88,19 +91,19 @@ impl Options {
         }
     }
 
-    /// Whether the table follows the records. If not, a record that does not fit is rejected, and
-    /// stops nothing.
+    /// Whether the table follows the records' schema, because `create`, `add_columns` or `widen` is
+    /// set. If not, a record that does not fit is rejected, and the pipeline continues.
     pub fn follows(&self) -> bool {
         self.ddl.are_set() || self.keys.widen
     }
 
     pub(super) fn is_declared(&self, field: &str) -> bool {
         self.declared.iter().any(|name| name == field)
-            || self.header.is_some() && self.declared.iter().any(|name| bare(name) == bare(field))
+            || (self.header.is_some() && self.declared.iter().any(|name| bare(name) == bare(field)))
     }
 
-    /// The schema's fields that can fill a column, each with the name that the config gives that
-    /// column.
+    /// Returns the schema's fields that can fill a column, each with the column name that the
+    /// configuration gives it.
     pub(super) fn fields<'a>(&'a self, schema: &'a Schema) -> Vec<(&'a str, &'a Column)> {
         let Rules {
             columns,
@@ -110,7 +113,8 @@ impl Options {
         } = &self.rules;
         let named = schema.columns().iter().filter_map(|field| {
             match columns.iter().find(|(_, from)| **from == field.name) {
-                // A column for the mark would make deletes soft.
+                // The delete marker gets no column, because that would turn hard deletes into soft
+                // deletes.
                 None if deleted.as_ref() == Some(&field.name) => None,
                 mapped => Some((mapped.map_or(&field.name, |(column, _)| column), field)),
             }

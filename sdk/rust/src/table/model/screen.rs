@@ -1,5 +1,5 @@
-//! Looks at a batch before its sink does. A rejected record becomes null, so that the others keep
-//! their indexes.
+//! Validates and rewrites a batch before the sink writes it. A rejected record becomes null, so
+//! that the other records keep their indexes.
 
 mod edit;
 
@@ -16,40 +16,45 @@ use crate::{Batch, Error, Format, Input, Rejection};
 pub(super) use edit::Edit;
 use edit::Edited;
 
-/// What the values of one field need.
+/// The checks and rewrites that the values of one field need.
 #[derive(Default)]
 pub(super) struct Watch {
+    /// The field's name in the records.
     pub(super) field: String,
-    /// Its type, under the name of its column.
+    /// A column that holds exactly the field's type, with the name of the real column.
     pub(super) own: Column,
-    /// Whether it counts in a delete.
+    /// Whether the field is part of the key or is the version, so that it matters in a delete.
     pub(super) is_key: bool,
-    /// Whether the values must be checked against that type.
+    /// Whether the values must be checked against the field's declared type.
     pub(super) is_declared: bool,
+    /// Whether a record is rejected if the field is missing or null.
     pub(super) is_required: bool,
-    /// Whether a word, such as `NA`, is wrong in its column.
+    /// Whether to reject a word, such as `NA`, because the column holds numbers or times.
     pub(super) refuses_words: bool,
-    /// Whether text may spell the value as only the server reads it, such as `{1,2}` for an array.
+    /// Whether text may use a syntax that only the server reads, such as `{1,2}` for an array.
     pub(super) takes_own_syntax: bool,
-    /// What its column holds, if that is less than the type.
+    /// The values that the real column holds, if it is narrower than the field's type.
     pub(super) narrow: Option<Column>,
-    /// The parts of its column that make numbers of text.
+    /// The parts of the real column that would store text as a number.
     pub(super) numerals: Option<Column>,
-    /// For the path of each such part: what is wrong, with the statement.
+    /// The path of each part in `narrow` or `numerals`, with a message that describes the mismatch
+    /// and gives the statement that fixes it.
     pub(super) remedies: Vec<(String, String)>,
-    /// The statement that lets its column take null.
+    /// The statement that makes the column nullable, if it is `NOT NULL` and the field is optional.
     pub(super) for_null: Option<String>,
+    /// How the field's values are rewritten for the column.
     pub(super) edit: Option<Edit>,
-    /// Whether the field gets the name of its column.
+    /// Whether the field is renamed to the name of its column.
     pub(super) renames: bool,
-    /// Whether a time that comes as a number stays one.
+    /// Whether a time that arrives as a number stays a number, because its column is numeric.
     pub(super) keeps_counts: bool,
 }
 
+/// Why a value cannot be written. Each variant holds the message for the user.
 enum Objection {
-    /// The record is wrong.
+    /// The value violates its own type, so the record is rejected.
     Bad(String),
-    /// The table is.
+    /// The value is valid, but the table cannot hold it.
     Misfit(String),
 }
 
@@ -66,11 +71,13 @@ impl Watch {
         }
     }
 
+    /// Returns the rule, or `None` if it neither checks nor rewrites anything.
     pub(super) fn if_needed(self) -> Option<Self> {
         let checks = self.is_declared || self.is_required || self.may_stop();
         (checks || self.edit.is_some() || self.renames || self.keeps_counts).then_some(self)
     }
 
+    /// Whether a value of this field can show that the table must change, and so stop the pipeline.
     pub(super) fn may_stop(&self) -> bool {
         self.narrow.is_some() || self.numerals.is_some() || self.for_null.is_some()
     }
@@ -90,13 +97,15 @@ impl Watch {
         let is_cell = options.header.is_some();
         let is_empty = is_cell && matches!(value, Value::Text(text) if text.is_empty());
         let is_null = matches!(value, Value::Null | Value::Missing)
-            || is_empty && domain.scalar() != Some(Scalar::Text(None));
+            || (is_empty && domain.scalar() != Some(Scalar::Text(None)));
         if is_null && self.is_required {
             return Err(Objection::Bad(format!(
                 "column {name}: the field is missing or null, but `types` says that it is required"
             )));
         }
-        if let Some(sql) = self.for_null.as_ref().filter(|_| *value == Value::Null) {
+        if let Some(sql) = &self.for_null
+            && *value == Value::Null
+        {
             return Err(Objection::Misfit(format!(
                 "the column {name:?} cannot hold the value of a record, which is null; run: {sql}"
             )));
@@ -137,28 +146,27 @@ impl Watch {
         else {
             return Ok(());
         };
-        // No other column would help a value that its own type does not hold. The sink rejects it.
+        // A wider column would not help a value that is invalid for the field's own type. Such a
+        // value passes here, and the sink rejects it.
         let is_within = |part: &str| {
             path.strip_prefix(part)
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };
-        match self
-            .remedies
-            .iter()
-            .find(|(part, _)| is_within(part))
-            .filter(|_| checker.check(&self.own, value).is_ok())
+        if let Some((part, remedy)) = self.remedies.iter().find(|(part, _)| is_within(part))
+            && checker.check(&self.own, value).is_ok()
         {
-            Some((part, remedy)) => Err(Objection::Misfit(format!("the column {part:?} {remedy}"))),
-            None => Ok(()),
+            return Err(Objection::Misfit(format!("the column {part:?} {remedy}")));
         }
+        Ok(())
     }
 }
 
-/// The watches of one schema.
+/// Applies the field rules of one schema to each batch of that schema.
 pub(crate) struct Screen {
     watches: Vec<Watch>,
-    /// The fields whose numbers become times.
+    /// The fields whose numbers are rewritten as times: all except those in numeric columns.
     counted: Schema,
+    /// Whether the schema is that of a change stream, with the field `__deleted`.
     has_deletes: bool,
 }
 
@@ -176,8 +184,8 @@ impl Screen {
         }
     }
 
-    /// For files and new tables, whose columns are those of the schema. `enforces` is as
-    /// [`Target::enforces`](super::Target::enforces).
+    /// Creates a validator for files and new tables, whose columns are exactly the schema's fields.
+    /// `enforces` has the meaning of [`Target::enforces`](super::Target::enforces).
     pub(crate) fn without_table(
         schema: &Schema,
         options: &Options,
@@ -201,9 +209,11 @@ impl Screen {
         Self::new(schema, schema.columns().iter().filter_map(watch).collect())
     }
 
-    /// For the columns of numbers and times in a table whose server reads the text itself.
+    /// Creates a validator that rejects words in numeric and time columns, for a table whose server
+    /// parses the text itself.
     pub(super) fn against_words(columns: &[Column], options: &Options) -> Self {
-        let counts = |scalar: Scalar| scalar.is_number() || matches!(scalar, Scalar::Time(..));
+        let is_number_or_time =
+            |scalar: Scalar| scalar.is_number() || matches!(scalar, Scalar::Time(..));
         let watch = |column: &Column| {
             let field = options
                 .rules
@@ -222,13 +232,14 @@ impl Screen {
             &Schema::default(),
             columns
                 .iter()
-                .filter(|column| column.domain.scalar().is_some_and(counts))
+                .filter(|column| column.domain.scalar().is_some_and(is_number_or_time))
                 .map(watch)
                 .collect(),
         )
     }
 
-    /// Lets `write` have the batch, and returns all rejections.
+    /// Validates and rewrites a batch, and passes it to `write`. Returns the rejections of both
+    /// steps, ordered by record index.
     pub(crate) fn pass(
         &self,
         options: &Options,
@@ -253,15 +264,17 @@ impl Screen {
             return write(batch);
         }
         let mut edited = Edited::new(batch, &input);
-        let own = self.look(options, batch, &input, &mut edited)?;
+        let rejected = self.look(options, batch, &input, &mut edited)?;
         let all: BTreeMap<_, _> = write(edited.finish())?
             .into_iter()
-            .chain(own)
+            .chain(rejected)
             .map(|rejection| (rejection.index, rejection))
             .collect();
         Ok(all.into_values().collect())
     }
 
+    /// Applies the field rules to each record, and returns the rejections. Rewritten and rejected
+    /// records are noted in `edited`.
     fn look(
         &self,
         options: &Options,
@@ -298,11 +311,11 @@ impl Screen {
         let mut rejections = Vec::new();
         let mut has_warned = false;
         'records: for (index, record) in batch.values()? {
-            // The sink rejects what cannot be read.
+            // Skip a record that cannot be parsed. The sink will reject it.
             let Some(Ok(fields)) = record.map(|record| picker.pick(record)) else {
                 continue;
             };
-            let deletes = mark
+            let is_delete = mark
                 .as_ref()
                 .and_then(|mark| boolean(&fields.bytes(mark).ok()??))
                 == Some(true);
@@ -311,12 +324,10 @@ impl Screen {
                 let Ok(value) = fields.get(slot) else {
                     continue;
                 };
-                // A log keeps the other values of a delete, if it has some.
-                if deletes
-                    && !watch.is_key
-                    && (options.rules.deleted.is_some()
-                        || matches!(value, Value::Missing | Value::Null) && !watch.renames)
-                {
+                // A sink that applies deletes uses only their key and version. A sink that appends
+                // them as rows also keeps their other values, if they have any.
+                let is_absent = || matches!(value, Value::Missing | Value::Null) && !watch.renames;
+                if is_delete && !watch.is_key && (options.rules.deleted.is_some() || is_absent()) {
                     continue;
                 }
                 match watch.judge(&value, checker, options) {

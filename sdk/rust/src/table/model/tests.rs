@@ -10,7 +10,7 @@ use super::*;
 use crate::schema::{self, Schema};
 use crate::table::ddl::Rules;
 
-/// Its columns have the names of their types, and it widens only integers.
+/// A target whose column types have the names of the schema's types. It widens only to `long`.
 struct Plain;
 
 impl Target for Plain {
@@ -35,7 +35,7 @@ impl Target for Plain {
     }
 }
 
-/// From `NAME TYPE; …`. A star marks the key.
+/// Parses a schema from `NAME TYPE; …`. A star before a name marks a key field.
 fn fields(text: &str) -> Schema {
     let field = |(name, kind): (&str, &str)| schema::Column {
         key: name.starts_with('*'),
@@ -126,7 +126,8 @@ fn a_schema_fits_changes_the_table_or_stops() {
     }
 }
 
-/// Otherwise old and new records would ask for each other's type in turn.
+/// If the advised type held only the new values, old and new records would take turns asking for
+/// their own type.
 #[test]
 fn the_advised_number_holds_both_types() {
     let numbers = [

@@ -1,10 +1,11 @@
-//! Compares the records' key with the table's.
+//! Compares the records' key with the table's key.
 
 use super::{Comparer, Pair};
 use crate::table::model::{Change, Column, PLACEHOLDER};
 
 impl<'a> Comparer<'a> {
-    /// The fields of the records' key, in its order. A part of a key is no key.
+    /// Returns the fields of the records' key, in the key's order. The result is empty if any of
+    /// them is left out of the table, because a partial key does not identify a row.
     pub(super) fn own_key(&self) -> Vec<Pair<'a>> {
         let find = |name: String| {
             self.pairs
@@ -20,6 +21,8 @@ impl<'a> Comparer<'a> {
             .unwrap_or_default()
     }
 
+    /// Fails if the table's key would let different rows replace each other, and warns of any other
+    /// difference between the two keys.
     pub(super) fn compare_keys(&mut self) -> Result<(), String> {
         let rules = &self.options.rules;
         let pairs = self.own_key();
@@ -40,7 +43,8 @@ impl<'a> Comparer<'a> {
         let is_within_stored = own.iter().all(|name| stored.contains(name));
         let has_all_stored = stored.iter().all(|name| own.contains(name));
         let remedy = self.rekey(&pairs, &own);
-        // The key of a record that is no change may only choose its partition.
+        // Outside a change stream, the key of a record may serve only to choose its partition, so
+        // an unrelated key is not an error there.
         if !is_within_stored && (has_all_stored || has_new_column || rules.deleted.is_some()) {
             return Err(format!(
                 "{differs}, so different rows would replace each other. If the table's key is \
@@ -61,6 +65,7 @@ impl<'a> Comparer<'a> {
         Ok(())
     }
 
+    /// Returns the advice that tells the user how to give the table the records' key.
     fn rekey(&self, pairs: &[Pair<'_>], key: &[String]) -> String {
         let change = |pair: &Pair<'_>| {
             let new = self
@@ -76,19 +81,16 @@ impl<'a> Comparer<'a> {
                 },
             })
         };
-        match pairs
-            .iter()
-            .map(change)
-            .collect::<Option<Vec<_>>>()
-            .and_then(|changes| self.target.rekey(self.table, &changes))
-        {
+        let changes: Option<Vec<_>> = pairs.iter().map(change).collect();
+        match changes.and_then(|changes| self.target.rekey(self.table, &changes)) {
             Some(sql) if pairs.iter().any(|pair| pair.column.is_none()) => with_placeholder(&sql),
             Some(sql) => format!("run: {sql}"),
             None => "give the table that key, or copy into a new table".to_owned(),
         }
     }
 
-    /// For records that are older than a column of the key.
+    /// Returns the error message for records that were written before the key column `old` existed.
+    /// The message advises a default for that column.
     pub(super) fn needs_default(&self, lacks: &str, old: &Column) -> String {
         let change = Change {
             outer: Vec::new(),

@@ -10,6 +10,7 @@ use crate::table::model::keeper::DECLARE;
 use crate::table::model::{Change, Column, Options, Table};
 
 impl<'a> Comparer<'a> {
+    /// Defines the table to create for the schema. An error is the message that stops the pipeline.
     pub(super) fn new_table(&self) -> Result<Table, String> {
         let Options {
             rules,
@@ -44,19 +45,16 @@ impl<'a> Comparer<'a> {
                 .collect(),
             given => given.clone(),
         };
-        if rules.is_keyed
-            && (key.is_empty()
-                || key
-                    .iter()
-                    .any(|name| pairs.iter().all(|pair| pair.name != name)))
-        {
+        let has_no_field = |name: &String| pairs.iter().all(|pair| pair.name != name);
+        if rules.is_keyed && (key.is_empty() || key.iter().any(has_no_field)) {
             return Err(format!(
                 "{} needs a key, and the records have none, or only a part of it; name its \
                  columns in `key`",
                 rules.relation
             ));
         }
-        // A tombstone that is kept as a row has only its key.
+        // Required fields become `NOT NULL` only if no row can lack them. A tombstone that is
+        // stored as a row has only its key.
         let keeps_required =
             !ddl.add_columns && (rules.is_keyed || self.schema.get(DELETED).is_none());
         let define = |pair: &Pair<'_>| {
@@ -65,7 +63,7 @@ impl<'a> Comparer<'a> {
                 .chain(&rules.version)
                 .any(|name| name == pair.name);
             Ok(Column {
-                not_null: is_needed || pair.field.required && keeps_required,
+                not_null: is_needed || (pair.field.required && keeps_required),
                 ..self.define(*pair, &key)?
             })
         };
@@ -76,16 +74,20 @@ impl<'a> Comparer<'a> {
         })
     }
 
+    /// Plans a column for each field that has none. Fails if the configuration allows neither
+    /// adding the columns nor ignoring the fields.
     pub(super) fn add_columns(&mut self) -> Result<(), String> {
         let Options { rules, ddl, .. } = self.options;
-        // The first record may have been a tombstone, which has only a key and metadata.
-        let is_own = |old: &Column| {
+        // The table may have been created from a tombstone, which has only a key and metadata. In
+        // that case, `create` alone allows adding the other columns.
+        let is_key_or_metadata = |old: &Column| {
             self.table.key.contains(&old.name)
                 || self
                     .field_of(old)
                     .is_some_and(|field| field.metadata || field.key)
         };
-        let may_add = ddl.add_columns || ddl.create && self.table.columns.iter().all(is_own);
+        let may_add =
+            ddl.add_columns || (ddl.create && self.table.columns.iter().all(is_key_or_metadata));
         if !may_add && (rules.unknown_fields == Unknown::Ignore || self.options.takes_letters) {
             return Ok(());
         }
@@ -98,7 +100,7 @@ impl<'a> Comparer<'a> {
             let why = match field.kind {
                 _ if field.has_default => "has a default",
                 _ if field.required => "is required",
-                // Debezium does not tell the default of an array.
+                // Debezium does not report the default of an array column.
                 Some(Type::List(_)) if self.schema.get(DELETED).is_some() => "may have a default",
                 _ => continue,
             };
@@ -119,7 +121,7 @@ impl<'a> Comparer<'a> {
         ))
     }
 
-    /// The fields without a column.
+    /// Returns the fields that need a new column. Fails if the table would exceed [`MAX_COLUMNS`].
     fn lacking(&self) -> Result<Vec<Pair<'a>>, String> {
         let is_dropped = |pair: &Pair<'_>| {
             pair.field.kind.is_none() && self.options.rules.unknown_fields == Unknown::Ignore
@@ -140,14 +142,17 @@ impl<'a> Comparer<'a> {
         Ok(lacking)
     }
 
+    /// Defines the column for a field, in a table whose key columns are `key`.
     pub(super) fn define(
         &self,
         Pair { field, name, .. }: Pair<'_>,
         key: &[String],
     ) -> Result<Column, String> {
         let most = self.target.max_name_bytes();
-        // A server may cut a long name, and then never show the column.
-        if !(1..=most).contains(&name.len()) || name.contains(char::is_control) && most < usize::MAX
+        // A server may truncate a long name. The sink would then never find the column that it
+        // added.
+        let has_name_limit = most < usize::MAX;
+        if !(1..=most).contains(&name.len()) || (has_name_limit && name.contains(char::is_control))
         {
             return Err(format!(
                 "{name:?} cannot name a column, which takes 1 to {most} bytes without control \
@@ -161,7 +166,8 @@ impl<'a> Comparer<'a> {
         Ok(self.target.column(name, kind, &self.key_types(name, key)))
     }
 
-    /// The types of a key's columns, if it has this one. A column without a field counts as text.
+    /// Returns the types of all columns of `key` if `column` is one of them, and otherwise nothing.
+    /// A key column without a typed field counts as a string.
     pub(super) fn key_types(&self, column: &str, key: &[String]) -> Vec<&'a Type> {
         static TEXT: Type = Type::String;
         let kind = |name: &String| {

@@ -1,4 +1,5 @@
-//! Compares a field's type with its column, and finds what its values need.
+//! Compares a field's type with its column, and works out how the field's values must be checked or
+//! rewritten.
 
 use weir_formats::names::Matcher;
 
@@ -7,27 +8,30 @@ use crate::schema::Type;
 use crate::table::model::screen::{Edit, Watch};
 use crate::table::model::{Change, Column, Domain, Scalar};
 
-/// Where a part of a column lies.
+/// The location of a column, or of a part of a nested column, in its table.
 #[derive(Clone)]
 struct Place<'a> {
-    /// As [`Change::outer`].
+    /// The names of the enclosing columns, outermost first, as in [`Change::outer`].
     outer: Vec<String>,
-    /// As a [`Fault`](crate::table::model::Fault) names it.
+    /// The dotted path by which a [`Fault`](crate::table::model::Fault) names this part.
     path: String,
+    /// The types of all key columns if this is a key column, and otherwise empty.
     key: &'a [&'a Type],
 }
 
-/// What the values of a column must pass, by the names of their fields.
+/// The extra checks for the values of a column that does not match its field's type. Nested parts
+/// have the names of the record's fields, and `Scalar::Other` marks a part without a check.
 #[derive(Default)]
 struct Limits {
-    /// The parts that are narrower than their types.
+    /// The parts of the column that hold fewer values than their field's type.
     narrow: Domain,
-    /// The parts that would store text as a number.
+    /// The parts of the column that would store a text field as a number.
     numerals: Domain,
 }
 
 impl Comparer<'_> {
-    /// `None` if the sink can take the field's values as they come.
+    /// Builds the rule that checks and rewrites one field's values, and plans any widening of its
+    /// column. Returns `None` if the sink can take the values as they are.
     pub(super) fn watch(
         &mut self,
         Pair {
@@ -55,8 +59,9 @@ impl Comparer<'_> {
             && field.kind.as_ref().is_some_and(has_count)
             && column.domain.contains(&Scalar::is_number)
             && !column.domain.contains(&is_time);
-        let Some(kind) = field.kind.as_ref().filter(|_| !watch.keeps_counts) else {
-            return watch.if_needed();
+        let kind = match &field.kind {
+            Some(kind) if !watch.keeps_counts => kind,
+            _ => return watch.if_needed(),
         };
 
         let key = self.key_types(name, &self.table.key);
@@ -66,22 +71,20 @@ impl Comparer<'_> {
         } else {
             &column.domain
         };
-        let limits = self.limits(
-            kind,
-            column,
-            &Place {
-                outer: Vec::new(),
-                path: name.to_owned(),
-                key: &key,
-            },
-            &mut watch,
-        );
+        let place = Place {
+            outer: Vec::new(),
+            path: name.to_owned(),
+            key: &key,
+        };
+        let limits = self.limits(kind, column, &place, &mut watch);
         let limit = |domain: Domain| {
             domain
                 .contains(&|scalar| scalar != Scalar::Other)
                 .then(|| Column::new(name, "", domain))
         };
-        watch.narrow = limit(limits.narrow).filter(|_| options.follows());
+        if options.follows() {
+            watch.narrow = limit(limits.narrow);
+        }
         watch.numerals = limit(limits.numerals);
         watch.edit = self.edit(&field.name, kind, has, &wanted.domain);
         if options.is_declared(&field.name) {
@@ -90,7 +93,8 @@ impl Comparer<'_> {
             watch.is_required = field.required && !column.not_null;
             watch.takes_own_syntax = matches!(has, Domain::List(_) | Domain::Single(Scalar::Other));
         }
-        // JSON's `null` can be a document.
+        // An optional field needs a nullable column. JSON fields are exempt, because JSON's `null`
+        // can be stored as a document.
         if column.not_null
             && !wanted.not_null
             && !field.required
@@ -108,6 +112,8 @@ impl Comparer<'_> {
         watch.if_needed()
     }
 
+    /// Chooses how to rewrite a field's values for a column with the domain `has`. `wanted` is the
+    /// domain of the column that the target would create for the field.
     fn edit(&self, field: &String, kind: &Type, has: &Domain, wanted: &Domain) -> Option<Edit> {
         let is_json = self.options.header.is_none() && !self.target.has_nested_columns();
         match (kind, has.scalar()?) {
@@ -126,6 +132,8 @@ impl Comparer<'_> {
         }
     }
 
+    /// Compares a type with a column, part by part if the target has nested columns. Plans new and
+    /// wider parts, and returns the checks for the parts that stay too narrow.
     fn limits(
         &mut self,
         kind: &Type,
@@ -149,7 +157,7 @@ impl Comparer<'_> {
             (Type::Map(value), Domain::Map(part)) => self
                 .limits(value, part, &inside(None), watch)
                 .within(Domain::Map),
-            // A map whose keys are no strings comes as a list of pairs.
+            // A map whose keys are not strings arrives as a list of key-value structs.
             (Type::List(pair), Domain::Map(part)) if let Some(value) = value_of_pair(pair) => {
                 Limits::of_struct([(
                     "value",
@@ -159,11 +167,9 @@ impl Comparer<'_> {
             }
             (Type::Struct(fields), Domain::Struct(parts)) => {
                 let names: Vec<_> = fields.iter().map(|(name, _)| name).collect();
+                let indexes = Matcher::new(parts.iter().map(|part| &*part.name)).pair(&names);
                 let mut all = Vec::new();
-                for ((name, kind), at) in fields
-                    .iter()
-                    .zip(Matcher::new(parts.iter().map(|part| &*part.name)).pair(&names))
-                {
+                for ((name, kind), at) in fields.iter().zip(indexes) {
                     if let Some(part) = at.and_then(|at| parts.get(at)) {
                         all.push((
                             name.as_str(),
@@ -191,7 +197,8 @@ impl Comparer<'_> {
         }
     }
 
-    /// For a column that a statement can change only as a whole.
+    /// Compares a type with a column that a statement can change only as a whole. If the column is
+    /// too narrow, this plans its widening, or returns the checks for its values.
     fn whole(&mut self, kind: &Type, old: &Column, place: &Place<'_>, watch: &mut Watch) -> Limits {
         let wanted = self.target.column(&old.name, kind, place.key);
         let own = Column::of("", kind).domain;
@@ -221,17 +228,18 @@ impl Comparer<'_> {
             self.widen.push(change);
             return Limits::default();
         }
+        let widen_hint = if can_widen {
+            "set `widen: true`, or "
+        } else {
+            ""
+        };
         let remedy = format!(
             "{}run: {}",
-            if can_widen {
-                "set `widen: true`, or "
-            } else {
-                ""
-            },
+            widen_hint,
             self.target.alter(self.table, &change)
         );
-        // Schemas know neither the lengths of text nor the decimals of times, so most tables of
-        // users differ in those.
+        // Schemas carry neither the length of text nor the precision of times. Most tables that
+        // users create differ in these, so such a difference gets no warning.
         let is_usual = is_wider
             && old
                 .domain
@@ -265,6 +273,7 @@ impl Comparer<'_> {
 }
 
 impl Limits {
+    /// Wraps these limits in a list or a map, whichever `outer` constructs.
     fn within(self, outer: fn(Box<Column>) -> Domain) -> Self {
         Self {
             narrow: outer(Column::new("", "", self.narrow).into()),
@@ -289,6 +298,7 @@ impl Limits {
     }
 }
 
+/// Returns a domain that has [`Scalar::Numeral`] wherever a text field fills a numeric column.
 fn numerals(kind: &Type, domain: &Domain) -> Domain {
     let part =
         |kind: &Type, part: &Column| Column::new(&part.name, "", numerals(kind, &part.domain));
@@ -313,6 +323,7 @@ fn numerals(kind: &Type, domain: &Domain) -> Domain {
     }
 }
 
+/// Returns the type of `value` if `pair` is a struct of exactly the fields `key` and `value`.
 fn value_of_pair(pair: &Type) -> Option<&Type> {
     let Type::Struct(fields) = pair else {
         return None;

@@ -1,4 +1,4 @@
-//! Gives values the spelling in which their columns keep them.
+//! Rewrites values into the form in which their columns store them.
 
 use data_encoding::BASE64;
 use weir_formats::{Value, csv, json, spell_uuid};
@@ -8,20 +8,23 @@ use crate::table::bytes;
 use crate::table::model::uuid;
 use crate::{Batch, Column, Format, Framing, Input};
 
+/// A way to rewrite a field's value for its column.
 #[derive(Clone, Copy)]
 pub(in crate::table::model) enum Edit {
-    /// Debezium sends the lowest byte of some bits first.
+    /// Reverses the bytes of a bit string, which Debezium sends with the lowest byte first.
     ReverseBytes,
+    /// Normalizes the spelling of a UUID for a text column.
     SpellUuid,
-    /// Text that holds an object or a list becomes that document.
+    /// Turns text that holds a JSON object or list into that document.
     TextToDocument,
+    /// Turns an object or a list into a string that holds its JSON.
     NestedToText,
-    /// Also a string, which then keeps its quotes.
+    /// Turns any value into a string that holds its JSON. A string keeps its quotes.
     AllToText,
 }
 
 impl Edit {
-    /// The field as it should be written, unless it can stay.
+    /// Returns the rewritten value, encoded in `format`, or `None` if the value can stay as it is.
     pub(super) fn apply(self, value: &Value<'_>, format: Format) -> Option<Vec<u8>> {
         let mut out = Vec::new();
         let text = match (self, value) {
@@ -30,8 +33,11 @@ impl Edit {
                 bytes::from_base64(text.as_bytes())?.into_iter().rev(),
             )),
             (Self::SpellUuid, Value::Text(text)) => {
-                Some(spell_uuid(u128::from_be_bytes(uuid(text.as_bytes())?)))
-                    .filter(|new| new != text)?
+                let normalized = spell_uuid(u128::from_be_bytes(uuid(text.as_bytes())?));
+                if normalized == *text {
+                    return None;
+                }
+                normalized
             }
             (Self::TextToDocument, Value::Text(text))
                 if text.trim_start().starts_with(['{', '[']) =>
@@ -57,7 +63,8 @@ impl Edit {
     }
 }
 
-/// A batch that is copied only once a record changes. The changes come in the order of the records.
+/// A copy-on-write batch: it is copied only when a record changes. Callers must make their changes
+/// in the order of the records.
 pub(super) struct Edited<'a> {
     batch: Batch<'a>,
     input: &'a Input,
@@ -77,13 +84,15 @@ impl<'a> Edited<'a> {
         }
     }
 
+    /// Replaces the record at `index` with null.
     pub(super) fn remove(&mut self, index: u32) {
         self.copy_up_to(index);
         self.copy.absent.push(index);
         self.end_record();
     }
 
-    /// The record is valid.
+    /// Rewrites the record at `index`, which must be valid JSON or CSV. Each edit has a field's
+    /// rule, and its new value unless the field is only renamed.
     pub(super) fn replace(&mut self, index: u32, edits: &[(&Watch, Option<Vec<u8>>)]) {
         self.copy_up_to(index);
         let record = self.batch.value(index).unwrap_or_default();
@@ -118,6 +127,7 @@ impl<'a> Edited<'a> {
         self.end_record();
     }
 
+    /// Returns the edited batch, or the original batch if no record has changed.
     pub(super) fn finish(&mut self) -> Batch<'_> {
         if self.copy.ends.is_empty() {
             return self.batch;
@@ -142,9 +152,9 @@ impl<'a> Edited<'a> {
     }
 
     fn end_record(&mut self) {
-        self.copy
-            .bytes
-            .extend((self.batch.framing == Framing::LineFeed).then_some(b'\n'));
+        if self.batch.framing == Framing::LineFeed {
+            self.copy.bytes.push(b'\n');
+        }
         self.copy.ends.push(self.copy.bytes.len() as u32);
     }
 }
