@@ -1,6 +1,7 @@
 //! The configuration keys `create` and `add_columns`, which let a sink run DDL. A
 //! [`Keeper`](super::model::Keeper) from the module [`model`](super::model) applies them.
 
+#[expect(deprecated, reason = "the module implements the deprecated items")]
 mod follower;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use serde::Deserialize;
 use super::bytes::Spelling;
 pub use super::model::Statement;
 use super::{Missing, Mode, Unknown};
+#[expect(deprecated, reason = "released sinks import these items from here")]
 pub use follower::{Definition, Follower, Syntax};
 
 /// How long a DDL statement may wait for its table lock. The time is short because all other users

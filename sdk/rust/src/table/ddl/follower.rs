@@ -8,6 +8,7 @@ use crate::{Batch, Error, Setup};
 
 /// A column for a [`Follower`], as the table has it or as a statement declares it.
 #[derive(Clone, Debug)]
+#[deprecated(note = "use `table::model::Column` with `table::model::Keeper`")]
 pub struct Definition {
     /// The column's name, without quotes.
     pub name: String,
@@ -21,6 +22,7 @@ pub struct Definition {
 
 /// The DDL dialect of a database for a [`Follower`], for one table. An implementation must quote
 /// each name in a statement.
+#[deprecated(note = "implement `table::model::Target` for `table::model::Keeper`")]
 pub trait Syntax {
     /// The maximum length of a column's name, in bytes.
     fn max_name_bytes(&self) -> usize;
@@ -45,6 +47,7 @@ pub trait Syntax {
 ///
 /// In `begin`, a sink runs the statement from [`Follower::plan`] before it takes any lock. In
 /// `invoke`, it calls [`Follower::check`].
+#[deprecated(note = "use `table::model::Keeper`, with a `table::model::Target`")]
 pub struct Follower(Keeper);
 
 impl Follower {
