@@ -16,7 +16,7 @@ const SPARE_BYTES: usize = 4096;
 
 /// The minimum length of a value from which the decoder guesses its encoding. Only one in 5,000
 /// base64 values of this length consists of hexadecimal digits alone.
-const TELLING_DIGITS: usize = 8;
+const MIN_BYTES_TO_GUESS: usize = 8;
 
 /// How records spell bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -58,10 +58,10 @@ impl Decoder {
     /// Hexadecimal digits are often valid base64, too. If the user has not chosen an encoding, this
     /// warns when the first value of at least 8 bytes looks hexadecimal.
     pub fn decode(self, value: &[u8]) -> Option<Vec<u8>> {
-        thread_local!(static HAS_LOOKED: Cell<bool> = const { Cell::new(false) });
+        thread_local!(static HAS_GUESSED: Cell<bool> = const { Cell::new(false) });
         if let Some(key) = self.unset_key
-            && value.len() >= TELLING_DIGITS
-            && !HAS_LOOKED.replace(true)
+            && value.len() >= MIN_BYTES_TO_GUESS
+            && !HAS_GUESSED.replace(true)
             && from_hex(value).is_some()
             && !value.starts_with(b"AAAA")
         {

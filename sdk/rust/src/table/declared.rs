@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::changes::Deleted;
-use super::mapping::Origin;
+use super::mapping::ColumnOrigin;
 use super::{Column, Fill, Keys, Mapping, Missing, Mode, Unknown};
 use crate::{Error, Input};
 
@@ -44,9 +44,9 @@ impl<T: Clone> Mapping<T> {
             kind,
         });
         let origin = if is_table {
-            Origin::Format
+            ColumnOrigin::Format
         } else {
-            Origin::Config
+            ColumnOrigin::Config
         };
         Self::of(
             origin,

@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 
 /// If one transaction has at least this many changes without an effect, a majority within that
 /// transaction is enough for a warning, whatever the earlier transactions had.
-const MANY: u64 = 10;
+const MIN_SKIPPED: u64 = 10;
 const WARN_EVERY: Duration = Duration::from_secs(60);
 
 thread_local! {
     /// The totals of this instance's transactions, and the time of its last warning.
-    static SO_FAR: Cell<(Effects, Option<Instant>)> = Cell::default();
+    static TOTALS: Cell<(Effects, Option<Instant>)> = Cell::default();
 }
 
 /// Counts the changes of one transaction, and those among them that had no effect. Several deletes
@@ -53,7 +53,7 @@ impl Effects {
     /// Logs the counts for the table `relation`, as a warning if they suggest a mistake. Call this
     /// after the commit.
     pub fn report(self, relation: &str) {
-        let (earlier, warned) = SO_FAR.get();
+        let (earlier, warned) = TOTALS.get();
         let all = self.plus(earlier);
         let old = self.old_deletes + self.old_rows;
         let may_warn = || warned.is_none_or(|warned| warned.elapsed() >= WARN_EVERY);
@@ -61,7 +61,7 @@ impl Effects {
             Some(advice) if may_warn() => Some(advice),
             _ => None,
         };
-        SO_FAR.set((all, advice.map(|_| Instant::now()).or(warned)));
+        TOTALS.set((all, advice.map(|_| Instant::now()).or(warned)));
         let counts = format!(
             "in {relation}, {} of {} deletes met no row, and {old} of {} changes met a greater \
              version",
@@ -92,18 +92,19 @@ impl Effects {
     /// Returns advice for the user if most changes had no effect, either in this transaction or in
     /// `all`, the totals that include it.
     fn advice(self, all: Self) -> Option<&'static str> {
-        let is_odd = |share: fn(Self) -> (u64, u64)| {
+        let is_suspicious = |share: fn(Self) -> (u64, u64)| {
             let (skipped, changes) = share(self);
             let (all_skipped, all_changes) = share(all);
             let is_majority_overall = skipped > 0 && 2 * all_skipped > all_changes;
-            let is_majority_now = skipped >= MANY && 2 * skipped > changes;
+            let is_majority_now = skipped >= MIN_SKIPPED && 2 * skipped > changes;
             is_majority_overall || is_majority_now
         };
-        if is_odd(|it| (it.missed_deletes, it.deletes)) {
+        if is_suspicious(|it| (it.missed_deletes, it.deletes)) {
             return Some("Check that each delete has the key of its row");
         }
-        (is_odd(|it| (it.old_deletes, it.deletes)) || is_odd(|it| (it.old_rows, it.rows)))
-            .then_some("Check that `version` rises with each change")
+        (is_suspicious(|it| (it.old_deletes, it.deletes))
+            || is_suspicious(|it| (it.old_rows, it.rows)))
+        .then_some("Check that `version` rises with each change")
     }
 }
 

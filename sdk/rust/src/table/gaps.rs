@@ -13,12 +13,12 @@
 use crate::{Batch, Error};
 
 /// The number of gaps in a transaction from which its small batches share statements.
-const MANY_GAPS: u32 = 32;
+const MIN_GAPS_TO_SHARE: u32 = 32;
 /// The number of gaps that one change of schema counts as. Only tombstones cause several changes of
 /// schema in one transaction.
 const GAPS_PER_SCHEMA: u32 = 8;
 /// A batch of this size or more is worth its own round trip, and never waits for others.
-const SMALL_BYTES: usize = 64 << 10;
+const SMALL_BATCH_BYTES: usize = 64 << 10;
 
 /// Decides when small batches may share one statement, by counting the gaps in record numbers and
 /// the changes of schema. Use a new value for each transaction.
@@ -31,7 +31,8 @@ pub struct Gaps {
     /// The id of the last batch's schema.
     schema: Option<u64>,
     count: u32,
-    /// Whether sharing is allowed. The sink is asked once, when the count reaches [`MANY_GAPS`].
+    /// Whether sharing is allowed. The sink is asked once, when the count reaches
+    /// [`MIN_GAPS_TO_SHARE`].
     may_share: Option<bool>,
 }
 
@@ -59,7 +60,7 @@ impl Gaps {
         self.next = batch
             .number(batch.count.saturating_sub(1))
             .saturating_add(1);
-        if self.count < MANY_GAPS || batch.bytes.len() >= SMALL_BYTES {
+        if self.count < MIN_GAPS_TO_SHARE || batch.bytes.len() >= SMALL_BATCH_BYTES {
             return Ok(false);
         }
         let answer = self.may_share.map_or_else(may_share, Ok)?;
@@ -82,7 +83,10 @@ mod tests {
     fn batches_that_end_at_each_tombstone_share_statements() {
         for (names, shared) in [
             (["id", "id"], 0),
-            (["id", "name"], 100 - (MANY_GAPS / GAPS_PER_SCHEMA) as usize),
+            (
+                ["id", "name"],
+                100 - (MIN_GAPS_TO_SHARE / GAPS_PER_SCHEMA) as usize,
+            ),
         ] {
             let mut gaps = Gaps::default();
             let waiting = (0..100).zip(names.iter().cycle()).filter(|&(first, name)| {

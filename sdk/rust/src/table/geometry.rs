@@ -18,11 +18,11 @@ impl Geometry {
     /// `None` for any other JSON.
     pub fn of(json: &str) -> Option<Self> {
         #[derive(Deserialize)]
-        struct Written {
+        struct RawGeometry {
             wkb: String,
             srid: Option<u32>,
         }
-        let Written { wkb, srid } = serde_json::from_str(json).ok()?;
+        let RawGeometry { wkb, srid } = serde_json::from_str(json).ok()?;
         // The first byte of WKB is 0 or 1, so hexadecimal begins with `0`, and base64 with `A`.
         let decode = if wkb.starts_with('0') {
             bytes::from_hex

@@ -103,10 +103,10 @@ impl Keys {
     /// stores its own mode, so the choice may change between runs.
     pub fn stage_by_default(&mut self, setup: &crate::Setup, why: &str) {
         #[derive(Deserialize)]
-        struct Written {
+        struct ModeKey {
             mode: Option<Mode>,
         }
-        if let Ok(Written { mode: None }) = serde_json::from_str(&setup.config) {
+        if let Ok(ModeKey { mode: None }) = serde_json::from_str(&setup.config) {
             self.mode = Mode::Staged;
             if setup.lane == 0 {
                 crate::warn!(

@@ -9,14 +9,14 @@ use weir_formats::short::Interner;
 
 use super::changes::{Deletes, Part, no_mark};
 use super::names::{Matcher, bare, has_indent};
-use super::rules::Rules;
+use super::rules::ResolvedKeys;
 use super::{Column, Fill, Keys, Missing, Unknown, Value, in_order};
 use crate::error::refused;
 use crate::schema::Schema;
 use crate::{Error, Format, Input};
 
 /// The most fields that one instance warns about.
-const MAX_NAMED: usize = 20;
+const MAX_WARNED_FIELDS: usize = 20;
 /// The most bytes of a dropped field's name that a warning shows.
 const MAX_NAME_BYTES: usize = 100;
 /// A phrase that occurs in the reason whenever a record is rejected for an unknown field.
@@ -26,7 +26,7 @@ const OTHER_CASE: &str = "differs from its column only in case or spacing";
 thread_local! {
     /// The fields that this instance has warned about. The set is not part of a mapping, because a
     /// mapping lasts only for one transaction.
-    static NAMED: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
+    static WARNED_FIELDS: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
 }
 
 /// The columns of a table that a sink writes, and the field that fills each. `T` is the [dialect's
@@ -43,23 +43,23 @@ pub struct Mapping<T> {
     pub deletes: Option<Deletes>,
     /// The field that marks a delete, if the configuration has `deleted`. With hard deletes it has
     /// no column, and its index is `written.len()`.
-    pub(super) mark: Option<Mark>,
+    pub(super) mark: Option<DeleteMarker>,
     /// Whether the config has `deleted` or `version`.
     pub(super) takes_changes: bool,
     /// Maps each field's name to its index in `written`.
-    pub(super) places: BTreeMap<String, usize>,
+    pub(super) indexes: BTreeMap<String, usize>,
     /// The record layouts that the JSON fast path in `in_order` accepts.
     pub(super) layouts: [Layout; 2],
     /// A faster lookup from the name of a written field to its index, for the path in `shuffled`.
     pub(super) names: Interner,
     /// What to do with each field of a CSV row. `None` for JSON.
-    pub(super) header: Option<Vec<Use>>,
+    pub(super) header: Option<Vec<CsvFieldUse>>,
     /// Maps the field of each unwritten column to advice that says why it is not written, and how
     /// to write it.
     unwritten: BTreeMap<String, String>,
     missing: Missing,
     unknown: Unknown,
-    origin: Origin,
+    origin: ColumnOrigin,
     /// The fields in `omit`, which are dropped silently. Empty without `create` or `add_columns`.
     omitted: Vec<String>,
     /// With `add_columns`, what happens if a record lacks a field that its schema has.
@@ -77,9 +77,9 @@ pub struct Mapping<T> {
 
 /// Where a mapping's columns come from. The advice in error messages depends on this.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Origin {
+pub(super) enum ColumnOrigin {
     /// The columns come from a database's catalog, and the key `columns` maps fields to them.
-    Catalogue,
+    Catalog,
     /// The configuration declares the columns in the key `columns`.
     Config,
     /// The columns come from a table format, such as Iceberg.
@@ -102,14 +102,14 @@ pub struct Written<T> {
 }
 
 /// The field that marks a delete.
-pub(super) struct Mark {
+pub(super) struct DeleteMarker {
     pub(super) field: String,
-    /// The marker's position in a CSV row, or for JSON its index in [`Mapping::places`].
+    /// The marker's position in a CSV row, or for JSON its index in [`Mapping::indexes`].
     pub(super) index: usize,
 }
 
 /// What the converter does with one field of a CSV row.
-pub(super) enum Use {
+pub(super) enum CsvFieldUse {
     Write,
     Ignore,
     /// The field has no name, as in some spreadsheet exports. It is dropped if it is empty, and
@@ -164,9 +164,9 @@ impl<T> Mapping<T> {
         input: &Input,
     ) -> Result<Self, Error> {
         let origin = if ddl.are_set() {
-            Origin::Schema
+            ColumnOrigin::Schema
         } else {
-            Origin::Catalogue
+            ColumnOrigin::Catalog
         };
         let mapping = Self::of(
             origin,
@@ -186,7 +186,7 @@ impl<T> Mapping<T> {
     }
 
     pub(super) fn of<K>(
-        origin: Origin,
+        origin: ColumnOrigin,
         renamed: &BTreeMap<String, String>,
         columns: Vec<Column<K>>,
         type_of: impl Fn(&Column<K>) -> Result<T, Error>,
@@ -217,7 +217,13 @@ impl<T> Mapping<T> {
                     .clone()
             })
             .collect();
-        let config = &Rules::new(keys, relation, &columns, &fields, origin == Origin::Schema)?;
+        let config = &ResolvedKeys::new(
+            keys,
+            relation,
+            &columns,
+            &fields,
+            origin == ColumnOrigin::Schema,
+        )?;
         let with = |fields| Self::with_fields(origin, &columns, fields, &type_of, config, header);
         let respelled = |header: &[String]| {
             Matcher::new(fields.iter().map(String::as_str))
@@ -246,11 +252,11 @@ impl<T> Mapping<T> {
     /// Builds the mapping in which each column is filled by the field at the same index of
     /// `fields`.
     fn with_fields<K>(
-        origin: Origin,
+        origin: ColumnOrigin,
         columns: &[Column<K>],
         fields: Vec<String>,
         type_of: impl Fn(&Column<K>) -> Result<T, Error>,
-        config: &Rules<'_>,
+        config: &ResolvedKeys<'_>,
         header: Option<&Vec<String>>,
     ) -> Result<Self, Error> {
         let mut written = Vec::new();
@@ -277,9 +283,9 @@ impl<T> Mapping<T> {
                 .and_then(|all| all.iter().position(|field| *field == one.field))
                 .unwrap_or(usize::MAX)
         });
-        let mut places = BTreeMap::new();
-        for (place, Written { field, .. }) in written.iter().enumerate() {
-            if places.insert(field.clone(), place).is_some() {
+        let mut indexes = BTreeMap::new();
+        for (column_index, Written { field, .. }) in written.iter().enumerate() {
+            if indexes.insert(field.clone(), column_index).is_some() {
                 return Err(refused(format!(
                     "the field {field:?} would fill two columns; put one of them in `omit`"
                 )));
@@ -304,11 +310,11 @@ impl<T> Mapping<T> {
                 .find(|one| one.part == Part::Mark)
                 .map_or(name, |one| &one.field)
                 .to_owned();
-            let place = *places.entry(field.clone()).or_insert(written.len());
-            Mark {
+            let column_index = *indexes.entry(field.clone()).or_insert(written.len());
+            DeleteMarker {
                 index: header
                     .and_then(|all| all.iter().position(|one| *one == field))
-                    .unwrap_or(place),
+                    .unwrap_or(column_index),
                 field,
             }
         });
@@ -330,14 +336,14 @@ impl<T> Mapping<T> {
             deletes,
             mark,
             takes_changes,
-            places,
+            indexes,
             layouts,
             unwritten,
             header: None,
             missing,
             unknown,
             origin,
-            omitted: if origin == Origin::Schema {
+            omitted: if origin == ColumnOrigin::Schema {
                 config.keys.omit.clone()
             } else {
                 Vec::new()
@@ -349,43 +355,45 @@ impl<T> Mapping<T> {
             first_header: header.cloned().unwrap_or_default(),
         };
         mapping.header = header
-            .map(|header| mapping.fit(header, header, None))
+            .map(|header| mapping.plan_header(header, header, None))
             .transpose()?;
         Ok(mapping)
     }
 
     /// Decides what to do with each field of a CSV header, or fails if the header does not fit the
     /// table. `fields` is `header` with each name spelled as the mapping knows it.
-    fn fit(
+    fn plan_header(
         &self,
         header: &[String],
         fields: &[String],
         schema: Option<&Schema>,
-    ) -> Result<Vec<Use>, Error> {
-        self.reads_any(fields)
-            .and_then(|()| self.uses(fields, schema))
-            .map_err(|why| refused(misfit(header, &why)))
+    ) -> Result<Vec<CsvFieldUse>, Error> {
+        self.check_any_written(fields)
+            .and_then(|()| self.plan_fields(fields, schema))
+            .map_err(|why| refused(header_mismatch(header, &why)))
     }
 
     /// Matches a CSV header that differs from the first header. Returns, for each of its fields,
     /// what to do with it and the index of its column.
-    pub(super) fn under(
+    pub(super) fn match_header(
         &self,
         header: &[String],
         schema: Option<&Schema>,
-    ) -> Result<Vec<(Use, Option<usize>)>, Error> {
+    ) -> Result<Vec<(CsvFieldUse, Option<usize>)>, Error> {
         let fields = self.respelled(header, self.matcher.pair_header(header));
         Ok(self
-            .fit(header, &fields, schema)?
+            .plan_header(header, &fields, schema)?
             .into_iter()
-            .zip(fields.iter().map(|field| self.places.get(field).copied()))
+            .zip(fields.iter().map(|field| self.indexes.get(field).copied()))
             .collect())
     }
 
     /// Replaces each name in `fields` with the mapping's name for the column at its entry of
     /// `places`.
-    fn respelled(&self, fields: &[String], places: Vec<Option<usize>>) -> Vec<String> {
-        let written = places.into_iter().map(|place| self.written.get(place?));
+    fn respelled(&self, fields: &[String], indexes: Vec<Option<usize>>) -> Vec<String> {
+        let written = indexes
+            .into_iter()
+            .map(|column_index| self.written.get(column_index?));
         fields
             .iter()
             .zip(written)
@@ -403,13 +411,13 @@ impl<T> Mapping<T> {
     /// Finds the index of a column for a JSON field that has no column of exactly its name. A
     /// renamed field always matches. A similar name matches only in a table format, or if the
     /// schema has the field. `is_free` says whether a column is still unfilled.
-    pub(super) fn other_place(
+    pub(super) fn find_other_column(
         &self,
         field: &str,
         schema: Option<&Schema>,
         is_free: impl Fn(usize) -> bool,
     ) -> Option<usize> {
-        let may_differ = self.origin == Origin::Format
+        let may_differ = self.origin == ColumnOrigin::Format
             || schema.is_some_and(|schema| schema.get(field).is_some());
         if (!may_differ && self.matcher.renamed(field).is_none())
             || self.is_left_out(field)
@@ -429,27 +437,27 @@ impl<T> Mapping<T> {
     /// probe calls this with the fields of the source's first records.
     pub fn warn_of_misfit(&self, fields: &[String]) {
         let schema = crate::schema::expected();
-        let is_free = |place| {
+        let is_free = |column_index| {
             self.written
-                .get(place)
+                .get(column_index)
                 .is_some_and(|to: &Written<T>| !fields.contains(&to.field))
         };
-        let place = |field: &String| {
-            let place = self.other_place(field, Some(&schema), is_free)?;
-            (!self.places.contains_key(field)).then_some(place)
+        let column_index = |field: &String| {
+            let column_index = self.find_other_column(field, Some(&schema), is_free)?;
+            (!self.indexes.contains_key(field)).then_some(column_index)
         };
-        let fields = &self.respelled(fields, fields.iter().map(place).collect());
-        if let Err(why) = self.uses(fields, Some(&schema)) {
+        let fields = &self.respelled(fields, fields.iter().map(column_index).collect());
+        if let Err(why) = self.plan_fields(fields, Some(&schema)) {
             crate::warn!("some of the first records would be rejected: {why}");
-        } else if let Err(why) = self.reads_any(fields) {
+        } else if let Err(why) = self.check_any_written(fields) {
             crate::warn!("the first records would become rows of only NULL: {why}");
         }
     }
 
     /// Fails if none of these fields is written. With `unknown_fields: ignore` and
     /// `missing_fields: set_null`, such records would become rows of only NULL.
-    fn reads_any(&self, fields: &[String]) -> Result<(), String> {
-        if fields.is_empty() || fields.iter().any(|field| self.places.contains_key(field)) {
+    fn check_any_written(&self, fields: &[String]) -> Result<(), String> {
+        if fields.is_empty() || fields.iter().any(|field| self.indexes.contains_key(field)) {
             return Ok(());
         }
         if let Some(field) = fields.iter().find(|field| self.similar(field).is_some()) {
@@ -467,7 +475,11 @@ impl<T> Mapping<T> {
 
     /// Decides what to do with each of these fields. Fails if a record with them does not fit the
     /// table.
-    fn uses(&self, fields: &[String], schema: Option<&Schema>) -> Result<Vec<Use>, String> {
+    fn plan_fields(
+        &self,
+        fields: &[String],
+        schema: Option<&Schema>,
+    ) -> Result<Vec<CsvFieldUse>, String> {
         // `fields` is empty when a probe finds no JSON records in the source. That is not a
         // mismatch.
         if let Some(mark) = &self.mark
@@ -488,10 +500,12 @@ impl<T> Mapping<T> {
             complete.clone()?;
         }
         let uses = fields.iter().map(|field| match field {
-            _ if self.places.get(field) == Some(&self.written.len()) => Ok(Use::Ignore),
-            _ if self.places.contains_key(field) => Ok(Use::Write),
-            _ if field.is_empty() && self.unknown == Unknown::Reject => Ok(Use::ExpectEmpty),
-            _ => self.allow_unknown(field).map(|()| Use::Ignore),
+            _ if self.indexes.get(field) == Some(&self.written.len()) => Ok(CsvFieldUse::Ignore),
+            _ if self.indexes.contains_key(field) => Ok(CsvFieldUse::Write),
+            _ if field.is_empty() && self.unknown == Unknown::Reject => {
+                Ok(CsvFieldUse::ExpectEmpty)
+            }
+            _ => self.allow_unknown(field).map(|()| CsvFieldUse::Ignore),
         });
         let uses = uses.collect::<Result<_, _>>()?;
         complete.map(|()| uses)
@@ -522,15 +536,15 @@ impl<T> Mapping<T> {
         match (self.unwritten.get(field), self.similar(field)) {
             (Some(why), _) => why.clone(),
             (_, Some(Written { column, .. }))
-                if matches!(self.origin, Origin::Config | Origin::Format) =>
+                if matches!(self.origin, ColumnOrigin::Config | ColumnOrigin::Format) =>
             {
                 format!("to write it, give the column {column:?} its name")
             }
-            _ if self.origin == Origin::Format => "to write it, add its column to the table or to \
-                                                   `columns`, or set `add_columns: true` for \
-                                                   records with types"
+            _ if self.origin == ColumnOrigin::Format => "to write it, add its column to the table \
+                                                         or to `columns`, or set `add_columns: \
+                                                         true` for records with types"
                 .into(),
-            _ if self.origin == Origin::Config => {
+            _ if self.origin == ColumnOrigin::Config => {
                 "to write it, add it to `columns`, or to `types` if the sink has none".into()
             }
             (_, Some(Written { column, .. })) => {
@@ -602,7 +616,9 @@ impl<T> Mapping<T> {
                 }
                 Ok(Value::Null)
             }
-            Missing::Reject if matches!(self.origin, Origin::Config | Origin::Format) => {
+            Missing::Reject
+                if matches!(self.origin, ColumnOrigin::Config | ColumnOrigin::Format) =>
+            {
                 Err(format!(
                     "the field {field:?} is missing; to write null instead, remove \
                      `missing_fields: reject`"
@@ -629,8 +645,8 @@ pub fn warn_of_dropped(field: &str, advice: impl FnOnce() -> String) {
 }
 
 fn is_first_mention(field: &str) -> bool {
-    NAMED.with_borrow_mut(|named| {
-        named.len() < MAX_NAMED && !named.contains(field) && named.insert(field.into())
+    WARNED_FIELDS.with_borrow_mut(|named| {
+        named.len() < MAX_WARNED_FIELDS && !named.contains(field) && named.insert(field.into())
     })
 }
 
@@ -654,7 +670,7 @@ fn why_unwritten<K>(Column { name, fill, .. }: &Column<K>, config: &Keys) -> Str
 }
 
 /// Returns the message for a CSV header that does not fit the table, with the likely cause.
-fn misfit(header: &[String], why: &str) -> String {
+fn header_mismatch(header: &[String], why: &str) -> String {
     let advice = match header {
         _ if header.iter().any(|name| name.contains([';', '\t', '|'])) => {
             "If the fields are not separated by commas, set the source's `separator`"

@@ -21,9 +21,9 @@ mod compare;
 mod domain;
 mod keeper;
 mod options;
-mod screen;
 #[cfg(test)]
 mod tests;
+mod validator;
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ pub use domain::{Domain, Scalar};
 pub use keeper::{Keeper, Statement};
 pub use options::{Keys, Options};
 #[cfg(feature = "parquet")]
-pub(crate) use screen::Screen;
+pub(crate) use validator::BatchValidator;
 
 use crate::Error;
 use crate::schema::Type;

@@ -3,8 +3,8 @@
 use weir_formats::{csv, json};
 
 use super::changes::{Part, check_version_of_delete, is_delete};
-use super::mapping::{Mark, Use};
-use super::shuffled::Shuffled;
+use super::mapping::{CsvFieldUse, DeleteMarker};
+use super::shuffled::ShuffledFields;
 use super::{Dialect, Mapping, Value, Written, in_order};
 use crate::schema::{self, Schema};
 use crate::{Batch, Error, Rejection};
@@ -19,13 +19,13 @@ pub struct Converter<'a, D: Dialect> {
     dialect: D,
     mapping: &'a Mapping<D::Type>,
     fields: Vec<Option<&'a str>>,
-    shuffled: Shuffled<'a>,
+    shuffled: ShuffledFields<'a>,
     /// Whether the current record is a delete.
     is_delete: bool,
     schema: Option<&'a Schema>,
     /// For each CSV field, what to do with it and the index of its column. Empty unless the batch
     /// has a different CSV header than the mapping.
-    own_header: Vec<(Use, Option<usize>)>,
+    own_header: Vec<(CsvFieldUse, Option<usize>)>,
 }
 
 impl<'a, D: Dialect> Converter<'a, D> {
@@ -35,7 +35,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
             dialect,
             mapping,
             fields: Vec::new(),
-            shuffled: Shuffled::default(),
+            shuffled: ShuffledFields::default(),
             is_delete: false,
             schema: None,
             own_header: Vec::new(),
@@ -57,7 +57,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
             .as_ref()
             .and_then(|_| schema::table::header());
         if let Some(header) = header.filter(|header| *header != self.mapping.first_header) {
-            self.own_header = self.mapping.under(&header, self.schema)?;
+            self.own_header = self.mapping.match_header(&header, self.schema)?;
         }
         Ok(self)
     }
@@ -112,8 +112,8 @@ impl<'a, D: Dialect> Converter<'a, D> {
     }
 
     #[inline(never)]
-    fn csv(&mut self, header: &[Use], row: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        if let Some(Mark { field, index }) = &self.mapping.mark {
+    fn csv(&mut self, header: &[CsvFieldUse], row: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+        if let Some(DeleteMarker { field, index }) = &self.mapping.mark {
             let marker = csv::fields(row).nth(*index).transpose()?.flatten();
             self.is_delete = is_delete(field, marker.as_deref())?;
         }
@@ -122,7 +122,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
         for usage in header {
             let value = fields.next().ok_or(TOO_FEW)??;
             match usage {
-                Use::Write => self.put(
+                CsvFieldUse::Write => self.put(
                     columns.next().ok_or(TOO_MANY)?,
                     value.as_deref().map_or(Value::Null, Value::Cell),
                     out,
@@ -139,17 +139,18 @@ impl<'a, D: Dialect> Converter<'a, D> {
         let mapping = self.mapping;
         let mut fields = csv::fields(row);
         let mut cells = vec![None; mapping.written.len() + 1];
-        for (usage, place) in &self.own_header {
+        for (usage, column_index) in &self.own_header {
             let value = fields.next().ok_or(TOO_FEW)??;
-            if let Some(cell) = place.and_then(|place| cells.get_mut(place)) {
+            if let Some(cell) = column_index.and_then(|column_index| cells.get_mut(column_index)) {
                 *cell = Some(value);
             } else {
                 check_unwritten(usage, value)?;
             }
         }
-        if let Some(Mark { field, .. }) = &mapping.mark {
-            let place = mapping.places.get(field);
-            let marker = place.and_then(|place| cells.get(*place)?.as_ref()?.as_deref());
+        if let Some(DeleteMarker { field, .. }) = &mapping.mark {
+            let column_index = mapping.indexes.get(field);
+            let marker = column_index
+                .and_then(|column_index| cells.get(*column_index)?.as_ref()?.as_deref());
             self.is_delete = is_delete(field, marker)?;
         }
         for (to, cell) in mapping.written.iter().zip(cells) {
@@ -180,32 +181,32 @@ impl<'a, D: Dialect> Converter<'a, D> {
                 .written
                 .get(next)
                 .is_some_and(|column| column.field == name);
-            let Some(place) = in_order
+            let Some(column_index) = in_order
                 .then_some(next)
-                .or_else(|| mapping.places.get(&*name).copied())
+                .or_else(|| mapping.indexes.get(&*name).copied())
             else {
                 unknown.push((name, written));
                 continue;
             };
             if self
                 .fields
-                .get_mut(place)
+                .get_mut(column_index)
                 .and_then(|field| field.replace(written))
                 .is_some()
             {
                 return Err(format!("the field {name:?} appears twice"));
             }
-            next = place + 1;
+            next = column_index + 1;
         }
-        if let Some(Mark { field, index }) = &mapping.mark {
+        if let Some(DeleteMarker { field, index }) = &mapping.mark {
             let marker = self.fields.get(*index).copied().flatten();
             self.is_delete = is_delete(field, marker.map(str::as_bytes))?;
         }
         for (name, written) in unknown {
-            let place = mapping.other_place(&name, self.schema, |place| {
-                self.fields.get(place) == Some(&None)
+            let column_index = mapping.find_other_column(&name, self.schema, |column_index| {
+                self.fields.get(column_index) == Some(&None)
             });
-            match place.and_then(|place| self.fields.get_mut(place)) {
+            match column_index.and_then(|column_index| self.fields.get_mut(column_index)) {
                 Some(field) => *field = Some(written),
                 None if self.is_delete => {}
                 None => mapping.allow_unknown(&name)?,
@@ -233,7 +234,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
                     self.put(to, Value::Json(written), out)
                 }
                 Some(written) => decode(written, |value| self.dialect.value(&to.kind, value, out))
-                    .map_err(|why| blame(to, &why)),
+                    .map_err(|why| column_error(to, &why)),
             })
     }
 
@@ -272,7 +273,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
         }
         self.dialect
             .value(&to.kind, value, out)
-            .map_err(|why| blame(to, &why))
+            .map_err(|why| column_error(to, &why))
     }
 }
 
@@ -294,8 +295,8 @@ pub fn decode<E: From<&'static str>>(
 }
 
 #[inline(never)]
-fn check_unwritten(usage: &Use, value: csv::Field<'_>) -> Result<(), &'static str> {
-    if matches!(usage, Use::ExpectEmpty) && value.is_some_and(|value| !value.is_empty()) {
+fn check_unwritten(usage: &CsvFieldUse, value: csv::Field<'_>) -> Result<(), &'static str> {
+    if matches!(usage, CsvFieldUse::ExpectEmpty) && value.is_some_and(|value| !value.is_empty()) {
         Err(UNNAMED)
     } else {
         Ok(())
@@ -303,6 +304,6 @@ fn check_unwritten(usage: &Use, value: csv::Field<'_>) -> Result<(), &'static st
 }
 
 #[cold]
-fn blame<T>(to: &Written<T>, why: &str) -> String {
+fn column_error<T>(to: &Written<T>, why: &str) -> String {
     format!("column {}: {why}", to.column)
 }

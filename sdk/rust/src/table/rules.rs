@@ -6,7 +6,7 @@ use crate::Error;
 use crate::error::refused;
 
 /// The configuration keys, resolved against the columns of one table.
-pub(super) struct Rules<'a> {
+pub(super) struct ResolvedKeys<'a> {
     pub(super) keys: &'a Keys,
     pub(super) relation: &'a str,
     /// The key columns: the configured `key`, or the primary key in an upsert without `key`.
@@ -14,7 +14,7 @@ pub(super) struct Rules<'a> {
     pub(super) deletes: Option<Deletes>,
 }
 
-impl<'a> Rules<'a> {
+impl<'a> ResolvedKeys<'a> {
     /// Checks `keys` against a table. `fields` has the field for each of the `columns`. If the
     /// table `may_grow`, then `columns`, `omit` and `round` may name columns that do not exist yet.
     pub(super) fn new<K>(

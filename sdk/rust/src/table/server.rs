@@ -54,8 +54,12 @@ impl<const PORT: u16> Server<PORT> {
         let url = Url::parse(text.trim(), product, PORT, parameter)
             .map_err(|why| refused(format!("`url` {why}")))?;
         let port = (!url.port.is_empty()).then(|| url.port.parse()).transpose();
-        let port =
-            port.map_err(|_| refused(format!("`url` has no valid port; {}", product.form(PORT))))?;
+        let port = port.map_err(|_| {
+            refused(format!(
+                "`url` has no valid port; {}",
+                product.url_advice(PORT)
+            ))
+        })?;
         self.port = self.port.or(port);
         for (key, value) in [
             (&mut self.host, url.host),

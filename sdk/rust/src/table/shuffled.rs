@@ -8,7 +8,7 @@ use crate::schema::Schema;
 
 /// The buffers of the fast path for fields in any order. All records of a batch reuse them.
 #[derive(Default)]
-pub(super) struct Shuffled<'a> {
+pub(super) struct ShuffledFields<'a> {
     /// For each column, its field's raw JSON, and whether that has no escapes. A missing field is
     /// empty.
     fields: Vec<(&'a str, bool)>,
@@ -19,7 +19,7 @@ pub(super) struct Shuffled<'a> {
     pub(super) text: Vec<u8>,
 }
 
-impl<'a> Shuffled<'a> {
+impl<'a> ShuffledFields<'a> {
     /// Appends the values of a record. If this path cannot convert the record, it appends nothing
     /// and returns false, and the caller must use the full parser.
     pub(super) fn append<D: Dialect>(
@@ -54,8 +54,8 @@ impl<'a> Shuffled<'a> {
         quick::members(
             json::utf8(record).ok()?,
             |name, written, is_plain| match mapping.names.get(name) {
-                Some(place) => {
-                    let slot = self.fields.get_mut(place)?;
+                Some(column_index) => {
+                    let slot = self.fields.get_mut(column_index)?;
                     let (earlier, _) = std::mem::replace(slot, (written, is_plain));
                     // The full parser reports a duplicate field.
                     earlier.is_empty().then_some(())
@@ -69,21 +69,21 @@ impl<'a> Shuffled<'a> {
         if self.others.is_empty() {
             Some(())
         } else {
-            self.place_others(mapping, schema)
+            self.assign_others(mapping, schema)
         }
     }
 
-    fn place_others<T>(&mut self, mapping: &Mapping<T>, schema: Option<&Schema>) -> Option<()> {
+    fn assign_others<T>(&mut self, mapping: &Mapping<T>, schema: Option<&Schema>) -> Option<()> {
         for (name, field) in self.others.drain(..) {
             let name = str::from_utf8(name)
                 .ok()
-                .filter(|name| !mapping.places.contains_key(*name))?;
-            match mapping.other_place(name, schema, |place| {
+                .filter(|name| !mapping.indexes.contains_key(*name))?;
+            match mapping.find_other_column(name, schema, |column_index| {
                 self.fields
-                    .get(place)
+                    .get(column_index)
                     .is_some_and(|(written, _)| written.is_empty())
             }) {
-                Some(place) => *self.fields.get_mut(place)? = field,
+                Some(column_index) => *self.fields.get_mut(column_index)? = field,
                 None => mapping.allow_unknown(name).ok()?,
             }
         }

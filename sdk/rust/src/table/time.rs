@@ -77,7 +77,7 @@ impl Shape {
 
     /// Fails if the value is not a time, or if the column would change it.
     pub fn check(self, value: &[u8]) -> Result<(), &'static str> {
-        self.keep(value).map(drop)
+        self.parse_kept(value).map(drop)
     }
 
     /// Appends the time in ISO 8601. An error is the reason for rejecting the record, and then
@@ -85,7 +85,7 @@ impl Shape {
     /// other numbers.
     #[inline]
     pub fn write(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
-        match self.exact(value) {
+        match self.fast_path(value) {
             Some((kept, added)) => {
                 out.extend_from_slice(kept);
                 out.extend_from_slice(added.as_bytes());
@@ -125,13 +125,17 @@ impl Shape {
 
     /// Converts a value to days since 1970, for a column that keeps only the date.
     pub fn days(self, value: &[u8]) -> Result<i32, &'static str> {
-        Ok(self.keep(value)?.date.ok_or(BAD_DATE)?.to_epoch_days())
+        Ok(self
+            .parse_kept(value)?
+            .date
+            .ok_or(BAD_DATE)?
+            .to_epoch_days())
     }
 
     /// Converts a value to microseconds since 1970 UTC, for a column that keeps the date, the time
     /// of day and the zone. A value without a time zone is read in `zone`.
     pub fn micros(self, value: &[u8], zone: &TimeZone) -> Result<i64, &'static str> {
-        let parts = self.keep(value)?;
+        let parts = self.parse_kept(value)?;
         let ms = parts.ms(Zone::default()).ok_or(BAD_DATE)?;
         let ms = if parts.zone.is_some() {
             ms
@@ -153,14 +157,14 @@ impl Shape {
             second,
             nanos,
             ..
-        } = self.keep(value)?.clock.ok_or(BAD_TIME)?;
+        } = self.parse_kept(value)?.clock.ok_or(BAD_TIME)?;
         Ok(i64::from((hour * 60 + minute) * 60 + second) * 1_000_000 + i64::from(nanos / 1000))
     }
 
     /// The fast path for an ISO 8601 value that fits the column. Returns the text to keep and a
     /// suffix to add, or `None` if the value needs the full parser.
     #[inline]
-    fn exact(self, value: &[u8]) -> Option<(&[u8], &'static str)> {
+    fn fast_path(self, value: &[u8]) -> Option<(&[u8], &'static str)> {
         let after_date = if self.date {
             skip(value, b"9999-99-99")?
         } else {
@@ -200,7 +204,7 @@ impl Shape {
     /// Parses a time in any spelling, and returns the parts that the column keeps. A column that
     /// needs a zone gets UTC if the value has none.
     fn read(self, value: &[u8]) -> Result<Parts, &'static str> {
-        self.keep(value).map(|parts| Parts {
+        self.parse_kept(value).map(|parts| Parts {
             zone: self.zone.then(|| parts.zone.unwrap_or_default()),
             ..parts
         })
@@ -208,7 +212,7 @@ impl Shape {
 
     /// Parses a time in any spelling, and returns the parts that the column keeps, with the zone as
     /// it was written. Fails if the column would change the time.
-    fn keep(self, value: &[u8]) -> Result<Parts, &'static str> {
+    fn parse_kept(self, value: &[u8]) -> Result<Parts, &'static str> {
         let value = without_zone_of_day(value);
         let is_number = self.date && Number::parse(value.trim_ascii()).is_some();
         let Parts {
@@ -218,7 +222,7 @@ impl Shape {
         } = match Parts::parse_in(value, self.order)
             .filter(|parts| parts.date.is_some() == self.date)
         {
-            _ if is_number && self.unit.is_some() => self.count(value)?,
+            _ if is_number && self.unit.is_some() => self.parse_epoch_number(value)?,
             Some(parts) => parts,
             None => return Err(self.why_unreadable(value)),
         };
@@ -258,14 +262,14 @@ impl Shape {
 
     /// Parses a number of `time_unit`s since 1970. A result within 60 days of 1970-01-01 suggests
     /// that the number has a coarser unit, and causes a warning or a rejection.
-    fn count(self, value: &[u8]) -> Result<Parts, &'static str> {
+    fn parse_epoch_number(self, value: &[u8]) -> Result<Parts, &'static str> {
         thread_local!(static HAS_WARNED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
-        const DAYS_OF_DOUBT: i32 = 60;
+        const SUSPICIOUS_DAYS: i32 = 60;
         let parts = Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?;
         let is_early = value != b"0"
             && parts
                 .date
-                .is_some_and(|date| date.to_epoch_days().abs() < DAYS_OF_DOUBT);
+                .is_some_and(|date| date.to_epoch_days().abs() < SUSPICIOUS_DAYS);
         if is_early
             && !self.clock
             && !self.round
@@ -420,7 +424,7 @@ mod tests {
                 ] {
                     for offset in ["", "Z", "+01", "-0130", "+00:00", " UTC"] {
                         let value = format!("{day}{time}{offset}");
-                        let Some((kept, added)) = shape.exact(value.as_bytes()) else {
+                        let Some((kept, added)) = shape.fast_path(value.as_bytes()) else {
                             continue;
                         };
                         let parts = shape.read(value.as_bytes());

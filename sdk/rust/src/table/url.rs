@@ -14,7 +14,7 @@ pub struct Product {
 }
 
 impl Product {
-    pub(super) fn form(&self, port: u16) -> String {
+    pub(super) fn url_advice(&self, port: u16) -> String {
         let scheme = self.schemes.first().unwrap_or(&"");
         format!(
             "write it like {scheme}://user:password@host:{port}/database, and percent-encode \
@@ -51,7 +51,7 @@ impl Url {
             format!(
                 "is not a URL of {}; {}",
                 product.name,
-                product.form(default_port)
+                product.url_advice(default_port)
             )
         };
         let decode = |part: &str| {

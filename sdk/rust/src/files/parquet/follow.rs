@@ -12,7 +12,7 @@ use crate::error::refused;
 use crate::files::Settings;
 use crate::schema::{self, Column, Respelled, Schema};
 use crate::table::Unknown;
-use crate::table::model::{Options, Screen};
+use crate::table::model::{BatchValidator, Options};
 use crate::{Batch, Error, Input, Rejection};
 
 pub(in crate::files) struct Follower {
@@ -23,7 +23,7 @@ pub(in crate::files) struct Follower {
     current: u64,
     covered: BTreeSet<u64>,
     options: Options,
-    screens: BTreeMap<u64, Screen>,
+    validators: BTreeMap<u64, BatchValidator>,
 }
 
 impl Follower {
@@ -36,7 +36,7 @@ impl Follower {
             current: 0,
             covered: BTreeSet::new(),
             options: settings.table.as_ref()?.options(input),
-            screens: BTreeMap::new(),
+            validators: BTreeMap::new(),
         })
     }
 
@@ -66,11 +66,14 @@ impl Follower {
         }
         let schema = schema::of_batch().ok_or_else(|| refused(NO_COLUMNS))?;
         let encoder = self.next(Some(&schema))?;
-        let screen =
-            || Screen::without_table(&schema, &self.options, |kind| !kind.contains(&is_too_wide));
-        self.screens
+        let validator = || {
+            BatchValidator::without_table(&schema, &self.options, |kind| {
+                !kind.contains(&is_too_wide)
+            })
+        };
+        self.validators
             .entry(schema.id())
-            .or_insert_with(screen)
+            .or_insert_with(validator)
             .pass(&self.options, batch, |batch| write(batch, encoder))
     }
 

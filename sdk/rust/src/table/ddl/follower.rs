@@ -64,7 +64,7 @@ impl Follower {
                 needs_exact_names: true,
                 ..Options::new(keys, Default::default(), rules, setup)
             };
-            Self(Keeper::new(options, BySyntax(syntax), setup))
+            Self(Keeper::new(options, SyntaxTarget(syntax), setup))
         })
     }
 
@@ -112,9 +112,9 @@ impl Follower {
 }
 
 /// Implements [`Target`] with the statements of a [`Syntax`].
-struct BySyntax<S>(S);
+struct SyntaxTarget<S>(S);
 
-impl<S: Syntax> Target for BySyntax<S> {
+impl<S: Syntax> Target for SyntaxTarget<S> {
     fn column(&self, name: &str, kind: &Type, key: &[&Type]) -> Column {
         column(name, &self.0.kind(kind, key.len()))
     }

@@ -13,7 +13,7 @@ use crate::table::{DecimalMark, bytes, number};
 const NO_INTEGER: &str = "the value is no integer that fits";
 const NO_NULL: &str =
     "a null would become another value; make the type Nullable, or set `missing_fields: default`";
-const NO_PART: &str =
+const UNKNOWN_FIELD: &str =
     "the struct or the tuple lacks this field; add it, or set `unknown_fields: ignore`";
 const NO_NUMERAL: &str = "the text would lose a leading zero, a sign or a space as a number";
 
@@ -71,12 +71,12 @@ impl fmt::Display for Fault {
 /// The path of a column or nested field, as a linked list on the stack. It becomes a string only
 /// for a fault, or to look it up in `round`.
 #[derive(Clone, Copy)]
-struct Path<'a> {
+struct FieldPath<'a> {
     name: &'a str,
-    parent: Option<&'a Path<'a>>,
+    parent: Option<&'a FieldPath<'a>>,
 }
 
-impl Path<'_> {
+impl FieldPath<'_> {
     fn text(self) -> String {
         match self.parent {
             Some(parent) => format!("{}.{}", parent.text(), self.name),
@@ -96,14 +96,19 @@ impl Checker<'_> {
     /// Checks that `column` can store `value` without changing it. For a nested column, a text
     /// value may hold JSON, as a CSV field does.
     pub fn check(&self, column: &Column, value: &Value<'_>) -> Result<(), Fault> {
-        let path = Path {
+        let path = FieldPath {
             name: &column.name,
             parent: None,
         };
-        self.at(path, column, value)
+        self.check_at(path, column, value)
     }
 
-    fn at(&self, path: Path<'_>, column: &Column, value: &Value<'_>) -> Result<(), Fault> {
+    fn check_at(
+        &self,
+        path: FieldPath<'_>,
+        column: &Column,
+        value: &Value<'_>,
+    ) -> Result<(), Fault> {
         let text = match value {
             Value::Missing | Value::Null => {
                 return require(!(self.checks_nulls && column.not_null), NO_NULL)
@@ -116,24 +121,26 @@ impl Checker<'_> {
             Domain::Single(scalar) => {
                 let rounded = |why| {
                     if self.may_round(path) {
-                        self.single(*scalar, value, text, true)
+                        self.check_scalar(*scalar, value, text, true)
                     } else {
                         Err(why)
                     }
                 };
-                let shared = self.single(*scalar, value, text, false).or_else(rounded);
+                let shared = self
+                    .check_scalar(*scalar, value, text, false)
+                    .or_else(rounded);
                 self.special
                     .map_or(shared, |special| special(*scalar, text, shared))
                     .map_err(|why| path.fault(why))
             }
             Domain::List(item) if let Ok(mut items) = json::items(text) => {
-                items.try_for_each(|written| self.part(path, item, written))
+                items.try_for_each(|written| self.check_nested(path, item, written))
             }
             Domain::Map(item) if let Ok(mut all) = json::members(text) => {
-                all.try_for_each(|(_, written)| self.part(path, item, written))
+                all.try_for_each(|(_, written)| self.check_nested(path, item, written))
             }
             Domain::Struct(parts) if let Ok(members) = json::members(text) => {
-                self.fields(path, parts, members)
+                self.check_struct(path, parts, members)
             }
             _ if self.is_declared => Err(path.fault(if matches!(column.domain, Domain::List(_)) {
                 "the value is no list"
@@ -143,7 +150,7 @@ impl Checker<'_> {
             Domain::Struct(parts) if let Ok(items) = json::items(text) => parts
                 .iter()
                 .zip(items)
-                .try_for_each(|(part, written)| self.part(path, part, written)),
+                .try_for_each(|(part, written)| self.check_nested(path, part, written)),
             _ => require(
                 text.first().is_some_and(|first| b"[{(".contains(first)),
                 "the value is no list or object",
@@ -152,17 +159,22 @@ impl Checker<'_> {
         }
     }
 
-    fn part(&self, path: Path<'_>, column: &Column, written: &str) -> Result<(), Fault> {
-        self.at(
+    fn check_nested(
+        &self,
+        path: FieldPath<'_>,
+        column: &Column,
+        written: &str,
+    ) -> Result<(), Fault> {
+        self.check_at(
             path,
             column,
             &json::value(written).ok_or_else(|| path.fault("the string is not valid Unicode"))?,
         )
     }
 
-    fn fields<'v>(
+    fn check_struct<'v>(
         &self,
-        outer: Path<'_>,
+        outer: FieldPath<'_>,
         parts: &[Column],
         members: impl Iterator<Item = (impl AsRef<str>, &'v str)>,
     ) -> Result<(), Fault> {
@@ -171,7 +183,7 @@ impl Checker<'_> {
             .filter(|part| self.checks_nulls && part.not_null)
             .collect();
         for (index, (name, written)) in members.enumerate() {
-            let path = Path {
+            let path = FieldPath {
                 name: name.as_ref(),
                 parent: Some(&outer),
             };
@@ -179,14 +191,16 @@ impl Checker<'_> {
             // first.
             let mut candidates = parts.get(index).into_iter().chain(parts);
             match candidates.find(|part| part.name == path.name) {
-                Some(part) => self.part(path, part, written)?,
-                None => require(!self.checks_fields, NO_PART).map_err(|why| path.fault(why))?,
+                Some(part) => self.check_nested(path, part, written)?,
+                None => {
+                    require(!self.checks_fields, UNKNOWN_FIELD).map_err(|why| path.fault(why))?
+                }
             }
             absent.retain(|part| part.name != path.name);
         }
         match absent.first() {
             Some(part) => {
-                let path = Path {
+                let path = FieldPath {
                     name: &part.name,
                     parent: Some(&outer),
                 };
@@ -197,13 +211,13 @@ impl Checker<'_> {
     }
 
     /// Whether `round` names this path, or a column or field that encloses it.
-    fn may_round(&self, path: Path<'_>) -> bool {
+    fn may_round(&self, path: FieldPath<'_>) -> bool {
         !self.round.is_empty()
             && (self.round.contains(&path.text())
                 || path.parent.is_some_and(|parent| self.may_round(*parent)))
     }
 
-    fn single(&self, scalar: Scalar, value: &Value<'_>, text: &[u8], round: bool) -> Checked {
+    fn check_scalar(&self, scalar: Scalar, value: &Value<'_>, text: &[u8], round: bool) -> Checked {
         match (scalar, value) {
             (Scalar::Other | Scalar::Json, _) => Ok(()),
             (_, Value::Nested(_)) if self.is_declared => Err("the value is an object or a list"),
@@ -228,17 +242,17 @@ impl Checker<'_> {
                 require(uuid(text).is_some(), "the value is not a UUID")
             }
             (Scalar::Numeral, _) => require(round || is_numeral(text), NO_NUMERAL),
-            (Scalar::Time(clock, decimals), _) => self.time(clock, decimals, text, round),
-            (_, Value::Text(_)) if self.spelling.decimal_mark.is_some() => self.number(
+            (Scalar::Time(clock, decimals), _) => self.check_time(clock, decimals, text, round),
+            (_, Value::Text(_)) if self.spelling.decimal_mark.is_some() => self.check_number(
                 scalar,
                 number::with_point(text, self.spelling.decimal_mark)?.as_bytes(),
                 round,
             ),
-            _ => self.number(scalar, text.trim_ascii(), round),
+            _ => self.check_number(scalar, text.trim_ascii(), round),
         }
     }
 
-    fn number(&self, scalar: Scalar, text: &[u8], round: bool) -> Checked {
+    fn check_number(&self, scalar: Scalar, text: &[u8], round: bool) -> Checked {
         let is_nan_or_infinity = || {
             !self.is_declared
                 && number::float::<f64>(text, 0, true).is_ok_and(|float| !float.is_finite())
@@ -272,7 +286,7 @@ impl Checker<'_> {
         }
     }
 
-    fn time(&self, clock: Clock, decimals: usize, text: &[u8], round: bool) -> Checked {
+    fn check_time(&self, clock: Clock, decimals: usize, text: &[u8], round: bool) -> Checked {
         // Some servers keep durations in a column for the time of day.
         let may_be_duration = || {
             clock == Clock::TimeOfDay

@@ -9,7 +9,7 @@ mod types;
 
 use weir_formats::names::{Matcher, bare};
 
-use super::screen::Watch;
+use super::validator::FieldRule;
 use super::{Change, Column, Options, Table, Target};
 use crate::schema::{self, Schema, Type};
 use crate::table::Unknown;
@@ -42,12 +42,12 @@ pub struct Comparison {
     /// A warning for each difference between the schema and the table that will remain.
     pub differences: Vec<String>,
     /// A rule for each field whose values must be checked or rewritten.
-    pub(super) watches: Vec<Watch>,
+    pub(super) field_rules: Vec<FieldRule>,
 }
 
 /// A field of the schema, and the column that it fills if the table has one.
 #[derive(Clone, Copy)]
-struct Pair<'a> {
+struct FieldMatch<'a> {
     field: &'a schema::Column,
     /// The name of the field's column, or the name that the column will get when it is added.
     name: &'a str,
@@ -55,12 +55,12 @@ struct Pair<'a> {
 }
 
 /// The inputs of one comparison, and the changes and warnings that it has collected so far.
-struct Comparer<'a> {
+struct SchemaComparer<'a> {
     schema: &'a Schema,
     table: &'a Table,
     options: &'a Options,
     target: &'a dyn Target,
-    pairs: Vec<Pair<'a>>,
+    pairs: Vec<FieldMatch<'a>>,
     add: Vec<Change>,
     widen: Vec<Change>,
     differences: Vec<String>,
@@ -74,8 +74,8 @@ pub fn compare(
     options: &Options,
     target: &dyn Target,
 ) -> Comparison {
-    let pairs = pair(schema, table, options);
-    let mut comparer = Comparer {
+    let pairs = match_fields(schema, table, options);
+    let mut comparer = SchemaComparer {
         schema,
         table,
         options,
@@ -85,11 +85,11 @@ pub fn compare(
         widen: Vec::new(),
         differences: Vec::new(),
     };
-    let watches = comparer
+    let field_rules = comparer
         .pairs
         .clone()
         .into_iter()
-        .filter_map(|pair| comparer.watch(pair))
+        .filter_map(|pair| comparer.field_rule(pair))
         .collect();
     let answer = if options.follows() {
         comparer.answer().unwrap_or_else(Answer::Stop)
@@ -99,13 +99,17 @@ pub fn compare(
     Comparison {
         answer,
         differences: comparer.differences,
-        watches,
+        field_rules,
     }
 }
 
 /// Finds the column for each field of the schema, taking `columns`, `omit` and renames into
 /// account.
-fn pair<'a>(schema: &'a Schema, table: &'a Table, options: &'a Options) -> Vec<Pair<'a>> {
+fn match_fields<'a>(
+    schema: &'a Schema,
+    table: &'a Table,
+    options: &'a Options,
+) -> Vec<FieldMatch<'a>> {
     let (names, fields): (Vec<_>, Vec<_>) = options.fields(schema).into_iter().unzip();
     let renamed = &options.keys.renamed;
     let columns: Vec<_> = table
@@ -125,7 +129,7 @@ fn pair<'a>(schema: &'a Schema, table: &'a Table, options: &'a Options) -> Vec<P
             (None, Some(new_name)) if !names.contains(&new_name.as_str()) => new_name.as_str(),
             (None, _) => name,
         };
-        pairs.push(Pair {
+        pairs.push(FieldMatch {
             field,
             name,
             column,
@@ -134,7 +138,7 @@ fn pair<'a>(schema: &'a Schema, table: &'a Table, options: &'a Options) -> Vec<P
     pairs
 }
 
-impl Comparer<'_> {
+impl SchemaComparer<'_> {
     /// Decides what must happen to the table. An error is the message that stops the pipeline.
     fn answer(&mut self) -> Result<Answer, String> {
         if self.table.columns.is_empty() {
@@ -184,7 +188,7 @@ impl Comparer<'_> {
         match self.pairs.iter().find(|pair| {
             matters && pair.name != pair.field.name && !rules.columns.contains_key(pair.name)
         }) {
-            Some(Pair { field, name, .. }) => Err(format!(
+            Some(FieldMatch { field, name, .. }) => Err(format!(
                 "the field {:?} differs from the column {name:?} of {} only in case or spacing; \
                  rename one of them",
                 field.name, rules.relation
@@ -209,7 +213,7 @@ impl Comparer<'_> {
         ] {
             let is_binary =
                 |own: &Type| *own == kind || matches!(own, Type::List(item) if **item == kind);
-            if let Some(Pair { name, .. }) = self
+            if let Some(FieldMatch { name, .. }) = self
                 .pairs
                 .iter()
                 .find(|pair| given != due && pair.field.kind.as_ref().is_some_and(is_binary))

@@ -143,7 +143,11 @@ impl Domain {
             (Self::Single(old), _, Self::Single(new)) => (*old, new),
             _ => return kind.clone(),
         };
-        match (old, new, old.places().zip(new.places())) {
+        match (
+            old,
+            new,
+            old.digits_around_point().zip(new.digits_around_point()),
+        ) {
             _ if new.covers(old) => kind.clone(),
             (_, _, Some(((old_whole, old_scale), (whole, scale)))) => {
                 let scale = scale.max(old_scale).max(0);
@@ -200,7 +204,7 @@ impl Scalar {
     }
 
     /// Returns the maximum digits before and after the point, for an integer or a sized decimal.
-    fn places(self) -> Option<(i64, i64)> {
+    fn digits_around_point(self) -> Option<(i64, i64)> {
         match self {
             Self::Decimal(digits, scale) => Some((digits - scale, scale)),
             _ => Some((i64::from(self.range()?.end().ilog10()) + 1, 0)),
@@ -213,7 +217,7 @@ impl Scalar {
         }
         match (self, other) {
             (Self::Decimal(digits, scale), _) => other
-                .places()
+                .digits_around_point()
                 .is_some_and(|(whole, decimals)| whole <= digits - scale && decimals <= scale),
             (Self::AnyDecimal, _) => other.is_number(),
             (Self::Double, Self::Float | Self::Signed(..=32) | Self::Unsigned(..=32))

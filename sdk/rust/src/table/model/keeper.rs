@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::screen::{Screen, Watch};
+use super::validator::{BatchValidator, FieldRule};
 use super::{Answer, Comparison, Options, Table, Target, compare};
 use crate::error::{Cause, refused, unavailable};
 use crate::schema::table::{self as host, Fit};
@@ -17,7 +17,7 @@ pub(super) const DECLARE: &str =
     "give the pipeline a block `types`, for which `weir check --connect --columns` prints a guess";
 /// The maximum number of cached validators. A full cache is cleared, and each schema is then
 /// compared with the table again.
-const SCHEMAS_KEPT: usize = 256;
+const MAX_CACHED_VALIDATORS: usize = 256;
 
 /// A DDL statement that the sink must run before it writes the records.
 pub struct Statement {
@@ -72,7 +72,7 @@ pub struct Keeper {
     /// yet.
     table: Table,
     /// The validator for each schema that the table is known to fit, by the schema's id.
-    screens: BTreeMap<u64, Screen>,
+    validators: BTreeMap<u64, BatchValidator>,
 }
 
 impl Keeper {
@@ -104,7 +104,7 @@ impl Keeper {
             pipeline: setup.pipeline.clone(),
             has_types,
             table: Table::default(),
-            screens: BTreeMap::new(),
+            validators: BTreeMap::new(),
         }
     }
 
@@ -113,7 +113,7 @@ impl Keeper {
     pub fn see(&mut self, table: Table) {
         if table != self.table {
             self.table = table;
-            self.screens.clear();
+            self.validators.clear();
         }
     }
 
@@ -162,15 +162,17 @@ impl Keeper {
     /// pipeline.
     pub fn look(&self, schema: &Schema) -> Fit {
         let Comparison {
-            answer, watches, ..
+            answer,
+            field_rules,
+            ..
         } = self.compare(schema, &self.table);
         match answer {
             Answer::Stop(_) => Fit::Stops,
             // A schema whose values may stop the pipeline counts as a change when it is new.
             // Earlier records then need not wait for the statement that such a value asks for.
             Answer::Fits
-                if self.screens.contains_key(&schema.id())
-                    || !watches.iter().any(Watch::may_stop) =>
+                if self.validators.contains_key(&schema.id())
+                    || !field_rules.iter().any(FieldRule::may_stop) =>
             {
                 Fit::Fits
             }
@@ -197,7 +199,7 @@ impl Keeper {
         let unknown = schemas
             .iter()
             .map(Rc::as_ref)
-            .filter(|schema| !self.screens.contains_key(&schema.id()));
+            .filter(|schema| !self.validators.contains_key(&schema.id()));
         let mut table = self.table.clone();
         let mut all_added = Vec::new();
         let mut all_widened = Vec::new();
@@ -258,13 +260,13 @@ impl Keeper {
         let Some(schema) = schema else {
             return write(batch);
         };
-        if let Some(screen) = self.screens.get(&schema.id()) {
-            return screen.pass(&self.options, batch, write);
+        if let Some(validator) = self.validators.get(&schema.id()) {
+            return validator.pass(&self.options, batch, write);
         }
         let Comparison {
             answer,
             differences,
-            watches,
+            field_rules,
         } = self.compare(schema, &self.table);
         match answer {
             Answer::Fits => {}
@@ -278,12 +280,12 @@ impl Keeper {
             }
         }
         warn_once(&differences);
-        if self.screens.len() >= SCHEMAS_KEPT {
-            self.screens.clear();
+        if self.validators.len() >= MAX_CACHED_VALIDATORS {
+            self.validators.clear();
         }
-        self.screens
+        self.validators
             .entry(schema.id())
-            .or_insert(Screen::new(schema, watches))
+            .or_insert(BatchValidator::new(schema, field_rules))
             .pass(&self.options, batch, write)
     }
 
@@ -298,7 +300,7 @@ impl Keeper {
             // A writer leaves the following checks to the server. A probe sends nothing, so it
             // makes them itself.
             if self.target.enforces(&Type::Double) {
-                let validator = Screen::against_words(&self.table.columns, &self.options);
+                let validator = BatchValidator::rejecting_words(&self.table.columns, &self.options);
                 rejections.extend(validator.pass(&self.options, batch, |_| Ok(Vec::new()))?);
                 rejections.extend(self.check_declared(schema, batch, |kind| {
                     !matches!(kind, Type::Int | Type::Long | Type::Decimal(..))
@@ -319,8 +321,11 @@ impl Keeper {
         let Some(schema) = schema else {
             return Ok(Vec::new());
         };
-        Screen::without_table(schema, &self.options, skips)
-            .pass(&self.options, batch, |_| Ok(Vec::new()))
+        BatchValidator::without_table(schema, &self.options, skips).pass(
+            &self.options,
+            batch,
+            |_| Ok(Vec::new()),
+        )
     }
 
     fn compare(&self, schema: &Schema, table: &Table) -> Comparison {
@@ -370,9 +375,9 @@ fn in_one_line(sql: &str) -> String {
 
 /// Logs each warning that this instance has not logged before.
 fn warn_once(warnings: &[String]) {
-    thread_local!(static GIVEN: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) });
+    thread_local!(static LOGGED: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) });
     for warning in warnings {
-        let is_new = GIVEN.with_borrow_mut(|given| given.insert(warning.clone()));
+        let is_new = LOGGED.with_borrow_mut(|given| given.insert(warning.clone()));
         if is_new {
             crate::warn!("{warning}");
         }

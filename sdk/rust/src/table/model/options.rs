@@ -69,7 +69,7 @@ pub struct Options {
     pub is_deferred: bool,
     /// Whether the records are dead letters. Most dead letters lack the rarer fields, so their
     /// table may lack those columns, too.
-    pub(in crate::table) takes_letters: bool,
+    pub(in crate::table) takes_dead_letters: bool,
     /// Whether a JSON field must have exactly its column's name. `ddl::Follower` sets this, because
     /// its sinks match similar names only in CSV headers.
     pub(in crate::table) needs_exact_names: bool,
@@ -79,14 +79,14 @@ impl Options {
     /// Creates the options. The fields in the pipeline's `types` count as declared.
     pub fn new(ddl: ddl::Keys, keys: Keys, rules: Rules, setup: &Setup) -> Self {
         let header = (setup.input.format == Format::Csv).then(|| setup.input.columns.clone());
-        let takes_letters = setup.sink == DEAD_LETTER_SINK;
+        let takes_dead_letters = setup.sink == DEAD_LETTER_SINK;
         Self {
             ddl,
             keys,
             rules,
             header,
             declared: crate::schema::table::declared(),
-            takes_letters,
+            takes_dead_letters,
             ..Self::default()
         }
     }

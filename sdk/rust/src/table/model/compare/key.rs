@@ -1,12 +1,12 @@
 //! Compares the records' key with the table's key.
 
-use super::{Comparer, Pair};
+use super::{FieldMatch, SchemaComparer};
 use crate::table::model::{Change, Column, PLACEHOLDER};
 
-impl<'a> Comparer<'a> {
+impl<'a> SchemaComparer<'a> {
     /// Returns the fields of the records' key, in the key's order. The result is empty if any of
     /// them is left out of the table, because a partial key does not identify a row.
-    pub(super) fn own_key(&self) -> Vec<Pair<'a>> {
+    pub(super) fn record_key(&self) -> Vec<FieldMatch<'a>> {
         let find = |name: String| {
             self.pairs
                 .iter()
@@ -25,7 +25,7 @@ impl<'a> Comparer<'a> {
     /// difference between the two keys.
     pub(super) fn compare_keys(&mut self) -> Result<(), String> {
         let rules = &self.options.rules;
-        let pairs = self.own_key();
+        let pairs = self.record_key();
         let own: Vec<_> = pairs.iter().map(|pair| pair.name.to_owned()).collect();
         let stored = &self.table.key;
         if !rules.is_keyed || !rules.key.is_empty() || own.is_empty() || own == *stored {
@@ -66,8 +66,8 @@ impl<'a> Comparer<'a> {
     }
 
     /// Returns the advice that tells the user how to give the table the records' key.
-    fn rekey(&self, pairs: &[Pair<'_>], key: &[String]) -> String {
-        let change = |pair: &Pair<'_>| {
+    fn rekey(&self, pairs: &[FieldMatch<'_>], key: &[String]) -> String {
+        let change = |pair: &FieldMatch<'_>| {
             let new = self
                 .define(*pair, key)
                 .ok()

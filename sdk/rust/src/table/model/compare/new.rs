@@ -2,14 +2,14 @@
 
 use weir_formats::changes::DELETED;
 
-use super::{Comparer, Pair};
+use super::{FieldMatch, SchemaComparer};
 use crate::schema::{self, Type};
 use crate::table::Unknown;
 use crate::table::ddl::MAX_COLUMNS;
 use crate::table::model::keeper::DECLARE;
 use crate::table::model::{Change, Column, Options, Table};
 
-impl<'a> Comparer<'a> {
+impl<'a> SchemaComparer<'a> {
     /// Defines the table to create for the schema. An error is the message that stops the pipeline.
     pub(super) fn new_table(&self) -> Result<Table, String> {
         let Options {
@@ -18,7 +18,7 @@ impl<'a> Comparer<'a> {
             sorts_by_key,
             ..
         } = self.options;
-        let pairs = self.lacking()?;
+        let pairs = self.without_column()?;
         if pairs.is_empty() {
             return Err(format!(
                 "{} does not exist, and these records have no types; create it, or {DECLARE}",
@@ -39,7 +39,7 @@ impl<'a> Comparer<'a> {
         let key = match &rules.key {
             _ if !rules.is_keyed && !sorts_by_key => Vec::new(),
             given if given.is_empty() => self
-                .own_key()
+                .record_key()
                 .into_iter()
                 .map(|pair| pair.name.to_owned())
                 .collect(),
@@ -57,7 +57,7 @@ impl<'a> Comparer<'a> {
         // stored as a row has only its key.
         let keeps_required =
             !ddl.add_columns && (rules.is_keyed || self.schema.get(DELETED).is_none());
-        let define = |pair: &Pair<'_>| {
+        let define = |pair: &FieldMatch<'_>| {
             let is_needed = key
                 .iter()
                 .chain(&rules.version)
@@ -88,10 +88,11 @@ impl<'a> Comparer<'a> {
         };
         let may_add =
             ddl.add_columns || (ddl.create && self.table.columns.iter().all(is_key_or_metadata));
-        if !may_add && (rules.unknown_fields == Unknown::Ignore || self.options.takes_letters) {
+        if !may_add && (rules.unknown_fields == Unknown::Ignore || self.options.takes_dead_letters)
+        {
             return Ok(());
         }
-        for pair @ Pair { field, name, .. } in self.lacking()? {
+        for pair @ FieldMatch { field, name, .. } in self.without_column()? {
             self.add.push(Change {
                 outer: Vec::new(),
                 old: None,
@@ -122,30 +123,32 @@ impl<'a> Comparer<'a> {
     }
 
     /// Returns the fields that need a new column. Fails if the table would exceed [`MAX_COLUMNS`].
-    fn lacking(&self) -> Result<Vec<Pair<'a>>, String> {
-        let is_dropped = |pair: &Pair<'_>| {
+    fn without_column(&self) -> Result<Vec<FieldMatch<'a>>, String> {
+        let is_dropped = |pair: &FieldMatch<'_>| {
             pair.field.kind.is_none() && self.options.rules.unknown_fields == Unknown::Ignore
         };
-        let lacking: Vec<_> = self
+        let without_column: Vec<_> = self
             .pairs
             .iter()
             .copied()
             .filter(|pair| pair.column.is_none() && !is_dropped(pair))
             .collect();
-        if !lacking.is_empty() && self.table.columns.len() + lacking.len() > MAX_COLUMNS {
+        if !without_column.is_empty()
+            && self.table.columns.len() + without_column.len() > MAX_COLUMNS
+        {
             return Err(format!(
                 "{} would get more than {MAX_COLUMNS} columns; leave fields out, or gather them \
                  in one of the type json",
                 self.relation()
             ));
         }
-        Ok(lacking)
+        Ok(without_column)
     }
 
     /// Defines the column for a field, in a table whose key columns are `key`.
     pub(super) fn define(
         &self,
-        Pair { field, name, .. }: Pair<'_>,
+        FieldMatch { field, name, .. }: FieldMatch<'_>,
         key: &[String],
     ) -> Result<Column, String> {
         let most = self.target.max_name_bytes();

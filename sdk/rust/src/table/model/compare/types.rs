@@ -3,14 +3,14 @@
 
 use weir_formats::names::Matcher;
 
-use super::{Comparer, Pair, nullable};
+use super::{FieldMatch, SchemaComparer, nullable};
 use crate::schema::Type;
-use crate::table::model::screen::{Edit, Watch};
+use crate::table::model::validator::{FieldRule, ValueEdit};
 use crate::table::model::{Change, Column, Domain, Scalar};
 
 /// The location of a column, or of a part of a nested column, in its table.
 #[derive(Clone)]
-struct Place<'a> {
+struct ColumnLocation<'a> {
     /// The names of the enclosing columns, outermost first, as in [`Change::outer`].
     outer: Vec<String>,
     /// The dotted path by which a [`Fault`](crate::table::model::Fault) names this part.
@@ -22,24 +22,24 @@ struct Place<'a> {
 /// The extra checks for the values of a column that does not match its field's type. Nested parts
 /// have the names of the record's fields, and `Scalar::Other` marks a part without a check.
 #[derive(Default)]
-struct Limits {
+struct ValueLimits {
     /// The parts of the column that hold fewer values than their field's type.
     narrow: Domain,
     /// The parts of the column that would store a text field as a number.
     numerals: Domain,
 }
 
-impl Comparer<'_> {
+impl SchemaComparer<'_> {
     /// Builds the rule that checks and rewrites one field's values, and plans any widening of its
     /// column. Returns `None` if the sink can take the values as they are.
-    pub(super) fn watch(
+    pub(super) fn field_rule(
         &mut self,
-        Pair {
+        FieldMatch {
             field,
             name,
             column,
-        }: Pair<'_>,
-    ) -> Option<Watch> {
+        }: FieldMatch<'_>,
+    ) -> Option<FieldRule> {
         let options = self.options;
         let column = column?;
         let is_key = self
@@ -49,49 +49,51 @@ impl Comparer<'_> {
             .chain(&options.rules.key)
             .chain(&options.rules.version)
             .any(|key| key == name);
-        let mut watch = Watch {
+        let mut rule = FieldRule {
             is_key,
-            ..Watch::new(field, name)
+            ..FieldRule::new(field, name)
         };
-        watch.renames = options.sends_records && options.header.is_none() && field.name != name;
+        rule.renames = options.sends_records && options.header.is_none() && field.name != name;
         let has_count = |kind: &Type| kind.contains(&|kind| matches!(kind, Type::Time(_, Some(_))));
-        watch.keeps_counts = options.sends_records
+        rule.keeps_numeric_times = options.sends_records
             && field.kind.as_ref().is_some_and(has_count)
             && column.domain.contains(&Scalar::is_number)
             && !column.domain.contains(&is_time);
         let kind = match &field.kind {
-            Some(kind) if !watch.keeps_counts => kind,
-            _ => return watch.if_needed(),
+            Some(kind) if !rule.keeps_numeric_times => kind,
+            _ => return rule.if_needed(),
         };
 
         let key = self.key_types(name, &self.table.key);
         let wanted = self.target.column(name, kind, &key);
-        let has = if wanted.sql == column.sql {
+        let actual = if wanted.sql == column.sql {
             &wanted.domain
         } else {
             &column.domain
         };
-        let place = Place {
+        let location = ColumnLocation {
             outer: Vec::new(),
             path: name.to_owned(),
             key: &key,
         };
-        let limits = self.limits(kind, column, &place, &mut watch);
+        let limits = self.compare_type(kind, column, &location, &mut rule);
         let limit = |domain: Domain| {
             domain
                 .contains(&|scalar| scalar != Scalar::Other)
                 .then(|| Column::new(name, "", domain))
         };
         if options.follows() {
-            watch.narrow = limit(limits.narrow);
+            rule.narrow = limit(limits.narrow);
         }
-        watch.numerals = limit(limits.numerals);
-        watch.edit = self.edit(&field.name, kind, has, &wanted.domain);
+        rule.numerals = limit(limits.numerals);
+        rule.edit = self.choose_edit(&field.name, kind, actual, &wanted.domain);
         if options.is_declared(&field.name) {
-            let is_exact = has.covers(&watch.own.domain) && watch.own.domain.covers(has);
-            watch.is_declared = !is_exact || !self.target.enforces(kind);
-            watch.is_required = field.required && !column.not_null;
-            watch.takes_own_syntax = matches!(has, Domain::List(_) | Domain::Single(Scalar::Other));
+            let is_exact =
+                actual.covers(&rule.typed_column.domain) && rule.typed_column.domain.covers(actual);
+            rule.is_declared = !is_exact || !self.target.enforces(kind);
+            rule.is_required = field.required && !column.not_null;
+            rule.allows_server_syntax =
+                matches!(actual, Domain::List(_) | Domain::Single(Scalar::Other));
         }
         // An optional field needs a nullable column. JSON fields are exempt, because JSON's `null`
         // can be stored as a document.
@@ -106,27 +108,35 @@ impl Comparer<'_> {
             if options.keys.widen && self.target.widens(&change) {
                 self.widen.push(change);
             } else {
-                watch.for_null = Some(self.target.alter(self.table, &change));
+                rule.drop_not_null_sql = Some(self.target.alter(self.table, &change));
             }
         }
-        watch.if_needed()
+        rule.if_needed()
     }
 
-    /// Chooses how to rewrite a field's values for a column with the domain `has`. `wanted` is the
-    /// domain of the column that the target would create for the field.
-    fn edit(&self, field: &String, kind: &Type, has: &Domain, wanted: &Domain) -> Option<Edit> {
+    /// Chooses how to rewrite a field's values for a column with the domain `actual`. `wanted` is
+    /// the domain of the column that the target would create for the field.
+    fn choose_edit(
+        &self,
+        field: &String,
+        kind: &Type,
+        actual: &Domain,
+        wanted: &Domain,
+    ) -> Option<ValueEdit> {
         let is_json = self.options.header.is_none() && !self.target.has_nested_columns();
-        match (kind, has.scalar()?) {
+        match (kind, actual.scalar()?) {
             (Type::Bytes, Scalar::Bytes) if self.schema.details().bits.contains(field) => {
-                Some(Edit::ReverseBytes)
+                Some(ValueEdit::ReverseBytes)
             }
-            (Type::Uuid, Scalar::UuidText) => Some(Edit::SpellUuid),
-            (Type::String, Scalar::Json) if is_json => Some(Edit::TextToDocument),
-            (Type::Json, Scalar::Text(_)) if is_json && has == wanted && self.options.follows() => {
-                Some(Edit::AllToText)
+            (Type::Uuid, Scalar::UuidText) => Some(ValueEdit::SpellUuid),
+            (Type::String, Scalar::Json) if is_json => Some(ValueEdit::TextToDocument),
+            (Type::Json, Scalar::Text(_))
+                if is_json && actual == wanted && self.options.follows() =>
+            {
+                Some(ValueEdit::AllToText)
             }
             (_, Scalar::Text(_)) if is_json && (kind.is_nested() || *kind == Type::Json) => {
-                Some(Edit::NestedToText)
+                Some(ValueEdit::NestedToText)
             }
             _ => None,
         }
@@ -134,34 +144,41 @@ impl Comparer<'_> {
 
     /// Compares a type with a column, part by part if the target has nested columns. Plans new and
     /// wider parts, and returns the checks for the parts that stay too narrow.
-    fn limits(
+    fn compare_type(
         &mut self,
         kind: &Type,
         column: &Column,
-        place: &Place<'_>,
-        watch: &mut Watch,
-    ) -> Limits {
-        let inside = |name: Option<&str>| Place {
-            outer: place.outer.iter().chain([&column.name]).cloned().collect(),
+        location: &ColumnLocation<'_>,
+        rule: &mut FieldRule,
+    ) -> ValueLimits {
+        let inside = |name: Option<&str>| ColumnLocation {
+            outer: location
+                .outer
+                .iter()
+                .chain([&column.name])
+                .cloned()
+                .collect(),
             path: name.map_or_else(
-                || place.path.clone(),
-                |name| format!("{}.{name}", place.path),
+                || location.path.clone(),
+                |name| format!("{}.{name}", location.path),
             ),
             key: &[],
         };
         match (kind, &column.domain) {
-            _ if !self.target.has_nested_columns() => self.whole(kind, column, place, watch),
+            _ if !self.target.has_nested_columns() => {
+                self.compare_whole(kind, column, location, rule)
+            }
             (Type::List(item), Domain::List(part)) => self
-                .limits(item, part, &inside(None), watch)
+                .compare_type(item, part, &inside(None), rule)
                 .within(Domain::List),
             (Type::Map(value), Domain::Map(part)) => self
-                .limits(value, part, &inside(None), watch)
+                .compare_type(value, part, &inside(None), rule)
                 .within(Domain::Map),
             // A map whose keys are not strings arrives as a list of key-value structs.
             (Type::List(pair), Domain::Map(part)) if let Some(value) = value_of_pair(pair) => {
-                Limits::of_struct([(
+                ValueLimits::of_struct([(
                     "value",
-                    self.limits(value, part, &inside(Some("value")), watch),
+                    self.compare_type(value, part, &inside(Some("value")), rule),
                 )])
                 .within(Domain::List)
             }
@@ -173,7 +190,7 @@ impl Comparer<'_> {
                     if let Some(part) = at.and_then(|at| parts.get(at)) {
                         all.push((
                             name.as_str(),
-                            self.limits(kind, part, &inside(Some(name)), watch),
+                            self.compare_type(kind, part, &inside(Some(name)), rule),
                         ));
                     } else if self.options.ddl.add_columns {
                         let path = inside(Some(name)).path;
@@ -191,16 +208,22 @@ impl Comparer<'_> {
                         });
                     }
                 }
-                Limits::of_struct(all)
+                ValueLimits::of_struct(all)
             }
-            _ => self.whole(kind, column, place, watch),
+            _ => self.compare_whole(kind, column, location, rule),
         }
     }
 
     /// Compares a type with a column that a statement can change only as a whole. If the column is
     /// too narrow, this plans its widening, or returns the checks for its values.
-    fn whole(&mut self, kind: &Type, old: &Column, place: &Place<'_>, watch: &mut Watch) -> Limits {
-        let wanted = self.target.column(&old.name, kind, place.key);
+    fn compare_whole(
+        &mut self,
+        kind: &Type,
+        old: &Column,
+        location: &ColumnLocation<'_>,
+        rule: &mut FieldRule,
+    ) -> ValueLimits {
+        let wanted = self.target.column(&old.name, kind, location.key);
         let own = Column::of("", kind).domain;
         let is_special = old.domain.contains(&|scalar| scalar == Scalar::Other);
         if wanted.sql == old.sql
@@ -208,13 +231,13 @@ impl Comparer<'_> {
             || old.domain.covers(&own)
             || is_special
         {
-            return Limits::default();
+            return ValueLimits::default();
         }
         let new = self
             .target
-            .column(&old.name, &old.domain.joined(kind), place.key);
+            .column(&old.name, &old.domain.joined(kind), location.key);
         let change = Change {
-            outer: place.outer.clone(),
+            outer: location.outer.clone(),
             old: Some(old.clone()),
             new: Column {
                 sql: new.sql,
@@ -226,7 +249,7 @@ impl Comparer<'_> {
         let can_widen = is_wider && self.target.widens(&change);
         if can_widen && self.options.keys.widen {
             self.widen.push(change);
-            return Limits::default();
+            return ValueLimits::default();
         }
         let widen_hint = if can_widen {
             "set `widen: true`, or "
@@ -240,28 +263,28 @@ impl Comparer<'_> {
         );
         // Schemas carry neither the length of text nor the precision of times. Most tables that
         // users create differ in these, so such a difference gets no warning.
-        let is_usual = is_wider
+        let is_common_difference = is_wider
             && old
                 .domain
                 .contains(&|scalar| matches!(scalar, Scalar::Text(_) | Scalar::Time(..)));
-        if !is_usual && !self.options.rules.round.contains(&place.path) {
+        if !is_common_difference && !self.options.rules.round.contains(&location.path) {
             self.differences.push(format!(
                 "the column {:?} of {} is {}, and its field is {kind}. It takes each value that \
                  stays the same; to change it, {remedy}",
-                place.path,
+                location.path,
                 self.relation(),
                 old.sql
             ));
         }
-        watch.remedies.push((
-            place.path.clone(),
+        rule.remedies.push((
+            location.path.clone(),
             format!(
                 "is {}, and cannot hold the value of a record, whose field is {kind}; {remedy}",
                 old.sql
             ),
         ));
         let holds_all = matches!(old.domain.scalar(), Some(Scalar::Text(None) | Scalar::Json));
-        Limits {
+        ValueLimits {
             narrow: if holds_all {
                 Domain::default()
             } else {
@@ -272,7 +295,7 @@ impl Comparer<'_> {
     }
 }
 
-impl Limits {
+impl ValueLimits {
     /// Wraps these limits in a list or a map, whichever `outer` constructs.
     fn within(self, outer: fn(Box<Column>) -> Domain) -> Self {
         Self {

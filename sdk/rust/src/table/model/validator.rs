@@ -13,16 +13,16 @@ use crate::error::refused;
 use crate::schema::{self, Respelled, Schema};
 use crate::table::{Unknown, respell};
 use crate::{Batch, Error, Format, Input, Rejection};
-pub(super) use edit::Edit;
-use edit::Edited;
+use edit::EditedBatch;
+pub(super) use edit::ValueEdit;
 
 /// The checks and rewrites that the values of one field need.
 #[derive(Default)]
-pub(super) struct Watch {
+pub(super) struct FieldRule {
     /// The field's name in the records.
     pub(super) field: String,
     /// A column that holds exactly the field's type, with the name of the real column.
-    pub(super) own: Column,
+    pub(super) typed_column: Column,
     /// Whether the field is part of the key or is the version, so that it matters in a delete.
     pub(super) is_key: bool,
     /// Whether the values must be checked against the field's declared type.
@@ -32,7 +32,7 @@ pub(super) struct Watch {
     /// Whether to reject a word, such as `NA`, because the column holds numbers or times.
     pub(super) refuses_words: bool,
     /// Whether text may use a syntax that only the server reads, such as `{1,2}` for an array.
-    pub(super) takes_own_syntax: bool,
+    pub(super) allows_server_syntax: bool,
     /// The values that the real column holds, if it is narrower than the field's type.
     pub(super) narrow: Option<Column>,
     /// The parts of the real column that would store text as a number.
@@ -41,32 +41,32 @@ pub(super) struct Watch {
     /// and gives the statement that fixes it.
     pub(super) remedies: Vec<(String, String)>,
     /// The statement that makes the column nullable, if it is `NOT NULL` and the field is optional.
-    pub(super) for_null: Option<String>,
+    pub(super) drop_not_null_sql: Option<String>,
     /// How the field's values are rewritten for the column.
-    pub(super) edit: Option<Edit>,
+    pub(super) edit: Option<ValueEdit>,
     /// Whether the field is renamed to the name of its column.
     pub(super) renames: bool,
     /// Whether a time that arrives as a number stays a number, because its column is numeric.
-    pub(super) keeps_counts: bool,
+    pub(super) keeps_numeric_times: bool,
 }
 
 /// Why a value cannot be written. Each variant holds the message for the user.
-enum Objection {
+enum Violation {
     /// The value violates its own type, so the record is rejected.
-    Bad(String),
+    BadRecord(String),
     /// The value is valid, but the table cannot hold it.
-    Misfit(String),
+    TableMismatch(String),
 }
 
-impl Watch {
+impl FieldRule {
     pub(super) fn new(field: &schema::Column, column: &str) -> Self {
-        let own = field.kind.as_ref().map_or_else(
+        let typed_column = field.kind.as_ref().map_or_else(
             || Column::new(column, "", Scalar::Other),
             |kind| Column::of(column, kind),
         );
         Self {
             field: field.name.clone(),
-            own,
+            typed_column,
             ..Self::default()
         }
     }
@@ -74,39 +74,39 @@ impl Watch {
     /// Returns the rule, or `None` if it neither checks nor rewrites anything.
     pub(super) fn if_needed(self) -> Option<Self> {
         let checks = self.is_declared || self.is_required || self.may_stop();
-        (checks || self.edit.is_some() || self.renames || self.keeps_counts).then_some(self)
+        (checks || self.edit.is_some() || self.renames || self.keeps_numeric_times).then_some(self)
     }
 
     /// Whether a value of this field can show that the table must change, and so stop the pipeline.
     pub(super) fn may_stop(&self) -> bool {
-        self.narrow.is_some() || self.numerals.is_some() || self.for_null.is_some()
+        self.narrow.is_some() || self.numerals.is_some() || self.drop_not_null_sql.is_some()
     }
 
-    fn judge(
+    fn check_value(
         &self,
         value: &Value<'_>,
         checker: Checker<'_>,
         options: &Options,
-    ) -> Result<(), Objection> {
+    ) -> Result<(), Violation> {
         let Column {
             name,
             sql: kind,
             domain,
             ..
-        } = &self.own;
+        } = &self.typed_column;
         let is_cell = options.header.is_some();
         let is_empty = is_cell && matches!(value, Value::Text(text) if text.is_empty());
         let is_null = matches!(value, Value::Null | Value::Missing)
             || (is_empty && domain.scalar() != Some(Scalar::Text(None)));
         if is_null && self.is_required {
-            return Err(Objection::Bad(format!(
+            return Err(Violation::BadRecord(format!(
                 "column {name}: the field is missing or null, but `types` says that it is required"
             )));
         }
-        if let Some(sql) = &self.for_null
+        if let Some(sql) = &self.drop_not_null_sql
             && *value == Value::Null
         {
-            return Err(Objection::Misfit(format!(
+            return Err(Violation::TableMismatch(format!(
                 "the column {name:?} cannot hold the value of a record, which is null; run: {sql}"
             )));
         }
@@ -114,12 +114,12 @@ impl Watch {
             return Ok(());
         }
         if self.refuses_words && matches!(value, Value::Text(text) if is_word(text)) {
-            return Err(Objection::Bad(format!(
+            return Err(Violation::BadRecord(format!(
                 "column {name}: its type is {kind:.200}, and the value is a word"
             )));
         }
         let as_declared = || match value {
-            Value::Text(text) if self.takes_own_syntax && !text.starts_with('[') => Ok(()),
+            Value::Text(text) if self.allows_server_syntax && !text.starts_with('[') => Ok(()),
             Value::Text(text) if is_cell && domain.scalar() == Some(Scalar::Json) => {
                 json::check(text.as_bytes(), json::Depth::Any).map_err(|_| Fault {
                     path: name.clone(),
@@ -131,11 +131,11 @@ impl Watch {
                 checks_fields: options.rules.unknown_fields == Unknown::Reject,
                 ..checker
             }
-            .check(&self.own, value),
+            .check(&self.typed_column, value),
         };
         if self.is_declared {
             as_declared().map_err(|fault| {
-                Objection::Bad(format!("{fault}; its declared type is {kind:.200}"))
+                Violation::BadRecord(format!("{fault}; its declared type is {kind:.200}"))
             })?;
         }
         let Err(Fault { path, .. }) = self
@@ -153,33 +153,35 @@ impl Watch {
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };
         if let Some((part, remedy)) = self.remedies.iter().find(|(part, _)| is_within(part))
-            && checker.check(&self.own, value).is_ok()
+            && checker.check(&self.typed_column, value).is_ok()
         {
-            return Err(Objection::Misfit(format!("the column {part:?} {remedy}")));
+            return Err(Violation::TableMismatch(format!(
+                "the column {part:?} {remedy}"
+            )));
         }
         Ok(())
     }
 }
 
 /// Applies the field rules of one schema to each batch of that schema.
-pub(crate) struct Screen {
-    watches: Vec<Watch>,
+pub(crate) struct BatchValidator {
+    field_rules: Vec<FieldRule>,
     /// The fields whose numbers are rewritten as times: all except those in numeric columns.
-    counted: Schema,
+    time_fields: Schema,
     /// Whether the schema is that of a change stream, with the field `__deleted`.
     has_deletes: bool,
 }
 
-impl Screen {
-    pub(super) fn new(schema: &Schema, watches: Vec<Watch>) -> Self {
-        let counted = schema.filtered(|name| {
-            !watches
+impl BatchValidator {
+    pub(super) fn new(schema: &Schema, field_rules: Vec<FieldRule>) -> Self {
+        let time_fields = schema.filtered(|name| {
+            !field_rules
                 .iter()
-                .any(|watch| watch.keeps_counts && watch.field == name)
+                .any(|rule| rule.keeps_numeric_times && rule.field == name)
         });
         Self {
-            watches,
-            counted,
+            field_rules,
+            time_fields,
             has_deletes: schema.get(DELETED).is_some(),
         }
     }
@@ -191,9 +193,9 @@ impl Screen {
         options: &Options,
         enforces: fn(&schema::Type) -> bool,
     ) -> Self {
-        let watch = |field: &schema::Column| {
+        let rule = |field: &schema::Column| {
             let is_declared = options.is_declared(&field.name);
-            let watch = Watch {
+            let rule = FieldRule {
                 is_key: field.key,
                 is_declared: is_declared && !enforces(field.kind.as_ref()?),
                 is_required: is_declared && field.required,
@@ -201,31 +203,31 @@ impl Screen {
                     .details()
                     .bits
                     .contains(&field.name)
-                    .then_some(Edit::ReverseBytes),
-                ..Watch::new(field, &field.name)
+                    .then_some(ValueEdit::ReverseBytes),
+                ..FieldRule::new(field, &field.name)
             };
-            watch.if_needed()
+            rule.if_needed()
         };
-        Self::new(schema, schema.columns().iter().filter_map(watch).collect())
+        Self::new(schema, schema.columns().iter().filter_map(rule).collect())
     }
 
     /// Creates a validator that rejects words in numeric and time columns, for a table whose server
     /// parses the text itself.
-    pub(super) fn against_words(columns: &[Column], options: &Options) -> Self {
+    pub(super) fn rejecting_words(columns: &[Column], options: &Options) -> Self {
         let is_number_or_time =
             |scalar: Scalar| scalar.is_number() || matches!(scalar, Scalar::Time(..));
-        let watch = |column: &Column| {
+        let rule = |column: &Column| {
             let field = options
                 .rules
                 .columns
                 .get(&column.name)
                 .unwrap_or(&column.name)
                 .clone();
-            Watch {
+            FieldRule {
                 field,
-                own: column.clone(),
+                typed_column: column.clone(),
                 refuses_words: true,
-                ..Watch::default()
+                ..FieldRule::default()
             }
         };
         Self::new(
@@ -233,7 +235,7 @@ impl Screen {
             columns
                 .iter()
                 .filter(|column| column.domain.scalar().is_some_and(is_number_or_time))
-                .map(watch)
+                .map(rule)
                 .collect(),
         )
     }
@@ -259,12 +261,12 @@ impl Screen {
             columns: header.unwrap_or_default(),
         };
         let mut respelled = Respelled::default();
-        let batch = respelled.of(batch, Some(&self.counted), &input);
-        if self.watches.is_empty() {
+        let batch = respelled.of(batch, Some(&self.time_fields), &input);
+        if self.field_rules.is_empty() {
             return write(batch);
         }
-        let mut edited = Edited::new(batch, &input);
-        let rejected = self.look(options, batch, &input, &mut edited)?;
+        let mut edited = EditedBatch::new(batch, &input);
+        let rejected = self.check_records(options, batch, &input, &mut edited)?;
         let all: BTreeMap<_, _> = write(edited.finish())?
             .into_iter()
             .chain(rejected)
@@ -275,12 +277,12 @@ impl Screen {
 
     /// Applies the field rules to each record, and returns the rejections. Rewritten and rejected
     /// records are noted in `edited`.
-    fn look(
+    fn check_records(
         &self,
         options: &Options,
         batch: Batch<'_>,
         input: &Input,
-        edited: &mut Edited<'_>,
+        edited: &mut EditedBatch<'_>,
     ) -> Result<Vec<Rejection>, Error> {
         let mut picker = if input.format == Format::Csv {
             Picker::csv(input.columns.clone(), Rows::Exact)
@@ -288,21 +290,21 @@ impl Screen {
             Picker::json()
         };
         let names = respell(
-            &Vec::from_iter(self.watches.iter().map(|watch| watch.field.clone())),
+            &Vec::from_iter(self.field_rules.iter().map(|rule| rule.field.clone())),
             &input.columns,
         );
-        let watched: Vec<_> = self
-            .watches
+        let active_rules: Vec<_> = self
+            .field_rules
             .iter()
             .zip(names)
-            .filter_map(|(watch, name)| Some((watch, picker.want(&Field::key(&name)).ok()?)))
+            .filter_map(|(rule, name)| Some((rule, picker.want(&Field::key(&name)).ok()?)))
             .collect();
-        let mark = options
+        let marker = options
             .rules
             .deleted
             .as_deref()
             .or(self.has_deletes.then_some(DELETED));
-        let mark = mark.and_then(|mark| picker.want(&Field::key(mark)).ok());
+        let marker = marker.and_then(|marker| picker.want(&Field::key(marker)).ok());
         let checker = Checker {
             spelling: options.spelling,
             round: &options.rules.round,
@@ -315,24 +317,24 @@ impl Screen {
             let Some(Ok(fields)) = record.map(|record| picker.pick(record)) else {
                 continue;
             };
-            let is_delete = mark
+            let is_delete = marker
                 .as_ref()
-                .and_then(|mark| boolean(&fields.bytes(mark).ok()??))
+                .and_then(|marker| boolean(&fields.bytes(marker).ok()??))
                 == Some(true);
             let mut edits = Vec::new();
-            for (watch, slot) in &watched {
+            for (rule, slot) in &active_rules {
                 let Ok(value) = fields.get(slot) else {
                     continue;
                 };
                 // A sink that applies deletes uses only their key and version. A sink that appends
                 // them as rows also keeps their other values, if they have any.
-                let is_absent = || matches!(value, Value::Missing | Value::Null) && !watch.renames;
-                if is_delete && !watch.is_key && (options.rules.deleted.is_some() || is_absent()) {
+                let is_absent = || matches!(value, Value::Missing | Value::Null) && !rule.renames;
+                if is_delete && !rule.is_key && (options.rules.deleted.is_some() || is_absent()) {
                     continue;
                 }
-                match watch.judge(&value, checker, options) {
+                match rule.check_value(&value, checker, options) {
                     Ok(()) => {}
-                    Err(Objection::Bad(why) | Objection::Misfit(why))
+                    Err(Violation::BadRecord(why) | Violation::TableMismatch(why))
                         if crate::context::is_repair() =>
                     {
                         if !std::mem::replace(&mut has_warned, true) {
@@ -341,16 +343,18 @@ impl Screen {
                             );
                         }
                     }
-                    Err(Objection::Misfit(why)) if options.follows() => return Err(refused(why)),
-                    Err(Objection::Bad(reason) | Objection::Misfit(reason)) => {
+                    Err(Violation::TableMismatch(why)) if options.follows() => {
+                        return Err(refused(why));
+                    }
+                    Err(Violation::BadRecord(reason) | Violation::TableMismatch(reason)) => {
                         rejections.push(Rejection { index, reason });
                         edited.remove(index);
                         continue 'records;
                     }
                 }
-                let new = watch.edit.and_then(|edit| edit.apply(&value, input.format));
-                if new.is_some() || watch.renames {
-                    edits.push((*watch, new));
+                let new = rule.edit.and_then(|edit| edit.apply(&value, input.format));
+                if new.is_some() || rule.renames {
+                    edits.push((*rule, new));
                 }
             }
             if !edits.is_empty() {

@@ -3,14 +3,14 @@
 use data_encoding::BASE64;
 use weir_formats::{Value, csv, json, spell_uuid};
 
-use super::Watch;
+use super::FieldRule;
 use crate::table::bytes;
 use crate::table::model::uuid;
 use crate::{Batch, Column, Format, Framing, Input};
 
 /// A way to rewrite a field's value for its column.
 #[derive(Clone, Copy)]
-pub(in crate::table::model) enum Edit {
+pub(in crate::table::model) enum ValueEdit {
     /// Reverses the bytes of a bit string, which Debezium sends with the lowest byte first.
     ReverseBytes,
     /// Normalizes the spelling of a UUID for a text column.
@@ -23,7 +23,7 @@ pub(in crate::table::model) enum Edit {
     AllToText,
 }
 
-impl Edit {
+impl ValueEdit {
     /// Returns the rewritten value, encoded in `format`, or `None` if the value can stay as it is.
     pub(super) fn apply(self, value: &Value<'_>, format: Format) -> Option<Vec<u8>> {
         let mut out = Vec::new();
@@ -65,13 +65,13 @@ impl Edit {
 
 /// A copy-on-write batch: it is copied only when a record changes. Callers must make their changes
 /// in the order of the records.
-pub(super) struct Edited<'a> {
+pub(super) struct EditedBatch<'a> {
     batch: Batch<'a>,
     input: &'a Input,
     copy: Column,
 }
 
-impl<'a> Edited<'a> {
+impl<'a> EditedBatch<'a> {
     pub(super) fn new(batch: Batch<'a>, input: &'a Input) -> Self {
         Self {
             batch,
@@ -93,10 +93,10 @@ impl<'a> Edited<'a> {
 
     /// Rewrites the record at `index`, which must be valid JSON or CSV. Each edit has a field's
     /// rule, and its new value unless the field is only renamed.
-    pub(super) fn replace(&mut self, index: u32, edits: &[(&Watch, Option<Vec<u8>>)]) {
+    pub(super) fn replace(&mut self, index: u32, edits: &[(&FieldRule, Option<Vec<u8>>)]) {
         self.copy_up_to(index);
         let record = self.batch.value(index).unwrap_or_default();
-        let edit_of = |name: &str| edits.iter().find(|(watch, _)| watch.field == name);
+        let edit_of = |name: &str| edits.iter().find(|(rule, _)| rule.field == name);
         let out = &mut self.copy.bytes;
         if self.input.format == Format::Csv {
             for (name, written) in self.input.columns.iter().zip(csv::split(record).flatten()) {
@@ -113,8 +113,8 @@ impl<'a> Edited<'a> {
             for (name, written) in json::members(record).into_iter().flatten() {
                 let edit = edit_of(&name);
                 json::write_name(
-                    edit.filter(|(watch, _)| watch.renames)
-                        .map_or(&*name, |(watch, _)| &watch.own.name),
+                    edit.filter(|(rule, _)| rule.renames)
+                        .map_or(&*name, |(rule, _)| &rule.typed_column.name),
                     out,
                 );
                 out.extend_from_slice(
