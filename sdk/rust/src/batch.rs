@@ -1,37 +1,41 @@
-//! Reads records from the contract's columns, without copies.
+//! Reads records from the columnar batches of the sink contract, without copying them.
 
 use std::ops::Range;
 
 use crate::error::broken;
 use crate::{Column, Error, Framing, HeaderColumns, RecordBatch, Rejection};
 
-/// Records of one split. The profile says which optional columns are filled.
+/// A batch of records from one split, borrowed from the host's columns. The sink's
+/// [`Profile`](crate::Profile) says which of the optional columns are filled.
 #[derive(Debug, Clone, Copy)]
 pub struct Batch<'a> {
-    /// With its [number](Batch::number), it names a record for ever.
+    /// The split that the records come from, such as a file or a Kafka partition. The split and a
+    /// record's [number](Batch::number) identify that record permanently.
     pub split: &'a str,
     /// The number of the first record in its split.
     pub first: u64,
-    /// The number of records.
+    /// The number of records in the batch.
     pub count: u32,
     /// Whether each value ends in a line feed.
     pub framing: Framing,
-    /// The values back to back.
+    /// The values of all records, concatenated.
     pub bytes: &'a [u8],
-    /// The end of each value. Optional with line-feed framing.
+    /// The offset in `bytes` at which each value ends. With line-feed framing, this may be empty
+    /// unless the profile sets `ends`.
     pub ends: &'a [u32],
-    /// Rising indexes of null values.
+    /// The indexes of the records whose value is null, in ascending order.
     pub absent: &'a [u32],
-    /// Optional; see [`Batch::timestamp_ms`].
+    /// The records' timestamps, or empty if the profile does not ask for them. Read them with
+    /// [`Batch::timestamp_ms`].
     pub timestamps: &'a [i64],
-    /// See [`Batch::key`].
+    /// The records' keys, if the profile asks for them. Read them with [`Batch::key`].
     pub keys: Option<&'a Column>,
-    /// See [`Batch::headers`].
+    /// The records' headers, if the profile asks for them. Read them with [`Batch::headers`].
     pub headers: Option<&'a HeaderColumns>,
 }
 
 impl<'a> Batch<'a> {
-    /// A base for the batches of tests.
+    /// A batch without records. Tests build their batches from it, with `..Batch::EMPTY`.
     pub const EMPTY: Self = Self {
         split: "",
         first: 0,
@@ -45,19 +49,21 @@ impl<'a> Batch<'a> {
         headers: None,
     };
 
-    /// Each record's index and [value](Batch::value). Fails unless the batch has its ends.
+    /// Iterates over the index and the [value](Batch::value) of each record. Fails if the batch
+    /// lacks its `ends`.
     pub fn values(self) -> Result<impl ExactSizeIterator<Item = (u32, Option<&'a [u8]>)>, Error> {
         self.check_ends()?;
         Ok((0..self.count).map(move |index| (index, self.value(index))))
     }
 
-    /// A record's number in its split. That is `first + index`, unless the sink has asked for
-    /// [gaps](crate::Wishes::gaps).
+    /// Returns the number that the record at `index` has in its split. That is `first + index`,
+    /// unless the sink has asked for [gaps](crate::Wishes::gaps).
     pub fn number(&self, index: u32) -> u64 {
         crate::context::number(self.first, index)
     }
 
-    /// Fails unless each value has its end. Set `ends` in the profile to get them.
+    /// Fails unless `ends` has a valid end offset for each value. Set `ends` in the profile to get
+    /// them.
     pub fn check_ends(&self) -> Result<(), Error> {
         let Self {
             bytes, ends, count, ..
@@ -72,25 +78,26 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// A value without the framing's line feed. `None` is null. Call [`Batch::check_ends`] first.
+    /// Returns the value of the record at `index`, without the framing's line feed, or `None` if
+    /// the value is null. Call [`Batch::check_ends`] first.
     #[inline]
     pub fn value(&self, index: u32) -> Option<&'a [u8]> {
         let value = cell(self.bytes, self.ends, self.absent, index as usize)?;
-        Some(
-            value
-                .strip_suffix(b"\n")
-                .filter(|_| self.framing == Framing::LineFeed)
-                .unwrap_or(value),
-        )
+        match value.strip_suffix(b"\n") {
+            Some(line) if self.framing == Framing::LineFeed => Some(line),
+            _ => Some(value),
+        }
     }
 
-    /// `None` is null.
+    /// Returns the key of the record at `index`, or `None` if the key is null or the batch has no
+    /// keys.
     #[inline]
     pub fn key(&self, index: u32) -> Option<&'a [u8]> {
         self.keys?.get(index as usize)
     }
 
-    /// Milliseconds since 1970, if the source gave a time.
+    /// Returns the timestamp of the record at `index` in milliseconds since 1970, if the source
+    /// gave one and the profile asks for timestamps.
     #[inline]
     pub fn timestamp_ms(&self, index: u32) -> Option<i64> {
         self.timestamps
@@ -99,7 +106,8 @@ impl<'a> Batch<'a> {
             .filter(|&time| time != i64::MIN)
     }
 
-    /// The names and values of a record's headers.
+    /// Iterates over the name and the value of each header of the record at `index`. A value of
+    /// `None` is null.
     #[inline]
     pub fn headers(
         &self,
@@ -138,11 +146,9 @@ impl<'a> From<&'a RecordBatch> for Batch<'a> {
                 },
             ..
         } = batch;
-        let (keys, headers, timestamps) = (
-            batch.keys.as_ref(),
-            batch.headers.as_ref(),
-            batch.timestamps.as_deref().unwrap_or_default(),
-        );
+        let keys = batch.keys.as_ref();
+        let headers = batch.headers.as_ref();
+        let timestamps = batch.timestamps.as_deref().unwrap_or_default();
         Self {
             split,
             first: *first,

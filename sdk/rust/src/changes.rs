@@ -1,5 +1,6 @@
-//! The pattern for targets that keep a copy of a table, by upserts and deletes. Design note 47 has
-//! the sequences.
+//! The sink pattern for change streams (CDC): the target keeps a copy of a table, through upserts
+//! and deletes. Implement [`ChangesSink`]. docs/design/0047-changes-pattern.md shows the call
+//! sequences.
 
 mod config;
 mod reader;
@@ -24,75 +25,80 @@ pub use value::Value;
 
 const SETTLE_MS: u32 = 1000;
 
-/// A sink that applies changes by key. Export it with `export!(Changes<MySink>)`. The SDK adds
-/// `deleted` to its config.
+/// A sink that applies changes by key. Export it with `export!(Changes<MySink>)`. The SDK adds the
+/// key `deleted` to the sink's configuration.
 ///
-/// `upsert` and `delete` get at least one change, and at most one for each key. They return those
-/// that the target can never take, by their index in `changes`. The others must be durable by then.
+/// `upsert` and `delete` receive at least one change, and at most one for each key. They return the
+/// changes that the target can never accept, by their index in `changes`. All other changes must be
+/// durable when the method returns.
 pub trait ChangesSink: Sized {
-    /// By convention, the component's file name without `.wasm`.
+    /// The sink's name. By convention, this is the component's file name without `.wasm`.
     const NAME: &'static str;
-    /// One line for `weir plugins inspect`.
+    /// A description of the sink in one line, which `weir plugins inspect` shows.
     const SUMMARY: &'static str = "Keeps a copy of a table.";
-    /// Markdown.
+    /// The sink's documentation, in Markdown. The default is the summary.
     const DOCUMENTATION: &'static str = Self::SUMMARY;
-    /// See [`About::needs`].
+    /// The WASI interfaces that the sink needs, each with a reason. See [`About::needs`].
     const NEEDS: &'static [(&'static str, &'static str)] = &[];
-    /// Promises that the target ignores a change if it holds a greater version, also that of a
-    /// deleted row. The SDK then adds `version` to the config.
+    /// Set this to true if the target ignores a change when it holds a greater version of the row,
+    /// including a row that was deleted. The SDK then adds the key `version` to the configuration.
     const COMPARES_VERSIONS: bool = false;
-    /// See [`Plugin::Config`].
+    /// The sink's configuration, from which the SDK derives a JSON Schema. See [`Plugin::Config`].
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once in each instance, also in those that never write. It must change nothing at the
-    /// target.
+    /// Opens the sink. The host calls this once in each instance, including instances that never
+    /// write. It must change nothing at the target.
     fn open(config: Self::Config, setup: &Setup) -> Result<Self, Error>;
 
-    /// Names the place that the sink writes to, without credentials. The name must not change.
+    /// Returns a name for the place that the sink writes to, without credentials. The name must
+    /// stay the same from run to run.
     fn target(&self) -> String;
 
-    /// Override it to ask for smaller batches. After a failure, the next write waits for
-    /// `settle_ms`, by default a second.
+    /// Adjusts the default profile, for example to ask for smaller batches. After a failure, the
+    /// next write waits for the profile's `settle_ms`, which is one second by default.
     fn profile(&self, default: Profile) -> Profile {
         default
     }
 
-    /// Creates or replaces each whole row.
+    /// Creates or replaces the whole row of each change, and returns the rejected changes.
     fn upsert(&mut self, changes: &[Change]) -> Result<Vec<Rejection>, Error>;
 
-    /// Removes each row. A missing one is a success.
+    /// Removes the row of each change, and returns the rejected changes. A row that does not exist
+    /// counts as removed.
     fn delete(&mut self, changes: &[Change]) -> Result<Vec<Rejection>, Error>;
 }
 
-/// An upsert or a delete.
+/// One change to a row: an upsert or a delete.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Change {
-    /// The columns of the key.
+    /// The values of the key's columns, by column name.
     pub key: BTreeMap<String, Value>,
-    /// The key as one text. Several columns are sorted by name, and joined by commas.
+    /// The key as one string. The values of several columns are sorted by column name and joined by
+    /// commas, and a backslash escapes each comma or backslash in them.
     pub key_text: String,
-    /// Only if the config has `version`.
+    /// The version of the change, if the configuration has `version`.
     pub version: Option<i64>,
-    /// All fields but the mark of deletes. A delete has only its key.
+    /// All fields of the record except the delete marker. A delete has only its key fields.
     pub row: BTreeMap<String, Value>,
-    /// The same as one line of JSON, with every digit.
+    /// The fields of `row` as one line of JSON, in which no number has lost a digit.
     pub json: String,
 }
 
 impl Change {
-    /// The SHA-256 of `key_text`, as 64 hex digits. Use it where a target limits the length or the
-    /// characters of keys.
+    /// Returns the SHA-256 of `key_text`, as 64 hexadecimal digits. Use it if the target limits the
+    /// length or the characters of keys.
     pub fn key_hash(&self) -> String {
         crate::id::hash(&self.key_text)
     }
 }
 
-/// Makes a [`Plugin`] of a [`ChangesSink`].
+/// The adapter that turns a [`ChangesSink`] into a [`Plugin`], for `export!`.
 pub struct Changes<S> {
     sink: S,
     reader: Reader,
-    /// From when no request of an earlier generation can take effect. Only a committer has it.
+    /// The time from which no request of an earlier generation can still take effect. Only a
+    /// committer has this.
     quiet_at: Option<Instant>,
 }
 
@@ -128,8 +134,8 @@ impl<S: ChangesSink> Plugin for Changes<S> {
 }
 
 impl<S: ChangesSink> Changes<S> {
-    /// Sends the last change of each key. If the target refuses one, the next round has the change
-    /// before it.
+    /// Sends the last change of each key. If the target rejects a change, the next round sends the
+    /// previous change of that key.
     fn apply(&mut self, mut all: Vec<Read>, rejections: &mut Vec<Rejection>) -> Result<(), Error> {
         all.sort_by_key(|read| read.change.version);
         let mut waiting: BTreeMap<String, Vec<Read>> = BTreeMap::new();
@@ -144,19 +150,20 @@ impl<S: ChangesSink> Changes<S> {
             round.sort_by_key(|read| read.index);
             let (deletes, upserts): (Vec<Read>, Vec<Read>) =
                 round.drain(..).partition(|read| read.is_delete);
-            for (reads, is_delete) in [(deletes, true), (upserts, false)]
-                .into_iter()
-                .filter(|(reads, _)| !reads.is_empty())
-            {
+            for (reads, is_delete) in [(deletes, true), (upserts, false)] {
+                if reads.is_empty() {
+                    continue;
+                }
                 let (mut records, changes): (Vec<_>, Vec<_>) = reads
                     .into_iter()
                     .map(|read| (Some(read.index), read.change))
                     .unzip();
-                for Rejection { index, reason } in if is_delete {
+                let rejected = if is_delete {
                     self.sink.delete(&changes)?
                 } else {
                     self.sink.upsert(&changes)?
-                } {
+                };
+                for Rejection { index, reason } in rejected {
                     let found = records
                         .get_mut(index as usize)
                         .and_then(Option::take)
@@ -181,7 +188,7 @@ impl<S: ChangesSink> Changes<S> {
 }
 
 impl<S: ChangesSink> Sink for Changes<S> {
-    /// The number of records that were taken.
+    /// The number of records that the transaction has accepted so far.
     type Open = u64;
     type Error = Error;
 
@@ -214,8 +221,8 @@ impl<S: ChangesSink> Sink for Changes<S> {
         Ok(Verdict::AlreadyCommitted)
     }
 
-    /// The host aborts before it writes again. So this wait keeps a late request from undoing a
-    /// newer change.
+    /// Waits until requests of an earlier generation can no longer take effect. The host aborts
+    /// before it writes again, so this keeps a late request from undoing a newer change.
     fn abort(&mut self, _: &Transaction) -> Result<(), Error> {
         if let Some(quiet_at) = self.quiet_at.take() {
             std::thread::sleep(quiet_at.saturating_duration_since(Instant::now()));

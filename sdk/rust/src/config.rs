@@ -1,4 +1,4 @@
-//! Reads a typed config, and derives its JSON Schema.
+//! Parses a sink's typed configuration, and derives its JSON Schema.
 
 use std::ops::RangeBounds;
 
@@ -18,7 +18,8 @@ use crate::error::refused;
 pub struct Duration(pub String);
 
 impl Duration {
-    /// Whole milliseconds. `None` if the text is no time, or if the time is outside `range` or `T`.
+    /// Returns the duration in whole milliseconds, or `None` if the text is not a duration, or if
+    /// the result is outside `range` or does not fit `T`.
     pub fn ms<T: TryFrom<u128> + PartialOrd>(&self, range: impl RangeBounds<T>) -> Option<T> {
         self.count(1, range)
     }
@@ -39,17 +40,22 @@ impl Duration {
     }
 }
 
-/// Keeps the order of the keys. After a failure it parses through a value, so that errors do not
-/// cite lines of JSON that the user never wrote, and the last of two equal keys counts.
+/// Parses a sink's configuration from JSON, and keeps the order of its keys.
+///
+/// After a failure, this parses again through a JSON value. Errors then cite no line numbers of
+/// JSON that the user never wrote, and the last of two equal keys wins.
 pub fn parse<C: DeserializeOwned>(json: &str) -> Result<C, Error> {
     serde_json::from_str(json)
         .or_else(|_| serde_json::from_str(json).and_then(serde_json::from_value))
         .map_err(refused)
 }
 
-/// The schema, in the form that the host explains best. Keys keep the order of the fields, and doc
-/// comments describe them. An `Option` may be left out, but may not be null.
-/// `#[schemars(extend("default" = null))]` hides a default.
+/// Returns the JSON Schema of the configuration type `C`, in the form from which the host gives the
+/// best error messages.
+///
+/// Keys keep the order of the struct's fields, and doc comments become their descriptions. An
+/// `Option` may be left out, but may not be null. `#[schemars(extend("default" = null))]` hides a
+/// default.
 pub fn schema<C: JsonSchema>() -> String {
     let settings = SchemaSettings::draft2020_12()
         .with(|all| all.inline_subschemas = true)

@@ -1,21 +1,21 @@
-//! What the host says about this instance and its running call. Like [`schema`](crate::schema), it
-//! is at hand everywhere.
+//! The context of this instance and its current call, as the host reports it. Like the functions of
+//! [`schema`](crate::schema), these can be called from anywhere in a sink.
 
 use std::cell::RefCell;
 
-/// The facts behind the functions of this module.
+/// The values that the functions of this module return. A native test can change them with [`set`].
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Context {
-    /// See [`unordered`].
+    /// Why records of one key can arrive out of order. See [`unordered`].
     pub unordered: Option<String>,
-    /// See [`has_updates`].
+    /// Whether a record replaces the earlier record of its key. See [`has_updates`].
     pub updates: bool,
-    /// See [`is_replay`].
+    /// Whether the records are replayed dead letters. See [`is_replay`].
     pub replay: bool,
-    /// See [`is_repair`].
+    /// Whether the open transaction replaces a lost one. See [`is_repair`].
     pub repair: bool,
-    /// The numbers of the batch in hand, if it has gaps.
+    /// The record numbers of the current batch if it has gaps, and otherwise empty.
     pub numbers: Vec<u64>,
 }
 
@@ -24,13 +24,13 @@ thread_local! {
         const { RefCell::new(Context { unordered: None, updates: false, replay: false, repair: false, numbers: Vec::new() }) };
 }
 
-/// Changes the facts for this thread. A native test can do that in the place of the host.
+/// Changes the context of this thread. A native test calls this to play the part of the host.
 pub fn set(change: impl FnOnce(&mut Context)) {
     CONTEXT.with_borrow_mut(change);
 }
 
-/// Why the records of one key can arrive out of order, and the remedy. Only a probe and a run's
-/// first writer are told.
+/// If records of one key can arrive out of order, returns the reason and how to fix it. The host
+/// tells only a probe and the first writer of a run.
 pub fn unordered() -> Option<String> {
     CONTEXT.with_borrow(|context| context.unordered.clone())
 }
@@ -40,18 +40,19 @@ pub fn has_updates() -> bool {
     CONTEXT.with_borrow(|context| context.updates)
 }
 
-/// Whether the records are dead letters that `weir replay` delivers, after later records.
+/// Whether the records are dead letters that `weir replay` delivers. They arrive after records that
+/// followed them at the source.
 pub fn is_replay() -> bool {
     CONTEXT.with_borrow(|context| context.replay)
 }
 
-/// Whether the open transaction replaces a lost one. To reject one of its records stops the
-/// pipeline.
+/// Whether the open transaction is a repair: it replaces a transaction that the target has lost.
+/// Rejecting one of its records stops the pipeline.
 pub fn is_repair() -> bool {
     CONTEXT.with_borrow(|context| context.repair)
 }
 
-/// The number of the record that comes `index` places behind the record `first`.
+/// Returns the number of the record that comes `index` positions after the record numbered `first`.
 pub(crate) fn number(first: u64, index: u32) -> u64 {
     let listed = |numbers: &[u64]| {
         numbers

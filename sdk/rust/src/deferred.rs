@@ -1,5 +1,7 @@
-//! The pattern for targets that take an idempotency key. The host sends only decided records, in
-//! *parts*. A repeat has the same key and the same records.
+//! The sink pattern for targets that accept an idempotency key. Implement [`DeferredSink`].
+//!
+//! The host sends records only after their checkpoint is complete, in groups that are called
+//! *parts*. A retry has the same key and the same records.
 
 mod part;
 #[cfg(test)]
@@ -15,45 +17,51 @@ pub use part::{Part, Record};
 /// A sink that delivers exactly once if its target remembers keys, and otherwise at least once.
 /// Export it with `export!(MySink, deferred)`.
 pub trait DeferredSink: Sized {
-    /// By convention, the component's file name without `.wasm`.
+    /// The sink's name. By convention, this is the component's file name without `.wasm`.
     const NAME: &'static str;
-    /// One line for `weir plugins inspect`.
+    /// A description of the sink in one line, which `weir plugins inspect` shows.
     const SUMMARY: &'static str = "Sends decided records in parts, each with an idempotency key.";
-    /// Markdown.
+    /// The sink's documentation, in Markdown. The default is the summary.
     const DOCUMENTATION: &'static str = Self::SUMMARY;
-    /// See [`About::needs`](crate::About::needs).
+    /// The WASI interfaces that the sink needs, each with a reason. See
+    /// [`About::needs`](crate::About::needs).
     const NEEDS: &'static [(&'static str, &'static str)] = &[];
-    /// See [`Plugin::Config`](crate::Plugin::Config).
+    /// The sink's configuration, from which the SDK derives a JSON Schema. See
+    /// [`Plugin::Config`](crate::Plugin::Config).
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once in each instance, also in those that never send. It must change nothing at the
-    /// target.
+    /// Opens the sink. The host calls this once in each instance, including instances that never
+    /// write. It must change nothing at the target.
     fn open(config: Self::Config, setup: &Setup) -> Result<Self, Error>;
 
-    /// Names the place that the sink sends to, without credentials. The name must not change.
+    /// Returns a name for the place that the sink writes to, without credentials. The name must
+    /// stay the same from run to run.
     fn target(&self) -> String;
 
-    /// Override it to ask for keys, timestamps or headers. `max_batch_records` and
-    /// `max_batch_bytes` limit a part. If the target forgets keys, set `labels_kept_s`.
+    /// Adjusts the default profile, for example to ask for keys, timestamps or headers.
+    /// `max_batch_records` and `max_batch_bytes` limit the size of a part. If the target forgets
+    /// idempotency keys, set `labels_kept_s`.
     fn profile(&self, default: Profile) -> Profile {
         default
     }
 
-    /// Override it to ask for large parts.
+    /// Returns the sink's further options. Override this to ask for [large
+    /// parts](Wishes::max_part_bytes).
     fn wishes(&self) -> Wishes {
         Wishes::default()
     }
 
-    /// Succeeds only when the target holds the whole part durably, from this call or from an
-    /// earlier one with this key. The key is a UUID in lower case, and the part is never empty.
+    /// Sends one part with its idempotency key. This must succeed only when the target holds the
+    /// whole part durably, from this call or from an earlier call with the same key. The key is a
+    /// UUID in lower case, and the part is never empty.
     ///
-    /// It may run again, days later, and in two processes at once. So the bytes that it sends must
-    /// depend only on its arguments and the config. The host retries every error.
-    /// [`bad_data`](crate::error::bad_data) lets the operator set the part aside.
+    /// The host may repeat the call, even days later, and in two processes at once. The bytes that
+    /// are sent must therefore depend only on the arguments and the configuration. The host retries
+    /// every error. [`bad_data`](crate::error::bad_data) lets the operator set the part aside.
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error>;
 }
 
-/// Reads the config, and opens a sink as the host does.
+/// Parses the configuration in `setup`, and opens a deferred sink as the host does.
 pub fn open<S: DeferredSink>(setup: &Setup) -> Result<(S, Profile), Error> {
     let sink = S::open(config::parse(&setup.config)?, setup)?;
     let profile = sink.profile(Profile {

@@ -1,4 +1,5 @@
-//! Creates the contract's errors. The kind says who must act. Keep credentials out of messages.
+//! Creates the errors that a sink returns to the host. The kind of an error says who must act. Keep
+//! credentials out of the messages.
 
 mod cause;
 #[cfg(feature = "patterns")]
@@ -11,33 +12,36 @@ pub use crate::export::wit::Cause;
 use crate::{Error, ErrorKind};
 pub use sign::Sign;
 
-/// The target is unreachable or temporarily failing. The host retries.
+/// Creates the error for a target that is unreachable or temporarily failing. The host retries.
 pub fn unavailable(message: impl Display) -> Error {
     Error::new(ErrorKind::Unavailable, message)
 }
 
-/// The operator must change the config, the credentials, a grant or the target.
+/// Creates the error for a problem that the operator must fix, in the configuration, the
+/// credentials, a grant or the target.
 pub fn refused(message: impl Display) -> Error {
     Error::new(ErrorKind::Refused, message)
 }
 
-/// Some of the transaction's records are invalid, and the target does not say which.
+/// Creates the error for a transaction with invalid records, if the target does not say which
+/// records they are.
 pub fn bad_data(message: impl Display) -> Error {
     Error::new(ErrorKind::BadData, message)
 }
 
-/// `begin` found the label taken, or `abort` found it committed.
+/// Creates the error for a `begin` that finds its label in use, or an `abort` that finds its
+/// transaction committed.
 pub fn conflict(message: impl Display) -> Error {
     Error::new(ErrorKind::Conflict, message)
 }
 
-/// The plugin or its caller has a bug.
+/// Creates the error for a bug in the plugin or in its caller.
 pub fn broken(message: impl Display) -> Error {
     Error::new(ErrorKind::Broken, message)
 }
 
 impl Error {
-    /// Has no code, and leaves the time of a retry to the host.
+    /// Creates an error without a code. The host chooses the delay before a retry.
     pub fn new(kind: ErrorKind, message: impl Display) -> Self {
         Self {
             kind,
@@ -55,7 +59,7 @@ impl Error {
         }
     }
 
-    /// Appends what the operator should do.
+    /// Appends advice to the message, which says what the operator should do.
     pub fn with_advice(self, advice: &str) -> Self {
         Self {
             message: format!("{}; {advice}", self.message),

@@ -50,9 +50,15 @@ pub mod look {
     wit_bindgen::generate!({ path: "../../wit/table/since-v0.1.0", world: "looks", pub_export_macro: true });
 }
 
-/// Makes a [`Plugin`] the component's sink: `export!(MySink)`. `export!(MySink, timer)` also
-/// exports its [`Timer`](crate::Timer), and `export!(MySink, look)` its [`Look`](crate::Look).
-/// `export!(MySink, deferred)` exports a `DeferredSink`.
+/// Exports a sink as the entry point of the WebAssembly component. Call this once in the plugin's
+/// crate.
+///
+/// | form | exports |
+/// | --- | --- |
+/// | `export!(MySink)` | a [`Plugin`] |
+/// | `export!(MySink, timer)` | a [`Plugin`] and its [`Timer`](crate::Timer) |
+/// | `export!(MySink, look)` | a [`Plugin`] and its [`Look`](crate::Look) |
+/// | `export!(MySink, deferred)` | a `DeferredSink` |
 #[macro_export]
 macro_rules! export {
     ($sink:ty) => { $crate::export!(@with $sink, WeirExports, INSTANCE,); };
@@ -150,7 +156,8 @@ macro_rules! export {
     };
 }
 
-/// The contract's functions have no receiver. An instance has one thread and one call at a time.
+/// The thread-local variable that holds the opened sink, because the contract's functions have no
+/// receiver. An instance has one thread, and runs one call at a time.
 type Slot<S> = LocalKey<RefCell<Option<Instance<S>>>>;
 
 pub fn describe<P: Plugin>(version: &str) -> Description {

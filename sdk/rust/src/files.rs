@@ -1,9 +1,9 @@
-//! The parts that every sink needs which writes records into files or objects.
+//! Building blocks for sinks that write records into files or objects.
 //!
-//! A sink flattens [`Keys`] into its config, and checks them into [`Settings`]. In each
-//! transaction, a [`Writer`] turns batches into [`Piece`]s: the bytes of files, in order. The sink
-//! only stores these, under the [`name`] of their file. With the feature `parquet`, the files can
-//! be Parquet.
+//! A sink flattens [`Keys`] into its configuration, and validates them to get [`Settings`]. In each
+//! transaction, a [`Writer`] turns batches into [`Piece`]s, which are the consecutive chunks of
+//! each file. The sink only has to store the pieces under the [`name()`] of their file. With the
+//! feature `parquet`, the files can be Parquet.
 //!
 //! ```
 //! use weir_sdk::files::{self, Keys, Template, Writer};
@@ -23,9 +23,18 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! The writer's parts also work alone. [`lines`] turns batches into text, and [`Compression`] packs
-//! it. A [`Router`] fills a [`Template`] with a record's date and fields, which gives the record's
-//! *stem*.
+//! The writer's components also work alone. [`lines`] turns batches into text, and [`Compression`]
+//! compresses it. A [`Router`] fills a [`Template`] with a record's date and fields. The result is
+//! the record's *stem*: the path prefix of its file.
+//!
+//! | module | task |
+//! | --- | --- |
+//! | `keys`, `settings` | define and validate the configuration keys |
+//! | `template`, `router`, `name` | choose the file for a record, and the name for a file |
+//! | `writer`, `series` | buffer the records of each file, and hand out its bytes in pieces |
+//! | `encoding`, `lines`, `compression` | write text files |
+//! | `parquet` | converts values by the rules of `table`, and writes row groups |
+//! | `writer/table` | serves table formats: field ids, partitions, and the bounds of each file |
 
 mod compression;
 mod encoding;

@@ -1,10 +1,8 @@
-//! HTTP behind traits, which let tests substitute a scripted target.
+//! HTTP clients for sinks. They are traits, so that tests can substitute a scripted server.
 //!
 //! A [`Client`] sends whole requests with any method, also several at once. A [`Transport`] streams
 //! one body across calls of the sink. [`WasiClient`] and [`WasiHttp`] implement them over
 //! wasi:http. Implementations never retry or follow redirects.
-
-#![allow(missing_docs, reason = "the parts of HTTP have their usual names")]
 
 mod client;
 mod exchange;
@@ -17,14 +15,16 @@ pub use client::{Answer, Body, Call, Client, Flight};
 pub use flight::{WasiClient, WasiFlight};
 pub use wasi::{WasiHttp, WasiUpload};
 
-/// One server. Equal when scheme, host, port and path prefix are equal.
+/// The base URL of an HTTP server. Two endpoints are equal if their scheme, host, port and path
+/// prefix are equal.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Endpoint {
+    /// Whether the scheme is `https`, and not `http`.
     pub https: bool,
-    /// Lower-case host and explicit port.
+    /// The host in lower case and an explicit port, such as `example.com:443`.
     pub authority: String,
-    /// The path before that of a request, for servers behind a reverse proxy.
-    /// Usually empty, and never ends in a slash.
+    /// The path prefix of every request, for a server behind a reverse proxy. It is usually empty,
+    /// and never ends in a slash.
     pub prefix: String,
 }
 
@@ -35,32 +35,42 @@ impl fmt::Display for Endpoint {
     }
 }
 
+/// The HTTP method of a [`Request`]. A [`Call`] can have any method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Method {
+    /// The method `GET`.
     Get,
+    /// The method `POST`.
     Post,
+    /// The method `PUT`.
     Put,
 }
 
-/// A request without its body.
+/// An HTTP request for a [`Transport`], without its body.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
+    /// The request's HTTP method.
     pub method: Method,
+    /// The server that receives the request.
     pub server: Endpoint,
-    /// Path with query, without the server's prefix.
+    /// The request's path and query, without the server's prefix.
     pub path: String,
+    /// The name and the value of each request header.
     pub headers: Vec<(String, String)>,
 }
 
-/// A whole response. Bodies are bounded by [`REPLY_LIMIT`].
+/// A complete HTTP response from a [`Transport`], with any status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Response {
+    /// The HTTP status code.
     pub status: u16,
+    /// The `Location` header, which a redirect has.
     pub location: Option<String>,
+    /// The response body, truncated to [`REPLY_LIMIT`] bytes.
     pub body: Vec<u8>,
 }
 
-/// Largest reply that is read, in bytes. A longer one is cut.
+/// The most bytes of a response body that are read by default. A longer body is truncated.
 pub const REPLY_LIMIT: usize = 256 * 1024;
 
 /// A failure to send a request or receive its response. HTTP error statuses are not included.
@@ -71,19 +81,42 @@ pub enum TransportError {
         "the host does not allow requests to {authority}: add `{authority}` to the sink's `grant: \
          {{ http: [...] }}`"
     )]
-    NotGranted { authority: String },
-    /// The request cannot be made at all. Nothing was sent.
+    NotGranted {
+        /// The server's host and port.
+        authority: String,
+    },
+    /// The request is invalid, so nothing was sent.
     #[error("the request to {authority} cannot be sent: {why}")]
-    Malformed { authority: String, why: String },
-    /// No connection. Nothing was sent.
+    Malformed {
+        /// The server's host and port.
+        authority: String,
+        /// What is wrong with the request.
+        why: String,
+    },
+    /// No connection could be made, so nothing was sent.
     #[error("{authority} cannot be reached: {why}")]
-    Unreachable { authority: String, why: String },
+    Unreachable {
+        /// The server's host and port.
+        authority: String,
+        /// Why the connection attempt failed.
+        why: String,
+    },
     /// The connection ended, or the response is not HTTP. The request may have taken effect.
     #[error("the connection to {authority} broke: {why}")]
-    Broken { authority: String, why: String },
-    /// No answer in time. The request may have had its effect.
+    Broken {
+        /// The server's host and port.
+        authority: String,
+        /// How the connection or the response failed.
+        why: String,
+    },
+    /// No response arrived in time. The request may have taken effect.
     #[error("{authority} did not answer within {after_ms} ms")]
-    TimedOut { authority: String, after_ms: u64 },
+    TimedOut {
+        /// The server's host and port.
+        authority: String,
+        /// How long the client waited, in milliseconds.
+        after_ms: u64,
+    },
 }
 
 impl TransportError {
@@ -101,18 +134,19 @@ impl TransportError {
     }
 }
 
-/// Time-outs of a request.
+/// The timeouts of an HTTP request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
+    /// The most milliseconds for establishing the connection.
     pub connect_ms: u64,
-    /// From sending to the end of the response.
+    /// The most milliseconds from sending the request to the end of the response.
     pub total_ms: u64,
 }
 
-/// How far a write got.
+/// The result of [`Upload::write`]: how far the write got.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Written {
-    /// Everything is on its way.
+    /// The host has accepted all bytes for sending.
     All,
     /// The response has arrived or the connection has ended, so writing has stopped.
     Ended,
@@ -120,38 +154,41 @@ pub enum Written {
     Stalled,
 }
 
-/// An HTTP client and a clock.
+/// A blocking HTTP client that can stream a request body across calls of the sink, with the clock
+/// for its deadlines.
 pub trait Transport {
     /// A request whose body is still being written.
     type Upload: Upload;
 
-    /// Milliseconds on a monotonic clock.
+    /// Returns the current time in milliseconds, on a monotonic clock.
     fn now_ms(&self) -> u64;
 
+    /// Sleeps for `ms` milliseconds.
     fn pause(&self, ms: u64);
 
     /// Sends a request without body and waits for the whole response.
     fn exchange(&self, request: &Request, limits: Limits) -> Result<Response, TransportError>;
 
-    /// Sends a request's headers; its body follows in pieces, over any number of calls of the sink.
+    /// Sends a request's headers. The body follows through the returned [`Upload`], over any number
+    /// of calls of the sink.
     fn upload(&self, request: &Request, limits: Limits) -> Result<Self::Upload, TransportError>;
 }
 
 /// A request whose body is still being written. Dropping it ends the connection without ending the
 /// body.
 pub trait Upload {
-    /// Waits until the server takes the body. False: it has answered instead, the connection has
-    /// ended, or the time is over.
+    /// Waits until the server is ready for the body. Returns false if the server has responded
+    /// instead, the connection has ended, or the deadline `until_ms` has passed.
     fn accepted(&self, until_ms: u64) -> bool;
 
-    /// Whether the response is there, or the connection has ended.
+    /// Whether the response has arrived, or the connection has ended.
     fn ended(&self) -> bool;
 
-    /// Writes all of `bytes`, in pieces that the host takes, until `until_ms` on the transport's
-    /// clock.
+    /// Writes all of `bytes` to the body, in pieces that the host accepts. Gives up at the deadline
+    /// `until_ms`, on the transport's clock.
     fn write(&mut self, bytes: &[u8], until_ms: u64) -> Written;
 
-    /// Ends the body and waits for the response.
+    /// Ends the body, and waits for the response until the deadline `until_ms`.
     fn finish(self, until_ms: u64) -> Result<Response, TransportError>;
 
     /// Reads a response that came before the body's end. The body stays unfinished and the

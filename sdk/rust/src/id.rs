@@ -1,4 +1,4 @@
-//! The ids of records. They are the same in every SDK.
+//! Stable ids for records. A record has the same id in every SDK.
 
 use std::fmt;
 
@@ -6,18 +6,20 @@ use sha2::{Digest, Sha256};
 
 use crate::Batch;
 
-/// Names a record for ever, however often it is replayed. It is displayed as `SPLIT:NUMBER`.
+/// The permanent id of a record, which stays the same however often the record is replayed. It is
+/// displayed as `SPLIT:NUMBER`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Id<'a> {
-    /// The part of the source, such as a file or a partition. It can exceed 512 bytes.
+    /// The split that the record comes from, such as a file or a partition. Its name can be longer
+    /// than 512 bytes.
     pub split: &'a str,
     /// The record's number in its split.
     pub number: u64,
 }
 
 impl Id<'_> {
-    /// The SHA-256 of the displayed id, as 64 lower-case hex digits. Use it where a target limits
-    /// the length or the characters of keys.
+    /// Returns the SHA-256 of the displayed id, as 64 lower-case hexadecimal digits. Use it if the
+    /// target limits the length or the characters of keys.
     pub fn hash(&self) -> String {
         hash(&self.to_string())
     }

@@ -7,17 +7,20 @@ use crate::{
     Verdict, Wishes,
 };
 
-/// A sink as the host calls it. Native tests can call it in the same way.
+/// Drives a [`Sink`] as the host does: it holds the open transaction between calls, and refuses
+/// calls that the contract forbids. Native tests can call it in the same way as the host.
 pub struct Instance<S: Sink> {
-    /// Each has its label. They come first, so that they are dropped before the sink.
+    /// The open transaction, with its label. This field and `failed` come before `sink`, so that
+    /// they are dropped first.
     open: Option<(String, S::Open)>,
+    /// The label and the error of the last transaction whose `invoke` failed.
     failed: Option<(String, S::Error)>,
     sink: S,
     role: Role,
 }
 
 impl<P: Plugin> Instance<P> {
-    /// Reads the config, and opens the sink with it.
+    /// Parses the configuration in `setup`, and opens the sink with it.
     pub fn open(setup: &Setup) -> Result<(Self, Profile), P::Error> {
         let (sink, profile) = P::open(P::read_config(&setup.config)?, setup)?;
         Ok((Self::new(sink, setup.role), profile))
@@ -25,7 +28,8 @@ impl<P: Plugin> Instance<P> {
 }
 
 impl<S: Sink> Instance<S> {
-    /// Starts without a transaction.
+    /// Wraps a sink that is already open, for an instance with this role. No transaction is open
+    /// yet.
     pub fn new(sink: S, role: Role) -> Self {
         Self {
             open: None,
@@ -35,7 +39,7 @@ impl<S: Sink> Instance<S> {
         }
     }
 
-    /// Needs a writer without an open transaction.
+    /// Begins a transaction. Fails unless the instance is a writer without an open transaction.
     pub fn begin(&mut self, transaction: impl Into<Transaction>) -> Result<(), S::Error> {
         let transaction = transaction.into();
         self.allow("begin", &[Role::Writer])?;
@@ -51,7 +55,8 @@ impl<S: Sink> Instance<S> {
         Ok(())
     }
 
-    /// An error ends the transaction, because an unknown part of the batch was written.
+    /// Writes a batch to the open transaction, and returns the rejected records. An error ends the
+    /// transaction, because an unknown part of the batch was written.
     pub fn invoke<'a>(
         &mut self,
         label: &str,
@@ -66,13 +71,15 @@ impl<S: Sink> Instance<S> {
         Ok(rejections)
     }
 
-    /// Repeats the error of a failed `invoke`.
+    /// Prepares the open transaction for its commit. If an `invoke` of the transaction has failed,
+    /// this returns that error again.
     pub fn precommit(&mut self, label: &str) -> Result<Prepared, S::Error> {
         let (_, open) = self.take("precommit", label)?;
         self.sink.precommit(open)
     }
 
-    /// Works in any role, so that a test needs only one instance.
+    /// Commits a prepared transaction. This works in any role, so that a test needs only one
+    /// instance.
     pub fn commit(
         &mut self,
         transaction: impl Into<Transaction>,
@@ -81,17 +88,18 @@ impl<S: Sink> Instance<S> {
         self.sink.commit(&transaction.into(), handle)
     }
 
-    /// See [`Sink::commit_all`].
+    /// Commits several transactions of one epoch. See [`Sink::commit_all`].
     pub fn commit_all(&mut self, all: &[(Transaction, Vec<u8>)]) -> Result<Vec<Verdict>, S::Error> {
         self.sink.commit_all(all)
     }
 
-    /// See [`Sink::wishes`].
+    /// Returns the sink's options. See [`Sink::wishes`].
     pub fn wishes(&self) -> Wishes {
         self.sink.wishes()
     }
 
-    /// Drops the transaction first, if it is open here.
+    /// Aborts a transaction, after dropping it if it is open in this instance. Fails unless the
+    /// instance is a writer or a committer.
     pub fn abort(&mut self, transaction: impl Into<Transaction>) -> Result<(), S::Error> {
         let transaction = transaction.into();
         self.allow("abort", &[Role::Writer, Role::Committer])?;
@@ -121,14 +129,15 @@ impl<S: Sink> Instance<S> {
 }
 
 impl<S: crate::Look> Instance<S> {
-    /// Looks at the schema in hand.
+    /// Asks the sink whether its table fits the current schema. Records without a schema always
+    /// fit.
     pub fn look(&self) -> Fit {
         crate::schema::of_batch().map_or(Fit::Fits, |schema| self.sink.look(&schema))
     }
 }
 
 impl<S: Timer> Instance<S> {
-    /// Needs a committer.
+    /// Calls the sink's [`Timer::tick`]. Fails unless the instance is a committer.
     pub fn tick(&mut self, last: bool) -> Result<Option<u32>, S::Error> {
         self.allow("tick", &[Role::Committer])?;
         self.sink.tick(last)

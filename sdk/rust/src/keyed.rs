@@ -1,4 +1,5 @@
-//! The pattern for targets that store a value under a key. A replay overwrites the first write.
+//! The sink pattern for key-value targets. Implement [`KeyedSink`]. Each record is stored under its
+//! id, so a replay overwrites the first write and makes no duplicate.
 
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
@@ -8,43 +9,46 @@ use crate::{
     Verdict, Wishes,
 };
 
-/// An idempotent sink. Export it with `export!(Keyed<MySink>)`. Its records show before the
-/// host's decision, and the target's triggers see repeats.
+/// An idempotent sink. Export it with `export!(Keyed<MySink>)`. Its records are visible before
+/// their checkpoint is complete, and triggers in the target see repeated writes.
 pub trait KeyedSink: Sized {
-    /// By convention, the component's file name without `.wasm`.
+    /// The sink's name. By convention, this is the component's file name without `.wasm`.
     const NAME: &'static str;
-    /// One line for `weir plugins inspect`.
+    /// A description of the sink in one line, which `weir plugins inspect` shows.
     const SUMMARY: &'static str = "Stores each record under its id.";
-    /// Markdown.
+    /// The sink's documentation, in Markdown. The default is the summary.
     const DOCUMENTATION: &'static str = Self::SUMMARY;
-    /// See [`About::needs`].
+    /// The WASI interfaces that the sink needs, each with a reason. See [`About::needs`].
     const NEEDS: &'static [(&'static str, &'static str)] = &[];
-    /// See [`Plugin::Config`].
+    /// The sink's configuration, from which the SDK derives a JSON Schema. See [`Plugin::Config`].
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once in each instance, also in those that never write. It must change nothing at the
-    /// target.
+    /// Opens the sink. The host calls this once in each instance, including instances that never
+    /// write. It must change nothing at the target.
     fn open(config: Self::Config, setup: &Setup) -> Result<Self, Error>;
 
-    /// Names the place that the sink writes to, without credentials. The name must not change.
+    /// Returns a name for the place that the sink writes to, without credentials. The name must
+    /// stay the same from run to run.
     fn target(&self) -> String;
 
-    /// Override it to ask for keys, timestamps, headers or smaller batches.
+    /// Adjusts the default profile, for example to ask for keys, timestamps, headers or smaller
+    /// batches.
     fn profile(&self, default: Profile) -> Profile {
         default
     }
 
-    /// Override it to ask for gaps, or to bound a transaction.
+    /// Returns the sink's further options. Override this to accept gaps in the record numbers, or
+    /// to limit the size of a transaction.
     fn wishes(&self) -> Wishes {
         Wishes::default()
     }
 
     /// Stores each record under [its id](Batch::id), and returns the records that the target can
-    /// never take. The others must be durable when it returns. The batch is never empty.
+    /// never accept. All other records must be durable when this returns. The batch is never empty.
     fn put(&mut self, batch: Batch<'_>) -> Result<Vec<Rejection>, Error>;
 }
 
-/// Makes a [`Plugin`] of a [`KeyedSink`].
+/// The adapter that turns a [`KeyedSink`] into a [`Plugin`], for `export!`.
 pub struct Keyed<S>(S);
 
 impl<S: KeyedSink> Plugin for Keyed<S> {

@@ -1,4 +1,4 @@
-//! Requests and answers over TCP. The same code runs in the sandbox and in native tests.
+//! A request-response client over TCP. The same code runs in the sandbox and in native tests.
 
 mod address;
 #[cfg(test)]
@@ -13,17 +13,18 @@ use crate::error::{refused, unavailable};
 use crate::tcp::{ErrorCode, Socket};
 use crate::{Error, Setup};
 
-/// A call may wait for a look-up, a connection, a handshake and an answer. Each wait gets this part
-/// of the call's limit.
+/// One call may wait for a DNS lookup, a connection, a handshake and a response. The timeout of
+/// each wait is the call's time limit divided by this number.
 const WAITS_PER_CALL: u32 = 5;
 const IN_SANDBOX: bool = cfg!(target_family = "wasm");
 
-/// One server. The client connects at the first request, and again after each failure. So a late
-/// answer never passes for that of the next request.
+/// A TCP client for one server. It connects at the first request, and reconnects after each
+/// failure, so a late response is never mistaken for the response to the next request.
 pub struct Client {
     address: Address,
     timeout: Duration,
-    /// A pointer, so that a component imports TLS only if it uses it.
+    /// Opens a connection. This is a function pointer, so that a component imports TLS only if it
+    /// uses it.
     connect: Connect,
     stream: Option<BufReader<Box<dyn Stream>>>,
 }
@@ -34,8 +35,8 @@ trait Stream: Read + Write {}
 impl<S: Read + Write> Stream for S {}
 
 impl Client {
-    /// Takes `db:6379`, `10.0.0.1:6379` or `[::1]:6379`. Each wait ends after a fifth of the call
-    /// limit.
+    /// Creates a client for an address such as `db:6379`, `10.0.0.1:6379` or `[::1]:6379`, without
+    /// connecting yet. Each wait times out after a fifth of the call's time limit.
     pub fn new(address: &str, setup: &Setup) -> Result<Self, Error> {
         let timeout = Duration::from_millis((setup.call_limit_ms / WAITS_PER_CALL).max(1).into());
         Ok(Self {
@@ -46,7 +47,8 @@ impl Client {
         })
     }
 
-    /// Lets the host encrypt each connection. Native tests have no host, so their requests fail.
+    /// Makes the host encrypt each connection with TLS. Native tests have no host, so their
+    /// requests then fail.
     #[cfg(feature = "tls")]
     pub fn with_tls(self) -> Self {
         Self {
@@ -56,8 +58,8 @@ impl Client {
         }
     }
 
-    /// Sends a request once, and calls `read`, which must read the whole answer. Any error closes
-    /// the connection, and names the server.
+    /// Sends a request without retrying, and calls `read`, which must read the whole response. Any
+    /// error closes the connection, and its message names the server.
     pub fn exchange<T>(
         &mut self,
         request: &[u8],

@@ -1,4 +1,4 @@
-//! The smallest sink.
+//! The simplest sink pattern, which delivers at least once.
 
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
@@ -11,21 +11,21 @@ use crate::{
 /// A sink for a target without transactions. It delivers at least once: after a failure, the host
 /// writes the records since the last checkpoint again. Every such type is a [`Plugin`].
 pub trait SimpleSink: Sized {
-    /// By convention, the component's file name without `.wasm`.
+    /// The sink's name. By convention, this is the component's file name without `.wasm`.
     const NAME: &'static str;
-    /// One line for `weir plugins inspect`.
+    /// A description of the sink in one line, which `weir plugins inspect` shows.
     const SUMMARY: &'static str = "Writes each record at least once.";
-    /// See [`About::needs`].
+    /// The WASI interfaces that the sink needs, each with a reason. See [`About::needs`].
     const NEEDS: &'static [(&'static str, &'static str)] = &[];
-    /// See [`Plugin::Config`].
+    /// The sink's configuration, from which the SDK derives a JSON Schema. See [`Plugin::Config`].
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once in each instance, also in those that never write. It must change nothing at the
-    /// target.
+    /// Opens the sink. The host calls this once in each instance, including instances that never
+    /// write. It must change nothing at the target.
     fn open(config: Self::Config, setup: &Setup) -> Result<Self, Error>;
 
-    /// Writes a batch, and returns the records that the target can never take. The others must be
-    /// durable when it returns, unless [`SimpleSink::flush`] makes them so.
+    /// Writes a batch, and returns the records that the target can never accept. All other records
+    /// must be durable when this returns, unless [`SimpleSink::flush`] makes them durable.
     fn write(&mut self, batch: Batch<'_>) -> Result<Vec<Rejection>, Error>;
 
     /// Makes all written records durable. The host completes a checkpoint only after this succeeds.
@@ -33,7 +33,8 @@ pub trait SimpleSink: Sized {
         Ok(())
     }
 
-    /// Override it to name the target, or to ask for keys, timestamps or headers.
+    /// Returns the sink's profile. Override this to name the target, or to ask for keys, timestamps
+    /// or headers.
     fn profile(&self) -> Profile {
         Profile {
             ends: true,
@@ -41,7 +42,8 @@ pub trait SimpleSink: Sized {
         }
     }
 
-    /// Override it to ask for gaps, or to bound a transaction.
+    /// Returns the sink's further options. Override this to accept gaps in the record numbers, or
+    /// to limit the size of a transaction.
     fn wishes(&self) -> Wishes {
         Wishes::default()
     }

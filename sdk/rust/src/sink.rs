@@ -10,40 +10,48 @@ use crate::{
     config,
 };
 
-/// The transactions of an opened sink. [`Instance`](crate::Instance) checks the order of the calls.
+/// The two-phase commit of an opened sink. [`Instance`](crate::Instance) checks the order of the
+/// calls.
 pub trait Sink {
-    /// An open transaction. It is dropped after a failed call, and before its abort.
+    /// The state of an open transaction. It is dropped after a failed call, and before the
+    /// transaction is aborted.
     type Open;
-    /// Usually [`Error`].
+    /// The sink's error type, which is usually [`Error`].
     type Error: Clone + From<Error> + Into<Error>;
 
-    /// Starts a transaction. A label that the target already knows is a conflict.
+    /// Starts a transaction. If the target already knows its label, fail with a
+    /// [conflict](crate::error::conflict).
     fn begin(&mut self, transaction: &Transaction) -> Result<Self::Open, Self::Error>;
 
-    /// Writes a batch. Returns the transaction, and the records that the target can never take.
+    /// Writes a batch to an open transaction. Returns the transaction, and the records that the
+    /// target can never accept.
     fn invoke(
         &mut self,
         open: Self::Open,
         batch: Batch<'_>,
     ) -> Result<(Self::Open, Vec<Rejection>), Self::Error>;
 
-    /// Makes the records durable, and leaves them invisible. The handle has at most 64 KiB.
+    /// Prepares the transaction: makes its records durable, but leaves them invisible. The returned
+    /// handle, which `commit` receives later, may have at most 64 KiB.
     fn precommit(&mut self, open: Self::Open) -> Result<Prepared, Self::Error>;
 
-    /// Makes the records visible. It may run days later, again, and in two processes at once.
+    /// Makes the records of a prepared transaction visible. The host may call this days later, more
+    /// than once, and in two processes at once.
     fn commit(&mut self, transaction: &Transaction, handle: &[u8]) -> Result<Verdict, Self::Error>;
 
-    /// Makes sure that the records never become visible. An unknown label is a success, and a
-    /// committed one is a conflict.
+    /// Ensures that the transaction's records never become visible. Succeed if the target does not
+    /// know the label, and fail with a conflict if the transaction is committed.
     fn abort(&mut self, transaction: &Transaction) -> Result<(), Self::Error>;
 
-    /// Override it to ask for gaps, or to bound a transaction.
+    /// Returns the sink's further options. Override this to accept gaps in the record numbers, or
+    /// to limit the size of a transaction.
     fn wishes(&self) -> Wishes {
         Wishes::default()
     }
 
-    /// Commits transactions of one epoch, and returns their verdicts in order. It needs
-    /// [`Wishes::joint_commit`]. It may run again with any subset, and after single commits.
+    /// Commits several transactions of one epoch, each with its handle, and returns their verdicts
+    /// in order. The host calls this only with [`Wishes::joint_commit`]. It may call it again with
+    /// any subset of the transactions, and after single commits of some of them.
     fn commit_all(&mut self, all: &[(Transaction, Vec<u8>)]) -> Result<Vec<Verdict>, Self::Error> {
         all.iter()
             .map(|(transaction, handle)| self.commit(transaction, handle))
@@ -51,56 +59,68 @@ pub trait Sink {
     }
 }
 
-/// A sink that the host can open. Tests can make a [`Sink`] over a fake target without this trait.
+/// A sink that the host can describe, configure and open. Tests can build a [`Sink`] over a fake
+/// target without this trait.
 pub trait Plugin: Sink + Sized {
-    /// `weir plugins inspect` shows this.
+    /// The plugin's description, which `weir plugins inspect` shows.
     const ABOUT: About;
-    /// The host checks the `config` key against [the schema](config::schema) of this type.
+    /// The sink's configuration. The host checks the user's `config` key against [the JSON
+    /// Schema](config::schema) of this type.
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once, before all calls of [`Sink`]. It must change nothing at the target.
+    /// Opens the sink, and returns it with its profile. The host calls this once in each instance,
+    /// before any method of [`Sink`]. It must change nothing at the target.
     fn open(config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Self::Error>;
 
-    /// Reads the config for `open`. Override it to word the error differently.
+    /// Parses the configuration for `open`. Override this to word the errors differently.
     fn read_config(json: &str) -> Result<Self::Config, Self::Error> {
         Ok(config::parse(json)?)
     }
 }
 
-/// Work on committed records while no new ones arrive. Needs `export!(MySink, timer)`.
+/// A periodic callback, with which a sink works on committed records while no new records arrive.
+/// Export the sink with `export!(MySink, timer)`.
 pub trait Timer: Sink {
-    /// Does the work that is due, or all work if `last` is set. Returns the milliseconds until the
-    /// next call, if one is needed.
+    /// Does the work that is due, or all remaining work if `last` is true. Returns the milliseconds
+    /// until the next call, or `None` if no call is needed.
     fn tick(&mut self, last: bool) -> Result<Option<u32>, Self::Error>;
 }
 
-/// Lets a new schema end an epoch. Needs `export!(MySink, look)`, and
-/// [`follow`](crate::schema::table::follow).
+/// A schema change hook: the host shows the sink each new schema before its first batch, and ends
+/// the epoch if the table must change. Export the sink with `export!(MySink, look)`, and call
+/// [`follow`](crate::schema::table::follow) in `open`.
 pub trait Look: Sink {
-    /// Whether the table takes records of this schema as it is.
+    /// Says whether the table can take records of this schema as it is, must change first, or will
+    /// stop the pipeline.
     fn look(&self, schema: &Schema) -> Fit;
 }
 
-/// A plugin's description. Its version is that of its crate.
+/// A plugin's metadata, which `weir plugins inspect` shows. The plugin's version is taken from its
+/// crate.
 pub struct About {
-    /// By convention, the component's file name without `.wasm`.
+    /// The sink's name. By convention, this is the component's file name without `.wasm`.
     pub name: &'static str,
-    /// One line.
+    /// A description of the sink in one line.
     pub summary: &'static str,
-    /// Markdown.
+    /// The sink's documentation, in Markdown.
     pub documentation: &'static str,
-    /// The best that the sink can give.
+    /// The strongest delivery guarantee that the sink can give.
     pub guarantee: Guarantee,
-    /// The formats of handles that this version commits. It writes the first.
+    /// The formats of transaction handles that this version of the sink can commit. The sink writes
+    /// the first format in the list.
     pub handle_formats: &'static [&'static str],
-    /// WASI interfaces without their versions, each with the reason for the operator.
+    /// The WASI interfaces that the sink needs, without their versions. Each comes with a reason
+    /// that the operator reads.
     pub needs: &'static [(&'static str, &'static str)],
 }
 
 impl Profile {
-    /// Asks for no optional column and no batch size. Promises that the target keeps prepared
-    /// transactions and labels for ever, and that no request outlives its sender. A sink that uses
-    /// a network must set `settle_ms`, unless its abort stops every late request.
+    /// Creates the default profile for a target. It asks for no optional column, and leaves the
+    /// batch size to the host.
+    ///
+    /// It promises that the target keeps prepared transactions and labels forever, and that no
+    /// request outlives its sender. A sink that uses a network must therefore set `settle_ms`,
+    /// unless its abort stops every late request.
     pub fn new(target: String) -> Self {
         Self {
             target,

@@ -1,4 +1,5 @@
-//! The pattern for targets that can hide records, and then show them in one atomic step.
+//! The sink pattern for targets that can stage records invisibly, and then publish them in one
+//! atomic step. Implement [`StagedSink`].
 //!
 //! The rules and the handle are the same in every SDK, so a sink in one language can settle the
 //! transactions of a sink in another.
@@ -16,70 +17,77 @@ use crate::{
     Verdict, Wishes,
 };
 
-/// How long a request can still take effect after its sender is gone, unless the sink knows better.
+/// The default for how long a request can still take effect after its sender is gone.
 const SETTLE_MS: u32 = 1000;
 
 /// An exactly-once sink. Export it with `export!(Staged<MySink>)`.
 ///
-/// The target keeps two things for each label: the hidden records, and a *note* of the outcome. It
-/// must persist both. A label matches `[a-z0-9-]{1,64}`.
+/// The target must durably keep two things for each transaction label: the hidden records, and a
+/// *note* that records the transaction's outcome. A label matches `[a-z0-9-]{1,64}`.
 pub trait StagedSink: Sized {
-    /// By convention, the component's file name without `.wasm`.
+    /// The sink's name. By convention, this is the component's file name without `.wasm`.
     const NAME: &'static str;
-    /// One line for `weir plugins inspect`.
+    /// A description of the sink in one line, which `weir plugins inspect` shows.
     const SUMMARY: &'static str = "Writes each record exactly once.";
-    /// Markdown.
+    /// The sink's documentation, in Markdown. The default is the summary.
     const DOCUMENTATION: &'static str = Self::SUMMARY;
-    /// See [`About::needs`].
+    /// The WASI interfaces that the sink needs, each with a reason. See [`About::needs`].
     const NEEDS: &'static [(&'static str, &'static str)] = &[];
-    /// See [`Plugin::Config`].
+    /// The sink's configuration, from which the SDK derives a JSON Schema. See [`Plugin::Config`].
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once in each instance, also in those that never write. It must change nothing at the
-    /// target.
+    /// Opens the sink. The host calls this once in each instance, including instances that never
+    /// write. It must change nothing at the target.
     fn open(config: Self::Config, setup: &Setup) -> Result<Self, Error>;
 
-    /// Names the place that the sink writes to, without credentials. The name must not change.
+    /// Returns a name for the place that the sink writes to, without credentials. The name must
+    /// stay the same from run to run.
     fn target(&self) -> String;
 
-    /// Override it to ask for keys, timestamps, headers or smaller batches. If notes expire, set
-    /// `labels_kept_s`. The default has a `settle_ms` of 1000.
+    /// Adjusts the default profile, for example to ask for keys, timestamps, headers or smaller
+    /// batches. If the target lets notes expire, set `labels_kept_s`. The default `settle_ms` is
+    /// 1000.
     fn profile(&self, default: Profile) -> Profile {
         default
     }
 
-    /// Override it to ask for gaps, or to bound a transaction.
+    /// Returns the sink's further options. Override this to accept gaps in the record numbers, or
+    /// to limit the size of a transaction.
     fn wishes(&self) -> Wishes {
         Wishes::default()
     }
 
     /// Adds a batch to the label's hidden records, and returns the records that the target can
-    /// never take. The others must be durable when it returns. The batch is never empty.
+    /// never accept. All other records must be durable when this returns. The batch is never empty.
     fn stage(&mut self, label: &str, batch: Batch<'_>) -> Result<Vec<Rejection>, Error>;
 
     /// Counts the label's hidden records.
     fn staged(&mut self, label: &str) -> Result<u64, Error>;
 
-    /// One atomic step. Unless the label has a note, it shows the records on [`Outcome::Commit`],
-    /// and notes the outcome. It always removes the hidden records. It may run again, and in two
-    /// processes at once. If the step can fail halfway, write the note after the records show.
+    /// Commits or aborts a transaction, in one atomic step.
+    ///
+    /// If the label has no note yet, this must write `outcome` as its note, and on
+    /// [`Outcome::Commit`] make its records visible. It must always remove the hidden records. The
+    /// host may repeat the call, also in two processes at once. If the step can fail halfway, write
+    /// the note after the records become visible.
     fn settle(&mut self, label: &str, outcome: Outcome) -> Result<(), Error>;
 
-    /// Reads the label's note.
+    /// Returns the outcome that [`StagedSink::settle`] noted for the label, or `None` if the label
+    /// has no note.
     fn outcome(&mut self, label: &str) -> Result<Option<Outcome>, Error>;
 }
 
 /// How a transaction ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// The records show.
+    /// The transaction's records become visible.
     Commit,
-    /// The records never show.
+    /// The transaction's records never become visible.
     Abort,
 }
 
 impl Outcome {
-    /// `commit` or `abort`, the words that the other SDKs give their sinks.
+    /// Returns `commit` or `abort`. The other SDKs use the same words, and `parse` reads them back.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Commit => "commit",
@@ -99,7 +107,7 @@ impl std::str::FromStr for Outcome {
     }
 }
 
-/// Makes a [`Plugin`] of a [`StagedSink`].
+/// The adapter that turns a [`StagedSink`] into a [`Plugin`], for `export!`.
 pub struct Staged<S> {
     sink: S,
     notes_expire: bool,

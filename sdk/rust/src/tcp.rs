@@ -1,4 +1,4 @@
-//! Blocking connections over wasi:sockets, which the host encrypts on request.
+//! Blocking TCP connections over wasi:sockets. The host encrypts them with TLS on request.
 
 use std::io::{self, Read, Write};
 use std::time::Duration;
@@ -46,14 +46,17 @@ mod trust {
     wit_bindgen::generate!({ path: "../../wit/trust/since-v0.1.0", world: "private" });
 }
 
-/// From now on, TLS trusts only `grant.ca_file`, and compares no names. False without that grant.
+/// Makes later TLS connections trust only the certificates in `grant.ca_file`, and skip the check
+/// of the host name. Returns false if the sink lacks that grant.
 #[cfg(feature = "tls")]
 pub fn trust_only_ca_file() -> bool {
     trust::weir::trust::private_authority::trust_alone()
 }
 
-/// A connection. Flush it after each message. A call fails with `TimedOut` after the time-out, with
-/// `UnexpectedEof` if the server has closed the connection, and with `InvalidData` on a TLS alert.
+/// A blocking TCP connection. Flush it after each message.
+///
+/// A read or a write fails with `TimedOut` after the timeout, with `UnexpectedEof` if the server
+/// has closed the connection, and with `InvalidData` on a TLS alert.
 pub struct Socket {
     // The streams come first, because they must be dropped before their socket.
     input: InputStream,
@@ -67,9 +70,9 @@ pub struct Socket {
 }
 
 impl Socket {
-    /// The look-up may take `limit`. Then each of the name's addresses gets a share of `limit`,
-    /// which is also the first time-out. [`ErrorCode::AccessDenied`] means that `grant.tcp` lacks
-    /// the server.
+    /// Connects to a server. The DNS lookup may take up to `limit`, and then each of the host's
+    /// addresses gets an equal share of `limit`. That share is also the socket's initial timeout.
+    /// [`ErrorCode::AccessDenied`] means that `grant.tcp` does not list the server.
     pub fn connect(host: &str, port: u16, limit: Duration) -> Result<Self, ErrorCode> {
         let lookup = resolve_addresses(&instance_network(), host)?;
         wait(&lookup.subscribe(), limit).map_err(|_| ErrorCode::Timeout)?;
@@ -82,13 +85,14 @@ impl Socket {
         socket
     }
 
-    /// Limits each wait of a read or a write.
+    /// Sets the timeout for each wait during a read or a write.
     pub fn set_timeout(&mut self, limit: Duration) {
         self.limit = limit;
     }
 
-    /// Writes all bytes, and hands on what arrives while it waits for room. Use it with a server
-    /// that may talk during a long request: that server would stop reading until it is heard.
+    /// Writes and flushes all of `bytes`, and passes any data that arrives in the meantime to
+    /// `received`. Use this if the server may send messages during a long request: it would stop
+    /// reading until the client has read them.
     pub fn send(
         &mut self,
         mut bytes: &[u8],
@@ -108,7 +112,7 @@ impl Socket {
         self.flush()
     }
 
-    /// Turns the connection into TLS, at its start or after plain messages. The host checks the
+    /// Upgrades the connection to TLS, at its start or after unencrypted messages. Weir checks the
     /// server's certificate against `host`, and takes certificate files from the sink's grant.
     #[cfg(feature = "tls")]
     pub fn start_tls(self, host: &str, limit: Duration) -> Result<Self, TlsError> {

@@ -1,4 +1,4 @@
-//! Makes batches and drives a sink in native tests, without a host.
+//! Helpers for native tests: they build batches and drive a sink, without a host.
 
 use crate::deferred::{self, DeferredSink, Part};
 use crate::error::broken;
@@ -12,8 +12,8 @@ pub fn open<P: Plugin>(config: impl ToString) -> Result<Instance<P>, P::Error> {
     Instance::open(&setup(config)).map(|(sink, _)| sink)
 }
 
-/// The setup of the only writer of JSON records. Change its fields, and pass it to
-/// [`Instance::open`].
+/// Returns the setup for a single writer of JSON records. Change its fields as needed, and pass it
+/// to [`Instance::open`].
 pub fn setup(config: impl ToString) -> Setup {
     Setup {
         pipeline: "test".into(),
@@ -30,8 +30,8 @@ pub fn setup(config: impl ToString) -> Setup {
     }
 }
 
-/// Sets the columns of this thread's later batches, as a pipeline's `types` do:
-/// `types(["id: long key", "name: string"])`. `"id: key"` is a key without a type.
+/// Sets the schema of this thread's later batches, as a pipeline's `types` do:
+/// `types(["id: long key", "name: string"])`. `"id: key"` declares a key without a type.
 #[cfg(not(target_family = "wasm"))]
 pub fn types(columns: impl IntoIterator<Item: AsRef<str>>) -> Result<(), Error> {
     use crate::schema::{self, Column, Schema};
@@ -84,8 +84,8 @@ pub fn send<S: DeferredSink>(
     sink.send(key, Part::new(&setup("").input, batches))
 }
 
-/// A batch with all columns, whose records have the numbers from `first` on. A record is a text,
-/// an optional text, or a [`Record`].
+/// Builds a batch with keys, timestamps and headers, whose records are numbered from `first`. Each
+/// item of `records` is a `&str`, an `Option<&str>` or a [`Record`].
 pub fn batch<'a>(
     split: &str,
     first: u64,
@@ -121,13 +121,13 @@ pub fn batch<'a>(
 /// A record for [`batch`], such as `Record { key: Some(b"k"), .."value".into() }`.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Record<'a> {
-    /// `None` is null.
+    /// The record's value, or `None` for null.
     pub value: Option<&'a [u8]>,
-    /// `None` is null.
+    /// The record's key, or `None` for null.
     pub key: Option<&'a [u8]>,
-    /// Milliseconds since 1970.
+    /// The record's timestamp in milliseconds since 1970, if it has one.
     pub timestamp_ms: Option<i64>,
-    /// Names and values.
+    /// The name and the value of each header. A value of `None` is null.
     pub headers: &'a [(&'a str, Option<&'a [u8]>)],
 }
 

@@ -1,6 +1,7 @@
-//! The part of the profile that contract 0.3 has added.
+//! The sink options that contract 0.3 added to the profile.
 
-/// What a sink asks for beyond its [`Profile`](crate::Profile), such as `Wishes::default().gaps()`.
+/// A sink's options: the features and limits that it asks the host for, in addition to its
+/// [`Profile`](crate::Profile). Build them like `Wishes::default().gaps()`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[must_use]
 pub struct Wishes {
@@ -12,8 +13,9 @@ pub struct Wishes {
 }
 
 impl Wishes {
-    /// Lets a batch span gaps and tombstones, so that a compacted topic gives whole batches. Then
-    /// use [`Batch::number`](crate::Batch::number), and never `first + index`.
+    /// Lets a batch span tombstones and gaps in the record numbers, so that a compacted topic gives
+    /// full batches. The sink must then use [`Batch::number`](crate::Batch::number), and never
+    /// `first + index`.
     pub fn gaps(self) -> Self {
         Self { gaps: true, ..self }
     }
@@ -26,7 +28,8 @@ impl Wishes {
         }
     }
 
-    /// The host ends an epoch before a transaction has more records.
+    /// Limits the records in one transaction. The host ends the epoch before a transaction has
+    /// more.
     pub fn max_transaction_records(self, records: u32) -> Self {
         Self {
             max_transaction_records: records,
@@ -34,7 +37,8 @@ impl Wishes {
         }
     }
 
-    /// The same for the bytes of their values.
+    /// Limits the bytes of the record values in one transaction. The host ends the epoch before a
+    /// transaction has more.
     pub fn max_transaction_bytes(self, bytes: u32) -> Self {
         Self {
             max_transaction_bytes: bytes,
@@ -42,7 +46,8 @@ impl Wishes {
         }
     }
 
-    /// For a deferred sink: parts of up to 64 MiB. It takes the place of `max_batch_bytes`.
+    /// Sets the maximum size of a deferred sink's parts, which can be up to 64 MiB. This replaces
+    /// the profile's `max_batch_bytes`.
     pub fn max_part_bytes(self, bytes: u32) -> Self {
         Self {
             max_part_bytes: bytes,

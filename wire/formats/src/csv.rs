@@ -14,11 +14,12 @@ pub const OPEN_QUOTE: &str = "a quote is not closed";
 /// The reason for a field such as `"a"b`.
 pub const AFTER_QUOTE: &str = "a value continues after its closing quote";
 
-/// A field without its quotes. `None` is NULL, which the host writes as an unquoted `\N`.
+/// The content of a CSV field, without its quotes. `None` is NULL, which the host writes as an
+/// unquoted `\N`.
 pub type Field<'r> = Option<Cow<'r, [u8]>>;
 
-/// The fields of one row, which may end in a line end. An error is a reason to reject the record,
-/// and is the last item. Only a field with a quote inside is copied.
+/// Iterates over the fields of one CSV row, which may end in a line break. An error is the reason
+/// for rejecting the record, and ends the iteration. Only a field that contains a quote is copied.
 #[inline]
 pub fn fields(row: &[u8]) -> impl Iterator<Item = Result<Field<'_>, &'static str>> {
     Fields(Split {

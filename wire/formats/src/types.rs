@@ -19,62 +19,74 @@ pub const MAX_PRECISION: u16 = 1000;
 /// The most digits of a decimal in 128 bits.
 pub const WIDE_PRECISION: u16 = 38;
 
-/// A field's type. Times keep microseconds.
+/// The type of a record's field. Times have microsecond precision. docs/types.md describes how each
+/// type is written.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-#[expect(missing_docs, reason = "docs/types.md describes each")]
 pub enum Type {
+    /// True or false.
     Boolean,
+    /// A signed 32-bit integer.
     Int,
+    /// A signed 64-bit integer.
     Long,
+    /// A 32-bit floating-point number.
     Float,
+    /// A 64-bit floating-point number.
     Double,
-    /// Its digits, and how many of them are decimals.
+    /// A decimal with this precision (all digits) and scale (the digits after the point).
     Decimal(u16, u16),
+    /// A decimal without a fixed precision or scale.
     AnyDecimal,
+    /// Unicode text of any length.
     String,
-    /// In base64.
+    /// Binary data, which records encode in base64.
     Bytes,
+    /// Binary data, which records encode in hexadecimal.
     HexBytes,
+    /// A UUID, which records write as text.
     Uuid,
+    /// Any JSON document.
     Json,
-    /// With the unit of a value that is a number.
+    /// A date, a time or a timestamp. If records write it as a number, the [`Count`] is its unit.
     Time(Clock, Option<Count>),
+    /// A list whose items have this type.
     List(Box<Type>),
-    /// Its keys are strings.
+    /// A map whose keys are strings, and whose values have this type.
     Map(Box<Type>),
+    /// A struct, with the name and the type of each field.
     Struct(Vec<(String, Type)>),
 }
 
-/// The parts of a time that a field has.
+/// The kind of a time value: which parts it has, and whether it has a time zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Clock {
-    /// `date`
+    /// A date without a time of day. The type's name is `date`.
     Date,
-    /// `time`
+    /// A time of day without a date. The type's name is `time`.
     TimeOfDay,
-    /// `timestamp`: an instant.
+    /// An instant, which is independent of time zones. The type's name is `timestamp`.
     Utc,
-    /// `local_timestamp`: without a zone.
+    /// A date and a time of day without a zone. The type's name is `local_timestamp`.
     Local,
 }
 
-/// What a number counts since 1970, or since midnight.
+/// The unit of a time that is written as a number since 1970, or since midnight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Count {
-    /// Only for dates.
+    /// The number counts days. Only dates can have this unit.
     Days,
-    /// Seconds, or parts of them.
+    /// The number counts seconds, milliseconds, microseconds or nanoseconds.
     Of(Unit),
 }
 
 impl Type {
-    /// The type that a `clock` has in text.
+    /// Returns the time type of this kind whose values are written as text.
     pub const fn time(clock: Clock) -> Self {
         Self::Time(clock, None)
     }
 
-    /// Whether this holds for it, or for a type inside it.
+    /// Whether the predicate `holds` is true for this type, or for any type nested in it.
     pub fn contains(&self, holds: &impl Fn(&Self) -> bool) -> bool {
         holds(self)
             || match self {
@@ -84,7 +96,7 @@ impl Type {
             }
     }
 
-    /// Whether its values are objects or lists.
+    /// Whether this type is a list, a map or a struct.
     pub fn is_nested(&self) -> bool {
         matches!(self, Self::List(_) | Self::Map(_) | Self::Struct(_))
     }
@@ -107,26 +119,26 @@ impl Type {
     }
 }
 
-/// A field at the top of a record. Spools and windows store it, so its fields and their order are
-/// durable.
+/// A top-level field of a schema. Spools and windows store this struct, so its fields and their
+/// order are a stored format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Column {
     /// The field's name.
     pub name: String,
-    /// `None` if it is not known.
+    /// The field's type, or `None` if the type is not known.
     pub kind: Option<Type>,
-    /// It is never null, except in a delete.
+    /// Whether the field is never null, except in a delete.
     pub required: bool,
-    /// It is part of the key.
+    /// Whether the field is part of the record's key.
     pub key: bool,
-    /// The source gives it a default other than null.
+    /// Whether the source gives the field a default other than null.
     pub has_default: bool,
-    /// The host adds it to each record.
+    /// Whether the field is metadata that the host adds to each record.
     pub metadata: bool,
 }
 
 impl Column {
-    /// One without flags.
+    /// Creates an optional column that is not part of the key, has no default, and is not metadata.
     pub fn new(name: &str, kind: impl Into<Option<Type>>) -> Self {
         Self {
             name: name.to_owned(),
@@ -135,12 +147,15 @@ impl Column {
         }
     }
 
-    /// Reads a type that `required` and `key` may follow. The error says what to write.
+    /// Parses a declaration such as `long key`: a type, which the flags `required` and `key` may
+    /// follow. The error tells the user what to write.
     pub fn declare(name: &str, text: &str) -> Result<Self, String> {
-        let (mut column, mut rest) = (Self::new(name, None), text.trim());
+        let mut column = Self::new(name, None);
+        let mut rest = text.trim();
         while let Some((before, flag @ ("required" | "key"))) = rest.rsplit_once(' ') {
-            (column.required, column.key, rest) =
-                (true, column.key || flag == "key", before.trim_end());
+            column.required = true;
+            column.key |= flag == "key";
+            rest = before.trim_end();
         }
         Ok(Self {
             kind: Some(rest.parse()?),
@@ -149,7 +164,7 @@ impl Column {
     }
 }
 
-/// The columns of some records.
+/// The schema of a group of records: the names and types of their top-level fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<Column>", into = "Vec<Column>")]
 pub struct Schema {
@@ -159,7 +174,8 @@ pub struct Schema {
     details: Details,
 }
 
-/// What a source tells beyond the columns. Spools and windows do not store it.
+/// What a source reports about a schema in addition to its columns. Spools and windows do not store
+/// this.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Details {
@@ -170,14 +186,14 @@ pub struct Details {
 }
 
 impl Details {
-    /// See the fields.
+    /// Creates the details from the key's fields in the source's order, and the bit-string fields.
     pub fn new(key: Vec<String>, bits: Vec<String>) -> Self {
         Self { key, bits }
     }
 }
 
 impl Schema {
-    /// Takes those that hold for its columns.
+    /// Sets the schema's details, and drops those that do not apply to its columns.
     #[must_use]
     pub fn with_details(mut self, Details { key, bits }: &Details) -> Self {
         let own = self.key();
@@ -203,12 +219,12 @@ impl Schema {
         self
     }
 
-    /// Most schemas have none.
+    /// Returns the schema's details, which are empty for most schemas.
     pub fn details(&self) -> &Details {
         &self.details
     }
 
-    /// The names of the key's fields, in its order.
+    /// Returns the names of the key's fields, in the order of the key.
     pub fn key(&self) -> Vec<String> {
         if self.details.key.is_empty() {
             self.columns
@@ -221,22 +237,24 @@ impl Schema {
         }
     }
 
-    /// In their order.
+    /// Returns the schema's columns, in their order.
     pub fn columns(&self) -> &[Column] {
         &self.columns
     }
 
-    /// The column of exactly this name.
+    /// Returns the column with exactly this name.
     pub fn get(&self, name: &str) -> Option<&Column> {
         self.columns.get(*self.places.get(name)?)
     }
 
-    /// A hash of the columns, which is 0 only without any. It is not durable.
+    /// Returns a hash that identifies the schema. It is 0 only for a schema without columns. Do not
+    /// store it, because it may change between releases.
     pub fn id(&self) -> u64 {
         self.id
     }
 
-    /// With declared columns in the place of its own. A declared key replaces its whole key.
+    /// Returns this schema with the `declared` columns in place of its own columns of the same
+    /// names. A declared key replaces the schema's whole key.
     pub fn with_declared(&self, declared: &Self) -> Self {
         let keeps_key = declared.columns.iter().all(|column| !column.key);
         let own = self.columns.iter().map(|own| Column {
@@ -247,7 +265,7 @@ impl Schema {
             Some(own) => Column {
                 kind: new.kind.clone(),
                 required: new.required,
-                key: new.key || own.key && keeps_key,
+                key: new.key || (own.key && keeps_key),
                 ..own.clone()
             },
             None => new.clone(),
@@ -265,7 +283,8 @@ impl Schema {
             .with_details(&details)
     }
 
-    /// The columns of both. Of two types, the newer one counts unless the older one covers it.
+    /// Returns a schema with the columns of both this schema and `newer`. If a column has two
+    /// types, the newer type wins, unless the older type holds all of its values.
     pub fn merged(&self, newer: &Self) -> Self {
         let join = |new: &Column| match self.get(&new.name) {
             Some(old) => {
@@ -293,14 +312,16 @@ impl Schema {
             .with_details(&Details::new(newer.key(), newer.details.bits.clone()))
     }
 
-    /// False for that of a tombstone, which has only a key and metadata.
+    /// Whether the schema has a column that is neither key nor metadata. A tombstone's schema has
+    /// none.
     pub fn has_values(&self) -> bool {
         self.columns
             .iter()
             .any(|column| !column.key && !column.metadata)
     }
 
-    /// The columns that pass. A part of a key is no key.
+    /// Returns the schema with only the columns for whose name `passes` is true. If that removes a
+    /// part of the key, the result has no key.
     pub fn filtered(&self, passes: impl Fn(&str) -> bool) -> Self {
         let has_key = self
             .columns
@@ -318,11 +339,12 @@ impl Schema {
     }
 }
 
-/// A column takes the place of an earlier one with its name.
+/// Collects columns into a schema. A column replaces an earlier column with the same name.
 impl FromIterator<Column> for Schema {
     fn from_iter<I: IntoIterator<Item = Column>>(all: I) -> Self {
-        let (mut columns, mut places, mut hash) =
-            (Vec::new(), BTreeMap::new(), DefaultHasher::new());
+        let mut columns = Vec::new();
+        let mut places = BTreeMap::new();
+        let mut hash = DefaultHasher::new();
         for column in all {
             let place = *places.entry(column.name.clone()).or_insert(columns.len());
             match columns.get_mut(place) {

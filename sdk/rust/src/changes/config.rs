@@ -14,19 +14,22 @@ const DELETED: &str =
 const VERSION: &str = "The field with the version of a change, such as `__version`. The greatest \
                        version of a key wins.";
 
-/// A sink's config, with the keys of the pattern.
+/// The configuration of a [`ChangesSink`]: the sink's own keys, and the keys `deleted` and
+/// `version` that the SDK adds.
 pub struct Config<S: ChangesSink> {
     pub(super) own: S::Config,
     pub(super) marks: Marks,
     pub(super) version: Option<String>,
 }
 
-/// The key `deleted`.
+/// What the configuration key `deleted` says about delete markers.
 #[derive(PartialEq, Eq)]
 pub(super) enum Marks {
-    /// The key is left out, so no record may have the usual mark.
+    /// The key is not set, so a record with the field `__deleted` is an error.
     Unexpected,
+    /// The key is `false`, so every record is a row.
     Ignored,
+    /// The field with this name marks a delete.
     In(String),
 }
 
@@ -35,7 +38,7 @@ impl<'de, S: ChangesSink> Deserialize<'de> for Config<S> {
         let mut keys = Map::deserialize(from)?;
         let marks = match keys.remove("deleted") {
             None => Marks::Unexpected,
-            // An option on Flink is always a string.
+            // Flink passes every option as a string, so the string "false" also means false.
             Some(word) if word == false || word == "false" => Marks::Ignored,
             Some(Value::String(field)) => Marks::In(field),
             Some(_) => {
@@ -78,12 +81,12 @@ impl<S: ChangesSink> JsonSchema for Config<S> {
                 "deleted".into(),
                 json!({ "type": ["string", "boolean"], "description": DELETED }),
             );
-            keys.extend(S::COMPARES_VERSIONS.then(|| {
-                (
+            if S::COMPARES_VERSIONS {
+                keys.insert(
                     "version".into(),
                     json!({ "type": "string", "description": VERSION }),
-                )
-            }));
+                );
+            }
         }
         if S::COMPARES_VERSIONS {
             schema.insert("x-weir-checks-replay".into(), true.into());

@@ -39,7 +39,7 @@ pub(super) struct Reader {
     key: Vec<String>,
 }
 
-/// Names, and values as written.
+/// The name and the raw JSON value of each field of a record.
 type Fields<'a> = Vec<(Cow<'a, str>, &'a str)>;
 
 impl Reader {
@@ -48,14 +48,12 @@ impl Reader {
         version: Option<String>,
         setup: &Setup,
     ) -> Result<Self, Error> {
-        let (reader, has_types) = (
-            Self {
-                marks,
-                version,
-                key: Vec::new(),
-            },
-            schema::ask(true),
-        );
+        let reader = Self {
+            marks,
+            version,
+            key: Vec::new(),
+        };
+        let has_types = schema::ask(true);
         if setup.role == Role::Committer {
             return Ok(reader);
         }
@@ -81,7 +79,7 @@ impl Reader {
         Ok(reader)
     }
 
-    /// Adds the records that are no valid changes to `rejections`.
+    /// Parses the records of a batch into changes. Invalid records are added to `rejections`.
     pub(super) fn read(
         &mut self,
         batch: Batch<'_>,
@@ -118,7 +116,8 @@ impl Reader {
             return Err(refused(NO_KEY));
         }
         if !self.key.is_empty() && self.key != key {
-            let (old, new) = (self.key.join(", "), key.join(", "));
+            let old = self.key.join(", ");
+            let new = key.join(", ");
             return Err(refused(format!(
                 "the key was ({old}), and is now ({new}), so old rows would stay; declare one key \
                  in the pipeline's `types`"
@@ -139,11 +138,14 @@ impl Reader {
                 )
             })
         });
-        let (is_delete, version) = (self.take_mark(&mut fields)?, version.transpose()?);
+        let is_delete = self.take_mark(&mut fields)?;
+        let version = version.transpose()?;
         if is_delete {
             fields.retain(|(name, _)| self.key.iter().any(|key| key == name));
         }
-        let (mut row, mut spelled, mut line) = (BTreeMap::new(), BTreeMap::new(), vec![b'{']);
+        let mut row = BTreeMap::new();
+        let mut spelled = BTreeMap::new();
+        let mut line = vec![b'{'];
         for (name, written) in fields {
             let kind = schema.get(&name).and_then(|column| column.kind.as_ref());
             let unfit = || {
@@ -164,7 +166,7 @@ impl Reader {
         for column in schema
             .columns()
             .iter()
-            .filter(|column| column.key || column.required && !is_delete)
+            .filter(|column| column.key || (column.required && !is_delete))
         {
             match row.get(&column.name) {
                 _ if matches!(&self.marks, Marks::In(mark) if *mark == column.name) => {}
@@ -188,10 +190,8 @@ impl Reader {
             .iter()
             .filter_map(|name| Some((name.clone(), row.get(name)?.clone())))
             .collect();
-        let (key_text, json) = (
-            joined(spelled.into_values().collect()),
-            json::utf8(&line)?.to_owned(),
-        );
+        let key_text = joined(spelled.into_values().collect());
+        let json = json::utf8(&line)?.to_owned();
         Ok(Read {
             index,
             is_delete,

@@ -7,28 +7,31 @@ use weir_formats::json;
 
 use crate::schema::Type;
 
-/// A field of a row. Inside lists and objects, and without a type, the JSON decides.
+/// The value of one field of a row. The field's type in the schema chooses the variant. Inside
+/// lists and objects, and for a field without a type, the JSON value chooses it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// In any column.
+    /// A null, which can occur with any type.
     Null,
-    /// `boolean`
+    /// A value of the type `boolean`.
     Boolean(bool),
-    /// `int`, `long`, and a time with a unit.
+    /// A value of the type `int` or `long`, or a time that is written as a number with a unit.
     Integer(i64),
-    /// `float` and `double`
+    /// A value of the type `float` or `double`.
     Float(f64),
-    /// Also decimals, times, UUIDs and bytes, and a number that fits neither of the above.
+    /// A string, a decimal, a time, a UUID or encoded bytes. A number that fits neither `Integer`
+    /// nor `Float` is also text, so that it loses no digit.
     Text(String),
-    /// `list`
+    /// A value of the type `list`.
     List(Vec<Value>),
-    /// `map` and `struct`
+    /// A value of the type `map` or `struct`.
     Object(BTreeMap<String, Value>),
 }
 
 const NO_NUMBERS: [&str; 3] = ["NaN", "Infinity", "-Infinity"];
 
-/// The value, and its JSON in the spelling of its type. `None` if it does not fit.
+/// Parses raw JSON as a value of the type `kind`. Returns the value and its normalized JSON, or
+/// `None` if it does not fit the type.
 pub(super) fn typed<'a>(kind: Option<&Type>, written: &'a str) -> Option<(Value, Cow<'a, str>)> {
     let as_written = || Some((untyped(written)?, written.into()));
     let quoted = |text: String| {
@@ -37,8 +40,9 @@ pub(super) fn typed<'a>(kind: Option<&Type>, written: &'a str) -> Option<(Value,
             serde_json::Value::from(text).to_string().into(),
         ))
     };
-    let Some(kind) = kind.filter(|_| written != "null") else {
-        return as_written();
+    let kind = match kind {
+        Some(kind) if written != "null" => kind,
+        _ => return as_written(),
     };
     let text = text(written);
     match kind {
@@ -70,7 +74,7 @@ pub(super) fn typed<'a>(kind: Option<&Type>, written: &'a str) -> Option<(Value,
     }
 }
 
-/// `None` for text that is not Unicode.
+/// Parses raw JSON without a type. Returns `None` if a string is not valid Unicode.
 pub(super) fn untyped(written: &str) -> Option<Value> {
     Some(match written.as_bytes().first()? {
         b'n' => Value::Null,
@@ -101,7 +105,7 @@ pub(super) fn untyped(written: &str) -> Option<Value> {
     })
 }
 
-/// A string without its quotes, and any other value as it is written.
+/// Returns a JSON string without its quotes and escapes, and any other value as it is written.
 pub(super) fn text(written: &str) -> Cow<'_, str> {
     if let Some(weir_formats::Value::Text(text)) = json::value(written) {
         text
@@ -118,16 +122,15 @@ pub(super) fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// Zeros may follow a point.
+/// Parses an integer, which may have a fraction of only zeros, such as `3.0`.
 pub(super) fn integer(text: &str) -> Option<i64> {
     let (whole, decimals) = text.split_once('.').unwrap_or((text, ""));
-    whole
-        .parse()
-        .ok()
-        .filter(|_| is_number(text) && decimals.bytes().all(|digit| digit == b'0'))
+    let value = whole.parse().ok()?;
+    (is_number(text) && decimals.bytes().all(|digit| digit == b'0')).then_some(value)
 }
 
-/// Refuses an integer that would lose a digit. Zeros at its end may stand for any digits.
+/// Parses a float, and refuses an integer that would lose a digit. Trailing zeros count as
+/// insignificant.
 fn float(text: &str) -> Option<f64> {
     let value = text
         .parse::<f64>()
@@ -140,7 +143,7 @@ fn float(text: &str) -> Option<f64> {
     ((value as i128 - i128::from(exact)).abs() < 10_i128.pow(zeros as u32)).then_some(value)
 }
 
-/// By JSON's grammar.
+/// Whether `text` is a number in JSON's grammar.
 fn is_number(text: &str) -> bool {
     let is_digit = |letter: char| letter.is_ascii_digit();
     text.trim_start_matches('-').starts_with(is_digit)

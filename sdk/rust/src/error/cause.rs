@@ -1,10 +1,11 @@
-//! Carries an error's cause to the host. [`Error`] cannot get another field, so the cause follows
-//! its `code`, behind a mark.
+//! Carries an error's cause to the host. [`Error`] is a released struct that cannot get another
+//! field, so the cause is appended to its `code`, after a separator character.
 
 use super::Cause;
 use crate::Error;
 
-/// Unicode reserves this character for the internal use of programs.
+/// Separates the target's code from the cause. Unicode reserves this character for the internal use
+/// of programs.
 const MARK: char = '\u{fdd0}';
 const CAUSES: [Cause; 8] = [
     Cause::LockConflict,
@@ -18,7 +19,8 @@ const CAUSES: [Cause; 8] = [
 ];
 
 impl Error {
-    /// Tells the host more than the kind. The cause stays, whatever becomes of the message.
+    /// Adds a cause, which tells the host more precisely than the kind how to recover. The cause is
+    /// kept when the message changes.
     pub fn with_cause(self, cause: Cause) -> Self {
         Self {
             code: join(self.target_code(), Some(cause)),
@@ -26,19 +28,20 @@ impl Error {
         }
     }
 
-    /// What the last [`Error::with_cause`] has said.
+    /// Returns the cause that [`Error::with_cause`] set last, if any.
     pub fn known_cause(&self) -> Option<Cause> {
         let number: u8 = self.code.split_once(MARK)?.1.parse().ok()?;
         CAUSES.into_iter().find(|cause| *cause as u8 == number)
     }
 
-    /// The target's own code, or nothing.
+    /// Returns the target's own error code, or an empty string if there is none.
     pub fn target_code(&self) -> &str {
         self.code.split(MARK).next().unwrap_or_default()
     }
 }
 
-/// A target's code cannot name a cause.
+/// Joins a target's code and a cause. The separator is removed from the code, so that a target
+/// cannot fake a cause.
 pub(super) fn join(code: &str, cause: Option<Cause>) -> String {
     let code = code.replace(MARK, "");
     cause

@@ -7,7 +7,7 @@ use crate::Error;
 use crate::error::{refused, unavailable};
 
 impl Error {
-    /// Passes on how long the target wants to be left alone.
+    /// Tells the host how long to wait before it retries, for example from a `Retry-After` header.
     pub fn with_retry_after(self, wait: Duration) -> Self {
         Self {
             retry_after_ms: wait.as_millis().try_into().unwrap_or(u32::MAX),
@@ -16,7 +16,8 @@ impl Error {
     }
 }
 
-/// A missing permission is `refused`. Any other failure can pass, so it is `unavailable`.
+/// A missing permission becomes `refused`. Any other failure may be temporary, so it becomes
+/// `unavailable`.
 impl From<io::Error> for Error {
     fn from(error: io::Error) -> Self {
         match error.kind() {

@@ -1,27 +1,32 @@
-//! How sinks named a cause before contract 0.3: by the first words of the message. The host still
-//! reads them.
+//! The message prefixes by which sinks named the cause of an error before contract 0.3. The host
+//! still reads them.
 
 use crate::Error;
 
-/// Tells the host more about an error than its kind. New code uses [`Cause`](super::Cause).
+/// An error cause that is sent as a prefix of the message. It tells the host more than the error's
+/// kind. New code uses [`Cause`](super::Cause).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sign {
-    /// A deadlock, or a long wait for a lock. If it repeats, the host goes on with one lane.
+    /// The target reported a deadlock, or a long wait for a lock. If this repeats, the host
+    /// continues with one lane.
     LockConflict,
-    /// The host writes the records again, in shorter epochs.
+    /// The transaction is too large for the target. The host writes the records again, in shorter
+    /// epochs.
     EpochTooLarge,
     /// This `send` has certainly stored no record. With `bad_data`, the host may split the part.
     StoredNothing,
-    /// With `bad_data`: a repeat of this `send` would double some records.
+    /// The target stored only some records of this `send`, so a retry would duplicate them. Use
+    /// this with `bad_data`.
     PartlyStored,
-    /// The target must change for this batch's schema. The host settles its transactions, and shows
-    /// the schema in each next `begin`.
+    /// The target's table must change for this batch's schema. The host settles its open
+    /// transactions, and then shows the schema to each following `begin`.
     NewColumns,
-    /// This `send` may have arrived. The host keeps the instance for the repeat.
+    /// The response was lost, so this `send` may have arrived. The host keeps the instance for the
+    /// retry.
     AnswerLost,
 }
 
-/// In the order of the variants.
+/// The message prefix of each [`Sign`], in the order of the variants.
 const WORDS: [&str; 6] = [
     "lock conflict: ",
     "epoch too large: ",
@@ -32,8 +37,8 @@ const WORDS: [&str; 6] = [
 ];
 
 impl Error {
-    /// Begins the message with the sign. Other words before it turn it off, so prefer
-    /// [`Error::with_cause`].
+    /// Puts the sign's prefix at the start of the message. The host ignores the prefix if other
+    /// text is later put before it, so prefer [`Error::with_cause`].
     pub fn with_sign(self, sign: Sign) -> Self {
         let words = WORDS.get(sign as usize).unwrap_or(&"");
         Self {
@@ -44,7 +49,7 @@ impl Error {
     }
 }
 
-/// The sign, if there is one, and the rest of the message.
+/// Splits a message into its sign's prefix, which may be empty, and the rest.
 pub(super) fn split(message: &str) -> (&str, &str) {
     WORDS
         .into_iter()

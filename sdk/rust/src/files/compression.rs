@@ -30,7 +30,7 @@ pub enum Compression {
 }
 
 impl Compression {
-    /// Adds `.gz` or `.zst`, unless the extension already ends with it.
+    /// Appends `.gz` or `.zst` to a file extension, unless it already ends with that suffix.
     pub fn extend(self, extension: &str) -> String {
         match (self, extension.rsplit('.').next()) {
             (Self::None, _)
@@ -41,7 +41,8 @@ impl Compression {
         }
     }
 
-    /// Compresses one chunk. An empty chunk stays empty.
+    /// Compresses one chunk of a file into complete gzip members or zstd frames, so that chunks can
+    /// be concatenated. An empty chunk stays empty.
     pub fn apply(self, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
         match self {
             _ if bytes.is_empty() => Ok(bytes),

@@ -1,4 +1,5 @@
-//! The keys that all sinks for files have. Users read their doc comments in the schema.
+//! The configuration keys that all file sinks have. Their doc comments appear in each sink's JSON
+//! Schema, where users read them.
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -111,7 +112,8 @@ fn yes() -> bool {
 }
 
 impl Keys {
-    /// Checks the keys together, and against the sink's `prefix`. Each error is `refused`.
+    /// Validates the keys against each other and against the sink's `prefix`, and returns the
+    /// settings for a [`Writer`](super::Writer). Every error has the kind `refused`.
     pub fn check(self, prefix: Template) -> Result<Settings, Error> {
         if self.roll_bytes == Some(0) {
             return Err(refused("roll_bytes must be more than 0"));
@@ -175,9 +177,12 @@ impl Keys {
         Ok(())
     }
 
-    /// Parquet compresses its pages, and not the file.
+    /// Returns the compression of whole files. Parquet has none, because it compresses its pages.
     fn outer_compression(&self) -> Result<Compression, Error> {
-        match self.compression.filter(|_| !self.is_parquet()) {
+        if self.is_parquet() {
+            return Ok(Compression::None);
+        }
+        match self.compression {
             None | Some(Codec::None) => Ok(Compression::None),
             Some(Codec::Gzip) => Ok(Compression::Gzip),
             Some(Codec::Zstd) => Ok(Compression::Zstd),

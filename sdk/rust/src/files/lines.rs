@@ -8,9 +8,10 @@ use weir_formats::{Value, csv, json};
 use crate::error::{bad_data, broken};
 use crate::{Batch, Error, Format, Framing, Rejection};
 
-/// The reason for a null value.
+/// The reason for rejecting a record whose value is null.
 pub const NULL_VALUE: &str = "a file cannot hold a null value";
-/// The reason for a record that would become two.
+/// The reason for rejecting a record that contains a line feed, and would be read back as two
+/// records.
 pub const LINE_FEED_INSIDE: &str = "the record has a line feed inside, so it would be read as \
                                     two. Only valid JSON, with `format: json` at the source, \
                                     becomes one line. `separator: none` writes records as they \
@@ -27,8 +28,8 @@ pub enum Separator {
     None,
 }
 
-/// Gives the batch's bytes to `out`, in as few pieces as possible, and returns the records that
-/// were left out.
+/// Passes the batch's records to `out` as the bytes of a text file, in as few calls as possible.
+/// Returns the rejected records.
 pub fn write<E: From<Error>>(
     batch: Batch<'_>,
     format: Format,
@@ -79,7 +80,8 @@ fn plain_lines(batch: Batch<'_>) -> Option<Vec<u8>> {
     {
         return None;
     }
-    let (mut lines, mut start) = (Vec::with_capacity(batch.bytes.len() + batch.ends.len()), 0);
+    let mut lines = Vec::with_capacity(batch.bytes.len() + batch.ends.len());
+    let mut start = 0;
     for end in batch.ends.iter().map(|end| *end as usize) {
         append(
             &mut lines,
@@ -90,8 +92,9 @@ fn plain_lines(batch: Batch<'_>) -> Option<Vec<u8>> {
     Some(lines)
 }
 
-/// Calls `take` with the index, the bytes and the added ending of each record that a file can hold.
-/// `take` may return a reason to reject the record. The batch must have its `ends`.
+/// Calls `take` for each record that a file can hold, with its index, its bytes and the line ending
+/// to append. `take` may return a reason to reject the record. Returns all rejected records. The
+/// batch must have its `ends`.
 pub fn each_record<E: From<Error>>(
     batch: Batch<'_>,
     format: Format,
@@ -106,7 +109,8 @@ pub fn each_record<E: From<Error>>(
     };
     let mut rejections = Vec::new();
     let mut absent = batch.absent.iter().copied().peekable();
-    let (mut start, mut line) = (0, Vec::new());
+    let mut start = 0;
+    let mut line = Vec::new();
     let checks_quotes =
         format == Format::Csv && (batch.framing == Framing::LineFeed || !ending.is_empty());
     for (index, end) in (0..batch.count).zip(batch.ends.iter().map(|&end| end as usize)) {
@@ -139,8 +143,8 @@ pub fn each_record<E: From<Error>>(
     }
 }
 
-/// The line with the names of the columns, quoted where CSV needs it (RFC 4180), with its line
-/// feed.
+/// Returns a CSV header line with these column names and a line feed. Names are quoted where RFC
+/// 4180 requires it.
 pub fn header_line(columns: &[String]) -> Vec<u8> {
     let mut line = Vec::new();
     for name in columns {

@@ -41,7 +41,8 @@ impl Inputs {
     }
 }
 
-/// A template that is bound to the input's format and columns.
+/// A partitioner for files: it fills a [`Template`] with each record's date and fields, which gives
+/// the record's stem, the path prefix of its file.
 pub struct Router {
     template: Template,
     /// `None` if no field is needed, so that no record is parsed.
@@ -72,11 +73,13 @@ struct Absent(Option<Vec<(usize, String)>>);
 impl Drop for Absent {
     fn drop(&mut self) {
         thread_local!(static HAS_JUDGED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
-        self.0
-            .iter()
-            .filter(|_| !HAS_JUDGED.replace(true))
-            .flatten()
-            .for_each(|(_, field)| warn_of_absence(field));
+        if let Some(fields) = &self.0
+            && !HAS_JUDGED.replace(true)
+        {
+            for (_, field) in fields {
+                warn_of_absence(field);
+            }
+        }
     }
 }
 
@@ -88,7 +91,8 @@ pub(super) fn warn_of_absence(field: &str) {
 }
 
 impl Router {
-    /// Fails if the input cannot have the fields.
+    /// Creates a router for input with this `format` and these CSV `columns`. `time_field` names
+    /// the field that gives the date. Fails if the input cannot have the fields that are needed.
     pub fn new(
         template: &Template,
         time_field: Option<&str>,
@@ -120,15 +124,14 @@ impl Router {
             .filter_map(&mut want)
             .collect::<Result<_, _>>()?;
         let time = time_field.and_then(want).transpose()?;
-        let (zone, field_zone) = Default::default();
         Ok(Self {
             template: template.clone(),
             picker,
             slots,
             time,
             unit: None,
-            zone,
-            field_zone,
+            zone: TimeZone::default(),
+            field_zone: TimeZone::default(),
             has_seconds: template.has_seconds(),
             inputs: Inputs::default(),
             key: Vec::new(),
@@ -143,8 +146,8 @@ impl Router {
         Self { unit, ..self }
     }
 
-    /// Sets the zone of the dates in the names, and that of text in the time field that has no
-    /// offset. Both are UTC by default.
+    /// Sets the time zone of the dates in file names (`zone`), and of times without an offset in
+    /// the time field (`field_zone`). Both are UTC by default.
     pub fn with_zones(self, zone: TimeZone, field_zone: TimeZone) -> Self {
         Self {
             zone,
@@ -164,7 +167,8 @@ impl Router {
         Ok(self.stems.get(number?).map_or("", String::as_str))
     }
 
-    /// The same, without a second look at a record whose encoding has found all fields.
+    /// Like [`Router::stem`], but does not parse the record again if its encoding has already found
+    /// all fields.
     pub(super) fn stem_of(&mut self, seen: &Seen<'_>, time_ms: i64) -> Result<&str, String> {
         let count = self.slots.len() + usize::from(self.time.is_some());
         match seen
@@ -247,22 +251,23 @@ impl Router {
         self.template
             .render(time, |index| Ok(inputs.get(index).into()), &mut stem)?;
         if self.stems.len() >= STEMS_KEPT {
-            (self.keys, self.stems) = Default::default();
+            self.keys = Interner::default();
+            self.stems = Vec::new();
         }
         self.stems.push(stem);
         Ok(self.keys.add(&self.key))
     }
 }
 
-/// A missing or null field is empty.
+/// Returns the text of a record's field, which is empty if the field is missing or null.
 fn text<'a>(record: &Picked<'a>, slot: &Slot) -> Result<Cow<'a, [u8]>, String> {
-    let value = record.bytes(slot).ok().filter(|_| !record.is_nested(slot));
-    value.map(Option::unwrap_or_default).ok_or_else(|| {
-        format!(
+    match record.bytes(slot) {
+        Ok(value) if !record.is_nested(slot) => Ok(value.unwrap_or_default()),
+        _ => Err(format!(
             "the field `{}` is not a valid string, a number or a boolean",
             slot.field.name()
-        )
-    })
+        )),
+    }
 }
 
 fn read_time(

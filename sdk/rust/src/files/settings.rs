@@ -1,4 +1,4 @@
-//! The checked keys, and what follows from them.
+//! The validated configuration of a file sink, and the values that follow from it.
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -10,17 +10,18 @@ use super::{Compression, Extension, Router, Template};
 use crate::error::refused;
 use crate::{Error, Format, Input, Role};
 
-/// The result of [`Keys::check`](super::Keys::check).
+/// The validated configuration of a file sink. [`Keys::check`](super::Keys::check) returns it.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// The size in bytes at which a file is followed by another. A sink may lower it to a limit of
-    /// its own.
+    /// The size in bytes at which a file is closed and the next one begins. A sink may lower this
+    /// to a limit of its own.
     pub roll_bytes: Option<u64>,
     /// Whether CSV files start with the names of the columns.
     pub header: bool,
-    /// Applies only to records that arrive without a line feed.
+    /// What is appended to a record that arrives without a line feed.
     pub separator: Separator,
-    /// Applies to whole files, including the header. It is none for Parquet.
+    /// The compression of whole files, including the header. For Parquet, this is
+    /// `Compression::None`.
     pub compression: Compression,
     pub(super) prefix: Template,
     pub(super) format: Option<FileFormat>,
@@ -45,27 +46,30 @@ pub(super) enum FileFormat {
 }
 
 impl Settings {
-    /// The batch size to ask for, if a writer holds several MiB of a file. `weir verify` judges the
-    /// growth of memory by the size of the batches.
+    /// The `max_batch_bytes` that a sink should ask for if its writer buffers several MiB of a
+    /// file. `weir verify` judges the growth of memory relative to the size of the batches.
     pub const LARGE_BATCH_BYTES: u32 = 4 << 20;
 
-    /// A Parquet file ends with an index, so the bytes of two files cannot be joined.
+    /// Whether the files are Parquet. A Parquet file ends with a footer, so a sink cannot
+    /// concatenate two of them.
     pub fn is_parquet(&self) -> bool {
         self.format == Some(FileFormat::Parquet)
     }
 
-    /// The profile's `ends`: whether the writer must know where each record ends.
+    /// Returns the value for the profile's `ends`: whether the writer must know where each record
+    /// ends.
     pub fn wants_ends(&self) -> bool {
         self.is_parquet() || self.prefix.fixed().is_none()
     }
 
-    /// The profile's `timestamps`: whether they give the date in the names.
+    /// Returns the value for the profile's `timestamps`: whether the records' timestamps give the
+    /// date in the file names.
     pub fn wants_timestamps(&self) -> bool {
         self.prefix.has_date() && self.time_field.is_none()
     }
 
-    /// Lets each CSV file have its own header, if the records become Parquet. Call it in `open`,
-    /// unless the sink reads rows itself.
+    /// Lets each CSV source file have its own header, if the records are converted to Parquet. Call
+    /// this in `open`, unless the sink parses the rows itself.
     pub fn ask_for_headers(&self) {
         if self.is_parquet() {
             crate::schema::table::ask_for_headers();
@@ -73,7 +77,7 @@ impl Settings {
     }
 
     /// Checks that the records can fill the prefix and the columns, and warns of likely mistakes.
-    /// Call it in `open`.
+    /// Call this in `open`.
     pub fn check_input(&self, input: &Input, role: Role) -> Result<(), Error> {
         // An empty source has no CSV header yet. `Writer::new` checks the fields then.
         if role == Role::Committer || (input.format == Format::Csv && input.columns.is_empty()) {
@@ -91,20 +95,20 @@ impl Settings {
                     .iter()
                     .any(|key| key == field || field.starts_with(&format!("{key}.")))
         };
-        self.prefix
-            .fields()
-            .filter(|field| !is_known(field))
-            .for_each(super::router::warn_of_absence);
+        for field in self.prefix.fields() {
+            if !is_known(&field) {
+                super::router::warn_of_absence(field);
+            }
+        }
         self.encoding(input)?.warn(input, role);
         #[cfg(feature = "parquet")]
         if let Some(mut follower) = super::parquet::Follower::new(self, input)
             .filter(|follower| follower.table.types.id() == 0)
         {
             for schema in crate::schema::in_hand() {
-                follower
-                    .next(schema.as_deref())?
-                    .iter()
-                    .for_each(|encoder| encoder.warn(input, Role::Writer));
+                if let Some(encoder) = follower.next(schema.as_deref())? {
+                    encoder.warn(input, Role::Writer);
+                }
             }
         }
         // A writer takes the last schema in hand for that of its batch.
@@ -116,13 +120,13 @@ impl Settings {
         Ok(())
     }
 
-    /// The end of the names, with the suffix of the compression.
+    /// Returns the file extension for input of this format, with the compression's suffix.
     pub fn extension(&self, format: Format) -> String {
         self.compression
             .extend(self.plain_extension(format).as_str())
     }
 
-    /// The end of the names, without that suffix.
+    /// Returns the file extension for input of this format, without the compression's suffix.
     pub fn plain_extension(&self, format: Format) -> Extension {
         match &self.extension {
             Some(given) => given.clone(),
@@ -131,7 +135,7 @@ impl Settings {
         }
     }
 
-    /// The first line of each file, before compression. Empty if the files have no header.
+    /// Returns the header line of each file, uncompressed. It is empty if the files have no header.
     pub fn header_line(&self, input: &Input) -> Vec<u8> {
         let has_header = self.header
             && !self.is_parquet()
@@ -144,7 +148,8 @@ impl Settings {
         }
     }
 
-    /// Fails if the input cannot have the fields of the prefix.
+    /// Creates the router for these settings. Fails if the input cannot have the fields of the
+    /// prefix.
     pub fn router(&self, input: &Input) -> Result<Router, Error> {
         let router = Router::new(
             &self.prefix,

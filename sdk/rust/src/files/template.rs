@@ -17,10 +17,13 @@ const NULL: &str = "__HIVE_DEFAULT_PARTITION__";
 /// Replaces [`NULL`] at the start of a name, because those readers skip names that start with `_`.
 const NULL_AT_START: &str = "null";
 
-/// A checked template. No record can make it hide a file or leave the folder.
+/// A validated template for the path prefix of files, such as
+/// `dt=%Y-%m-%d/country={country}/orders`. No record's values can make the path name a hidden file
+/// or leave the folder.
 #[derive(Debug, Clone)]
 pub struct Template(Vec<Part>);
 
+/// One element of a [`Template`]: a literal character, a date part such as `%Y`, or a field.
 #[derive(Debug, Clone)]
 enum Part {
     Text(char),
@@ -33,7 +36,7 @@ enum Part {
 }
 
 impl Template {
-    /// The error says which rule the text breaks.
+    /// Parses and validates a template. The error says which rule the text breaks.
     pub fn parse(text: &str) -> Result<Self, String> {
         if text.chars().count() > TEMPLATE_CHARS {
             return Err(format!(
@@ -49,7 +52,8 @@ impl Template {
                     .to_owned(),
             );
         }
-        let (mut parts, mut rest) = (Vec::new(), text.chars());
+        let mut parts = Vec::new();
+        let mut rest = text.chars();
         while let Some(next) = rest.next() {
             match next {
                 '%' => match rest.next() {
@@ -88,7 +92,7 @@ impl Template {
         Ok(template)
     }
 
-    /// The names of the fields, from left to right.
+    /// Iterates over the names of the record fields in the template, from left to right.
     pub fn fields(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter_map(|part| {
             if let Part::Field(name) = part {
@@ -99,7 +103,7 @@ impl Template {
         })
     }
 
-    /// Whether a record's time matters.
+    /// Whether the template has a date part, so that the path depends on a record's time.
     pub fn has_date(&self) -> bool {
         self.0.iter().any(|part| matches!(part, Part::Date { .. }))
     }
@@ -123,7 +127,7 @@ impl Template {
                 .iter()
                 .any(|part| matches!(part, Part::Date { letter, .. } if *letter == wanted))
         };
-        if has('M') && (!has('H') || has('d') && !has('m')) {
+        if has('M') && (!has('H') || (has('d') && !has('m'))) {
             Some("`%M` in `prefix` is the minute; write `%m` for the month")
         } else if has('V') && has('Y') && !has('G') && !has('m') {
             Some(
@@ -140,7 +144,8 @@ impl Template {
         }
     }
 
-    /// The stem of every record, if the template has no date and no field.
+    /// Returns the stem that all records share, or `None` if the template has a date part or a
+    /// field.
     pub fn fixed(&self) -> Option<String> {
         self.0
             .iter()
@@ -154,7 +159,8 @@ impl Template {
             .collect()
     }
 
-    /// The `key` of each folder that is named `key=…`. Query engines make a column of it.
+    /// Returns the `key` of each folder that is named `key=…`. Query engines treat these keys as
+    /// partition columns.
     pub fn folder_keys(&self) -> Vec<String> {
         let text: String = self
             .0
@@ -224,7 +230,9 @@ fn date_part(letter: char) -> Option<Part> {
     Some(Part::Date { letter, digits, of })
 }
 
-/// Appends a value to a path, with percent escapes. Like Hive, it keeps text beyond ASCII.
+/// Appends a field's value to a path, with percent-encoding. Like Hive, this keeps non-ASCII text,
+/// and writes an empty value as `__HIVE_DEFAULT_PARTITION__`. At the start of a name, an empty
+/// value becomes `null`.
 pub fn escape(value: &[u8], path: &mut String) {
     let at_start = |path: &str| path.is_empty() || path.ends_with('/');
     if value.is_empty() {

@@ -10,25 +10,29 @@ use super::series::{ByStem, Shared, Totals};
 use super::{Router, Settings};
 use crate::{Batch, Error, Input, Rejection};
 
-/// The next bytes of a file. The pieces of a file come in order, and a stem has one open file at a
-/// time.
+/// A chunk of a file: the next bytes that the sink must append to it. The pieces of a file come in
+/// order, and each stem has one open file at a time.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Piece {
-    /// The filled prefix. With the number, it names the file.
+    /// The file's path prefix: the `prefix` template, filled for its records. The stem and `number`
+    /// identify the file.
     pub stem: String,
-    /// Counts the files of this stem, from 0.
+    /// The file's number among the files of this stem, counted from 0.
     pub number: u32,
-    /// With header and compression. Only a last piece that is not also the first can be empty.
+    /// The bytes to store, already compressed, and with the header in a first piece. They can be
+    /// empty only in a last piece that is not also the first.
     pub bytes: Vec<u8>,
-    /// Whether it begins its file.
+    /// Whether this is the first piece of its file.
     pub is_first: bool,
-    /// Whether it ends its file.
+    /// Whether this is the last piece of its file.
     pub is_last: bool,
 }
 
-/// Sorts records into one buffer for each stem, and turns full buffers into [`Piece`]s. It does no
-/// I/O. After each call that changes it, store the result of [`Writer::take_pieces`]. After an
-/// error, drop it.
+/// Encodes the records of one transaction as files. It keeps one buffer for each stem, turns full
+/// buffers into [`Piece`]s, and does no I/O.
+///
+/// After each call that changes the writer, store the result of [`Writer::take_pieces`]. After an
+/// error, drop the writer.
 pub struct Writer {
     stems: Stems,
     encoding: Box<dyn Encoding>,
@@ -48,13 +52,15 @@ enum Stems {
 }
 
 impl Writer {
-    /// Make one for each transaction. Fails if the input does not fit the settings.
+    /// Creates a writer. Use a new one for each transaction. Fails if the input does not fit the
+    /// settings.
     pub fn new(settings: &Settings, input: &Input) -> Result<Self, Error> {
         let stems = match settings.prefix.fixed() {
             Some(stem) => Stems::Fixed(stem),
             None => Stems::Routed(Box::new(settings.router(input)?)),
         };
-        let (encoding, roll_bytes) = (settings.encoding(input)?, settings.roll_bytes);
+        let encoding = settings.encoding(input)?;
+        let roll_bytes = settings.roll_bytes;
         Ok(Self {
             stems,
             encoding,
@@ -67,9 +73,9 @@ impl Writer {
         })
     }
 
-    /// Takes a batch, and returns the records that no file can hold. `now_ms` is the time of
-    /// records that have none. A buffer becomes a piece at 1 MiB of text, or with a whole row group
-    /// of Parquet.
+    /// Buffers a batch, and returns the records that no file can hold. `now_ms` is used as the time
+    /// of records without a timestamp. A buffer becomes a piece at 1 MiB of text, or at a full
+    /// Parquet row group.
     pub fn write(&mut self, batch: Batch<'_>, now_ms: i64) -> Result<Vec<Rejection>, Error> {
         #[cfg(feature = "parquet")]
         if let Some(mut follower) = self.follower.take() {
@@ -149,9 +155,9 @@ impl Writer {
         Ok(rejections)
     }
 
-    /// If the writer holds more than `limit_bytes`, the largest buffers become pieces until half of
-    /// that is free. Their files stay open, unless the index of a Parquet file needs too much of
-    /// the memory.
+    /// Frees memory. If the writer holds more than `limit_bytes`, its largest buffers become pieces
+    /// until it holds at most half of the limit. Their files stay open, unless the footer of a
+    /// Parquet file needs too much of the memory.
     pub fn shrink(&mut self, limit_bytes: usize) -> Result<(), Error> {
         if self.held_bytes() <= limit_bytes {
             return Ok(());
@@ -181,34 +187,36 @@ impl Writer {
             .map_or(Ok(()), |series| series.flush(stem, true, &mut shared))
     }
 
-    /// Ends all open files. Without records, there is no file.
+    /// Ends all open files. A writer that has received no records produces no file.
     pub fn end_all(&mut self) -> Result<(), Error> {
         let (_, all, mut shared) = self.parts();
         all.iter_mut()
             .try_for_each(|(stem, series)| series.flush(stem, true, &mut shared))
     }
 
-    /// The pieces that were made since the last call.
+    /// Removes and returns the pieces that have become ready since the last call.
     pub fn take_pieces(&mut self) -> Vec<Piece> {
         std::mem::take(&mut self.totals.pieces)
     }
 
-    /// The number of records that were not rejected.
+    /// Returns the number of records that were written, and not rejected.
     pub fn records(&self) -> u64 {
         self.records
     }
 
-    /// The number of files so far. A file counts from its first record, before its first piece.
+    /// Returns the number of files begun so far. A file counts from its first record, even before
+    /// its first piece.
     pub fn files(&self) -> usize {
         self.totals.begun_files
     }
 
-    /// How many of these have not ended.
+    /// Returns the number of files that have begun and not yet ended.
     pub fn open_count(&self) -> usize {
         self.totals.begun_files - self.totals.ended_files
     }
 
-    /// The stem of each open file, and the memory that the writer holds for it.
+    /// Iterates over the stem of each open file, and the bytes of memory that the writer holds for
+    /// it.
     pub fn open_files(&self) -> impl Iterator<Item = (&str, usize)> {
         self.series
             .iter()
@@ -216,7 +224,8 @@ impl Writer {
             .map(|(stem, series)| (stem.as_str(), series.held_bytes()))
     }
 
-    /// The memory of all open files, without the pieces that are ready.
+    /// Returns the bytes of memory that all open files hold, not counting the pieces that are
+    /// ready.
     pub fn held_bytes(&self) -> usize {
         self.totals.held_bytes
     }

@@ -4,27 +4,32 @@ use std::rc::Rc;
 
 use super::{Endpoint, Limits, REPLY_LIMIT, TransportError};
 
-/// A request with its body. It has no `Debug`, because its path and headers may hold secrets.
+/// An HTTP request for a [`Client`], with its body. The type does not implement `Debug`, because
+/// the path and the headers may hold secrets.
 #[derive(Clone)]
 pub struct Call {
-    /// In capitals, such as `DELETE`.
+    /// The HTTP method in upper case, such as `DELETE`.
     pub method: String,
-    /// Its `authority` becomes the `Host` header as it is. It may leave out the scheme's own port.
+    /// The server that receives the request. Its `authority` becomes the `Host` header unchanged,
+    /// and may leave out the scheme's default port.
     pub server: Endpoint,
-    /// Percent-encoded path with query, without the server's prefix.
+    /// The percent-encoded path and query, without the server's prefix.
     pub path: String,
-    /// Without `Host`, `Content-Length`, `Transfer-Encoding` and `Connection`.
+    /// The request headers. Leave out `Host`, `Content-Length`, `Transfer-Encoding` and
+    /// `Connection`, which the client and the host set.
     pub headers: Vec<(String, String)>,
+    /// The request body.
     pub body: Body,
-    /// `total_ms` counts only the time in [`Client::wait`], so a flight may outlast a call of the
-    /// sink.
+    /// The request's timeouts. `total_ms` counts only the time spent in [`Client::wait`], so a
+    /// request may stay in flight across calls of the sink.
     pub limits: Limits,
-    /// Bytes of the answer's body that are read. The rest is cut.
+    /// The most bytes of the response body that are read. A longer body is truncated.
     pub answer_limit: usize,
 }
 
 impl Call {
-    /// Has no headers and no body, and reads [`REPLY_LIMIT`] bytes of the answer.
+    /// Creates a request without headers and without a body, which reads up to [`REPLY_LIMIT`]
+    /// bytes of the response.
     pub fn new(method: &str, server: Endpoint, path: &str, limits: Limits) -> Self {
         Self {
             method: method.into(),
@@ -38,19 +43,22 @@ impl Call {
     }
 }
 
-/// The bytes are shared, so that a repeat of the request needs no copy.
+/// The body of a [`Call`]. Its bytes are reference-counted, so a retry needs no copy.
 #[derive(Clone)]
 pub enum Body {
+    /// The request has no body.
     None,
-    /// Sent with `Content-Length`, also if it is empty.
+    /// A body that is sent with `Content-Length`, even if it is empty.
     Sized(Rc<Vec<u8>>),
-    /// Like `Sized`, for bytes that another type holds.
+    /// A body that is sent like `Sized`, for bytes that another type owns.
     Held(Rc<dyn AsRef<[u8]>>),
-    /// Sent with `Transfer-Encoding: chunked`. An interrupted body lacks its last chunk.
+    /// A body that is sent with `Transfer-Encoding: chunked`. If it is interrupted, its final chunk
+    /// is missing.
     Chunked(Rc<Vec<u8>>),
 }
 
 impl Body {
+    /// Returns the bytes of the body, which are empty for `Body::None`.
     pub fn bytes(&self) -> &[u8] {
         match self {
             Self::None => &[],
@@ -60,18 +68,21 @@ impl Body {
     }
 }
 
-/// A response with any status.
+/// An HTTP response from a [`Client`], with any status.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Answer {
+    /// The HTTP status code.
     pub status: u16,
+    /// The name and the value of each response header.
     pub headers: Vec<(String, String)>,
+    /// The response body, truncated to [`Call::answer_limit`] bytes.
     pub body: Vec<u8>,
     /// Whether the body was longer than [`Call::answer_limit`].
     pub is_cut: bool,
 }
 
 impl Answer {
-    /// The first header of that name, in any case.
+    /// Returns the value of the first header with this name, ignoring case.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers
             .iter()
@@ -80,18 +91,20 @@ impl Answer {
     }
 }
 
-/// An HTTP client and a clock. The host allows 64 flights at one time.
+/// An HTTP client that can have several requests in flight, with the clock for its deadlines. The
+/// host allows 64 requests at a time.
 pub trait Client {
+    /// The client's type for a request in flight.
     type Flight: Flight;
 
-    /// Milliseconds on a monotonic clock.
+    /// Returns the current time in milliseconds, on a monotonic clock.
     fn now_ms(&self) -> u64;
 
     /// Starts a request without waiting.
     fn start(&self, call: &Call) -> Result<Self::Flight, TransportError>;
 
-    /// Waits until one of the flights should be polled again, or until `until_ms` on the client's
-    /// clock. Without flights, it sleeps.
+    /// Waits until one of the requests in `flights` should be polled again, or until `until_ms` on
+    /// the client's clock. If `flights` is empty, this only sleeps.
     fn wait(&self, flights: &mut [&mut Self::Flight], until_ms: u64);
 
     /// Sends one request, and waits for its answer.
@@ -112,15 +125,15 @@ pub(super) fn finish<C: Client + ?Sized>(
     }
 }
 
-/// A request that has started. Dropping it gives up the answer, but the request may still take
+/// An in-flight HTTP request. Dropping it abandons the response, but the request may still take
 /// effect.
 pub trait Flight {
-    /// Sends and reads what it can without waiting. After it has returned the outcome, drop the
-    /// flight.
+    /// Sends and reads as much as possible without waiting. Returns the response or the error when
+    /// the request has finished, and `None` until then. Drop the flight after it has finished.
     fn poll(&mut self) -> Option<Result<Answer, TransportError>>;
 
-    /// Whether the host lacks some of the body. Poll such a flight on before the sink's call
-    /// returns, or the server may close the idle connection.
+    /// Whether some of the body has not been handed to the host yet. Keep polling such a request
+    /// before the sink's call returns, or the server may close the idle connection.
     fn is_sending(&self) -> bool;
 }
 
@@ -144,7 +157,9 @@ mod tests {
         }
         fn wait(&self, flights: &mut [&mut Echo], _: u64) {
             self.0.set(self.0.get() + 1);
-            flights.iter_mut().for_each(|flight| flight.0 -= 1);
+            for flight in flights {
+                flight.0 -= 1;
+            }
         }
     }
 

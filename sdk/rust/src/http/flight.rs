@@ -5,16 +5,16 @@ use wasip2::io::poll::{Pollable, poll};
 use super::exchange::{Exchange, Taken, now_ms, timer};
 use super::{Answer, Body, Call, Client, Flight, Method, Request, TransportError};
 
-/// The host's HTTP client and clock.
+/// The [`Client`] for plugins, which uses the host's wasi:http and clock.
 #[derive(Debug, Clone, Copy)]
 pub struct WasiClient;
 
 impl WasiClient {
-    /// The words of the error for a success that comes before the end of its request.
+    /// The text of the error for a success response that arrives before the whole request was sent.
     pub const TOO_EARLY: &str = "the server answered before it had the whole request";
 
-    /// Like [`Client::send`], for a request that the server may know by its key. It then need not
-    /// read the body.
+    /// Like [`Client::send`], for a retry that the server may recognize by its idempotency key.
+    /// Such a server need not read the body, so an early success response is accepted.
     pub fn repeat(&self, call: &Call) -> Result<Answer, TransportError> {
         super::client::finish(
             self,
@@ -46,11 +46,9 @@ impl Client for WasiClient {
         }
         let has_body = !call.body.bytes().is_empty() || matches!(call.body, Body::Chunked(_));
         let exchange = Exchange::start(&head, Some(&call.method), has_body, call.limits)?;
-        let (body, total_ms, answer_limit) = (
-            has_body.then(|| call.body.clone()),
-            call.limits.total_ms,
-            call.answer_limit,
-        );
+        let body = has_body.then(|| call.body.clone());
+        let total_ms = call.limits.total_ms;
+        let answer_limit = call.answer_limit;
         Ok(WasiFlight {
             exchange,
             body,
@@ -77,16 +75,16 @@ impl Client for WasiClient {
                 .collect::<Vec<_>>(),
         );
         let waited_ms = self.now_ms().saturating_sub(began_ms);
-        flights
-            .iter_mut()
-            .for_each(|flight| flight.left_ms = flight.left_ms.saturating_sub(waited_ms));
+        for flight in flights {
+            flight.left_ms = flight.left_ms.saturating_sub(waited_ms);
+        }
     }
 }
 
-/// A request that has started.
+/// An in-flight request of a [`WasiClient`].
 pub struct WasiFlight {
     exchange: Exchange,
-    /// Until the host has all of it, or takes no more.
+    /// The request body, until the host has taken all of it or accepts no more.
     body: Option<Body>,
     written: usize,
     total_ms: u64,
@@ -110,15 +108,17 @@ impl Flight for WasiFlight {
 
 impl WasiFlight {
     fn events(&self) -> impl Iterator<Item = &Pollable> {
-        self.exchange
-            .writable()
-            .filter(|_| self.is_sending())
-            .into_iter()
-            .chain([self.exchange.readable()])
+        let writable = if self.is_sending() {
+            self.exchange.writable()
+        } else {
+            None
+        };
+        writable.into_iter().chain([self.exchange.readable()])
     }
 
     fn too_late(&self) -> TransportError {
-        let (authority, after_ms) = (self.exchange.authority.clone(), self.total_ms);
+        let authority = self.exchange.authority.clone();
+        let after_ms = self.total_ms;
         self.exchange
             .unfinished(&format!("{after_ms} ms have passed"))
             .unwrap_or(TransportError::TimedOut {

@@ -11,7 +11,7 @@ use super::{Limits, REPLY_LIMIT, Request, Response, Transport, TransportError, U
 /// More writes than the host queues for a body.
 const EMPTY_WRITES: usize = 16;
 
-/// The host's HTTP client and clock.
+/// The [`Transport`] for plugins, which uses the host's wasi:http and clock.
 pub struct WasiHttp;
 
 impl Transport for WasiHttp {
@@ -42,7 +42,7 @@ impl Transport for WasiHttp {
     }
 }
 
-/// A request whose body is being written.
+/// A request of [`WasiHttp`] whose body is still being written.
 pub struct WasiUpload {
     exchange: Exchange,
     sent_ms: u64,
@@ -70,9 +70,9 @@ impl WasiUpload {
 }
 
 impl Upload for WasiUpload {
-    /// wasi:http does not show `100 Continue`, but the host takes nothing out of the body's queue
-    /// before it. So this waits until more empty writes have passed than the queue holds. They put
-    /// nothing on the wire.
+    /// wasi:http does not report `100 Continue`, but the host takes nothing from the body's queue
+    /// before it arrives. This method therefore waits until more empty writes have been accepted
+    /// than the queue holds. Empty writes send nothing to the server.
     fn accepted(&self, until_ms: u64) -> bool {
         (0..EMPTY_WRITES).all(|_| self.write_some(&[], until_ms).is_ok()) && !self.ended()
     }

@@ -23,13 +23,15 @@ mod bindings {
 
 const SCHEMAS_KEPT: usize = 64;
 
-/// Asks for the schemas of the source and of a window, in `open` and in every role. With `keys`,
-/// also for the keys of records that are no changes. False if the records cannot have types.
+/// Asks the host for the schemas of the source and of a window. Call this in `open`, in every role.
+/// If `keys` is true, the schemas also cover the keys of records that are not changes. Returns
+/// false if the records cannot have types.
 pub fn ask(keys: bool) -> bool {
     columns::ask(keys)
 }
 
-/// The schemas of the running call. In `send`, there is one for each batch of the part.
+/// Returns the schemas of the current call, with `None` for a batch without one. In `send`, there
+/// is one entry for each batch of the part.
 pub fn in_hand() -> Vec<Option<Rc<Schema>>> {
     thread_local!(static KNOWN: RefCell<BTreeMap<u64, Rc<Schema>>> = const { RefCell::new(BTreeMap::new()) });
     let column = |columns::Column {
@@ -73,7 +75,7 @@ pub fn in_hand() -> Vec<Option<Rc<Schema>>> {
     })
 }
 
-/// Tells `weir check --connect --ddl` of a statement that a writer would run.
+/// Reports a DDL statement that a writer would run, for `weir check --connect --ddl` to print.
 pub fn plan(statement: &str) {
     columns::plan(statement);
 }

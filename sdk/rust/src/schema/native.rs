@@ -7,7 +7,8 @@ use super::Schema;
 
 thread_local!(static IN_HAND: RefCell<Vec<Option<Rc<Schema>>>> = const { RefCell::new(Vec::new()) });
 
-/// For native tests: the schemas that all later calls of this thread have in hand.
+/// Sets the schemas that all later calls on this thread receive. Native tests call this to play the
+/// part of the host.
 pub fn pretend(schemas: impl IntoIterator<Item = Schema>) {
     IN_HAND.set(
         schemas
@@ -17,18 +18,20 @@ pub fn pretend(schemas: impl IntoIterator<Item = Schema>) {
     );
 }
 
-/// Asks for the schemas of the source and of a window, in `open` and in every role. With `keys`,
-/// also for the keys of records that are no changes. False if the records cannot have types.
+/// Asks the host for the schemas of the source and of a window. Call this in `open`, in every role.
+/// If `keys` is true, the schemas also cover the keys of records that are not changes. Returns
+/// false if the records cannot have types.
 pub fn ask(_keys: bool) -> bool {
     !in_hand().is_empty()
 }
 
-/// The schemas of the running call. In `send`, there is one for each batch of the part.
+/// Returns the schemas of the current call, with `None` for a batch without one. In `send`, there
+/// is one entry for each batch of the part.
 pub fn in_hand() -> Vec<Option<Rc<Schema>>> {
     IN_HAND.with_borrow(Clone::clone)
 }
 
-/// Tells `weir check --connect --ddl` of a statement that a writer would run.
+/// Reports a DDL statement that a writer would run, for `weir check --connect --ddl` to print.
 pub fn plan(statement: &str) {
     crate::info!("{statement}");
 }

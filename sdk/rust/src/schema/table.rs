@@ -1,6 +1,7 @@
-//! What a sink for a table can ask of the host. `wit/table` has the rules. Make each wish in
-//! `open`, in every role. Outside of WebAssembly, the answers are those of a host that knows
-//! nothing.
+//! Host functions for sinks that write to a table. `wit/table` has their full rules.
+//!
+//! Call [`ask_for_types`], [`ask_for_headers`] and [`follow`] in `open`, in every role. Outside of
+//! WebAssembly there is no host, and each function returns an empty or false answer.
 
 pub use crate::export::look::exports::weir::table::look::Fit;
 pub(super) use bindings::weir::table::facts;
@@ -27,54 +28,62 @@ fn ask<T: Default>(host: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Asks for the schemas of the source's values, only to check them.
+/// Asks for the schemas of the source's values, only to check the values against them. Unlike
+/// [`schema::ask`](super::ask), this reads no keys, and ends no batch at a tombstone.
 pub fn ask_for_types() {
     ask(facts::ask_for_types);
 }
 
-/// Lets a CSV file have its own [`header`].
+/// Tells the host that the sink accepts CSV files whose [`header`] differs from the setup's.
 pub fn ask_for_headers() {
     ask(facts::ask_for_headers);
 }
 
-/// Says that the sink creates or changes its table.
+/// Tells the host that the sink creates or alters its table. The host then answers [`has_filled`],
+/// and calls the sink's [`Look`](crate::Look) if it exports one.
 pub fn follow() {
     ask(facts::follow);
 }
 
-/// Says how many connections the server has left. Returns whether the instance may keep an idle
-/// one.
+/// Tells the host that the server has `free` connections left, of which Weir may use two thirds.
+/// Returns whether this instance may keep an idle connection open.
 pub fn limit_connections(free: u32) -> bool {
-    // Other clients need some, and a closed connection counts for a moment longer.
+    // Leave some for other clients. The server also counts a closed connection for a moment longer.
     ask(|| facts::limit_connections(free / 3 * 2))
 }
 
-/// Whether the ledger has delivered records to the target. It needs [`follow`].
+/// Whether the ledger says that records have been delivered to this target. The sink must have
+/// called [`follow`].
 pub fn has_filled() -> bool {
     ask(facts::has_filled)
 }
 
-/// The names in the pipeline's `types`.
+/// Returns the names of the fields that the pipeline's `types` declare.
 pub fn declared() -> Vec<String> {
     ask(facts::declared)
 }
 
-/// The CSV header of the batch in `invoke`. It needs [`ask_for_headers`].
+/// Returns the CSV header of the batch in `invoke`. Returns `None` unless the sink has called
+/// [`ask_for_headers`].
 pub fn header() -> Option<Vec<String>> {
     Some(ask(facts::header)).filter(|header| !header.is_empty())
 }
 
-/// Names the target for people, if the profile's name is hard to read. It must hold no password.
+/// Sets a display name for the target, if the profile's `target` is hard to read. The name must not
+/// contain a password.
 pub fn show_as(name: &str) {
     ask(|| facts::show_as(name));
 }
 
-/// In a probe's `open`: lets `write` have the records that a run would read first, and tells the
-/// host which it rejects. It must store nothing. Without such records, it is not called.
+/// Makes a dry run with the records that a run would read first: passes them to `write`, and tells
+/// the host which of them it rejects. Call this in a probe's `open`.
+///
+/// `write` must store nothing. It is not called if the source has no such records.
 pub fn try_first_records(
     write: impl FnOnce(Option<&Schema>, Batch<'_>) -> Result<Vec<Rejection>, Error>,
 ) -> Result<(), Error> {
-    let (mut bytes, mut ends) = (Vec::new(), Vec::new());
+    let mut bytes = Vec::new();
+    let mut ends = Vec::new();
     for record in ask(facts::first_records) {
         bytes.extend(record);
         bytes.push(b'\n');

@@ -6,7 +6,7 @@ use crate::error::refused;
 
 pub(super) const FORMAT: &str = "staged/1";
 
-/// A label has no character that JSON escapes.
+/// Encodes a handle as JSON. The label needs no escaping, because of its limited alphabet.
 pub(super) fn write(label: &str, count: u64) -> Vec<u8> {
     format!(r#"{{"label":"{label}","count":{count}}}"#).into_bytes()
 }

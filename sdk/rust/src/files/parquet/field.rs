@@ -9,33 +9,36 @@ use parquet::schema::types::{Type as Stored, TypePtr};
 use super::kind::Kind;
 use crate::schema::Type;
 
-/// A column, or a part of a nested one.
+/// A field in the schema of a Parquet file: a column, or a part of a nested column.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Field {
-    /// Inside a list it is `element`, and inside a map `key` or `value`.
+    /// The field's name. Inside a list, the name is `element`, and inside a map it is `key` or
+    /// `value`.
     pub name: String,
-    /// With an id, a wide decimal takes the fewest bytes, as table formats demand.
+    /// The field id that a table format assigns. A wide decimal with an id is stored in the fewest
+    /// possible bytes, as table formats require.
     pub id: Option<i32>,
-    /// Whether a null is rejected.
+    /// Whether a record with a null in this field is rejected.
     pub required: bool,
-    /// JSON that stands for a missing field.
+    /// The JSON value that is written if a record lacks the field.
     pub default: Option<String>,
-    /// What it holds.
+    /// The field's type, with any nested fields.
     pub content: Content,
 }
 
-/// What a [`Field`] holds.
+/// The type of a [`Field`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
-    /// One value. Bytes may have a fixed length.
+    /// A value that is not nested: its type, and for bytes an optional fixed length.
     Single(Type, Option<usize>),
-    /// Its element.
+    /// A list, with the field for its elements.
     List(Box<Field>),
-    /// Its key, which is a single value, and its value.
+    /// A map, with the fields for its keys and its values. A key cannot be nested.
     Map(Box<[Field; 2]>),
-    /// At least one field.
+    /// A struct, which has at least one field.
     Struct(Vec<Field>),
-    /// Only for a whole column. The file lacks it, and a record that fills it is rejected.
+    /// A top-level column whose type the writer does not support. The file leaves the column out,
+    /// and a record with a value for it is rejected.
     Unsupported,
 }
 

@@ -4,7 +4,7 @@ use super::cells::{LENGTH_BYTES, NULL};
 use super::nested::END;
 use super::table::Column;
 
-/// A converted record.
+/// A record that has been converted to the column types of a Parquet file.
 #[derive(Clone, Copy)]
 pub struct Row<'a> {
     pub(super) bytes: &'a [u8],
@@ -12,8 +12,8 @@ pub struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
-    /// The value of a field outside of lists and maps, in Parquet's plain encoding without a
-    /// length. `None` is null.
+    /// Returns the value of the field with this `id`, in Parquet's plain encoding without a length
+    /// prefix, or `None` for null. The field must be outside of lists and maps.
     #[inline]
     pub fn value(&self, id: i32) -> Option<&'a [u8]> {
         let mut rest = self.bytes.get(LENGTH_BYTES..)?;

@@ -12,22 +12,22 @@ use super::table::Column;
 /// A longer bound is cut.
 const BOUND_BYTES: usize = 64;
 
-/// What a file holds.
+/// The statistics of a finished Parquet file, for a table format's metadata.
 #[derive(Debug, Clone)]
 pub struct Summary {
-    /// The number of its records.
+    /// The number of rows in the file.
     pub rows: u64,
-    /// For each column outside of lists and maps.
+    /// The statistics of each column that is outside of lists and maps.
     pub columns: Vec<Statistics>,
 }
 
-/// The values of one column, in a row group or in a file.
+/// The statistics of one column, in a row group or in a file: its null count, NaN count and bounds.
 #[derive(Debug, Clone)]
 pub struct Statistics {
     column: Column,
-    /// How many are null.
+    /// The number of null values.
     pub nulls: u64,
-    /// For floats: how many are NaN.
+    /// The number of NaN values in a floating-point column, and `None` for other columns.
     pub nans: Option<u64>,
     /// The beginnings of the least and the greatest value.
     extremes: Option<[Vec<u8>; 2]>,
@@ -43,7 +43,7 @@ impl Statistics {
         }
     }
 
-    /// The id of its field.
+    /// Returns the id of the column's [`Field`](super::Field), if it has one.
     pub fn id(&self) -> Option<i32> {
         self.column.id
     }
@@ -89,10 +89,8 @@ impl Statistics {
     }
 
     fn cover<'a>(&mut self, values: impl Iterator<Item = &'a [u8]>) {
-        let (kind, own) = (
-            self.column.kind,
-            self.extremes.iter().flatten().map(Vec::as_slice),
-        );
+        let kind = self.column.kind;
+        let own = self.extremes.iter().flatten().map(Vec::as_slice);
         let found = extremes(kind, values);
         let both = extremes(kind, own.chain(found.into_iter().flatten()));
         self.extremes =
@@ -100,28 +98,26 @@ impl Statistics {
     }
 
     pub(super) fn merge(&mut self, other: &Self) {
-        (self.nulls, self.nans) = (
-            self.nulls + other.nulls,
-            self.nans.zip(other.nans).map(|(own, more)| own + more),
-        );
+        self.nulls += other.nulls;
+        self.nans = self.nans.zip(other.nans).map(|(own, more)| own + more);
         self.cover(other.extremes.iter().flatten().map(Vec::as_slice));
     }
 
-    /// A lower and an upper bound, in the plain encoding without a length.
+    /// Returns a lower and an upper bound of the values, in Parquet's plain encoding without a
+    /// length prefix. Returns `None` if the column has no values, or no bounds that readers can
+    /// trust.
     pub fn bounds(&self) -> Option<[Vec<u8>; 2]> {
         self.bounds_within(BOUND_BYTES)
     }
 
-    /// The same, with at most so many characters of a text, or bytes of a value without a fixed
-    /// length.
+    /// Like [`Statistics::bounds`], but truncates the bounds to `length` characters of text, or
+    /// `length` bytes of a binary value without a fixed length. A `length` above 64 counts as 64.
     pub fn bounds_within(&self, length: usize) -> Option<[Vec<u8>; 2]> {
         let length = length.min(BOUND_BYTES);
-        let (
-            [mut least, mut most],
-            Column {
-                kind, id, width, ..
-            },
-        ) = (self.extremes.clone()?, self.column);
+        let [mut least, mut most] = self.extremes.clone()?;
+        let Column {
+            kind, id, width, ..
+        } = self.column;
         match kind {
             _ if self.nans > Some(0) || width > Some(BOUND_BYTES) => return None,
             // The readers of tables disagree about their order.
@@ -220,7 +216,8 @@ fn extremes_by<'a, K: Copy + PartialOrd>(
     Some([least.1, most.1])
 }
 
-/// Reads a plain value of 32 or 64 bits.
+/// Decodes a 32-bit or 64-bit integer from Parquet's plain encoding. A value of any other length
+/// gives 0.
 #[inline(always)]
 pub fn integer(value: &[u8]) -> i64 {
     value.try_into().map_or_else(

@@ -1,5 +1,6 @@
-//! Parquet for a table format such as Apache Iceberg. The table gives the [`Field`]s, a
-//! [`Partitioner`] gives each converted [`Row`] its stem, and each file ends with a [`Summary`].
+//! Writes Parquet data files for a table format such as Apache Iceberg. The table supplies the
+//! [`Field`]s, a [`Partitioner`] assigns each converted [`Row`] to a partition, and each finished
+//! file has a [`Summary`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,14 +17,16 @@ use crate::schema::Schema;
 use crate::table::model::Options;
 use crate::{Error, Input, Role};
 
-/// Sorts rows into files.
+/// Assigns rows to partitions. Each partition gets its own files.
 pub trait Partitioner: Send {
-    /// The same text for all rows of a partition, or the reason to reject the record.
+    /// Returns the row's stem, a string that is equal for all rows of one partition. An error is
+    /// the reason for rejecting the record.
     fn stem(&mut self, row: Row<'_>) -> Result<&str, String>;
 }
 
 impl Keys {
-    /// Those that mean nothing for a table. Remove them from the config's schema.
+    /// The names of the keys that have no meaning for a table format. Remove them from the JSON
+    /// Schema of the sink's configuration.
     pub const NOT_FOR_TABLES: [&str; 7] = [
         "format",
         "extension",
@@ -34,9 +37,11 @@ impl Keys {
         "compression",
     ];
 
-    /// Like [`Keys::check`]. It also returns the types in `columns`, which is optional here.
+    /// Validates the keys like [`Keys::check`], for a table format. Also returns the types in the
+    /// key `columns`, which is optional here.
     pub fn check_for_table(mut self) -> Result<(Settings, Schema), Error> {
-        (self.format, self.is_for_table) = (Some(FileFormat::Parquet), true);
+        self.format = Some(FileFormat::Parquet);
+        self.is_for_table = true;
         let settings = self.check(Template::parse("data").map_err(broken)?)?;
         let declared = settings
             .table
@@ -48,7 +53,7 @@ impl Keys {
 }
 
 impl Settings {
-    /// The same settings with the codec that a table asks for.
+    /// Returns a copy of these settings with the compression codec that a table asks for.
     pub fn with_codec(&self, codec: Codec) -> Result<Self, Error> {
         let table = self
             .table
@@ -61,7 +66,8 @@ impl Settings {
         })
     }
 
-    /// The same settings, in which these fields fill columns of other names.
+    /// Sets the renamed fields. `renamed` maps a field's name to the name of the column that it
+    /// fills.
     #[must_use]
     pub fn with_renamed(mut self, renamed: BTreeMap<String, String>) -> Self {
         if let Some(table) = &mut self.table {
@@ -70,7 +76,8 @@ impl Settings {
         self
     }
 
-    /// The keys about values, for a [`Keeper`](crate::table::model::Keeper).
+    /// Returns the options for a [`Keeper`](crate::table::model::Keeper) that follow from these
+    /// settings, such as how the records write numbers and times.
     pub fn options(&self, input: &Input) -> Options {
         self.table
             .as_ref()
@@ -78,7 +85,8 @@ impl Settings {
             .unwrap_or_default()
     }
 
-    /// Like [`Settings::check_input`].
+    /// Checks that the input can fill a table's `fields`, and warns of likely mistakes. This is the
+    /// counterpart of [`Settings::check_input`] for a table format.
     pub fn check_fields(&self, input: &Input, fields: &[Field], role: Role) -> Result<(), Error> {
         self.encoder(input, fields)
             .map(|encoder| encoder.warn(input, role))
@@ -100,30 +108,28 @@ impl Settings {
 }
 
 impl Writer {
-    /// Without a partitioner, the stem is empty. The caller [respells](crate::schema::Respelled)
-    /// its batches.
+    /// Creates a writer for the data files of a table with these `fields`. Without a partitioner,
+    /// all rows have the empty stem. The caller must first rewrite numeric times with
+    /// [`Respelled`](crate::schema::Respelled).
     pub fn for_table(
         settings: &Settings,
         input: &Input,
         fields: &[Field],
         partitioner: Option<Box<dyn Partitioner>>,
     ) -> Result<Self, Error> {
-        let (stems, (series, totals)) = (
-            partitioner.map_or(Stems::Fixed(String::new()), Stems::Partitioned),
-            Default::default(),
-        );
+        let stems = partitioner.map_or(Stems::Fixed(String::new()), Stems::Partitioned);
         Ok(Self {
             stems,
             encoding: settings.encoder(input, fields)?,
             follower: None,
             roll_bytes: settings.roll_bytes,
-            series,
-            totals,
+            series: Default::default(),
+            totals: Default::default(),
             records: 0,
         })
     }
 
-    /// Ends all files. The next have these fields.
+    /// Changes the table's schema: ends all open files, and gives later files these `fields`.
     pub fn set_fields(
         &mut self,
         settings: &Settings,
@@ -134,7 +140,8 @@ impl Writer {
         self.respell_fields(settings, input, fields)
     }
 
-    /// The files go on. The fields may differ from theirs only in how records spell bytes and JSON.
+    /// Replaces the fields, and keeps the files open. The new `fields` may differ from the old ones
+    /// only in how the records encode bytes and JSON.
     pub fn respell_fields(
         &mut self,
         settings: &Settings,
@@ -145,7 +152,8 @@ impl Writer {
         Ok(())
     }
 
-    /// What a file holds, once it has ended.
+    /// Removes and returns the statistics of the file with this stem and number. Returns `None`
+    /// until the file has ended.
     pub fn take_summary(&mut self, stem: &str, number: u32) -> Option<Summary> {
         self.totals.summaries.remove(&(stem.to_owned(), number))
     }
