@@ -13,12 +13,14 @@
 //! | `check` | checks one value against one column |
 //! | `compare` | compares a schema with a table, without I/O |
 //! | `keeper` | plans the DDL statements, and caches a validator for each schema |
+//! | `field_rule` | checks the values of one field against its type and its column |
 //! | `validator` | validates and rewrites each batch before the sink writes it |
 //! | `options` | holds the configuration that the other modules need |
 
 mod check;
 mod compare;
 mod domain;
+mod field_rule;
 mod keeper;
 mod options;
 #[cfg(test)]

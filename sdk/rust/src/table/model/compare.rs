@@ -9,7 +9,7 @@ mod types;
 
 use weir_formats::names::{Matcher, bare};
 
-use super::validator::FieldRule;
+use super::field_rule::FieldRule;
 use super::{Change, Column, Options, Table, Target};
 use crate::schema::{self, Schema, Type};
 use crate::table::Unknown;

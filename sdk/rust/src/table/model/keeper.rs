@@ -5,7 +5,8 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::validator::{BatchValidator, FieldRule};
+use super::field_rule::FieldRule;
+use super::validator::BatchValidator;
 use super::{Answer, Comparison, Options, Table, Target, compare};
 use crate::error::{Cause, refused, unavailable};
 use crate::schema::table::{self as host, Fit};

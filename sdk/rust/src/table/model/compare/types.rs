@@ -5,7 +5,8 @@ use weir_formats::names::Matcher;
 
 use super::{FieldMatch, SchemaComparer, nullable};
 use crate::schema::Type;
-use crate::table::model::validator::{FieldRule, ValueEdit};
+use crate::table::model::field_rule::FieldRule;
+use crate::table::model::validator::ValueEdit;
 use crate::table::model::{Change, Column, Domain, Scalar};
 
 /// The location of a column, or of a part of a nested column, in its table.

@@ -3,8 +3,8 @@
 use data_encoding::BASE64;
 use weir_formats::{Value, csv, json, spell_uuid};
 
-use super::FieldRule;
 use crate::table::bytes;
+use crate::table::model::field_rule::FieldRule;
 use crate::table::model::uuid;
 use crate::{Batch, Column, Format, Framing, Input};
 
