@@ -270,46 +270,19 @@ impl<T> Mapping<T> {
                 .and_then(|all| all.iter().position(|field| *field == one.field))
                 .unwrap_or(usize::MAX)
         });
-        let mut indexes = BTreeMap::new();
-        for (column_index, Written { field, .. }) in written.iter().enumerate() {
-            if indexes.insert(field.clone(), column_index).is_some() {
-                return Err(refused(format!(
-                    "the field {field:?} would fill two columns; put one of them in `omit`"
-                )));
-            }
-        }
+        let mut indexes = index_by_field(&written)?;
         if written.is_empty() {
             return Err(refused(format!(
                 "no column of {} would be written; name one in `columns`",
                 config.relation
             )));
         }
-        let Keys {
-            deleted,
-            version,
-            missing_fields: missing,
-            unknown_fields: unknown,
-            ..
-        } = config.keys;
-        let mark = deleted.field().map(|name| {
-            let field = written
-                .iter()
-                .find(|one| one.part == Part::Mark)
-                .map_or(name, |one| &one.field)
-                .to_owned();
-            let column_index = *indexes.entry(field.clone()).or_insert(written.len());
-            DeleteMarker {
-                index: header
-                    .and_then(|all| all.iter().position(|one| *one == field))
-                    .unwrap_or(column_index),
-                field,
-            }
-        });
-        let key = config.key.clone();
-        let deletes = config.deletes.clone();
-        let takes_changes = mark.is_some() || version.is_some();
-        let missing = *missing;
-        let unknown = *unknown;
+        let keys = config.keys;
+        let mark = keys
+            .deleted
+            .field()
+            .map(|name| DeleteMarker::locate(name, &written, &mut indexes, header));
+        let takes_changes = mark.is_some() || keys.version.is_some();
         let layouts = in_order::layouts(&written);
         let mut names = Interner::default();
         for one in &written {
@@ -319,19 +292,19 @@ impl<T> Mapping<T> {
             names,
             written,
             defaulted,
-            key,
-            deletes,
+            key: config.key.clone(),
+            deletes: config.deletes.clone(),
             mark,
             takes_changes,
             indexes,
             layouts,
             unwritten,
             header: None,
-            missing,
-            unknown,
+            missing: keys.missing_fields,
+            unknown: keys.unknown_fields,
             origin,
             omitted: if origin == ColumnOrigin::Schema {
-                config.keys.omit.clone()
+                keys.omit.clone()
             } else {
                 Vec::new()
             },
@@ -347,12 +320,46 @@ impl<T> Mapping<T> {
         Ok(mapping)
     }
 
-    /// The names of the written columns.
+    /// Iterates over the names of the written columns, in the order of a row's values.
     pub fn columns(&self) -> impl Iterator<Item = &String> {
         self.written.iter().map(|one| &one.column)
     }
 }
 
+impl DeleteMarker {
+    /// Finds the delete marker, whose field the key `deleted` calls `name`. A marker without a
+    /// column is added to `indexes`, after the written columns.
+    fn locate<T>(
+        name: &str,
+        written: &[Written<T>],
+        indexes: &mut BTreeMap<String, usize>,
+        header: Option<&Vec<String>>,
+    ) -> Self {
+        let column = written.iter().find(|one| one.part == Part::Mark);
+        let field = column.map_or(name, |one| &one.field).to_owned();
+        let column_index = *indexes.entry(field.clone()).or_insert(written.len());
+        let csv_index = header.and_then(|all| all.iter().position(|one| *one == field));
+        Self {
+            index: csv_index.unwrap_or(column_index),
+            field,
+        }
+    }
+}
+
+/// Maps the name of each written field to its column's index. Fails if a field fills two columns.
+fn index_by_field<T>(written: &[Written<T>]) -> Result<BTreeMap<String, usize>, Error> {
+    let mut indexes = BTreeMap::new();
+    for (column_index, Written { field, .. }) in written.iter().enumerate() {
+        if indexes.insert(field.clone(), column_index).is_some() {
+            return Err(refused(format!(
+                "the field {field:?} would fill two columns; put one of them in `omit`"
+            )));
+        }
+    }
+    Ok(indexes)
+}
+
+/// Returns advice that says why a column is not written, and how to write it.
 fn why_unwritten<K>(Column { name, fill, .. }: &Column<K>, config: &Keys) -> String {
     match fill {
         Fill::Generated => "its column is generated".into(),

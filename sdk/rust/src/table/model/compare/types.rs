@@ -105,14 +105,21 @@ impl SchemaComparer<'_> {
             && *kind != Type::Json
             && options.follows()
         {
-            let change = nullable(column);
-            if options.keys.widen && self.target.widens(&change) {
-                self.widen.push(change);
-            } else {
-                rule.drop_not_null_sql = Some(self.target.alter(self.table, &change));
-            }
+            rule.drop_not_null_sql = self.plan_nullable(column);
         }
         rule.if_needed()
+    }
+
+    /// Plans to drop a column's `NOT NULL` if the sink may do that itself. Otherwise returns the
+    /// statement that the user must run when a null arrives.
+    fn plan_nullable(&mut self, column: &Column) -> Option<String> {
+        let change = nullable(column);
+        if self.options.keys.widen && self.target.widens(&change) {
+            self.widen.push(change);
+            None
+        } else {
+            Some(self.target.alter(self.table, &change))
+        }
     }
 
     /// Chooses how to rewrite a field's values for a column with the domain `actual`. `wanted` is
