@@ -3,7 +3,7 @@
 //!
 //! In reading order: a [`Table`] is the checked keys, with the [`kind`] of each column. [`cells`]
 //! converts a record into a *row*, which waits in its file's buffer. So a file with few records
-//! needs little memory, however many columns it has. [`file`] turns a buffer into a row group:
+//! needs little memory, however many columns it has. [`mod@file`] turns a buffer into a row group:
 //! [`blocks`] sorts it by column, and [`chunk`] encodes each, often with a [`dictionary`].
 //! [`statistics`] bounds their values. [`nested`] takes lists, maps and structs apart, and
 //! [`follow`] changes the table with the records' schema.

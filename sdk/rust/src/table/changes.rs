@@ -69,7 +69,7 @@ pub enum Part {
     Version,
     /// The column holds the marker of a soft delete.
     Mark,
-    /// Any other column. A delete has no value for it.
+    /// The column holds a plain value, which a delete does not provide.
     Value,
 }
 

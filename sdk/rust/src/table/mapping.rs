@@ -58,7 +58,7 @@ pub struct Mapping<T> {
     allows_older: bool,
     /// Finds a written column for a field with a similar name, or with its name before a rename.
     matcher: Matcher,
-    /// The names in the setup's CSV header.
+    /// The column names of the CSV header that the mapping was built for. Empty for JSON.
     pub(super) first_header: Vec<String>,
 }
 

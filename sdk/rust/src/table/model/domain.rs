@@ -29,7 +29,7 @@ pub enum Domain {
 pub enum Scalar {
     /// A type that the model does not know. The sink or its server validates the values.
     Other,
-    /// True or false.
+    /// A boolean.
     Boolean,
     /// A signed integer with this number of bits, at most 64.
     Signed(u32),

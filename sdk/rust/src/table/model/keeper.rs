@@ -137,7 +137,8 @@ impl Keeper {
         }
         self.check_not_gone(schemas)?;
         if self.has_types && schemas.is_empty() && self.options.follows() {
-            // A CSV header may have more columns than the table.
+            // No schema is known yet. The table may still be created, or get more columns from a
+            // CSV header.
             return Ok(!is_coming && (!exists || self.options.header.is_none()));
         }
         let due = self.plan(schemas)?;
