@@ -8,7 +8,7 @@ use weir_sdk::Error;
 use weir_sdk::error::{Cause, refused};
 
 use crate::lake::Lake;
-use crate::marks::{Birth, MAX_MARKS};
+use crate::marks::{BaseSnapshot, MAX_MARKS};
 use crate::table::Table;
 
 /// A cache before the catalog may show an older state for a moment.
@@ -18,10 +18,10 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The labels whose commit the catalog has confirmed to this instance, each with the table just
 /// before.
 #[derive(Default)]
-pub(crate) struct Confirmed(Vec<(String, Birth)>);
+pub(crate) struct Confirmed(Vec<(String, BaseSnapshot)>);
 
 impl Confirmed {
-    pub(crate) fn add(&mut self, label: &str, before: Birth) {
+    pub(crate) fn add(&mut self, label: &str, before: BaseSnapshot) {
         self.0.push((label.to_owned(), before));
         self.0.drain(..self.0.len().saturating_sub(MAX_MARKS));
     }

@@ -7,7 +7,7 @@ use weir_sdk::schema::{Clock, Type};
 use crate::avro::{self, Datum, Problem, field, optional, record};
 use crate::handle::Range;
 use crate::list::New;
-use crate::partition::{Part, Partitioning};
+use crate::partition::{PartitionField, Partitioning};
 use crate::table::Table;
 use crate::transform::{Scalar, big_endian, fewest_bytes, least};
 
@@ -207,7 +207,7 @@ fn scalar(kind: &Type, datum: &Datum) -> Option<Scalar> {
 }
 
 /// It also has the fields that only other writers fill, so that a merge can keep them.
-fn schema(version: u8, parts: &[Part]) -> Value {
+fn schema(version: u8, parts: &[PartitionField]) -> Value {
     let by_column = |[id, key, value]: [i32; 3], name, kind: &str| {
         let pair = record(
             &format!("k{key}_v{value}"),
@@ -265,12 +265,12 @@ fn schema(version: u8, parts: &[Part]) -> Value {
 }
 
 fn partition_field(
-    Part {
+    PartitionField {
         field,
         result,
         length,
         ..
-    }: &Part,
+    }: &PartitionField,
 ) -> Value {
     let name = format!("fixed_{}", field.field_id);
     let kind = match result {

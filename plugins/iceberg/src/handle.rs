@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
 use weir_sdk::error::refused;
 
-use crate::marks::Birth;
+use crate::marks::BaseSnapshot;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Handle {
     pub(crate) label: String,
-    pub(crate) birth: Birth,
+    pub(crate) birth: BaseSnapshot,
     pub(crate) manifest: String,
     pub(crate) length: u64,
     pub(crate) spec: i64,

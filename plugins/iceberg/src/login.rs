@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use weir_http_sender::oauth;
-use weir_oauth::{Client, Place};
+use weir_oauth::{Client, CredentialsLocation};
 use weir_s3::{Credentials, Request, Signer, Transport as _};
 use weir_s3_link::{Link, Platform, from_s3};
 use weir_sdk::Error;
@@ -99,7 +99,7 @@ impl Login {
                         id,
                         secret,
                         fields,
-                        first_in: Place::Body,
+                        first_in: CredentialsLocation::Body,
                     },
                 )?
                 .into();

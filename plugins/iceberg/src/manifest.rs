@@ -12,7 +12,7 @@ use crate::avro::{Datum, Problem, Reader};
 use crate::entries::{self, ADDED, Entries, id};
 use crate::handle::Handle;
 use crate::list::New;
-use crate::marks::Birth;
+use crate::marks::BaseSnapshot;
 use crate::options::{Metrics, Options};
 use crate::partition::{self, Partitioning};
 use crate::schema;
@@ -34,8 +34,9 @@ pub(crate) fn uuid(text: &str) -> String {
         .join("-")
 }
 
-/// The birth, and the location of each file.
-pub(crate) fn read(file: &[u8]) -> Result<(Birth, Vec<String>), Problem> {
+/// Parses a manifest. Returns the base snapshot from its header, and the location of each data
+/// file.
+pub(crate) fn read(file: &[u8]) -> Result<(BaseSnapshot, Vec<String>), Problem> {
     let reader = Reader::open(file)?;
     let birth = reader
         .header
@@ -156,7 +157,7 @@ impl Manifest {
         self,
         table: &Table,
         label: String,
-        birth: Birth,
+        birth: BaseSnapshot,
     ) -> Result<(Vec<u8>, Handle), Problem> {
         let (file, listed) = self.entries.finish(
             table,

@@ -22,34 +22,37 @@ pub(crate) struct Marks {
     pub(crate) id: String,
     /// The sequence number of the newest mark that was dropped.
     floor: i64,
-    marks: VecDeque<Mark>,
+    marks: VecDeque<TransactionMark>,
 }
 
-/// Its JSON is an array, in this order.
+/// Records in the table how one transaction ended. The stored JSON is an array of these fields, in
+/// this order.
 #[derive(Clone, Deserialize)]
-struct Mark {
+struct TransactionMark {
     label_hash: String,
     epoch: u64,
     sequence: i64,
     outcome: Outcome,
 }
 
-impl Serialize for Mark {
+impl Serialize for TransactionMark {
     fn serialize<S: serde::Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
         (&self.label_hash, self.epoch, self.sequence, self.outcome).serialize(out)
     }
 }
 
-/// The table at a transaction's `begin`.
+/// The state of the table when a transaction began. The transaction's handle and manifest store it
+/// as JSON, so the field names must stay.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Birth {
-    /// Its UUID.
+pub(crate) struct BaseSnapshot {
+    /// The table's UUID.
     pub(crate) table: String,
-    /// Its last sequence number.
+    /// The table's last sequence number when the transaction began.
     pub(crate) born: i64,
-    /// The id of its marks.
+    /// The id of the table's [`Marks`] when the transaction began.
     pub(crate) marks: String,
-    /// Tells two transactions with one label apart, and their files.
+    /// Distinguishes two transactions that have the same label, and is part of the names of their
+    /// files.
     pub(crate) nonce: String,
 }
 
@@ -70,13 +73,13 @@ impl Marks {
             .map(|mark| mark.outcome)
     }
 
-    pub(crate) fn reach_back_to(&self, birth: &Birth) -> bool {
+    pub(crate) fn reach_back_to(&self, birth: &BaseSnapshot) -> bool {
         self.id == birth.marks && self.floor <= birth.born
     }
 
     /// Epochs only decide what is dropped. They need not rise.
     pub(crate) fn add(&mut self, label: &str, epoch: u64, sequence: i64, outcome: Outcome) {
-        self.marks.push_back(Mark {
+        self.marks.push_back(TransactionMark {
             label_hash: short(label),
             epoch,
             sequence,

@@ -20,17 +20,19 @@ const MAX_VALUE_BYTES: usize = 4096;
 #[derive(Clone, PartialEq)]
 pub(crate) struct Partitioning {
     pub(crate) spec: Spec,
-    pub(crate) parts: Vec<Part>,
+    pub(crate) parts: Vec<PartitionField>,
     stem: String,
 }
 
+/// One field of a partition spec, with its parsed transform and the types of its source column and
+/// its result.
 #[derive(Clone, PartialEq)]
-pub(crate) struct Part {
+pub(crate) struct PartitionField {
     pub(crate) field: SpecField,
     transform: Transform,
     source: Type,
     pub(crate) result: Type,
-    /// That of a `fixed` source.
+    /// The length in bytes of the source column, if its type is `fixed`.
     pub(crate) length: Option<usize>,
 }
 
@@ -107,7 +109,7 @@ impl Partitioning {
                 Some(Content::Single(kind, length)) => (kind.clone(), *length),
                 _ => (transform == Transform::Void).then_some((Type::Int, None))?,
             };
-            Some(Part {
+            Some(PartitionField {
                 field,
                 transform,
                 result: transform.result(&source)?,
@@ -136,7 +138,7 @@ impl Partitioning {
 
     /// Apart from names and ids.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
-        let term = |part: &Part| (part.field.source_id, part.transform);
+        let term = |part: &PartitionField| (part.field.source_id, part.transform);
         self.parts.iter().map(term).eq(other.parts.iter().map(term))
     }
 }
@@ -162,7 +164,7 @@ impl Partitioner for Partitioning {
     }
 }
 
-impl Part {
+impl PartitionField {
     #[inline(never)]
     fn spell(&self, plain: &[u8], stem: &mut String) -> Result<(), String> {
         let name = &self.field.name;

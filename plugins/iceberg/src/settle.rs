@@ -12,7 +12,7 @@ use crate::confirmed::Confirmed;
 use crate::handle::Handle;
 use crate::lake::Lake;
 use crate::manifest;
-use crate::marks::{Birth, Outcome};
+use crate::marks::{BaseSnapshot, Outcome};
 use crate::merge::Merger;
 use crate::snapshot::{self, Ending};
 use crate::table::Table;
@@ -96,7 +96,7 @@ impl Committer {
                 .clone();
             self.confirmed.add(
                 label,
-                Birth {
+                BaseSnapshot {
                     born: sequence - 1,
                     marks,
                     ..birth.clone()

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use weir_sdk::Error;
 use weir_sdk::error::{refused, unavailable};
 
-use crate::marks::{Birth, Marks, Outcome};
+use crate::marks::{BaseSnapshot, Marks, Outcome};
 use crate::options::Options;
 use crate::store::Vended;
 
@@ -238,7 +238,7 @@ impl Table {
     }
 
     /// The proof: whether the table would still show the outcome of a transaction, if it had one.
-    pub(crate) fn remembers_since(&self, birth: &Birth) -> bool {
+    pub(crate) fn remembers_since(&self, birth: &BaseSnapshot) -> bool {
         let has_marks = self
             .marks
             .as_ref()

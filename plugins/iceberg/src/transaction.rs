@@ -16,7 +16,7 @@ use crate::avro::Problem;
 use crate::config::Config;
 use crate::lake::Lake;
 use crate::manifest::{self, Manifest};
-use crate::marks::Birth;
+use crate::marks::BaseSnapshot;
 use crate::partition::Partitioning;
 use crate::table::Table;
 use crate::uploads::Uploads;
@@ -32,7 +32,7 @@ const FILES_AT_ONCE: usize = 500;
 
 pub(crate) struct Open {
     label: String,
-    birth: Birth,
+    birth: BaseSnapshot,
     table: Table,
     /// The types by which the writer reads bytes and JSON.
     types: Rc<Schema>,
@@ -79,7 +79,7 @@ impl Open {
                 lake.catalog
             )));
         }
-        let birth = Birth {
+        let birth = BaseSnapshot {
             table: table.uuid.clone(),
             born: table.sequence,
             marks,

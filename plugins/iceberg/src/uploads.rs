@@ -18,7 +18,7 @@ pub(crate) struct Uploads {
     /// Each name begins with it.
     prefix: String,
     /// The id and the parts of each unfinished upload, by the index of its file.
-    open: BTreeMap<usize, (String, Vec<weir_s3::Part>)>,
+    open: BTreeMap<usize, (String, Vec<weir_s3::UploadedPart>)>,
 }
 
 impl Uploads {
@@ -95,7 +95,7 @@ impl Uploads {
                 .get_mut(&part.file)
                 .zip(tag)
                 .ok_or_else(|| gone(location))?;
-            sent.push(weir_s3::Part {
+            sent.push(weir_s3::UploadedPart {
                 number: part.number,
                 size: part.bytes.len() as u64,
                 etag,

@@ -2,15 +2,15 @@
 //!
 //! No record can be rejected after the decision. So a staging table is a copy of the target's
 //! definition, and refuses every row that the target would refuse. `table::hazards` finds the
-//! exceptions. `sift` finds the rows that a constraint refuses, and `refused` keeps them. `layout`
-//! and `moves` have the SQL, and `pool` lends the tables.
+//! exceptions. `bisect` finds the rows that a constraint refuses, and `refused` keeps them.
+//! `layout` and `moves` have the SQL, and `pool` lends the tables.
 
+mod bisect;
 mod fit;
 mod layout;
 mod moves;
 mod pool;
 pub(crate) mod refused;
-mod sift;
 
 use serde::{Deserialize, Serialize};
 use weir_sdk::error::{refused, unavailable};
@@ -26,9 +26,9 @@ use crate::session::Session;
 use crate::sql::list;
 use crate::table::catalogue::{self, Definition};
 use crate::table::{Counter, Table};
+use bisect::Bisector;
 pub(crate) use layout::{Insert, Layout};
 use pool::Pool;
-use sift::Sifter;
 
 /// The names of a transaction's staging tables. They need no quotes.
 #[derive(Clone)]
@@ -329,7 +329,7 @@ fn move_rows(
     let effects = Effects::of(counts.unwrap_or_default().rows.concat());
     if let Some(guard) = &layout.guard {
         let has_marks =
-            Sifter::new(db, layout, names, config.relation(), has_changed).run(guard)?;
+            Bisector::new(db, layout, names, config.relation(), has_changed).run(guard)?;
         return Ok((
             effects,
             if has_marks {

@@ -11,7 +11,7 @@ use weir_sdk::{Error, Role, Setup, schema, warn};
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::rows::CopyText;
-use crate::stage::{sequences, sift};
+use crate::stage::{bisect, sequences};
 use crate::{ddl, labels, locks, table};
 
 /// Two epochs can be in flight.
@@ -115,7 +115,7 @@ fn check_server(db: &mut Connection, config: &Config, setup: &Setup) -> Result<(
 }
 
 fn warn_of_refused_rows(db: &mut Connection, config: &Config) -> Result<(), Error> {
-    let (tables, target) = (sift::tables(db, config)?.join(", "), config.relation());
+    let (tables, target) = (bisect::tables(db, config)?.join(", "), config.relation());
     if !tables.is_empty() {
         warn!(
             "rows that {target} refused after their decision are in {tables}; correct and insert \

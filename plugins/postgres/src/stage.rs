@@ -2,13 +2,13 @@
 //!
 //! No record can be rejected after the decision. So a staging table refuses every row that the
 //! target would refuse, and `precommit` looks for what else could stop the commit. If the target
-//! refuses rows all the same, `sift` sets them aside.
+//! refuses rows all the same, `bisect` sets them aside.
 
+pub(crate) mod bisect;
 mod changes;
 mod fit;
 mod rows;
 pub(crate) mod sequences;
-pub(crate) mod sift;
 
 use std::time::{Duration, Instant};
 
@@ -227,7 +227,7 @@ pub(crate) fn move_and_commit(
         let effects = takes_changes
             .then(|| changes::Changes::new(db, config, handle, &fit)?.effects(db, &stage))
             .transpose()?;
-        let refusals = sift::move_fitting(db, config, handle, &fit, deadline)?;
+        let refusals = bisect::move_fitting(db, config, handle, &fit, deadline)?;
         let reply = db.run(&format!("drop table {stage}; commit"))?;
         effects
             .into_iter()

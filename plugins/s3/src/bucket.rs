@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use weir_s3::{Bytes, Call, Condition, Object, Part, Stored, Transport as _, Upload};
+use weir_s3::{Bytes, Call, Condition, Object, Stored, Transport as _, Upload, UploadedPart};
 use weir_s3_link::{Link, Platform, Requests};
 use weir_sdk::error::broken;
 use weir_sdk::{Error, warn};
@@ -42,7 +42,7 @@ impl<P: Platform> Parts<P> {
         Self(Requests::default())
     }
 
-    pub(crate) fn add(&mut self, file: &File, part: weir_s3_link::Part) {
+    pub(crate) fn add(&mut self, file: &File, part: weir_s3_link::PendingPart) {
         self.0.add(
             part.file,
             Call::upload_part(upload(file), part.number, part.bytes),
@@ -155,7 +155,7 @@ impl<P: Platform> Bucket<P> {
     }
 
     /// An upload that is gone has no parts.
-    pub(crate) fn list_parts(&self, files: &[File]) -> Result<Vec<Vec<Part>>, Error> {
+    pub(crate) fn list_parts(&self, files: &[File]) -> Result<Vec<Vec<UploadedPart>>, Error> {
         let first_pages = self.all(
             files
                 .iter()
@@ -173,8 +173,8 @@ impl<P: Platform> Bucket<P> {
     fn with_later_pages(
         &self,
         file: &File,
-        (mut parts, mut has_more): (Vec<Part>, bool),
-    ) -> Result<Vec<Part>, Error> {
+        (mut parts, mut has_more): (Vec<UploadedPart>, bool),
+    ) -> Result<Vec<UploadedPart>, Error> {
         while has_more {
             let last = parts.last().map(|part| part.number);
             let (page, goes_on) = self.one(Call::list_parts_after(upload(file), last))?;
@@ -189,7 +189,10 @@ impl<P: Platform> Bucket<P> {
         Ok(parts)
     }
 
-    pub(crate) fn complete(&self, files: &[(File, Vec<Part>)]) -> Result<Vec<Completion>, Error> {
+    pub(crate) fn complete(
+        &self,
+        files: &[(File, Vec<UploadedPart>)],
+    ) -> Result<Vec<Completion>, Error> {
         self.all(
             files
                 .iter()

@@ -3,7 +3,7 @@
 //! The note changes before the uploads do. No file appears before it says `committing`, and no
 //! upload is aborted before it says `aborted`.
 
-use weir_s3::Part;
+use weir_s3::UploadedPart;
 use weir_s3_link::Platform;
 use weir_sdk::error::{conflict, refused};
 use weir_sdk::{Error, Verdict, warn};
@@ -25,7 +25,7 @@ pub(crate) struct Settling<'a, P: Platform> {
 }
 
 /// The parts of a file's upload, if they are all there.
-type Whole = Option<Vec<Part>>;
+type Whole = Option<Vec<UploadedPart>>;
 
 impl<P: Platform> Settling<'_, P> {
     pub(crate) fn commit(self, id: &str) -> Result<Verdict, Error> {
@@ -209,7 +209,7 @@ impl<P: Platform> Settling<'_, P> {
 
 /// SeaweedFS lists a dead upload as one without parts, so success alone says nothing. A store that
 /// compresses may list other sizes, but it has checked each part against its `Content-MD5`.
-fn is_whole(file: &File, parts: &[Part]) -> bool {
+fn is_whole(file: &File, parts: &[UploadedPart]) -> bool {
     let is_consecutive = parts
         .iter()
         .zip(1..)

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use crate::time::Order;
 use crate::{Mark, Value, csv, json};
-use habits::Clues;
+use habits::FieldStats;
 pub use habits::Habits;
 use seen::Seen;
 
@@ -59,7 +59,7 @@ pub struct Guess {
 struct Field {
     name: String,
     seen: Seen,
-    clues: Clues,
+    stats: FieldStats,
 }
 
 impl Guess {
@@ -96,7 +96,7 @@ impl Guess {
                 .zip(csv::fields(record).map_while(Result::ok))
             {
                 if let Some(cell) = cell.as_deref().map(String::from_utf8_lossy) {
-                    field.clues.add_cell(&cell);
+                    field.stats.add_cell(&cell);
                     field.seen.add_cell(&cell, self.reading);
                 }
             }
@@ -117,7 +117,7 @@ impl Guess {
             }
             if let Some((field, value)) = self.fields.get_mut(place).zip(json::value(written)) {
                 if let Value::Text(text) = &value {
-                    field.clues.add_text(text);
+                    field.stats.add_text(text);
                 }
                 field.seen.add_value(&value, self.reading);
             }
@@ -148,7 +148,7 @@ impl Guess {
     /// The keys that would give more fields a type. Guess again with them.
     pub fn habits(&self) -> Habits {
         Habits::of(
-            &Vec::from_iter(self.fields.iter().map(|field| &field.clues)),
+            &Vec::from_iter(self.fields.iter().map(|field| &field.stats)),
             self.reading,
         )
     }
@@ -158,21 +158,21 @@ impl Guess {
         let has_commas = self
             .fields
             .iter()
-            .any(|field| field.clues.proves_decimal_commas(self.reading));
+            .any(|field| field.stats.proves_decimal_commas(self.reading));
         let has_points = self
             .fields
             .iter()
-            .any(|field| field.clues.has_decimal_points());
+            .any(|field| field.stats.has_decimal_points());
         let doubts_points = self.reading.decimal_mark.is_none()
             && (has_commas || self.reading.has_semicolons && !has_points);
-        let column = |Field { name, seen, clues }: Field| {
-            let is_doubted = doubts_points && clues.has_doubtful_points();
+        let column = |Field { name, seen, stats }: Field| {
+            let is_doubted = doubts_points && stats.has_doubtful_points();
             let kind = if is_doubted {
                 "string".to_owned()
             } else {
                 seen.kind(self.reading)
             };
-            let doubt = clues.doubt(self.reading).filter(|_| kind == "string");
+            let doubt = stats.doubt(self.reading).filter(|_| kind == "string");
             Column {
                 name,
                 kind,

@@ -40,16 +40,17 @@ pub struct Client {
     pub secret: String,
     /// Further fields of the form, such as `scope`.
     pub fields: Vec<(String, String)>,
-    /// Where the first request has the name and the secret.
-    pub first_in: Place,
+    /// Where the first token request carries the client's id and secret.
+    pub first_in: CredentialsLocation,
 }
 
-/// An issuer takes the credentials in one of these places, and some refuse both at once.
+/// Where a token request carries the client's credentials. Some issuers refuse a request that has
+/// them in both locations.
 #[derive(Clone, Copy, Debug)]
-pub enum Place {
-    /// As Basic authentication.
+pub enum CredentialsLocation {
+    /// In the `Authorization` header, as Basic authentication.
     Header,
-    /// As fields of the form.
+    /// In the request's body, as form fields.
     Body,
 }
 
@@ -96,8 +97,8 @@ impl Client {
             return Ok(first);
         }
         let second = post(self.request(match self.first_in {
-            Place::Header => Place::Body,
-            Place::Body => Place::Header,
+            CredentialsLocation::Header => CredentialsLocation::Body,
+            CredentialsLocation::Body => CredentialsLocation::Header,
         }))?;
         // A refusal of the other place must not hide the first reason, such as a wrong scope.
         Ok(
@@ -114,7 +115,7 @@ impl Client {
         [self.secret.clone(), encode(&self.secret), self.basic()]
     }
 
-    fn request(&self, place: Place) -> Request {
+    fn request(&self, place: CredentialsLocation) -> Request {
         let mut headers = vec![
             ("Accept".to_owned(), "application/json".to_owned()),
             (
@@ -127,11 +128,11 @@ impl Client {
             body += &format!("&{}={}", encode(name), encode(value));
         }
         match place {
-            Place::Header => headers.push((
+            CredentialsLocation::Header => headers.push((
                 "Authorization".to_owned(),
                 format!("Basic {}", self.basic()),
             )),
-            Place::Body => {
+            CredentialsLocation::Body => {
                 body += &format!(
                     "&client_id={}&client_secret={}",
                     encode(&self.id),

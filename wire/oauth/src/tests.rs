@@ -7,7 +7,11 @@ const NO_CLIENT: (u16, &str) = (400, r#"{"error": "invalid_client"}"#);
 const NO_SCOPE: (u16, &str) = (400, r#"{"error": "invalid_scope"}"#);
 
 /// Asks an issuer that has one answer for each place. Also returns the number of requests.
-fn ask(first_in: Place, to_header: (u16, &str), to_body: (u16, &str)) -> (Answer, usize) {
+fn ask(
+    first_in: CredentialsLocation,
+    to_header: (u16, &str),
+    to_body: (u16, &str),
+) -> (Answer, usize) {
     let client = Client {
         id: "we".into(),
         secret: "a b&+%~*".into(),
@@ -48,10 +52,10 @@ fn ask(first_in: Place, to_header: (u16, &str), to_body: (u16, &str)) -> (Answer
 #[test]
 fn an_issuer_may_take_the_credentials_in_only_one_place() {
     for (first_in, to_header, to_body, expected) in [
-        (Place::Header, TOKEN, NO_CLIENT, 1),
-        (Place::Header, NO_CLIENT, TOKEN, 2),
-        (Place::Body, NO_CLIENT, TOKEN, 1),
-        (Place::Body, TOKEN, (401, ""), 2),
+        (CredentialsLocation::Header, TOKEN, NO_CLIENT, 1),
+        (CredentialsLocation::Header, NO_CLIENT, TOKEN, 2),
+        (CredentialsLocation::Body, NO_CLIENT, TOKEN, 1),
+        (CredentialsLocation::Body, TOKEN, (401, ""), 2),
     ] {
         let (answer, requests) = ask(first_in, to_header, to_body);
         let token = answer.token().unwrap();
@@ -64,7 +68,7 @@ fn an_issuer_may_take_the_credentials_in_only_one_place() {
 
 #[test]
 fn the_wrong_place_does_not_hide_a_wrong_scope() {
-    for first_in in [Place::Header, Place::Body] {
+    for first_in in [CredentialsLocation::Header, CredentialsLocation::Body] {
         assert_eq!(
             ask(first_in, NO_SCOPE, NO_CLIENT).0.code(),
             Some("invalid_scope")
@@ -80,7 +84,7 @@ fn an_outage_or_a_redirect_gets_no_second_request() {
         (302, NoToken::WrongUrl),
         (403, NoToken::Refused),
     ] {
-        let (answer, requests) = ask(Place::Header, (status, ""), TOKEN);
+        let (answer, requests) = ask(CredentialsLocation::Header, (status, ""), TOKEN);
         assert_eq!((answer.token().err(), requests), (Some(why), 1));
     }
 }

@@ -25,7 +25,7 @@ pub struct Call<T> {
     pub(crate) read: fn(Response, &Bucket) -> Option<T>,
     /// The refusals that are answers, too.
     pub(crate) expect: fn(&Refusal) -> Option<T>,
-    pub(crate) tries: Tries,
+    pub(crate) retry: RetryState,
 }
 
 /// What the client knows about one kind of request.
@@ -40,13 +40,18 @@ pub(crate) struct Operation {
     pub(crate) creates: bool,
 }
 
+/// What the client remembers between the attempts of one request.
 #[derive(Default)]
-pub(crate) struct Tries {
+pub(crate) struct RetryState {
+    /// The number of attempts that have failed.
     pub(crate) failed: u32,
+    /// The time of the first attempt.
     pub(crate) first: Option<SystemTime>,
-    /// The serial number of the keys that signed the last try.
+    /// The serial number of the credentials that signed the last attempt.
     pub(crate) keys: u64,
+    /// Whether the credentials were already renewed for this request.
     pub(crate) has_renewed: bool,
+    /// Whether the caller handles retries itself.
     pub(crate) is_single: bool,
 }
 
@@ -78,7 +83,7 @@ impl<T> Call<T> {
         name: Option<&str>,
         read: fn(Response, &Bucket) -> Option<T>,
     ) -> Self {
-        let (name, tries) = (name.map(str::to_owned), Tries::default());
+        let (name, retry) = (name.map(str::to_owned), RetryState::default());
         Self {
             operation,
             name,
@@ -87,7 +92,7 @@ impl<T> Call<T> {
             body: Bytes::new(),
             read,
             expect: |_| None,
-            tries,
+            retry,
         }
     }
 
@@ -98,7 +103,7 @@ impl<T> Call<T> {
 
     /// Leaves retries to the caller. Refused keys are still renewed.
     pub fn once(mut self) -> Self {
-        self.tries.is_single = true;
+        self.retry.is_single = true;
         self
     }
 

@@ -124,7 +124,7 @@ impl Client {
     ) -> Result<Request, Error> {
         let mut request = self.unsigned(transport, call)?;
         let (keys, serial) = self.keyring.keys(&self.bucket.source, transport)?;
-        call.tries.keys = serial;
+        call.retry.keys = serial;
         let now = UNIX_EPOCH
             + Duration::from_secs(
                 (seconds(transport.now()) + self.skew.load(Ordering::Relaxed)).unsigned_abs(),
@@ -139,7 +139,7 @@ impl Client {
         transport: &impl Transport,
         call: &mut Call<T>,
     ) -> Result<Request, Error> {
-        call.tries.first.get_or_insert_with(|| transport.now());
+        call.retry.first.get_or_insert_with(|| transport.now());
         call.request(&self.bucket)
     }
 
@@ -159,7 +159,7 @@ impl Client {
             Ok(answer) => return Verdict::Done(answer),
             Err(error) => error,
         };
-        let (tries, now) = (&mut call.tries, transport.now());
+        let (retry, now) = (&mut call.retry, transport.now());
         if let Some(date) = date.filter(|_| error.code == "RequestTimeTooSkewed") {
             self.skew
                 .store(seconds(date) - seconds(now), Ordering::Relaxed);
@@ -167,26 +167,26 @@ impl Client {
         // Stores have many codes for keys that have ended.
         if matches!(status, 400 | 401 | 403)
             && self.bucket.source.is_renewable()
-            && !tries.has_renewed
+            && !retry.has_renewed
         {
-            tries.has_renewed = true;
-            self.keyring.doubt(tries.keys);
+            retry.has_renewed = true;
+            self.keyring.doubt(retry.keys);
             return Verdict::Retry(Duration::ZERO);
         }
-        tries.failed += 1;
-        let pause = jittered(FIRST_PAUSE * (1 << (tries.failed - 1).min(MAX_TRIES)), now);
+        retry.failed += 1;
+        let pause = jittered(FIRST_PAUSE * (1 << (retry.failed - 1).min(MAX_TRIES)), now);
         let pause = if status == 429 {
             pause + PAUSE_AFTER_429
         } else {
             pause
         };
-        let spent = tries
+        let spent = retry
             .first
             .and_then(|first| now.duration_since(first).ok())
             .unwrap_or_default();
         if error.kind == ErrorKind::Unavailable
-            && !tries.is_single
-            && tries.failed < MAX_TRIES
+            && !retry.is_single
+            && retry.failed < MAX_TRIES
             && spent + pause <= PATIENCE
         {
             return Verdict::Retry(pause);

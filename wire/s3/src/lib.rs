@@ -38,4 +38,4 @@ pub use http::{Method, Request, Response, Server, Transport, encode};
 pub use objects::{Condition, Object, Page, Stored};
 pub use reading::{Listed, Listing, Piece};
 pub use signer::Signer;
-pub use uploads::{Part, Upload};
+pub use uploads::{Upload, UploadedPart};

@@ -46,14 +46,14 @@ pub struct Upload<'a> {
     pub id: &'a str,
 }
 
-/// A part that the store holds.
+/// A part of a multipart upload that the store has received.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
-    /// From 1.
+pub struct UploadedPart {
+    /// The part's number in its upload, counted from 1.
     pub number: u32,
-    /// In bytes.
+    /// The part's size in bytes.
     pub size: u64,
-    /// Opaque, with any quotes.
+    /// The part's ETag, exactly as the store sent it, including any quotes.
     pub etag: String,
 }
 
@@ -86,7 +86,7 @@ impl Call<Option<String>> {
     }
 }
 
-impl Call<Option<Vec<Part>>> {
+impl Call<Option<Vec<UploadedPart>>> {
     /// The parts of an upload, by number. `None` if it is gone; SeaweedFS gives an empty list
     /// instead. It fails if they do not fit one page, which has 1,000.
     pub fn list_parts(upload: Upload<'_>) -> Self {
@@ -99,7 +99,7 @@ impl Call<Option<Vec<Part>>> {
     }
 }
 
-impl Call<(Vec<Part>, bool)> {
+impl Call<(Vec<UploadedPart>, bool)> {
     /// A page of the parts behind this number, and whether more follow. It is empty if the upload
     /// is gone.
     pub fn list_parts_after(upload: Upload<'_>, number: Option<u32>) -> Self {
@@ -115,8 +115,8 @@ impl Call<(Vec<Part>, bool)> {
 impl Call<bool> {
     /// Makes an object of these parts. `false` if the upload is gone, perhaps because it is
     /// complete.
-    pub fn complete_upload(upload: Upload<'_>, parts: &[Part]) -> Self {
-        let part = |part: &Part| {
+    pub fn complete_upload(upload: Upload<'_>, parts: &[UploadedPart]) -> Self {
+        let part = |part: &UploadedPart| {
             format!(
                 "<Part><PartNumber>{}</PartNumber><ETag>{}</ETag></Part>",
                 part.number,
@@ -148,20 +148,20 @@ impl Call<()> {
     }
 }
 
-fn parts(body: &[u8]) -> Option<(Vec<Part>, bool)> {
+fn parts(body: &[u8]) -> Option<(Vec<UploadedPart>, bool)> {
     xml::read(body, "ListPartsResult", |root| {
         let part = |node| {
             let (number, size) = (
                 xml::text(node, "PartNumber")?.parse().ok()?,
                 xml::text(node, "Size")?.parse().ok()?,
             );
-            Some(Part {
+            Some(UploadedPart {
                 number,
                 size,
                 etag: xml::text(node, "ETag")?.to_owned(),
             })
         };
-        let mut parts: Vec<Part> = xml::children(root, "Part")
+        let mut parts: Vec<UploadedPart> = xml::children(root, "Part")
             .map(part)
             .collect::<Option<_>>()?;
         parts.sort_by_key(|part| part.number);

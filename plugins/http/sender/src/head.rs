@@ -56,9 +56,11 @@ pub(crate) struct RawKey {
     quoted: Option<bool>,
 }
 
-enum Place {
-    /// In lower case.
+/// Where a request carries its idempotency key.
+enum KeyLocation {
+    /// In the header with this name, which is in lower case.
     Header(String),
+    /// In the query parameter with this name.
     Query(String),
 }
 
@@ -66,7 +68,7 @@ pub(crate) struct Head {
     pub(crate) method: &'static str,
     /// The names are in lower case.
     pub(crate) fixed: BTreeMap<String, String>,
-    place: Place,
+    key_location: KeyLocation,
     quoted: bool,
 }
 
@@ -103,10 +105,10 @@ impl Head {
                 .entry(name.to_owned())
                 .or_insert_with(|| value.to_owned());
         }
-        let place = Place::new(key.unwrap_or(&RawKey::default()), url, &fixed)?;
+        let key_location = KeyLocation::new(key.unwrap_or(&RawKey::default()), url, &fixed)?;
         let quoted = key
             .and_then(|key| key.quoted)
-            .unwrap_or(matches!(&place, Place::Header(name) if name == KEY_HEADER));
+            .unwrap_or(matches!(&key_location, KeyLocation::Header(name) if name == KEY_HEADER));
         let method = match method {
             Method::Post => "POST",
             Method::Put => "PUT",
@@ -115,13 +117,13 @@ impl Head {
         Ok(Self {
             method,
             fixed,
-            place,
+            key_location,
             quoted,
         })
     }
 
     pub(crate) fn headers(&self, key: &str) -> Vec<(String, String)> {
-        let keyed = if let Place::Header(name) = &self.place {
+        let keyed = if let KeyLocation::Header(name) = &self.key_location {
             Some((name.clone(), self.written(key)))
         } else {
             None
@@ -145,7 +147,7 @@ impl Head {
 
     /// The name of the query parameter that carries the key.
     pub(crate) fn key_parameter(&self) -> Option<&str> {
-        if let Place::Query(name) = &self.place {
+        if let KeyLocation::Query(name) = &self.key_location {
             Some(name)
         } else {
             None
@@ -161,7 +163,7 @@ impl Head {
     }
 }
 
-impl Place {
+impl KeyLocation {
     fn new(key: &RawKey, url: &Url, headers: &BTreeMap<String, String>) -> Result<Self, Error> {
         // With one key for all requests, the target would drop all but the first.
         let taken = |place: &str, name: &str| {

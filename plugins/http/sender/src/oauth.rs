@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use weir_oauth::{Answer, Client, NoToken, Place, Request};
+use weir_oauth::{Answer, Client, CredentialsLocation, NoToken, Request};
 use weir_sdk::error::refused;
 use weir_sdk::http::{Body, Call, Limits};
 use weir_sdk::{Error, ErrorKind};
@@ -56,9 +56,9 @@ impl RawLogin {
             secret: self.client_secret.clone(),
             fields: self.fields.clone().into_iter().collect(),
             first_in: if self.in_body {
-                Place::Body
+                CredentialsLocation::Body
             } else {
-                Place::Header
+                CredentialsLocation::Header
             },
         };
         Login::new("oauth", &self.token_url, client)

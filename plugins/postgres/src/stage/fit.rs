@@ -29,7 +29,8 @@ pub(super) struct Fit {
     pub(super) added: Vec<(String, String)>,
     /// Whether the staging table has [`MISSING`].
     pub(super) lists_missing: bool,
-    /// Whether it has [`REASON`], because an earlier attempt has begun to sift its rows.
+    /// Whether the staging table has [`REASON`], because an earlier attempt has begun to bisect its
+    /// rows.
     pub(super) is_numbered: bool,
     /// Its comment.
     pub(super) note: Option<String>,

@@ -15,8 +15,8 @@ pub struct Files {
     pub writer: Writer,
     /// In the order of their first bytes.
     pub all: Vec<File>,
-    /// The sink takes and sends them.
-    pub ready: Vec<Part>,
+    /// The parts that are ready. The sink removes them from here, and uploads them.
+    pub ready: Vec<PendingPart>,
     /// The index of each stem's open file, once that has bytes.
     current: BTreeMap<String, usize>,
     /// The memory of all tails.
@@ -36,10 +36,11 @@ pub struct File {
     tail: Vec<u8>,
 }
 
-pub struct Part {
-    /// An index into [`Files::all`].
+/// A part of a multipart upload that is ready to be sent.
+pub struct PendingPart {
+    /// The index of the part's file in [`Files::all`].
     pub file: usize,
-    /// From 1.
+    /// The part's number in its upload, counted from 1.
     pub number: u32,
     pub bytes: weir_s3::Bytes,
 }
@@ -186,9 +187,9 @@ impl File {
         rest
     }
 
-    fn take_tail(&mut self, file: usize) -> Part {
+    fn take_tail(&mut self, file: usize) -> PendingPart {
         self.parts += 1;
-        Part {
+        PendingPart {
             file,
             number: self.parts,
             bytes: std::mem::take(&mut self.tail).into_boxed_slice().into(),

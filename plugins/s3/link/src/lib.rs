@@ -9,7 +9,7 @@ mod limits;
 mod link;
 mod requests;
 
-pub use files::{File, Files, Part};
+pub use files::{File, Files, PendingPart};
 pub use limits::{Limits, PARTS_OF_A_FILE, REQUESTS};
 pub use link::{Link, Platform, from_s3};
 pub use requests::Requests;

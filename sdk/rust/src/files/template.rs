@@ -21,11 +21,11 @@ const NULL_AT_START: &str = "null";
 /// `dt=%Y-%m-%d/country={country}/orders`. No record's values can make the path name a hidden file
 /// or leave the folder.
 #[derive(Debug, Clone)]
-pub struct Template(Vec<Part>);
+pub struct Template(Vec<TemplateToken>);
 
 /// One element of a [`Template`]: a literal character, a date part such as `%Y`, or a field.
 #[derive(Debug, Clone)]
-enum Part {
+enum TemplateToken {
     Text(char),
     Date {
         letter: char,
@@ -70,11 +70,11 @@ impl Template {
                         .split_once('}')
                         .filter(|(name, _)| !name.is_empty() && !name.contains(['{', '/']));
                     let (name, after) = field.ok_or("write a field as {name}")?;
-                    parts.push(Part::Field(name.trim().to_owned()));
+                    parts.push(TemplateToken::Field(name.trim().to_owned()));
                     rest = after.chars();
                 }
                 _ if next.is_ascii_alphanumeric() || "_.-=/".contains(next) => {
-                    parts.push(Part::Text(next))
+                    parts.push(TemplateToken::Text(next))
                 }
                 _ => {
                     return Err(format!(
@@ -95,7 +95,7 @@ impl Template {
     /// Iterates over the names of the record fields in the template, from left to right.
     pub fn fields(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter_map(|part| {
-            if let Part::Field(name) = part {
+            if let TemplateToken::Field(name) = part {
                 Some(name.as_str())
             } else {
                 None
@@ -105,14 +105,16 @@ impl Template {
 
     /// Whether the template has a date part, so that the path depends on a record's time.
     pub fn has_date(&self) -> bool {
-        self.0.iter().any(|part| matches!(part, Part::Date { .. }))
+        self.0
+            .iter()
+            .any(|part| matches!(part, TemplateToken::Date { .. }))
     }
 
     pub(super) fn has_seconds(&self) -> bool {
         self.0.iter().any(|part| {
             matches!(
                 part,
-                Part::Date {
+                TemplateToken::Date {
                     letter: 'S' | 's',
                     ..
                 }
@@ -125,7 +127,7 @@ impl Template {
         let has = |wanted| {
             self.0
                 .iter()
-                .any(|part| matches!(part, Part::Date { letter, .. } if *letter == wanted))
+                .any(|part| matches!(part, TemplateToken::Date { letter, .. } if *letter == wanted))
         };
         if has('M') && (!has('H') || (has('d') && !has('m'))) {
             Some("`%M` in `prefix` is the minute; write `%m` for the month")
@@ -150,7 +152,7 @@ impl Template {
         self.0
             .iter()
             .map(|part| {
-                if let Part::Text(text) = part {
+                if let TemplateToken::Text(text) = part {
                     Some(*text)
                 } else {
                     None
@@ -166,7 +168,7 @@ impl Template {
             .0
             .iter()
             .map(|part| {
-                if let Part::Text(text) = part {
+                if let TemplateToken::Text(text) = part {
                     *text
                 } else {
                     '*'
@@ -191,11 +193,11 @@ impl Template {
         let mut fields = 0..;
         for part in &self.0 {
             match part {
-                Part::Text(text) => stem.push(*text),
-                Part::Date { digits, of, .. } => {
+                TemplateToken::Text(text) => stem.push(*text),
+                TemplateToken::Date { digits, of, .. } => {
                     write!(stem, "{:0digits$}", of(time)).map_err(|error| error.to_string())?
                 }
-                Part::Field(_) => escape(&value(fields.next().unwrap_or_default())?, stem),
+                TemplateToken::Field(_) => escape(&value(fields.next().unwrap_or_default())?, stem),
             }
         }
         let (folders, file) = stem.rsplit_once('/').unwrap_or(("", stem));
@@ -212,7 +214,7 @@ impl Template {
     }
 }
 
-fn date_part(letter: char) -> Option<Part> {
+fn date_part(letter: char) -> Option<TemplateToken> {
     let (digits, of): (_, fn(DateTime<FixedOffset>) -> i64) = match letter {
         'Y' => (4, |time| time.year().into()),
         'y' => (2, |time| (time.year() % 100).into()),
@@ -227,7 +229,7 @@ fn date_part(letter: char) -> Option<Part> {
         's' => (1, |time| time.timestamp()),
         _ => return None,
     };
-    Some(Part::Date { letter, digits, of })
+    Some(TemplateToken::Date { letter, digits, of })
 }
 
 /// Appends a field's value to a path, with percent-encoding. Like Hive, this keeps non-ASCII text,

@@ -27,13 +27,14 @@ pub struct Habits {
     pub date_order: Option<Order>,
 }
 
-/// The readings that take all values of one field, apart from empty ones and the words for null.
-pub(super) struct Clues {
+/// Statistics about the values of one field. Each `is_` flag says whether all values can be parsed
+/// in that way, apart from empty values and the words for null.
+pub(super) struct FieldStats {
     words: BTreeSet<&'static str>,
     has_empty_cell: bool,
     has_values: bool,
     has_point: bool,
-    /// The cells with a comma, less those without.
+    /// The number of cells with a comma, minus the number of cells without one.
     comma_lead: i64,
     is_plain_number: bool,
     is_comma_number: bool,
@@ -42,11 +43,12 @@ pub(super) struct Clues {
     is_month_first: bool,
     is_plain_time: bool,
     is_boolean: bool,
-    /// Whether each has two capital letters, as the codes of countries do. `NA` is Namibia.
+    /// Whether every value is two capital letters, like a country code. `NA` is then Namibia, and
+    /// not null.
     is_code: bool,
 }
 
-impl Default for Clues {
+impl Default for FieldStats {
     fn default() -> Self {
         Self {
             words: BTreeSet::new(),
@@ -66,7 +68,7 @@ impl Default for Clues {
     }
 }
 
-impl Clues {
+impl FieldStats {
     pub(super) fn add_cell(&mut self, cell: &str) {
         if cell.is_empty() {
             self.has_empty_cell = true;
@@ -88,7 +90,7 @@ impl Clues {
         }
     }
 
-    /// A string of JSON is never taken for a number or for null.
+    /// Adds a JSON string, which is never read as a number or as null.
     pub(super) fn add_text(&mut self, text: &str) {
         self.is_plain_number = false;
         self.is_comma_number = false;
@@ -105,27 +107,29 @@ impl Clues {
             && (self.is_plain_time || time(text, Some(Order::MonthFirst)).is_some());
     }
 
-    /// Whether it has a number such as `19,99`.
+    /// Whether the field has a number such as `19,99`.
     fn has_decimal_commas(&self) -> bool {
         self.is_comma_number && !self.is_point_number
     }
 
-    /// A few values such as `2,2` among integers may be lists.
+    /// Whether the field proves that commas are decimal separators. A few values such as `2,2`
+    /// among integers prove nothing, because they may be lists.
     pub(super) fn proves_decimal_commas(&self, reading: Reading) -> bool {
         self.has_decimal_commas() && (reading.has_semicolons || self.comma_lead > 0)
     }
 
-    /// Whether it has a number such as `19.99` or `1,234,567`.
+    /// Whether the field has a number such as `19.99` or `1,234,567`.
     pub(super) fn has_decimal_points(&self) -> bool {
         self.is_point_number && !self.is_comma_number
     }
 
-    /// Whether it has points, and each may stand between thousands.
+    /// Whether the field's values have points that could all be thousands separators.
     pub(super) fn has_doubtful_points(&self) -> bool {
         self.has_point && self.is_comma_number && self.is_point_number
     }
 
-    /// For a field that stays text: the key that would give it a type.
+    /// For a field that stays text, returns advice on the configuration key that would give it a
+    /// type.
     pub(super) fn doubt(&self, reading: Reading) -> Option<&'static str> {
         let has_marks = !self.is_plain_number && (self.is_comma_number || self.is_point_number)
             || self.has_doubtful_points();
@@ -152,7 +156,8 @@ impl Clues {
         }
     }
 
-    /// Whether a word among its values can only mean null.
+    /// Whether the field's values are numbers, times or booleans, so that a word among them can
+    /// only mean null.
     fn is_typed(&self) -> bool {
         self.has_values
             && (self.is_comma_number
@@ -164,11 +169,11 @@ impl Clues {
 }
 
 impl Habits {
-    pub(super) fn of(fields: &[&Clues], reading: Reading) -> Self {
-        let any = |test: fn(&Clues) -> bool| fields.iter().any(|field| test(field));
+    pub(super) fn of(fields: &[&FieldStats], reading: Reading) -> Self {
+        let any = |test: fn(&FieldStats) -> bool| fields.iter().any(|field| test(field));
         let decimal_mark = match (
-            any(Clues::has_decimal_commas),
-            any(Clues::has_decimal_points),
+            any(FieldStats::has_decimal_commas),
+            any(FieldStats::has_decimal_points),
         ) {
             (true, false)
                 if fields
@@ -198,7 +203,7 @@ impl Habits {
 }
 
 /// The word that keeps the most fields from their types.
-fn null_word(fields: &[&Clues]) -> Option<&'static str> {
+fn null_word(fields: &[&FieldStats]) -> Option<&'static str> {
     let count = |word: &str| {
         fields
             .iter()

@@ -68,7 +68,7 @@ impl Login {
             id: id.to_owned(),
             secret: secret.to_owned(),
             fields,
-            first_in: weir_oauth::Place::Header,
+            first_in: weir_oauth::CredentialsLocation::Header,
         };
         match (
             Issuer::at(url)?.token(network, &client, limit),

@@ -13,10 +13,10 @@ use super::table::{Column, Table};
 pub(super) const BLOCK_ROWS: usize = 1024;
 
 /// The cells of one column in one block.
-pub(super) struct Part<T> {
-    /// In the plain encoding, without the nulls.
+pub(super) struct ColumnCells<T> {
+    /// The values that are not null, in Parquet's plain encoding.
     pub(super) values: T,
-    /// Empty outside of nested columns.
+    /// Parquet's repetition levels, which are empty unless the column is nested.
     pub(super) repetitions: T,
     pub(super) definitions: T,
 }
@@ -24,8 +24,8 @@ pub(super) struct Part<T> {
 /// A sorted buffer.
 pub(super) struct Blocks {
     bytes: Vec<u8>,
-    /// For each block, those of each column.
-    parts: Vec<Part<Range<usize>>>,
+    /// The ranges of `bytes` that hold the cells of each column, block after block.
+    parts: Vec<ColumnCells<Range<usize>>>,
     columns: usize,
     pub(super) rows: usize,
 }
@@ -58,13 +58,13 @@ impl Blocks {
     }
 
     /// The parts of the column that has this index in a row.
-    pub(super) fn column(&self, index: usize) -> impl ExactSizeIterator<Item = Part<&[u8]>> {
+    pub(super) fn column(&self, index: usize) -> impl ExactSizeIterator<Item = ColumnCells<&[u8]>> {
         let get = |range: &Range<usize>| self.bytes.get(range.clone()).unwrap_or_default();
         self.parts
             .iter()
             .skip(index)
             .step_by(self.columns)
-            .map(move |part| Part {
+            .map(move |part| ColumnCells {
                 values: get(&part.values),
                 repetitions: get(&part.repetitions),
                 definitions: get(&part.definitions),
@@ -104,7 +104,7 @@ impl Sorter {
         column: &Column,
         whole: u8,
         start: usize,
-    ) -> Option<Part<Range<usize>>> {
+    ) -> Option<ColumnCells<Range<usize>>> {
         let first = start + self.sorted.len();
         match column.width {
             _ if column.is_nested => self.take_nested(block, column.width, whole),
@@ -116,7 +116,7 @@ impl Sorter {
         let third = second + self.repetitions.len();
         self.sorted.append(&mut self.repetitions);
         self.sorted.append(&mut self.definitions);
-        Some(Part {
+        Some(ColumnCells {
             values: first..second,
             repetitions: second..third,
             definitions: third..start + self.sorted.len(),

@@ -1,5 +1,6 @@
 //! Moves records into a target whose constraints may refuse some, and marks those in the staging
-//! tables. The records go in their order, so each meets the table as it would have done alone.
+//! tables. The records are moved in their order, so each finds the table in the state that it would
+//! have found if it had been written alone.
 
 use std::ops::Range;
 use std::time::Instant;
@@ -19,7 +20,8 @@ use crate::sql::{list, text};
 const MAX_REASON_BYTES: usize = 8 << 20;
 const STATEMENTS_PER_QUERY: usize = 50;
 
-pub(super) struct Sifter<'a> {
+/// Finds the staged records that the target refuses, by bisection, and moves the others into it.
+pub(super) struct Bisector<'a> {
     db: &'a mut Session,
     layout: &'a Layout,
     stage: &'a Names,
@@ -31,7 +33,7 @@ pub(super) struct Sifter<'a> {
     deadline: Instant,
 }
 
-impl<'a> Sifter<'a> {
+impl<'a> Bisector<'a> {
     pub(super) fn new(
         db: &'a mut Session,
         layout: &'a Layout,

@@ -1,5 +1,6 @@
-//! Ends a commit whose target refuses rows that the staging table took. The other rows arrive, and
-//! the same transaction sets the refused ones aside in a table `weir.refused_…`.
+//! Completes a commit whose target refuses rows that the staging table accepted. It finds those
+//! rows by bisection, and moves the other rows into the target. The same transaction sets the
+//! refused rows aside in a table `weir.refused_…`.
 
 use std::ops::Range;
 use std::time::Instant;
