@@ -49,7 +49,7 @@ pub(crate) fn commit(client: &mut Client, handle: &Handle) -> Result<Verdict, Er
             }
             // An earlier try was cut off in `mark_again`.
             State::Ongoing(producer) if is_ours(producer) => {
-                drop(coordinator.end(client, producer, End::Commit, false)?)
+                coordinator.end(client, producer, End::Commit, false)?;
             }
             State::Committed(producer) if is_ours(producer) => {
                 let endings = audit::endings(client, handle, &seen)?;
