@@ -22,7 +22,7 @@ fn job() -> Job {
     job
 }
 
-/// For each first digit of a key, so that witnesses pass. A count of 0 removes it.
+/// For each first digit of a key, so that marker loads pass. A count of 0 removes it.
 fn arm_for_parts(job: &Job, fault: &Fault) {
     (0..16).for_each(|digit| {
         job.table
@@ -72,7 +72,7 @@ async fn a_label_that_doris_may_have_forgotten_stops_the_pipeline() {
         job.set(json!({ limit: 0 }));
         let stored = job.column("id");
         job.set(json!({ limit: 2_000 }));
-        // The witnesses of the first restart prove nothing to the second.
+        // The marker loads of the first restart prove nothing to the second.
         job.run(json!({}), "", 5).await;
         let log = job.run(json!({}), "", 5).await;
         assert_eq!(job.column("id"), stored);
