@@ -15,9 +15,9 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 const TARGET: &str = "wasm32-wasip2";
 
-/// The folders of `plugins/` that are built in.
+/// The sinks that are built into the binary, by the names of their folders in `plugins/`.
 const SINKS: &str = "clickhouse doris doris-decoupled file http iceberg kafka mysql postgres s3";
-/// Replaces that list, for a shorter build.
+/// The environment variable that replaces [`SINKS`], for a shorter build.
 const SINKS_VARIABLE: &str = "WEIR_BUILT_IN_SINKS";
 
 fn main() {
@@ -27,14 +27,14 @@ fn main() {
 }
 
 fn build() -> Result<()> {
-    // Relative paths, because checkouts can share one target folder.
+    // The paths are relative, because several checkouts can share one target folder.
     let root = Path::new("../..");
     println!("cargo::rerun-if-env-changed={SINKS_VARIABLE}");
     let names = env::var(SINKS_VARIABLE).unwrap_or_else(|_| SINKS.to_owned());
     let names: Vec<_> = names.split_whitespace().collect();
-    names
-        .iter()
-        .for_each(|name| watch(&root.join("plugins").join(name)));
+    for name in &names {
+        watch(&root.join("plugins").join(name));
+    }
     let others = [
         "plugins/Cargo.toml",
         "plugins/Cargo.lock",
@@ -45,8 +45,19 @@ fn build() -> Result<()> {
         "wit",
         "docs/errors",
     ];
-    others.iter().for_each(|input| watch(&root.join(input)));
+    for input in others {
+        watch(&root.join(input));
+    }
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
+    fs::write(out.join("sinks.rs"), built_in_sinks(root, &names, &out)?)?;
+    fs::write(out.join("sdk.rs"), sdk_files(&root.join("sdk"))?)?;
+    fs::write(out.join("error_pages.rs"), error_pages(root)?)?;
+    Ok(())
+}
+
+/// Compiles the named sinks, and copies their components into `out`. Returns a Rust expression
+/// that lists the name and the bytes of each.
+fn built_in_sinks(root: &Path, names: &[&str], out: &Path) -> Result<String> {
     // The outer cargo holds the lock of its own target folder. `.cargo/config.toml` and the
     // Makefile name one folder for all builds of plugins.
     let target_folder =
@@ -57,7 +68,7 @@ fn build() -> Result<()> {
         "quick"
     };
     if !names.is_empty() {
-        compile(&root.join("plugins"), &names, profile, &target_folder)?;
+        compile(&root.join("plugins"), names, profile, &target_folder)?;
     }
 
     let mut sinks = String::new();
@@ -72,9 +83,11 @@ fn build() -> Result<()> {
         )?;
         sinks += &format!("({name:?}, include_bytes!({component:?})),");
     }
-    fs::write(out.join("sinks.rs"), format!("&[{sinks}]"))?;
-    fs::write(out.join("sdk.rs"), sdk_files(&root.join("sdk"))?)?;
+    Ok(format!("&[{sinks}]"))
+}
 
+/// Returns a Rust expression that lists the name and the text of each page in `docs/errors`.
+fn error_pages(root: &Path) -> Result<String> {
     let mut pages = Vec::new();
     for entry in fs::read_dir(root.join("docs/errors"))? {
         let entry = entry?;
@@ -83,17 +96,16 @@ fn build() -> Result<()> {
         }
     }
     pages.sort();
-    Ok(fs::write(
-        out.join("error_pages.rs"),
-        format!("&{pages:?}"),
-    )?)
+    Ok(format!("&{pages:?}"))
 }
 
+/// Tells cargo to run this script again when the file or folder `input` changes.
 fn watch(input: &Path) {
     println!("cargo::rerun-if-changed={}", input.display());
 }
 
-/// Lists `template`, and each language's `weir` and `template`.
+/// Returns a Rust expression that lists the files of `weir new`: those in `sdk/template`, and in
+/// each language's folders `weir` and `template`.
 fn sdk_files(sdk: &Path) -> Result<String> {
     let mut files = Vec::new();
     watch(&sdk.join("template"));
@@ -111,15 +123,13 @@ fn sdk_files(sdk: &Path) -> Result<String> {
     Ok(format!("&[{}]", files.concat()))
 }
 
-/// Adds each file at or below `path`: its path, whether it is executable, and its bytes. Follows
-/// links, and leaves out the products of builds and the tests of the Go SDK.
+/// Adds an entry to `files` for each file at or below `path`: its path, whether it is executable,
+/// and its bytes. Follows links, and skips build artifacts and the tests of the Go SDK.
 fn add_files(sdk: &Path, path: &str, files: &mut Vec<String>) -> Result<()> {
     let metadata = fs::metadata(sdk.join(path)).map_err(|error| format!("sdk/{path}: {error}"))?;
     if metadata.is_file() {
-        let (is_executable, bytes) = (
-            metadata.permissions().mode() & 0o100 != 0,
-            fs::read(sdk.join(path))?,
-        );
+        let is_executable = metadata.permissions().mode() & 0o100 != 0;
+        let bytes = fs::read(sdk.join(path))?;
         files.push(format!(
             "({path:?}, {is_executable}, b\"{}\"),",
             bytes.escape_ascii()
@@ -136,6 +146,7 @@ fn add_files(sdk: &Path, path: &str, files: &mut Vec<String>) -> Result<()> {
     Ok(())
 }
 
+/// Runs a nested cargo in the plugins' workspace, which builds the named sinks for WebAssembly.
 fn compile(workspace: &Path, names: &[&str], profile: &str, target_folder: &Path) -> Result<()> {
     let mut cargo = Command::new(env::var_os("CARGO").ok_or("cargo did not set CARGO")?);
     cargo
@@ -158,7 +169,8 @@ fn compile(workspace: &Path, names: &[&str], profile: &str, target_folder: &Path
     cargo
         .env("RUSTC", compiler()?)
         .env("CARGO_BUILD_BUILD_DIR", target_folder);
-    // These are meant for the host.
+    // These variables hold flags and wrappers for the host's build, which must not reach the
+    // plugins.
     for variable in [
         "CARGO_ENCODED_RUSTFLAGS",
         "RUSTFLAGS",
@@ -169,16 +181,16 @@ fn compile(workspace: &Path, names: &[&str], profile: &str, target_folder: &Path
     }
     let output = cargo.output()?;
     if !output.status.success() {
-        String::from_utf8_lossy(&output.stderr)
-            .lines()
-            .for_each(|line| println!("cargo::error={line}"));
+        for line in String::from_utf8_lossy(&output.stderr).lines() {
+            println!("cargo::error={line}");
+        }
         return Err("the built-in sinks do not compile".into());
     }
     Ok(())
 }
 
-/// The host's compiler, or else the one that `scripts/setup-wasm.sh` makes where rustup cannot add
-/// the target.
+/// Finds a `rustc` that has the WebAssembly target: the host's compiler, or else the one that
+/// `scripts/setup-wasm.sh` sets up where rustup cannot add the target.
 fn compiler() -> Result<PathBuf> {
     let has_target = |rustc: &PathBuf| {
         let output = Command::new(rustc)

@@ -1,5 +1,60 @@
 //! The command line. Apart from logs, only this module prints. Data goes to stdout, and messages go
 //! to stderr.
+//!
+//! # The commands
+//!
+//! | module | command | job |
+//! | --- | --- | --- |
+//! | `init` | `init` | writes a first configuration, and infers the types of a source's fields |
+//! | `check` | `check` | validates a configuration, and can connect to its targets |
+//! | `columns` | `check --columns` | infers columns from a source's records |
+//! | `run` | `run` | runs the pipelines |
+//! | `dry` | `run --dry` | shows what the first records become |
+//! | `test` | `test` | runs the tests in a configuration |
+//! | `explain` | `explain` | prints the page of an error code |
+//! | `status` | `status` | shows the state of each pipeline, and the lease holder |
+//! | `epochs` | `epochs` | lists decided epochs |
+//! | `transactions` | `transactions` | lists pending commits and aborts |
+//! | `checkpoint` | `checkpoint` | asks a running host to end an epoch |
+//! | `backup` | `backup` | copies the ledger and the state files |
+//! | `close` | `close` | closes open windows |
+//! | `flink` | `flink` | moves a pipeline to Flink, and back |
+//! | `replay` | `letters`, `replay` | lists dead letters, and delivers them |
+//! | `reset` | `reset` | starts a pipeline over |
+//! | `rewind` | `rewind` | sets a pipeline back to an older epoch |
+//! | `resolve` | `resolve`, `rekey` | records a transaction's outcome, or renews a part's key |
+//! | `rewrite` | `rewrite` | replaces transactions that cannot commit |
+//! | `copy_state` | `copy-state` | copies state files to another state store |
+//! | `plugins` | `plugins` | lists, inspects and installs plugins |
+//! | `new` | `new` | creates the project of a sink |
+//! | `dev` | `dev` | builds and runs a sink at each save |
+//! | `verify` | `verify` | runs the conformance suite |
+//! | `worker` | `worker` | serves one sink to the Flink connector |
+//!
+//! # What the commands use
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `args`, `help`, `markdown` | define the flags, group the help, and generate `docs/cli.md` |
+//! | `output`, `confirm` | print data, messages and tables, and ask for confirmation |
+//! | `load` | reads a configuration, and loads its plugins |
+//! | `ledger` | opens the ledger, and takes its lease |
+//! | `one_shot` | runs pipelines as one step of a command |
+//! | `display` | draws the progress of `weir run` |
+//! | `watch`, `reload` | notice changed files, and reload the configuration |
+//!
+//! # How to add a command
+//!
+//! 1. Add a variant to `Command` in `args.rs`, with a struct for its flags. The doc comments become
+//!    the help. Give an example in `after_help`.
+//! 2. Write a module whose function takes those flags and an `Output`, and returns
+//!    `Result<Exit, Failure>`. Print through `Output`, and support `--json`. `epochs` is an example
+//!    that reads the ledger, and `rewind` is one that changes it.
+//! 3. Call that function from `dispatch` in this file, and add a row to the table above.
+//! 4. Add the command's name to a group in `help.rs`.
+//! 5. Declare new error codes in [`crate::error::code`], and describe them in
+//!    `docs/errors/README.md`.
+//! 6. Run this package's golden tests with `BLESS=1`, which updates `docs/cli.md`.
 
 mod alone;
 mod args;
@@ -42,19 +97,18 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser as _};
 use indicatif::MultiProgress;
+use weir_config::{Report, editor_schema};
 use weir_engine::Natives;
 use weir_protocol::Code;
-
-pub use args::Cli;
-pub use markdown::markdown;
+use weir_service::supervisor::RunError;
 
 use crate::error::{Exit, code};
 use crate::telemetry;
-use weir_config::{Report, editor_schema};
-use weir_service::supervisor::RunError;
-
 use args::Command;
 use output::Output;
+
+pub use args::Cli;
+pub use markdown::markdown;
 
 /// Runs the command that the process arguments name. A binary's `main` calls it once.
 pub fn start() -> ExitCode {
@@ -88,12 +142,13 @@ pub fn start_with(natives: Natives) -> ExitCode {
     exit.into()
 }
 
+/// Starts logging, runs the command, and prints its error if it fails.
 async fn main(cli: Cli) -> Exit {
     let output = Output { json: cli.json };
     let display = MultiProgress::new();
     let logs = cli.logs.options(&cli.command);
     let result = match telemetry::start(&logs, &display) {
-        Ok(()) => command(cli.command, output, display).await,
+        Ok(()) => dispatch(cli.command, output, display).await,
         Err(message) => Err(Failure::Coded {
             code: code::USAGE_BAD_LOG,
             message,
@@ -103,7 +158,8 @@ async fn main(cli: Cli) -> Exit {
     output.finish(result.unwrap_or_else(|failure| output.failure(&failure)))
 }
 
-async fn command(
+/// Calls the function that implements `command`.
+async fn dispatch(
     command: Command,
     output: Output,
     display: MultiProgress,
@@ -160,13 +216,13 @@ async fn command(
 enum Failure {
     /// The configuration was refused.
     Config(Box<Report>),
-    /// Anything else with a code.
+    /// Any other error, identified by its code.
     Coded {
-        /// `weir explain <code>` describes it.
+        /// The error code, which `weir explain <code>` describes.
         code: Code,
         /// What happened, and what to do.
         message: String,
-        /// How the process ends.
+        /// The exit code of the process.
         exit: Exit,
     },
 }

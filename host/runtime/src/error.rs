@@ -6,7 +6,7 @@ use weir_protocol::Code;
 
 pub use weir_service::exit::Exit;
 
-/// Every code that the host can report, of all its crates.
+/// Lists every error code that any crate of the host can report.
 pub fn all_codes() -> Vec<Code> {
     [
         code::ALL,

@@ -1,7 +1,7 @@
 //! Crashes the test binary at a fault point. The points are in the ledger and pipeline crates.
 
-/// The environment variable that selects the crash, as `POINT` or `POINT:PASS`. The default pass
-/// is 1.
+/// The environment variable that selects where the process crashes. `POINT:PASS` crashes when the
+/// fault point is reached for the PASS-th time, and `POINT` alone at the first time.
 pub const CRASH_AT: &str = "WEIR_CRASH_AT";
 
 /// Makes the process abort, without cleanup, at the point that [`CRASH_AT`] names.

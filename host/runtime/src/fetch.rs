@@ -14,7 +14,8 @@ use weir_engine::limits::MAX_COMPONENT_BYTES;
 use client::Client;
 use logins::Login;
 
-/// How to reach a source. It has no `Debug`, because it holds a token.
+/// The credentials and the TLS settings for a download. The type has no `Debug`, because it holds a
+/// token.
 pub(crate) struct Access {
     pub(crate) user: Option<String>,
     pub(crate) token: Option<String>,
@@ -23,12 +24,12 @@ pub(crate) struct Access {
 }
 
 impl Access {
-    /// The header `Authorization`, if there is a token.
+    /// The value of the header `Authorization`, if there is a token.
     fn authorization(&self) -> Option<String> {
         self.login()?.authorization()
     }
 
-    /// The login of the command line.
+    /// The credentials from `--user` and `WEIR_PLUGIN_TOKEN`, if there is a token.
     fn login(&self) -> Option<Login> {
         let token = self.token.clone()?;
         Some(match self.user.clone() {
@@ -41,7 +42,8 @@ impl Access {
     }
 }
 
-/// Blocks. An error never shows a URL's path, which may be secret.
+/// Reads a plugin's bytes from `source`: a path, an HTTP or HTTPS URL, or an `oci://` reference.
+/// This call blocks. An error never shows a URL's path, which may be secret.
 pub(crate) fn fetch(source: &str, access: &Access) -> Result<Vec<u8>, String> {
     match source.split_once("://") {
         None => {
@@ -72,6 +74,7 @@ pub(crate) fn fetch(source: &str, access: &Access) -> Result<Vec<u8>, String> {
     }
 }
 
+/// Reads `from` to its end. Fails if it has more than `limit` bytes.
 fn read_limited(from: impl Read, limit: u64) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let read = from.take(limit + 1).read_to_end(&mut bytes);

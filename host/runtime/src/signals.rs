@@ -7,12 +7,13 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Notify;
 use weir_pipeline::shutdown::Stopper;
 
-/// Receives SIGHUP. The host makes it before it compiles plugins, so that an early reload does not
-/// kill the process.
+/// The listener for SIGHUP. The host creates it before it compiles plugins, so that an early reload
+/// does not kill the process.
 #[derive(Debug)]
 pub(crate) struct Hangups {
     signal: Signal,
-    /// A terminal that closes sends SIGHUP, too.
+    /// Whether the host stops when its terminal closes. A closing terminal also sends SIGHUP, which
+    /// must then not count as a reload.
     ends_with_terminal: bool,
 }
 
@@ -59,8 +60,8 @@ fn has_terminal() -> bool {
     std::fs::File::open("/dev/tty").is_ok()
 }
 
-/// Whether `nohup` or a similar program wants this process to outlive its terminal. True where the
-/// system does not say.
+/// Whether SIGHUP is ignored, as `nohup` arranges so that a process outlives its terminal. Also
+/// true if `/proc` does not tell.
 fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

@@ -12,12 +12,12 @@ use std::process::Command;
 
 const TUNABLES: &str = "GLIBC_TUNABLES";
 const THRESHOLD: &str = "glibc.cpu.x86_rep_movsb_threshold";
-/// Marks the second start. The setting cannot: glibc removes it from the environment of a binary
-/// that has capabilities.
+/// The environment variable that marks the re-executed process. `GLIBC_TUNABLES` cannot serve as
+/// that mark, because glibc removes it from the environment of a binary that has capabilities.
 const TUNED: &str = "WEIR_TUNED";
 
-/// Executes this program again with the setting, where it helps and is missing. Otherwise, and if
-/// that fails, it returns.
+/// Replaces this process by a new one with the glibc setting. Returns without doing so if the
+/// processor is not affected, if the setting is already there, or if `exec` fails.
 pub(crate) fn apply() {
     if !is_affected() || std::env::var_os(TUNED).is_some() {
         return;
@@ -29,7 +29,8 @@ pub(crate) fn apply() {
     let (Ok(program), Some(name)) = (std::env::current_exe(), arguments.next()) else {
         return;
     };
-    // Under a loader or an emulator the running program is not Weir.
+    // Under a dynamic loader or an emulator, the running program is not Weir, and must not be
+    // executed again.
     if program.file_name() == Path::new(&name).file_name() {
         drop(
             Command::new(program)
@@ -44,7 +45,7 @@ pub(crate) fn apply() {
 
 #[cfg(all(target_arch = "x86_64", target_env = "gnu"))]
 fn is_affected() -> bool {
-    // The beginning of the vendor's name, `AuthenticAMD`.
+    // `ebx` holds the first four bytes of the processor's vendor name, `AuthenticAMD`.
     std::arch::x86_64::__cpuid(0).ebx.to_le_bytes() == *b"Auth"
 }
 
@@ -53,8 +54,8 @@ fn is_affected() -> bool {
     false
 }
 
-/// The user's settings and a threshold that no batch reaches. `None`: the user has set the
-/// threshold.
+/// Appends a threshold of 256 MiB, which no batch reaches, to the user's `GLIBC_TUNABLES`. Returns
+/// `None` if the user has already set that threshold.
 fn with_threshold(given: &OsStr) -> Option<OsString> {
     if given.to_string_lossy().contains(THRESHOLD) {
         return None;

@@ -1,4 +1,5 @@
-//! Runs one pipeline within a command, while no host holds the ledger.
+//! Runs pipelines as one step of a command, such as `weir close` or `weir dev`. The run has no
+//! admin server and no reload, and fails if a host holds the ledger's lease.
 
 use tokio::sync::{Notify, watch};
 use weir_config::Config;
@@ -14,14 +15,15 @@ use super::Failure;
 use super::run::no_signals;
 use crate::signals::{self, Hangups};
 
-/// How it has ended.
+/// The outcome and the final progress of a one-shot run.
 pub(super) struct Ran {
     pub(super) outcome: Outcome,
     pub(super) progress: Progress,
-    /// Whether a signal has stopped it.
+    /// Whether a signal stopped the run.
     pub(super) was_interrupted: bool,
 }
 
+/// Runs the pipeline `id` until it ends, or a signal stops it.
 pub(super) async fn run_alone(
     config: &Config,
     plugins: &Plugins,
@@ -30,7 +32,7 @@ pub(super) async fn run_alone(
     run_together(config, plugins, vec![id.clone()]).await
 }
 
-/// Like [`run_alone`], for several pipelines.
+/// Runs the pipelines in `only` until they end, or a signal stops them.
 pub(super) async fn run_together(
     config: &Config,
     plugins: &Plugins,
@@ -45,13 +47,18 @@ pub(super) async fn run_together(
         progress,
         wait: Wait::No,
     };
-    let ((stopper, shutdown), ignored_reload) = (shutdown::channel(), Notify::new());
+    let (stopper, shutdown) = shutdown::channel();
+    let ignored_reload = Notify::new();
+    let period = config.lease.period;
     let hangups = Hangups::listen().map_err(no_signals)?;
-    // The signal handlers are in place before the ledger opens.
+    // `biased` polls the signal branch first, so its handlers are installed before the ledger
+    // opens.
     let outcome = tokio::select! {
         biased;
-        error = signals::handle(hangups, &stopper, &ignored_reload) => return Err(no_signals(error)),
-        outcome = supervisor::run(&config.ledger, config.lease.period, options, shutdown.clone()) => outcome?,
+        error = signals::handle(hangups, &stopper, &ignored_reload) => {
+            return Err(no_signals(error));
+        }
+        outcome = supervisor::run(&config.ledger, period, options, shutdown.clone()) => outcome?,
     };
     let progress = watched.borrow().clone();
     Ok(Ran {

@@ -15,6 +15,7 @@ use crate::telemetry::{LOG_VARIABLE, LogFormat, LogOptions};
 
 pub(super) const DEFAULT_CONFIG: &str = "weir.yaml";
 
+/// The text at the end of `weir --help`: the exit codes, and an example.
 fn exit_codes() -> String {
     let mut text = "Exit codes:\n".to_owned();
     for exit in Exit::ALL {
@@ -175,10 +176,10 @@ pub(super) struct EngineArgs {
     /// Compile plugins without using the cache
     #[arg(long, conflicts_with = "cache")]
     pub(super) no_cache: bool,
-    /// Set by the binary alone, in `start_with`.
+    /// Native sinks that replace plugins in benchmarks. No flag sets them; `start_with` does.
     #[arg(skip)]
     pub(super) natives: Natives,
-    /// Only `weir dev` chooses another.
+    /// The WebAssembly compiler. No flag sets it, and only `weir dev` changes the default.
     #[arg(skip)]
     pub(super) compiler: Compiler,
 }
@@ -439,6 +440,7 @@ pub(super) struct RekeyArgs {
     pub(super) yes: bool,
 }
 
+/// Parses the idempotency key of a part, which is a UUID, and converts it to lower case.
 pub(super) fn part_key(text: &str) -> Result<String, &'static str> {
     let is_uuid = text.split('-').map(str::len).eq([8, 4, 4, 4, 12])
         && text
@@ -516,6 +518,8 @@ pub(super) struct LogArgs {
 }
 
 impl LogArgs {
+    /// Chooses the log filter: the flag `--log`, or else the environment variable, or else the
+    /// default of `command`.
     pub(super) fn options(&self, command: &Command) -> LogOptions {
         let variable = || {
             std::env::var(LOG_VARIABLE)
@@ -525,9 +529,11 @@ impl LogArgs {
         let default = match command {
             Command::Run(args) if !args.dry => "info",
             Command::Worker(_) => "info",
-            // Each of its runs begins with an empty ledger, on purpose.
+            // Each run of `weir dev` begins with an empty ledger on purpose, so the ledger's
+            // warnings are hidden.
             Command::Dev(_) => "info,weir::ledger=error",
-            // The suite opens hundreds of instances, and disturbs them on purpose.
+            // The conformance suite opens hundreds of plugin instances and makes them fail on
+            // purpose, so their logs are hidden.
             Command::Verify(_) => "warn,weir::plugin=off",
             _ => "warn",
         };

@@ -20,7 +20,8 @@ use super::output::Output;
 use crate::error::{Exit, code};
 use state::NotCopied;
 
-/// How often to copy the ledger if a running host removes a file that the copy needs.
+/// The maximum number of attempts at a backup. An attempt fails if a running host removes a state
+/// file that the copy of the ledger needs.
 const ATTEMPTS: u32 = 10;
 
 pub(super) async fn backup(args: BackupArgs, output: Output) -> Result<Exit, Failure> {
@@ -72,7 +73,8 @@ pub(super) async fn backup(args: BackupArgs, output: Output) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-/// Makes a whole copy, or none. Returns the facts in it, and the number of state files beside it.
+/// Copies the ledger to `to`, and its state files to a folder beside that. A failure leaves no
+/// partial copy. Returns the facts in the copy, and the number of state files.
 async fn copy(
     draft: &Draft,
     config: &LedgerConfig,
@@ -98,6 +100,8 @@ async fn copy(
     }
 }
 
+/// Copies only the ledger: SQLite as a database file, and PostgreSQL as an SQL script. Returns the
+/// facts of each pipeline in the copy.
 async fn copy_ledger(config: &LedgerConfig, to: &Path) -> Result<Vec<PipelineFacts>, Failure> {
     let explain = |error: BackupError| match error {
         BackupError::Ledger(error) => refused(error),
@@ -106,13 +110,11 @@ async fn copy_ledger(config: &LedgerConfig, to: &Path) -> Result<Vec<PipelineFac
     match config {
         LedgerConfig::Sqlite { path } if path.exists() => {
             SqliteLedger::backup(path, to).await.map_err(explain)?;
-            let (reader, mut facts) = (
-                look(&LedgerConfig::Sqlite {
-                    path: to.to_owned(),
-                })
-                .await?,
-                Vec::new(),
-            );
+            let reader = look(&LedgerConfig::Sqlite {
+                path: to.to_owned(),
+            })
+            .await?;
+            let mut facts = Vec::new();
             for summary in reader.pipelines().await.map_err(refused)? {
                 facts.push(history(reader.as_ref(), &summary.pipeline).await?);
             }
@@ -129,7 +131,8 @@ async fn copy_ledger(config: &LedgerConfig, to: &Path) -> Result<Vec<PipelineFac
     }
 }
 
-/// If the process dies meanwhile, the script lacks its end, and restores nothing.
+/// Writes a PostgreSQL ledger to the new file `to` as an SQL script, and syncs it. If the process
+/// dies meanwhile, the script lacks its end, and restores nothing.
 async fn dump(reader: &PostgresReader, to: &Path) -> Result<Vec<PipelineFacts>, BackupError> {
     let failed = |error: io::Error| BackupError::Copy {
         path: to.to_owned(),

@@ -1,4 +1,5 @@
-//! `weir check`.
+//! `weir check` validates a configuration and its plugins. With `--connect`, it also contacts the
+//! targets and the ledger.
 
 use serde_json::{Value, json};
 use weir_config::Config;
@@ -26,13 +27,13 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
         stay_offline(&config, &plugins).await
     };
     for (id, pipeline) in &config.pipelines {
-        // A probe has found the same.
-        if !args.connect
-            || found
-                .problems
-                .iter()
-                .all(|problem| problem.pipeline.as_ref() != Some(id))
-        {
+        // If connecting has found a problem, checking the sinks' configs would report it again.
+        let has_problem = found
+            .problems
+            .iter()
+            .any(|problem| problem.pipeline.as_ref() == Some(id));
+        let is_reported = args.connect && has_problem;
+        if !is_reported {
             found
                 .problems
                 .extend(configs::mistakes(&Configured::new(id, pipeline, &config, &plugins)).await);
@@ -47,40 +48,10 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
         output.data(&as_json(&config, &plugins, &found, args.connect).to_string());
         return Ok(exit);
     }
-    let mut rows = Vec::new();
-    for (id, pipeline) in &config.pipelines {
-        for (sink, sink_config) in pipeline.all_sinks() {
-            let plugin = plugins.get(&sink_config.plugin);
-            let version = plugin
-                .map(|plugin| plugin.description().version.clone())
-                .unwrap_or_default();
-            let class = plugin
-                .map(|plugin| class(plugin.description().guarantee))
-                .unwrap_or_default();
-            let mut row = vec![
-                id.to_string(),
-                pipeline.source.name().to_owned(),
-                sink.to_string(),
-                format!("{} {version}", sink_config.plugin),
-                class.to_owned(),
-            ];
-            if args.connect {
-                row.extend(target(
-                    found.profiles.get(&(id.clone(), sink.clone())),
-                    plugin.is_some_and(|plugin| plugin.is_deferred()),
-                ));
-            }
-            rows.push(row);
-        }
-    }
-    let mut columns = vec!["PIPELINE", "SOURCE", "SINK", "PLUGIN", "CLASS"];
-    if args.connect {
-        columns.extend(["KEEPS", "TARGET"]);
-    }
     output.data(&if args.ddl {
         script(&found)
     } else {
-        table(&columns, &rows)
+        sink_table(&config, &plugins, &found, args.connect)
     });
     for note in &found.notes {
         output.tell(&format!("note: {note}"));
@@ -113,7 +84,43 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
     Ok(exit)
 }
 
-/// The statements as SQL, under a comment for each sink.
+/// A table with one row for each sink. If the check has `connected`, it also shows the targets.
+fn sink_table(config: &Config, plugins: &Plugins, found: &Findings, connected: bool) -> String {
+    let mut rows = Vec::new();
+    for (id, pipeline) in &config.pipelines {
+        for (sink, sink_config) in pipeline.all_sinks() {
+            let plugin = plugins.get(&sink_config.plugin);
+            let version = plugin
+                .map(|plugin| plugin.description().version.clone())
+                .unwrap_or_default();
+            let class = plugin
+                .map(|plugin| class(plugin.description().guarantee))
+                .unwrap_or_default();
+            let mut row = vec![
+                id.to_string(),
+                pipeline.source.name().to_owned(),
+                sink.to_string(),
+                format!("{} {version}", sink_config.plugin),
+                class.to_owned(),
+            ];
+            if connected {
+                row.extend(target(
+                    found.profiles.get(&(id.clone(), sink.clone())),
+                    plugin.is_some_and(|plugin| plugin.is_deferred()),
+                ));
+            }
+            rows.push(row);
+        }
+    }
+    let mut columns = vec!["PIPELINE", "SOURCE", "SINK", "PLUGIN", "CLASS"];
+    if connected {
+        columns.extend(["KEEPS", "TARGET"]);
+    }
+    table(&columns, &rows)
+}
+
+/// The output of `--ddl`: the statements that each sink would run, below an SQL comment that names
+/// the sink.
 fn script(found: &Findings) -> String {
     let sections = found
         .statements
@@ -129,7 +136,8 @@ fn script(found: &Findings) -> String {
     sections.collect::<Vec<_>>().join("\n")
 }
 
-/// The cells KEEPS (the lifetime of prepared transactions, or of keys) and TARGET.
+/// A sink's cells in the columns KEEPS and TARGET. KEEPS is how long the target keeps a prepared
+/// transaction or, for a deferred sink, an idempotency key.
 fn target(profile: Option<&Profile>, is_deferred: bool) -> [String; 2] {
     let Some(profile) = profile else {
         return ["-".to_owned(), "did not answer".to_owned()];
@@ -158,7 +166,7 @@ fn as_json(config: &Config, plugins: &Plugins, found: &Findings, connected: bool
                 "version": description.map(|d| &d.version),
                 "class": description.map(|d| class(d.guarantee)),
             });
-            if let (Some(shown), true) = (shown.as_object_mut(), connected) {
+            if connected && let Some(shown) = shown.as_object_mut() {
                 shown.insert(
                     "profile".to_owned(),
                     json!(found.profiles.get(&(id.clone(), sink.clone()))),
@@ -173,13 +181,22 @@ fn as_json(config: &Config, plugins: &Plugins, found: &Findings, connected: bool
         }
         pipelines.insert(
             id.to_string(),
-            json!({ "source": pipeline.source.name(), "lanes": pipeline.settings.lanes, "delivery": pipeline.settings.delivery, "sinks": sinks }),
+            json!({
+                "source": pipeline.source.name(),
+                "lanes": pipeline.settings.lanes,
+                "delivery": pipeline.settings.delivery,
+                "sinks": sinks,
+            }),
         );
     }
     let mut data = json!({
-        "file": config.file, "ledger": config.ledger.to_string(), "plugins": config.plugins, "pipelines": pipelines, "errors": found.problems,
+        "file": config.file,
+        "ledger": config.ledger.to_string(),
+        "plugins": config.plugins,
+        "pipelines": pipelines,
+        "errors": found.problems,
     });
-    if let (Some(data), true) = (data.as_object_mut(), connected) {
+    if connected && let Some(data) = data.as_object_mut() {
         data.insert("notes".to_owned(), json!(found.notes));
     }
     data

@@ -13,7 +13,8 @@ use super::args::CheckpointArgs;
 use super::output::Output;
 use crate::error::{Exit, code};
 
-/// How long to wait for the answer after the host's timeout.
+/// How much longer than `--timeout` the client waits, so that the host can report the timeout
+/// itself.
 const ANSWER_GRACE: Duration = Duration::from_secs(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_ANSWER_BYTES: u64 = 64 * 1024;
@@ -43,7 +44,9 @@ pub(super) async fn checkpoint(args: CheckpointArgs, output: Output) -> Result<E
             message: format!("the request failed: {error}"),
             exit: Exit::Internal,
         })??;
-    if let (200, Some(epoch)) = (status, body.get("epoch").and_then(Value::as_u64)) {
+    if status == 200
+        && let Some(epoch) = body.get("epoch").and_then(Value::as_u64)
+    {
         if output.json {
             output.data(&json!({ "pipeline": args.pipeline, "epoch": epoch }).to_string());
         } else {
@@ -73,6 +76,8 @@ pub(super) async fn checkpoint(args: CheckpointArgs, output: Output) -> Result<E
     })
 }
 
+/// Posts the request to the admin server, and blocks. Returns the HTTP status and the JSON body,
+/// which is null if the body is not JSON.
 fn ask(address: SocketAddr, path: &str, timeout: Duration) -> Result<(u16, Value), Failure> {
     let config = ureq::Agent::config_builder()
         .http_status_as_error(false)

@@ -50,10 +50,9 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     if output.json {
         output.data(&json!(closed).to_string());
     } else {
-        closed
-            .lines(was_interrupted)
-            .iter()
-            .for_each(|line| output.tell(&format!("{id}: {line}")));
+        for line in closed.lines(was_interrupted) {
+            output.tell(&format!("{id}: {line}"));
+        }
     }
     Ok(if was_interrupted && closed.open_windows > 0 {
         Exit::NotPossible
@@ -62,30 +61,35 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     })
 }
 
-/// The result, as the ledger has it.
+/// What `weir close` has closed and written, according to the ledger.
 #[derive(Serialize)]
 struct Closed {
     pipeline: PipelineId,
     windows: u64,
     records: u64,
     rows: u64,
-    /// Records before this time are late.
+    /// The watermark, in milliseconds since 1970. Records with an earlier event time are late.
     closed_ms: Option<i64>,
     open_windows: u64,
 }
 
 impl Closed {
+    /// Compares the pipeline's facts from before and after the run that closed its windows.
     fn between(before: &PipelineFacts, after: &PipelineFacts) -> Result<Self, Failure> {
-        let (was, is) = (window_state(before)?, window_state(after)?);
+        let was = window_state(before)?;
+        let is = window_state(after)?;
         let decided = after
             .decisions
             .iter()
             .filter(|decision| decision.epoch > before.head.epoch);
         let changes = decided.filter_map(|decision| decision.state.as_ref()?.change.as_ref());
-        let (records, rows) = changes.fold((0, 0), |(records, rows), change| {
-            (records + change.closed, rows + change.rows)
-        });
-        // Abandoned windows are gone, but were not closed.
+        let mut records = 0;
+        let mut rows = 0;
+        for change in changes {
+            records += change.closed;
+            rows += change.rows;
+        }
+        // Abandoned windows also leave the state, but without records they do not count as closed.
         let windows = if records == 0 {
             0
         } else {
@@ -103,12 +107,12 @@ impl Closed {
 
     fn lines(&self, was_interrupted: bool) -> Vec<String> {
         let mut lines = Vec::new();
-        if let Some(until) = self.closed_ms.filter(|_| self.windows > 0).map(format_time) {
-            let (windows, records, rows) = (
-                counted(self.windows, "window"),
-                counted(self.records, "record"),
-                counted(self.rows, "row"),
-            );
+        if self.windows > 0
+            && let Some(until) = self.closed_ms.map(format_time)
+        {
+            let windows = counted(self.windows, "window");
+            let records = counted(self.records, "record");
+            let rows = counted(self.rows, "row");
             lines.push(format!(
                 "closed {windows} with {records}, and wrote {rows}; records before {until} are \
                  now late"

@@ -9,7 +9,7 @@ use weir_config::{Config, PipelineConfig, SinkConfig};
 use weir_protocol::PipelineId;
 use weir_records::Format;
 use weir_records::schema::{self, Type};
-use weir_records::source::SourceError;
+use weir_records::source::{Source, SourceError};
 use weir_service::connect::Problem;
 use weir_service::evaluate::evaluate;
 use weir_service::sample::{self, Sample, Wanted};
@@ -19,21 +19,24 @@ use weir_steps::guess::{Column, Guess, Reading};
 use super::output::Output;
 use crate::error::{Exit, code};
 
-/// The most records that are read from any other source.
+/// The size of the sample, in records, if the source is not read to its end.
 const RECORDS: usize = 1000;
-/// Files up to this size are read whole, because a sorted file may have its first leading zero
-/// anywhere.
+/// A bounded source of up to 64 MiB is read to its end. A sample could mislead: in a sorted file,
+/// the first number with a leading zero may be anywhere.
 const WHOLE_BYTES: u64 = 64 << 20;
 const NO_RECORDS: &str = "no record with fields would reach the sinks now; `weir run --dry` shows \
                           what the first records become";
 const NO_FIELDS: &str = "the records have no fields; set the source's `format` to `json` or `csv`";
 
-/// Prints one block for each pipeline.
+/// Prints the inferred columns of each pipeline, as YAML to paste into the configuration.
 pub(super) async fn guess_columns(config: &Config, reads_all: bool, output: Output) -> Exit {
-    let (mut pipelines, mut problems) = (Map::new(), Vec::new());
+    let mut pipelines = Map::new();
+    let mut problems = Vec::new();
     for (id, pipeline) in &config.pipelines {
         match Guessed::of(pipeline, &config.folder, reads_all).await {
-            Ok(guessed) if output.json => _ = pipelines.insert(id.to_string(), guessed.json()),
+            Ok(guessed) if output.json => {
+                pipelines.insert(id.to_string(), guessed.json());
+            }
             Ok(guessed) => output.records(&guessed.yaml(id)),
             Err(error) => {
                 if !output.json {
@@ -58,23 +61,27 @@ pub(super) async fn guess_columns(config: &Config, reads_all: bool, output: Outp
     }
 }
 
+/// The columns that were inferred from the output of one pipeline's steps.
 struct Guessed {
-    /// How many records the sinks would get.
+    /// How many records the inference has seen, counted after the steps.
     records: u64,
     undecodable: u64,
+    /// Whether some field has no name, so that no column can hold it.
     drops_a_field: bool,
-    /// Whether the block is for the pipeline, and not for a sink.
+    /// Whether the result is the pipeline's `types`, for a sink with `create`. Otherwise it is the
+    /// `columns` of a Parquet sink.
     is_for_types: bool,
     columns: Vec<Column>,
 }
 
 impl Guessed {
+    /// Reads the pipeline's source, applies its steps, and infers the columns of their output.
+    /// `reads_all` forces reading to the end, instead of a sample.
     async fn of(
         pipeline: &PipelineConfig,
         folder: &Path,
         reads_all: bool,
     ) -> Result<Self, SourceError> {
-        let cannot = |why: &str| SourceError::stop(code::CHECK_NO_COLUMNS, why.to_owned());
         let mut source = pipeline
             .source
             .kind()
@@ -83,18 +90,16 @@ impl Guessed {
             .await?
             .ok_or_else(|| cannot(NO_RECORDS))?;
         source.describe_records(schema::Wanted::Columns);
-        let (mut guess, mut own, mut records, mut undecodable) = (None, None, 0, 0);
-        let creates = |sink: &SinkConfig| {
-            sink.config_json
-                .parse::<Value>()
-                .is_ok_and(|config| config.get("create") == Some(&true.into()))
-        };
-        let is_for_types = pipeline.sinks.values().any(creates);
+        let mut guess = None;
+        let mut own = None;
+        let mut records = 0;
+        let mut undecodable = 0;
+        let is_for_types = pipeline.sinks.values().any(creates_table);
         let reading = Reading {
             keeps_local_times: is_for_types,
             ..Reading::default()
         };
-        let mut add = async |sample: Sample| {
+        let add = async |sample: Sample| {
             let evaluation = evaluate(&pipeline.settings.steps, &input, &sample.decoded()).await?;
             let guess = match evaluation.format.format {
                 Format::Json => guess.get_or_insert_with(|| Guess::json().with(reading)),
@@ -111,56 +116,17 @@ impl Guessed {
             own = own.take().or(sample.1);
             Ok(())
         };
-        let splits = if source.bounded() {
-            source.discover(&Default::default()).await?
-        } else {
-            Vec::new()
-        };
-        let reads_all = reads_all
-            || source.bounded()
-                && source
-                    .unread_bytes()
-                    .is_some_and(|bytes| bytes <= WHOLE_BYTES);
-        if !reads_all {
-            add(Sample::read(
-                source.as_mut(),
-                &Wanted {
-                    records: RECORDS..=RECORDS,
-                    waits: true,
-                },
-            )
-            .await?)
-            .await?;
-        } else if !source.bounded() {
-            return Err(cannot(
-                "`--all` needs a source that ends; set `follow: false` for the guess",
-            ));
-        }
-        for split in if reads_all { splits } else { Vec::new() } {
-            let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
-            while let sample = Sample::next(&mut reader).await?
-                && !sample.0.is_empty()
-            {
-                add(sample).await?;
-            }
-        }
+        read_samples(source.as_mut(), reads_all, add).await?;
+
         let mut guess = guess.ok_or_else(|| cannot(NO_RECORDS))?;
-        let (steps, looks_like_text) = (&pipeline.settings.steps, |kind: &&Type| {
-            matches!(kind, Type::Decimal(..) | Type::Time(..))
-        });
-        if let Some(known) = steps
-            .open_before(&input)
-            .await?
-            .schema(own.as_deref())
-            .filter(|_| steps.window.is_none())
+        let steps = &pipeline.settings.steps;
+        if let Some(known) = steps.open_before(&input).await?.schema(own.as_deref())
+            && steps.window.is_none()
         {
-            for schema::Column { name, kind, .. } in known.columns() {
-                kind.iter()
-                    .filter(looks_like_text)
-                    .for_each(|kind| guess.declare(name, &kind.to_string()));
-            }
+            declare_known_types(&mut guess, known.columns());
         }
-        let (drops_a_field, columns) = (guess.has_unnamed_values(), guess.columns());
+        let drops_a_field = guess.has_unnamed_values();
+        let columns = guess.columns();
         if records == 0 || columns.is_empty() {
             Err(cannot(NO_RECORDS))
         } else {
@@ -226,7 +192,52 @@ impl Guessed {
     }
 }
 
-/// Puts anything but a simple word in quotes. A JSON string is also valid YAML.
+/// Passes records of `source` to `add`: all of them if `reads_all` is set or the source is small,
+/// and otherwise one sample of [`RECORDS`] records.
+async fn read_samples(
+    source: &mut dyn Source,
+    reads_all: bool,
+    mut add: impl AsyncFnMut(Sample) -> Result<(), SourceError>,
+) -> Result<(), SourceError> {
+    let splits = if source.bounded() {
+        source.discover(&Default::default()).await?
+    } else {
+        Vec::new()
+    };
+    let is_small = source.bounded()
+        && source
+            .unread_bytes()
+            .is_some_and(|bytes| bytes <= WHOLE_BYTES);
+    if reads_all && !source.bounded() {
+        return Err(cannot(
+            "`--all` needs a source that ends; set `follow: false` for the guess",
+        ));
+    }
+    if reads_all || is_small {
+        for split in splits {
+            let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
+            while let sample = Sample::next(&mut reader).await?
+                && !sample.0.is_empty()
+            {
+                add(sample).await?;
+            }
+        }
+    } else {
+        let wanted = Wanted {
+            records: RECORDS..=RECORDS,
+            waits: true,
+        };
+        add(Sample::read(source, &wanted).await?).await?;
+    }
+    Ok(())
+}
+
+fn cannot(why: &str) -> SourceError {
+    SourceError::stop(code::CHECK_NO_COLUMNS, why.to_owned())
+}
+
+/// Formats `text` as a YAML scalar. Anything but a simple word becomes a JSON string, which is also
+/// valid YAML.
 fn scalar(text: &str) -> String {
     let is_word = text
         .chars()
@@ -235,5 +246,22 @@ fn scalar(text: &str) -> String {
         text.to_owned()
     } else {
         Value::from(text).to_string()
+    }
+}
+
+/// Whether the sink's config has `create: true`.
+fn creates_table(sink: &SinkConfig) -> bool {
+    sink.config_json
+        .parse::<Value>()
+        .is_ok_and(|config| config.get("create") == Some(&true.into()))
+}
+
+/// Takes the types of decimals and times from the records' schema, because their values look like
+/// text.
+fn declare_known_types(guess: &mut Guess, known: &[schema::Column]) {
+    for column in known {
+        if let Some(kind @ (Type::Decimal(..) | Type::Time(..))) = &column.kind {
+            guess.declare(&column.name, &kind.to_string());
+        }
     }
 }

@@ -1,7 +1,8 @@
-//! `weir copy-state PIPELINE --from PLACE` copies a window's files to the configured place.
+//! `weir copy-state PIPELINE --from PLACE` copies a window's state files to the configured state
+//! store.
 //!
-//! It takes no lease and leaves the old place as it is. Files never change, and a start checks
-//! them.
+//! The command takes no lease, and leaves the old store as it is. That is safe because state files
+//! never change, and a starting pipeline checks them.
 
 use std::io;
 use std::path::Path;
@@ -21,11 +22,10 @@ use super::output::Output;
 use crate::error::{Exit, code};
 
 pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Exit, Failure> {
-    let (draft, id) = (
-        Draft::read(&args.config.config, &ProcessVariables)?,
-        &args.pipeline,
-    );
-    let (config, names) = (draft.clone().ledger()?, draft.pipeline_names());
+    let draft = Draft::read(&args.config.config, &ProcessVariables)?;
+    let id = &args.pipeline;
+    let config = draft.clone().ledger()?;
+    let names = draft.pipeline_names();
     if !names.iter().any(|name| name == id.as_str()) {
         return Err(unknown_pipeline(
             id,
@@ -53,7 +53,8 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
         .iter()
         .any(|place| matches!(place, StatePlace::Ledger(_)))
     {
-        // A ledger of an earlier version gets its table.
+        // Opening the ledger for writing adds the table for state files, which a ledger of an
+        // earlier version lacks.
         open(&config).await?;
     }
     let failed = |error: io::Error| {
@@ -70,12 +71,8 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
         .iter()
         .filter(|name| !whole.contains(name))
     {
-        if !to
-            .read(name)
-            .await
-            .map_err(failed)?
-            .is_some_and(|file| is_whole(&file))
-        {
+        let file = to.read(name).await.map_err(failed)?;
+        if !file.is_some_and(|file| is_whole(&file)) {
             let message = format!(
                 "{} has no whole file {name}, which the ledger needs. Stop all hosts, and check \
                  `--from`",
@@ -96,6 +93,7 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
     Ok(Exit::Done)
 }
 
+/// Interprets `--from`, which is either the word `ledger` or an existing folder.
 fn old_place(from: &Path, ledger: &LedgerConfig) -> Result<StatePlace, Failure> {
     match (from.as_os_str() == "ledger", ledger) {
         (true, LedgerConfig::Postgres { url }) => Ok(StatePlace::Ledger(url.clone())),
@@ -116,9 +114,11 @@ fn old_place(from: &Path, ledger: &LedgerConfig) -> Result<StatePlace, Failure> 
     }
 }
 
-/// Returns how many files it copied, and the names of the files that are now in both places.
+/// Copies each complete state file that `to` lacks. Returns how many files it copied, and the names
+/// of the files that are now complete in `to`.
 async fn copy(from: &dyn StateStore, to: &dyn StateStore) -> io::Result<(u64, Vec<String>)> {
-    let (mut copied, mut whole) = (0, Vec::new());
+    let mut copied = 0;
+    let mut whole = Vec::new();
     for name in from
         .list()
         .await?
@@ -127,12 +127,13 @@ async fn copy(from: &dyn StateStore, to: &dyn StateStore) -> io::Result<(u64, Ve
     {
         let present = to.read(&name).await?.map(|file| is_whole(&file));
         if present != Some(true) {
-            // A crash can leave a part of a file, which no decision names.
+            // A crash can leave an incomplete file. No decision refers to such a file, so it is
+            // skipped.
             let Some(file) = from.read(&name).await?.filter(|file| is_whole(file)) else {
                 continue;
             };
             if present.is_some() {
-                // An earlier copy was interrupted.
+                // An interrupted copy has left an incomplete file in the new store.
                 to.remove(&name).await?;
             }
             to.create(&name, file.into()).await?;

@@ -23,7 +23,8 @@ use child::Child;
 use saves::Saves;
 use scratch::Scratch;
 
-/// Tells the process that it is the child that makes one run.
+/// The environment variable that marks a child process of `weir dev`, which runs the pipelines
+/// once.
 const TRIAL_VARIABLE: &str = "WEIR_DEV_TRIAL";
 
 #[derive(Debug, Args)]
@@ -48,10 +49,8 @@ pub(super) async fn dev(args: DevArgs, output: Output) -> Result<Exit, Failure> 
     }
     let _lock = scratch.claim()?;
     let listen = |kind| signal(kind).map_err(no_signals);
-    let (mut interrupt, mut terminate) = (
-        listen(SignalKind::interrupt())?,
-        listen(SignalKind::terminate())?,
-    );
+    let mut interrupt = listen(SignalKind::interrupt())?;
+    let mut terminate = listen(SignalKind::terminate())?;
     let mut hangup = listen(SignalKind::hangup())?;
     let mut session = Session {
         args: &args,
@@ -83,10 +82,11 @@ pub(super) async fn dev(args: DevArgs, output: Output) -> Result<Exit, Failure> 
     result
 }
 
+/// The parent process of `weir dev`, which starts the builds and the runs.
 struct Session<'a> {
     args: &'a DevArgs,
     output: Output,
-    /// The build or the run.
+    /// The child process that is running now: the build command, or the trial run.
     child: Child,
 }
 
@@ -96,6 +96,7 @@ impl Session<'_> {
         self.run().await
     }
 
+    /// Builds and runs, and starts over at each save. A save interrupts the run.
     async fn repeat(&mut self, mut saves: Saves) -> Result<Infallible, Failure> {
         loop {
             // A save does not end a build: builds write files too, such as Cargo.lock.
@@ -124,8 +125,9 @@ impl Session<'_> {
     }
 
     async fn build(&mut self) -> Result<(), Failure> {
-        let (started, mut shell) = (clock::now(), Command::new("sh"));
-        // Only data goes to stdout.
+        let started = clock::now();
+        let mut shell = Command::new("sh");
+        // The build's output goes to stderr, because stdout is reserved for data.
         shell
             .args(["-c", &self.args.build])
             .stdout(std::io::stderr());
@@ -145,6 +147,7 @@ impl Session<'_> {
         Ok(())
     }
 
+    /// Starts this binary again, with the same arguments, for one trial run. Returns its exit code.
     async fn run(&mut self) -> Result<Exit, Failure> {
         let mut weir = Command::new(
             std::env::current_exe()

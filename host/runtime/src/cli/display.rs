@@ -12,11 +12,12 @@ use weir_records::secrets::hide;
 use weir_service::clock;
 use weir_service::units::{grouped, size};
 
+/// The time over which the rate of records per second is averaged.
 const RATE_WINDOW: Duration = Duration::from_secs(2);
 /// The longest time between redraws, so that the spinner moves during a stall.
 const TICK: Duration = Duration::from_millis(200);
 
-/// Draws until the sender is gone.
+/// Redraws the progress lines until the sender of `watched` is dropped, and then clears them.
 pub(super) async fn show(mut watched: watch::Receiver<Progress>, display: MultiProgress) {
     let mut lines: BTreeMap<PipelineId, Line> = BTreeMap::new();
     let mut waiting: Option<ProgressBar> = None;
@@ -34,7 +35,9 @@ pub(super) async fn show(mut watched: watch::Receiver<Progress>, display: MultiP
                 Some(bar)
             }
             None => {
-                waiting.inspect(ProgressBar::finish_and_clear);
+                if let Some(bar) = waiting {
+                    bar.finish_and_clear();
+                }
                 None
             }
         };
@@ -51,7 +54,9 @@ pub(super) async fn show(mut watched: watch::Receiver<Progress>, display: MultiP
             clock::sleep(TICK / 2).await;
         }
     }
-    waiting.inspect(ProgressBar::finish_and_clear);
+    if let Some(bar) = waiting {
+        bar.finish_and_clear();
+    }
     for line in lines.values() {
         line.bar.finish_and_clear();
     }
@@ -66,10 +71,12 @@ fn spinner(prefix: &str, display: &MultiProgress) -> ProgressBar {
     bar
 }
 
-/// One pipeline's line.
+/// One pipeline's line in the progress display.
 struct Line {
     bar: ProgressBar,
+    /// When the current measurement of the rate began.
     since: Instant,
+    /// The pipeline's count of records at the time `since`.
     records: u64,
     per_second: u64,
 }
@@ -92,7 +99,8 @@ impl Line {
                 .unwrap_or(u64::MAX)
                 .max(1);
             self.per_second = read.saturating_mul(1000) / milliseconds;
-            (self.since, self.records) = (now, pipeline.records);
+            self.since = now;
+            self.records = pipeline.records;
         }
         self.bar
             .set_message(hide(&message(pipeline, self.per_second)).into_owned());
@@ -127,7 +135,7 @@ fn message(pipeline: &PipelineProgress, per_second: u64) -> String {
         pipeline.state,
         PipelineState::BackingOff | PipelineState::Stalled | PipelineState::Stopped
     );
-    if let Some(note) = pipeline.note.as_deref().filter(|_| troubled) {
+    if troubled && let Some(note) = &pipeline.note {
         parts.push(note.lines().next().unwrap_or_default().to_owned());
     }
     parts.join(" · ")

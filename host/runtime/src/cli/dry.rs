@@ -17,16 +17,19 @@ use super::load::{load, selected};
 use super::output::{Output, labelled};
 use crate::error::Exit;
 
+/// How many records of each source are shown.
 const RECORDS: usize = 10;
 const LABEL_WIDTH: usize = 8;
 
 pub(super) async fn dry_run(args: RunArgs, output: Output) -> Result<Exit, Failure> {
     let (config, _) = load(args.config.path(), &args.engine).await?;
-    let (mut exit, mut pipelines) = (Exit::Done, Map::new());
+    let mut exit = Exit::Done;
+    let mut pipelines = Map::new();
     for (id, pipeline) in selected(&config, &args.pipeline)? {
-        let preview = Preview::of(pipeline, &config.folder)
-            .await
-            .inspect_err(|_| exit = Exit::PipelineStopped);
+        let preview = Preview::of(pipeline, &config.folder).await;
+        if preview.is_err() {
+            exit = Exit::PipelineStopped;
+        }
         match preview {
             _ if output.json => {
                 let data = preview.map_or_else(
@@ -47,10 +50,12 @@ pub(super) async fn dry_run(args: RunArgs, output: Output) -> Result<Exit, Failu
     Ok(exit)
 }
 
-/// The evaluation of a sample, with its undecodable records in their places.
+/// What a pipeline's steps make of the first records of its source.
 #[derive(Default)]
 struct Preview {
+    /// One trace for each source record, in order, including records that cannot be decoded.
     records: Vec<Trace>,
+    /// One trace for each row of the window, if the pipeline has a window.
     rows: Option<Vec<Trace>>,
 }
 
@@ -124,19 +129,22 @@ impl Preview {
             });
         }
         for trace in self.rows.iter().flatten() {
-            lines.extend(
-                trace
-                    .output
-                    .is_empty()
-                    .then(|| line("no row", &trace.input)),
-            );
+            if trace.output.is_empty() {
+                lines.push(line("no row", &trace.input));
+            }
             lines.extend(result("row", trace));
         }
         lines.join("\n")
     }
 
     fn json(&self) -> Value {
-        let one = |trace: &Trace| json!({ "input": text(&trace.input), "output": trace.output.iter().map(text).collect::<Value>(), "rejected": trace.rejected });
+        let one = |trace: &Trace| {
+            json!({
+                "input": text(&trace.input),
+                "output": trace.output.iter().map(text).collect::<Value>(),
+                "rejected": trace.rejected,
+            })
+        };
         let all = |traces: &Vec<Trace>| traces.iter().map(one).collect::<Value>();
         json!({ "records": all(&self.records), "rows": self.rows.as_ref().map(all) })
     }

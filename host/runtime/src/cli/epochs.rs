@@ -38,8 +38,12 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
             .collect();
         output.data(
             &json!({
-                "pipeline": facts.pipeline, "ledger": facts.ledger, "generation": facts.generation, "head": facts.head,
-                "decisions": decisions, "debts": debts,
+                "pipeline": facts.pipeline,
+                "ledger": facts.ledger,
+                "generation": facts.generation,
+                "head": facts.head,
+                "decisions": decisions,
+                "debts": debts,
             })
             .to_string(),
         );
@@ -72,7 +76,7 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-/// The records that a sink has committed in the kept epochs.
+/// Counts the records that `sink` has committed in the epochs that the ledger still keeps.
 pub(super) fn delivered(facts: &PipelineFacts, sink: &SinkId) -> u64 {
     let confirmed = Confirmed::of(facts);
     let handles = facts.decisions.iter().flat_map(|decision| {
@@ -88,7 +92,7 @@ pub(super) fn delivered(facts: &PipelineFacts, sink: &SinkId) -> u64 {
         .sum()
 }
 
-/// The state of each handle, by transaction label.
+/// An index, by transaction label, of what has happened to a pipeline's decided transactions.
 struct Confirmed<'a> {
     verdicts: BTreeMap<&'a Label, Verdict>,
     replaced: BTreeMap<&'a Label, &'a Replacement>,
@@ -119,14 +123,16 @@ impl<'a> Confirmed<'a> {
         }
     }
 
-    /// The handle that replaces a lost one, or its first piece.
+    /// The transaction that replaces `handle` after a repair or a rewrite. If several replace it,
+    /// this is the first.
     fn replacement(&self, handle: &PreparedHandle) -> Option<&'a PreparedHandle> {
         self.replaced
             .get(&handle.transaction.label)
             .map(|replacement| &replacement.handle)
     }
 
-    /// The labels of the transactions that hold its records now.
+    /// The labels of the transactions that now hold the records of `handle`, after following all
+    /// replacements.
     fn labels(&self, handle: &PreparedHandle) -> Vec<Label> {
         match self.replaced.get(&handle.transaction.label) {
             Some(replacement) => replacement
@@ -137,7 +143,8 @@ impl<'a> Confirmed<'a> {
         }
     }
 
-    /// That of the last of them, once all have one.
+    /// The commit verdict of `handle`. If it was replaced, this is the verdict of the last
+    /// replacement. Returns `None` until all transactions that hold its records are confirmed.
     fn verdict(&self, handle: &PreparedHandle) -> Option<Verdict> {
         self.labels(handle)
             .iter()
@@ -146,6 +153,8 @@ impl<'a> Confirmed<'a> {
             .pop()
     }
 
+    /// Whether `handle` is settled only because an operator has resolved or abandoned at least one
+    /// of its transactions.
     fn is_settled_by_hand(&self, handle: &PreparedHandle) -> bool {
         let is_settled = |label| self.told.contains(&label) || self.verdicts.contains_key(&label);
         self.verdict(handle).is_none() && self.labels(handle).into_iter().all(is_settled)
@@ -205,8 +214,8 @@ pub(super) fn dead_letters(decision: &Decision) -> u64 {
         .sum()
 }
 
-/// Records and bytes read in an epoch. Without a window, every sink gets all of them, so they are
-/// those of one sink.
+/// The numbers of records and bytes that were read in an epoch. Without a window, every sink gets
+/// all records, so the totals of one sink are used.
 fn read_in(decision: &Decision) -> (u64, u64) {
     if let Some(StateChange { read, .. }) = change(decision) {
         return (
@@ -240,27 +249,49 @@ fn decision_json(
         .collect();
     let once: Vec<Value> = decision.once.iter().map(once_json).collect();
     Ok(json!({
-        "epoch": decision.epoch, "generation": decision.generation, "hash": head.hash,
-        "base": decision.base, "base_hash": decision.base_hash, "snapshot": decision.snapshot,
-        "rewound_to": decision.rewound_to, "decided": times.decided.get(&decision.epoch),
-        "records": records, "bytes": bytes, "dead_letters": dead_letters(decision), "positions": decision.positions, "handles": handles,
-        "once": once, "state": decision.state,
+        "epoch": decision.epoch,
+        "generation": decision.generation,
+        "hash": head.hash,
+        "base": decision.base,
+        "base_hash": decision.base_hash,
+        "snapshot": decision.snapshot,
+        "rewound_to": decision.rewound_to,
+        "decided": times.decided.get(&decision.epoch),
+        "records": records,
+        "bytes": bytes,
+        "dead_letters": dead_letters(decision),
+        "positions": decision.positions,
+        "handles": handles,
+        "once": once,
+        "state": decision.state,
     }))
 }
 
 fn handle_json(handle: &PreparedHandle, confirmed: &Confirmed<'_>) -> Value {
     json!({
-        "sink": handle.transaction.sink, "lane": handle.transaction.lane, "label": handle.transaction.label,
-        "format": handle.format, "handle_bytes": handle.handle.len(), "held": handle.held,
-        "confirmed": confirmed.verdict(handle), "replaced_by": confirmed.replacement(handle).map(|handle| &handle.transaction.label),
-        "slices": handle.slices, "rejected": handle.rejected, "dead_letters": handle.dead_letters,
+        "sink": handle.transaction.sink,
+        "lane": handle.transaction.lane,
+        "label": handle.transaction.label,
+        "format": handle.format,
+        "handle_bytes": handle.handle.len(),
+        "held": handle.held,
+        "confirmed": confirmed.verdict(handle),
+        "replaced_by": confirmed.replacement(handle).map(|handle| &handle.transaction.label),
+        "slices": handle.slices,
+        "rejected": handle.rejected,
+        "dead_letters": handle.dead_letters,
     })
 }
 
-/// An at-most-once transaction. The ledger does not record its outcome.
+/// Describes an at-most-once transaction as JSON. It has no commit state, because the ledger does
+/// not record its outcome.
 fn once_json(once: &PreparedHandle) -> Value {
     json!({
-        "sink": once.transaction.sink, "lane": once.transaction.lane, "label": once.transaction.label,
-        "held": once.held, "slices": once.slices, "rejected": once.rejected,
+        "sink": once.transaction.sink,
+        "lane": once.transaction.lane,
+        "label": once.transaction.label,
+        "held": once.held,
+        "slices": once.slices,
+        "rejected": once.rejected,
     })
 }

@@ -1,4 +1,4 @@
-//! `weir explain`.
+//! `weir explain [CODE]` prints the manual's page about an error code, or lists all codes.
 
 use serde_json::json;
 use weir_config::nearest;
@@ -50,14 +50,22 @@ pub(super) fn explain(asked: Option<&str>, output: Output) -> Result<Exit, Failu
     };
     let page = pages::page(code);
     output.data(&if output.json {
-        json!({ "code": code, "meaning": code.meaning, "fault": code.fault, "retry": code.retry, "page": page }).to_string()
+        json!({
+            "code": code,
+            "meaning": code.meaning,
+            "fault": code.fault,
+            "retry": code.retry,
+            "page": page,
+        })
+        .to_string()
     } else {
         without_links(&page)
     });
     Ok(Exit::Done)
 }
 
-/// A relative link leads nowhere from a terminal, so it becomes a path in the manual.
+/// Removes the relative Markdown links from an error page, because they lead nowhere in a terminal.
+/// A link to another part of the manual becomes that page's path.
 fn without_links(page: &str) -> String {
     let Ok(link) = regex_lite::Regex::new(r"\[([^\[\]]+)\]\(([^)#:]*)(#[^)]*)?\)") else {
         return page.to_owned();

@@ -1,8 +1,8 @@
-//! `weir flink submit` moves a pipeline to a cluster, and `weir flink revert` gives it back to
-//! hosts.
+//! `weir flink submit` moves a pipeline to a Flink cluster, and `weir flink revert` gives it back
+//! to Weir's own hosts.
 //!
-//! `args` has the flags. `job` describes the pipeline for the connector, and `client` runs Flink's
-//! own command.
+//! `args` defines the flags, and `submit` and `revert` implement the two commands. `job` describes
+//! the pipeline for the connector, and `client` runs Flink's own command line.
 
 pub(super) mod args;
 mod client;

@@ -6,6 +6,7 @@ use clap::Subcommand as _;
 
 use super::args::Command;
 
+/// The heading of each group, and the names of its commands, separated by spaces.
 const GROUPS: [(&str, &str); 5] = [
     ("Run a job", "init check run status explain test"),
     (
@@ -20,6 +21,7 @@ const GROUPS: [(&str, &str); 5] = [
     ("For other programs", "schema completions worker"),
 ];
 
+/// Builds clap's template for `weir --help`.
 pub(super) fn template() -> String {
     let all = Command::augment_subcommands(clap::Command::new("weir"));
     let mut text = "{about}\n\n{usage-heading} {usage}\n".to_owned();

@@ -1,6 +1,14 @@
-//! `weir init`. With the name of a sink, `job` writes the keys to begin with. With a URL, `whole`
-//! writes a job that runs: `target` reads the URL, `servers` asks the cluster, `bucket` finds the
-//! keys of a bucket, `survey` reads the source, and `text` spells the YAML.
+//! `weir init` writes a first configuration. Without flags, it writes the sample `init.yaml`.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `skeleton` | with `--to SINK`: writes the sink's first keys, for the user to fill in |
+//! | `complete` | with `--to URL`: writes a pipeline that runs without an edit |
+//! | `source`, `bucket` | interpret `--from`, and find the settings of an S3 bucket |
+//! | `target`, `servers` | interpret the URL of `--to`, and ask a cluster for its servers |
+//! | `password` | keeps the URL's password out of the configuration |
+//! | `inference` | reads the source, and infers its format and the types of its fields |
+//! | `yaml` | formats the result |
 
 mod bucket;
 pub(super) mod job;
@@ -25,6 +33,7 @@ use crate::error::{Exit, code};
 
 const CONFIG: &str = include_str!("init.yaml");
 
+/// The advice that is printed after the sample configuration was written.
 const CHANGES: &str = r#"To move your own data, rename the pipeline and change these keys:
 
   source   { file: { path: "in/*.jsonl", format: json, follow: true } }
@@ -36,10 +45,9 @@ const CHANGES: &str = r#"To move your own data, rename the pipeline and change t
 /// Writes a configuration, and creates its output folder.
 pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure> {
     let file = args.config.path();
-    if let Some((source, url)) = args
-        .from
-        .as_ref()
-        .zip(args.to.as_ref().filter(|to| to.contains(':')))
+    if let Some(source) = &args.from
+        && let Some(url) = &args.to
+        && url.contains(':')
     {
         return whole::init(&args, source, url, output).await;
     }
@@ -62,15 +70,17 @@ pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure
     let written = config
         .write_all(text.as_bytes())
         .map_err(|error| not_written(file, &error));
-    // A file that stayed would make the next `weir init` fail, too.
-    written
-        .and_then(|()| {
-            out.iter().try_for_each(|out| {
-                fs::create_dir_all(out).map_err(|error| not_written(out, &error))
-            })
-        })
-        .inspect_err(|_| drop(fs::remove_file(file)))?;
-    let (shown, argument) = (file.display(), argument(file));
+    let created = written.and_then(|()| match &out {
+        Some(out) => fs::create_dir_all(out).map_err(|error| not_written(out, &error)),
+        None => Ok(()),
+    });
+    if let Err(failure) = created {
+        // A configuration that was left behind would make the next `weir init` fail, too.
+        let _ = fs::remove_file(file);
+        return Err(failure);
+    }
+    let shown = file.display();
+    let argument = argument(file);
     if output.json {
         output.data(&json!({ "file": file, "folder": out }).to_string());
     } else if let Some(sink) = &args.to {
@@ -90,7 +100,8 @@ pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure
     Ok(Exit::Done)
 }
 
-/// What follows `weir run` for this file.
+/// The argument that `weir run` needs for this configuration, with a leading space. It is empty for
+/// the default file.
 fn argument(file: &Path) -> String {
     if file == DEFAULT_CONFIG {
         String::new()
@@ -99,6 +110,7 @@ fn argument(file: &Path) -> String {
     }
 }
 
+/// Loads the plugin called `sink`, which is built in or in the default plugin folder beside `file`.
 async fn installed(
     file: &Path,
     sink: &str,

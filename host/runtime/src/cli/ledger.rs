@@ -30,7 +30,7 @@ pub(super) async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, Failu
         .ok_or_else(|| missing(config))
 }
 
-/// Holds the lease during `work`. Fails if a host has it.
+/// Takes the ledger's lease, runs `work`, and releases the lease. Fails if a host holds it.
 pub(super) async fn alone<T>(
     ledger: Arc<dyn Ledger>,
     config: &LedgerConfig,
@@ -54,7 +54,7 @@ pub(super) fn missing(config: &LedgerConfig) -> Failure {
     }
 }
 
-/// All stored facts about a pipeline.
+/// Reads all stored facts about a pipeline. Fails if the ledger does not know the pipeline.
 pub(super) async fn history(
     reader: &dyn LedgerReader,
     pipeline: &PipelineId,
@@ -70,7 +70,7 @@ pub(super) async fn history(
     ))
 }
 
-/// The state that the newest decision names, or an empty one.
+/// The window state of the pipeline's newest decision, or an empty state if it has none.
 pub(super) fn window_state(facts: &PipelineFacts) -> Result<WindowState, Failure> {
     Ok(PipelineState::from_facts(facts)
         .map_err(refused)?
@@ -79,7 +79,8 @@ pub(super) fn window_state(facts: &PipelineFacts) -> Result<WindowState, Failure
         .unwrap_or_default())
 }
 
-/// The error suggests a similar name, or lists the known ones.
+/// The error for a pipeline that `place`, such as the ledger, does not have. It suggests a similar
+/// name, or lists the known ones.
 pub(super) fn unknown_pipeline<'a>(
     pipeline: &PipelineId,
     place: &str,
@@ -97,6 +98,7 @@ pub(super) fn unknown_pipeline<'a>(
     }
 }
 
+/// Converts an error of the ledger into the failure of a command.
 pub(super) fn refused(error: impl Into<LedgerError>) -> Failure {
     let stop = Stop::from_ledger(error.into());
     Failure::Coded {

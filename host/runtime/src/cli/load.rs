@@ -1,4 +1,4 @@
-//! A configuration with the plugins that it names, ready to run.
+//! Reads a configuration, starts the engine, and finds and loads plugins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -28,7 +28,8 @@ pub(super) async fn load(
     Ok((config, plugins))
 }
 
-/// A copy of a configuration would take the progress of the original for its own, and skip records.
+/// Fails if the default ledger belongs to another configuration file. Otherwise a copy of a
+/// configuration would take the original's progress for its own, and skip records.
 pub(super) async fn refuse_foreign_ledger(config: &Config) -> Result<(), Failure> {
     if !config.has_default_ledger {
         return Ok(());
@@ -68,13 +69,14 @@ pub(super) async fn refuse_foreign_ledger(config: &Config) -> Result<(), Failure
 /// A checked configuration with its plugins.
 pub(super) struct Loaded {
     pub(super) config: Config,
-    /// The plugins of its sinks.
+    /// The plugins of the configuration's sinks, by name.
     pub(super) plugins: BTreeMap<String, Plugin>,
-    /// The SHA-256 of each plugin of its sinks and steps.
+    /// The SHA-256 of each sink and step plugin that the configuration uses, by name.
     pub(super) digests: BTreeMap<String, Hash>,
 }
 
-/// Like [`load`], for a file that was read already.
+/// Checks a configuration that was already read, and loads its plugins. Unlike [`load`], it does
+/// not check whom the ledger belongs to.
 pub(super) async fn load_draft(draft: Draft, engine: &EngineArgs) -> Result<Loaded, Failure> {
     let folder = draft.plugins_folder();
     load_draft_with(draft, folder.as_deref(), engine).await
@@ -100,7 +102,8 @@ pub(super) async fn load_draft_with(
     })
 }
 
-/// Loads those of the named sinks and steps that exist.
+/// Lists the names of all available plugins, and loads the named sinks and steps. Unknown names are
+/// skipped here; the check of the configuration reports them.
 pub(super) async fn catalog(
     folder: Option<&Path>,
     (sinks, steps): (BTreeSet<String>, BTreeSet<String>),
@@ -118,7 +121,8 @@ pub(super) async fn catalog(
         .chain(files)
         .collect();
     let known = &catalog.sinks.names | &catalog.steps.names;
-    let (sinks, steps) = (&sinks & &known, &steps & &known);
+    let sinks = &sinks & &known;
+    let steps = &steps & &known;
     if !sinks.is_empty() || !steps.is_empty() {
         let engine = start(engine)?;
         for name in sinks {
@@ -161,7 +165,8 @@ pub(super) fn selected<'a>(
     }
 }
 
-/// Loads the folder's plugin of that name, or else the built-in one, or else the packaged one.
+/// Loads the plugin called `name`. A file in `folder` takes precedence over a built-in sink, and
+/// that over a plugin that was installed with Weir's package.
 async fn by_name(
     engine: &Engine,
     folder: Option<&Path>,
@@ -177,12 +182,17 @@ async fn by_name(
 pub(super) fn plugin_file(folder: Option<&Path>, name: &str) -> Option<PathBuf> {
     let file_in =
         |folder: &Path| Some(folder.join(format!("{name}.wasm"))).filter(|file| may_exist(file));
-    folder.and_then(file_in).or_else(|| {
-        file_in(&packaged_folder()?).filter(|_| built_in::names().all(|built_in| built_in != name))
-    })
+    if let Some(file) = folder.and_then(file_in) {
+        return Some(file);
+    }
+    if built_in::names().any(|built_in| built_in == name) {
+        return None;
+    }
+    file_in(&packaged_folder()?)
 }
 
-/// Where a package keeps the plugins that are not built in.
+/// The folder in which Weir's package installs the plugins that are not built in:
+/// `../lib/weir/plugins`, seen from the binary's folder.
 pub(super) fn packaged_folder() -> Option<PathBuf> {
     Some(
         std::env::current_exe()
@@ -193,8 +203,8 @@ pub(super) fn packaged_folder() -> Option<PathBuf> {
     )
 }
 
-/// A dangling link or an unreadable folder counts, so that a built-in sink never runs in the place
-/// of the user's own.
+/// Whether a plugin file may exist. A dangling link or an unreadable folder counts as existing, so
+/// that a built-in sink never runs in place of the user's own.
 fn may_exist(file: &Path) -> bool {
     !file
         .symlink_metadata()
@@ -268,7 +278,7 @@ pub(super) fn start(args: &EngineArgs) -> Result<Engine, Failure> {
     engine.map_err(|error| refused(&error))
 }
 
-/// An engine or a plugin that cannot be used.
+/// Converts an error of the engine or of a plugin into the failure of a command, with its remedy.
 pub(super) fn refused(error: &EngineError) -> Failure {
     let message = format!("{error}\n  help: {}", error.code().remedy);
     Failure::Coded {
@@ -278,7 +288,7 @@ pub(super) fn refused(error: &EngineError) -> Failure {
     }
 }
 
-/// The stems of the plugin files in a folder.
+/// The names of the `.wasm` files in a folder, without that extension.
 fn names(folder: &Path) -> Vec<String> {
     let files = std::fs::read_dir(folder)
         .into_iter()
@@ -298,7 +308,8 @@ fn names(folder: &Path) -> Vec<String> {
         .collect()
 }
 
-/// The user's cache folder, by the XDG base directory specification; none where there is no home.
+/// The default folder for compiled plugins, by the XDG base directory specification. Returns `None`
+/// if the user has no home folder.
 fn default_cache() -> Option<PathBuf> {
     let absolute = |name: &str| {
         std::env::var_os(name)

@@ -27,7 +27,7 @@ A process that a signal kills has no exit code. Shells then show 128 plus the si
 as 137 for SIGKILL. [Operating](operating.md) describes the signals that `weir run` handles.
 ";
 
-/// The whole page.
+/// Returns the text of `docs/cli.md`, the reference of the command line.
 pub fn markdown() -> String {
     let mut out = BEGINNING.to_owned();
     for exit in Exit::ALL {
@@ -36,7 +36,7 @@ pub fn markdown() -> String {
     out.push_str(SIGNALS);
     let mut command = Cli::command().term_width(100);
     command.build();
-    // The first section shows the global options for all commands.
+    // The global options appear once, in the page's first section, and not under each command.
     for inner in command.get_subcommands_mut() {
         hide_global_options(inner);
     }
@@ -53,9 +53,12 @@ fn hide_global_options(command: &mut clap::Command) {
         }
     };
     *command = std::mem::take(command).mut_args(hide);
-    command.get_subcommands_mut().for_each(hide_global_options);
+    for inner in command.get_subcommands_mut() {
+        hide_global_options(inner);
+    }
 }
 
+/// Appends a section with the help of `command`, and one for each of its visible subcommands.
 fn section(out: &mut String, command: &clap::Command, name: &str) {
     let help = command.clone().render_long_help().to_string();
     let _ = write!(

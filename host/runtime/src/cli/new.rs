@@ -1,4 +1,7 @@
-//! `weir new`.
+//! `weir new` creates the project of a sink from a template, with a copy of the language's SDK.
+//!
+//! `files` holds the embedded templates and SDKs. `update` replaces a project's SDK, and uses
+//! `receipt` to find the author's changes. `artifacts` recognises the files that builds leave.
 
 mod files;
 pub(super) mod products;
@@ -20,6 +23,7 @@ use files::{Files, name_of};
 /// The folder of a project that holds the SDK.
 const SDK_FOLDER: &str = "weir";
 
+/// The commands that are suggested after a project was created.
 const NEXT: &str = "  make test      # test the sink natively
   make           # build the plugin
   weir run       # move the records of in/ into out/
@@ -35,6 +39,7 @@ pub(super) fn new(args: &NewArgs, output: Output) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
+/// Writes a new project into `folder`. Fails if any of its files already exists.
 fn create(
     folder: &Path,
     language: Language,
@@ -67,7 +72,8 @@ fn create(
     files.add_under(SDK_FOLDER, Files::sdk(language).map_err(not_written)?);
     files.write(folder).map_err(not_written)?;
 
-    let (language, pattern) = (name_of(&language), name_of(&pattern));
+    let language = name_of(&language);
+    let pattern = name_of(&pattern);
     if output.json {
         output.data(
             &json!({ "folder": folder, "name": name, "language": language, "pattern": pattern })
@@ -87,7 +93,8 @@ fn create(
     Ok(())
 }
 
-/// The last part of the folder's path. It names the plugin, and a package in some languages.
+/// Returns the sink's name, which is the last component of the folder's path. Fails if it is not
+/// valid as the name of a plugin, and of a package in the SDKs' languages.
 fn sink_name(folder: &Path) -> Result<String, Failure> {
     let path = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
     let name = path.file_name().unwrap_or_default().display().to_string();
@@ -116,7 +123,7 @@ fn sink_name(folder: &Path) -> Result<String, Failure> {
     })
 }
 
-/// A path as one word of a shell.
+/// Quotes a path, if necessary, so that a shell reads it as one word.
 fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
     let is_plain = text

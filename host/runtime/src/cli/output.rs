@@ -1,4 +1,4 @@
-//! Printing.
+//! Prints the data, messages and errors of commands, and hides the known secrets in them.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
@@ -13,19 +13,21 @@ use crate::error::{Exit, code};
 /// The first error of a write to stdout.
 static STDOUT_ERROR: OnceLock<io::Error> = OnceLock::new();
 
-/// Whether data and errors are JSON.
+/// Prints a command's data to stdout, and its messages to stderr.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Output {
+    /// Whether data and errors are printed as JSON, as `--json` asks.
     pub(super) json: bool,
 }
 
 impl Output {
-    /// Data, to stdout, with a line feed at its end.
+    /// Prints a line of data to stdout, with known secrets hidden.
     pub(super) fn data(self, text: &str) {
         self.records(&hide(text));
     }
 
-    /// Like [`Self::data`], for the user's own records, which are shown as they are.
+    /// Prints a line to stdout without hiding secrets. This is for the user's own records, which
+    /// must be shown as they are.
     pub(super) fn records(self, text: &str) {
         if let Err(error) =
             writeln!(io::stdout().lock(), "{text}").and_then(|()| io::stdout().flush())
@@ -36,7 +38,8 @@ impl Output {
 
     /// Turns a success into a failure if the command's data was not written.
     pub(super) fn finish(self, exit: Exit) -> Exit {
-        // A reader that went away (`weir epochs orders | head`) has seen enough.
+        // A broken pipe is no error: the reader, as in `weir epochs orders | head`, has seen
+        // enough.
         let Some(error) = STDOUT_ERROR
             .get()
             .filter(|error| error.kind() != io::ErrorKind::BrokenPipe)
@@ -54,7 +57,7 @@ impl Output {
         }
     }
 
-    /// Text for people, to stderr.
+    /// Prints a message for people to stderr, with known secrets hidden.
     pub(super) fn tell(self, text: &str) {
         let _ = writeln!(io::stderr().lock(), "{}", hide(text));
     }

@@ -1,14 +1,17 @@
-//! `weir plugins` and `weir plugins inspect PLUGIN`.
+//! `weir plugins` lists the available plugins, and `weir plugins inspect PLUGIN` describes one. The
+//! module `add` installs one.
 
 mod add;
 
+use std::path::Path;
+
 use serde_json::{Value, json};
-use weir_engine::{AnyPlugin, StepDescription};
+use weir_engine::{AnyPlugin, EngineError, StepDescription};
 use weir_records::Description;
 use weir_service::units::size;
 
 use super::Failure;
-use super::args::{InspectArgs, PluginsArgs, PluginsCommand};
+use super::args::{EngineArgs, InspectArgs, PluginsArgs, PluginsCommand};
 use super::check::class;
 use super::load::{load_plugin, packaged_folder, plugin_folder, refused, start};
 use super::output::{Output, table};
@@ -28,10 +31,35 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
         Some(folder) => (folder, true),
         None => plugin_folder(&args.config.config)?,
     };
-    let engine = start(&args.engine)?;
+    let found = discover(&folder, must_exist, &args.engine).await?;
+    let bad = found.iter().filter(|(_, plugin)| plugin.is_err()).count();
+    if output.json {
+        let all: Vec<Value> = found.iter().map(list_entry).collect();
+        output.data(&json!({ "folder": folder, "plugins": all }).to_string());
+    } else {
+        print_table(&found, output);
+    }
+    Ok(if bad == 0 {
+        Exit::Done
+    } else {
+        Exit::ConfigRefused
+    })
+}
+
+/// A plugin's name, and the result of loading it.
+type NamedPlugin = (String, Result<AnyPlugin, EngineError>);
+
+/// Loads all available plugins, sorted by name. A plugin in `folder` hides a built-in sink of the
+/// same name, and that hides a plugin that was installed with Weir's package.
+async fn discover(
+    folder: &Path,
+    must_exist: bool,
+    engine: &EngineArgs,
+) -> Result<Vec<NamedPlugin>, Failure> {
+    let engine = start(engine)?;
     let mut found = if must_exist || folder.is_dir() {
         engine
-            .discover(&folder)
+            .discover(folder)
             .await
             .map_err(|error| refused(&error))?
     } else {
@@ -57,48 +85,46 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
     // The sort is stable, so the first plugin of each name stays.
     found.sort_by(|(one, _), (other, _)| one.cmp(other));
     found.dedup_by(|(one, _), (other, _)| one == other);
-    let bad = found.iter().filter(|(_, plugin)| plugin.is_err()).count();
-    if output.json {
-        let all: Vec<Value> = found
-            .iter()
-            .map(|(name, plugin)| match plugin {
-                Ok(plugin) => as_json(plugin),
-                Err(error) => json!({ "name": name, "error": { "code": error.code(), "message": error.to_string() } }),
-            })
-            .collect();
-        output.data(&json!({ "folder": folder, "plugins": all }).to_string());
-    } else {
-        let mut rows = Vec::new();
-        for (name, plugin) in &found {
-            match plugin {
-                Ok(plugin) => {
-                    let about = About::of(plugin);
-                    rows.push(vec![
-                        name.clone(),
-                        about.version.to_owned(),
-                        about.class.to_owned(),
-                        format!("{:.12}", plugin.inspection().digest.to_string()),
-                        origin(plugin),
-                        about.summary.to_owned(),
-                    ]);
-                }
-                Err(error) => output.tell(&format!(
-                    "error[{}]: {error}\n  help: {}",
-                    error.code(),
-                    error.code().remedy
-                )),
-            }
+    Ok(found)
+}
+
+/// Describes a plugin as JSON, or else the error that kept it from loading.
+fn list_entry((name, plugin): &NamedPlugin) -> Value {
+    match plugin {
+        Ok(plugin) => as_json(plugin),
+        Err(error) => {
+            json!({ "name": name, "error": { "code": error.code(), "message": error.to_string() } })
         }
-        output.data(&table(
-            &["NAME", "VERSION", "CLASS", "SHA-256", "FROM", "SUMMARY"],
-            &rows,
-        ));
     }
-    Ok(if bad == 0 {
-        Exit::Done
-    } else {
-        Exit::ConfigRefused
-    })
+}
+
+/// Prints a row for each plugin that has loaded, and an error for each other one.
+fn print_table(found: &[NamedPlugin], output: Output) {
+    let mut rows = Vec::new();
+    for (name, plugin) in found {
+        match plugin {
+            Ok(plugin) => {
+                let about = About::of(plugin);
+                rows.push(vec![
+                    name.clone(),
+                    about.version.to_owned(),
+                    about.class.to_owned(),
+                    format!("{:.12}", plugin.inspection().digest.to_string()),
+                    origin(plugin),
+                    about.summary.to_owned(),
+                ]);
+            }
+            Err(error) => output.tell(&format!(
+                "error[{}]: {error}\n  help: {}",
+                error.code(),
+                error.code().remedy
+            )),
+        }
+    }
+    output.data(&table(
+        &["NAME", "VERSION", "CLASS", "SHA-256", "FROM", "SUMMARY"],
+        &rows,
+    ));
 }
 
 async fn inspect(args: InspectArgs, output: Output) -> Result<Exit, Failure> {
@@ -180,6 +206,7 @@ fn description(plugin: &AnyPlugin) -> Value {
     }
 }
 
+/// One line of output for each capability that a sink says it needs, with its reason.
 fn needs(plugin: &AnyPlugin) -> Vec<String> {
     let AnyPlugin::Sink(sink) = plugin else {
         return Vec::new();
@@ -192,11 +219,16 @@ fn needs(plugin: &AnyPlugin) -> Vec<String> {
 }
 
 fn as_json(plugin: &AnyPlugin) -> Value {
-    json!({ "name": plugin.inspection().name, "file": plugin.inspection(), "description": description(plugin) })
+    json!({
+        "name": plugin.inspection().name,
+        "file": plugin.inspection(),
+        "description": description(plugin),
+    })
 }
 
 fn as_text(plugin: &AnyPlugin) -> String {
-    let (file, about) = (plugin.inspection(), About::of(plugin));
+    let file = plugin.inspection();
+    let about = About::of(plugin);
     let mut lines = vec![
         format!("{} {}: {}", about.name, about.version, about.summary),
         String::new(),

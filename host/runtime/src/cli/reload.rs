@@ -17,18 +17,19 @@ use super::load::{Loaded, load_draft};
 use super::watch::Watcher;
 use crate::error::code;
 
-/// Holds the configuration that is in force.
+/// Holds the configuration that is in force, and replaces it on a reload.
 pub(super) struct Reloader {
     current: Loaded,
     watcher: Watcher,
     states: SourceStates,
     engine: EngineArgs,
-    /// The pipelines that run; empty means all.
+    /// The pipelines that `--pipeline` has selected. If the list is empty, all pipelines run.
     only: Vec<PipelineId>,
     host: watch::Sender<Pipelines>,
 }
 
 impl Reloader {
+    /// Returns the reloader, and the channel through which the host receives its pipelines.
     pub(super) fn new(
         current: Loaded,
         watcher: Watcher,
@@ -51,7 +52,8 @@ impl Reloader {
         )
     }
 
-    /// With `follows_files`, a changed file causes a reload. Otherwise the log names it, once.
+    /// Reloads whenever `asked` is notified, which SIGHUP does. With `follows_files`, a changed
+    /// file also causes a reload; otherwise the change is only logged, once for each file.
     pub(super) async fn run(mut self, asked: &Notify, follows_files: bool) -> Infallible {
         let mut told = BTreeSet::new();
         loop {
@@ -84,7 +86,8 @@ impl Reloader {
         }
     }
 
-    /// The changed sinks must open first, so that a wrong password ends no healthy pipeline.
+    /// Reads the configuration, and opens each sink of the changed pipelines once. A mistake such
+    /// as a wrong password then refuses the reload, instead of stopping a healthy pipeline.
     async fn read_and_try(&mut self) -> Result<Loaded, String> {
         let next = self.read().await?;
         self.try_changed_sinks(&next).await.map(|()| next)
@@ -92,31 +95,30 @@ impl Reloader {
 
     async fn follow_files(&mut self) {
         let read = self.read_and_try().await;
-        // Otherwise the read may have mixed two states. The next rest brings another reload.
+        // If a file changed during the read, the result may mix two versions, and is dropped.
+        // Another reload follows when the files stop changing.
         if self.watcher.is_current().await {
             self.conclude(read);
         }
     }
 
-    /// The error is the reason for a refusal.
+    /// Reads and checks the configuration, without connecting to a target. The error says why the
+    /// reload is refused.
     async fn read(&mut self) -> Result<Loaded, String> {
-        match load_draft(
-            self.watcher.read().map_err(|report| report.plain())?,
-            &self.engine,
-        )
-        .await
-        {
+        let draft = self.watcher.read().map_err(|report| report.plain())?;
+        match load_draft(draft, &self.engine).await {
             Ok(next) if next.config.ledger == self.current.config.ledger => {
                 self.check_changed_sinks(&next).await.map(|()| next)
             }
-            // A new pipeline would run under the old ledger now, and write everything again under
-            // the new one.
+            // The running host keeps its ledger. A new pipeline would record its progress there,
+            // and write all records again after a restart with the new ledger.
             Ok(_) => Err("a change of `ledger` needs a restart".to_owned()),
             Err(Failure::Config(report)) => Err(report.plain()),
             Err(Failure::Coded { message, .. }) => Err(message),
         }
     }
 
+    /// The selected pipelines that are new or different in `next`.
     fn changed(&self, next: &Loaded) -> Vec<Configured> {
         let runs = |id| self.only.is_empty() || self.only.contains(id);
         let changed = next
@@ -153,6 +155,7 @@ impl Reloader {
         Ok(())
     }
 
+    /// Applies a configuration that has passed its checks, or logs why it was refused.
     fn conclude(&mut self, read: Result<Loaded, String>) {
         match read {
             Ok(next) => self.apply(next),
@@ -164,8 +167,10 @@ impl Reloader {
         }
     }
 
+    /// Sends the pipelines of `next` to the host. Unchanged pipelines keep running.
     fn apply(&mut self, next: Loaded) {
-        let (old, new) = (&self.current.config, &next.config);
+        let old = &self.current.config;
+        let new = &next.config;
         for (key, changed) in [
             ("admin", new.admin != old.admin),
             ("lease", new.lease != old.lease),
@@ -182,11 +187,10 @@ impl Reloader {
         };
         self.states
             .retain(|id, _| digest(old, id) == digest(new, id));
-        let (mut before, mut after) = (
-            self.host.borrow().clone(),
-            pipelines(new, &next.plugins, &mut self.states),
-        );
-        let (mut added, mut changed) = (Vec::new(), Vec::new());
+        let mut before = self.host.borrow().clone();
+        let mut after = pipelines(new, &next.plugins, &mut self.states);
+        let mut added = Vec::new();
+        let mut changed = Vec::new();
         for (id, pipeline) in &mut after {
             match before.remove(id) {
                 Some(old) if self.is_unchanged(id, &next) => *pipeline = old,
@@ -207,14 +211,13 @@ impl Reloader {
             ?changed_plugins,
             "reloaded the configuration"
         );
-        (
-            self.current.config.pipelines,
-            self.current.plugins,
-            self.current.digests,
-        ) = (next.config.pipelines, next.plugins, next.digests);
+        self.current.config.pipelines = next.config.pipelines;
+        self.current.plugins = next.plugins;
+        self.current.digests = next.digests;
         self.host.send_replace(after);
     }
 
+    /// Whether the pipeline `id` has the same configuration and the same sink plugins in `next`.
     fn is_unchanged(&self, id: &PipelineId, next: &Loaded) -> bool {
         let both = self
             .current
@@ -230,7 +233,8 @@ impl Reloader {
         })
     }
 
-    /// Whether both configurations use a plugin of this name, with different files.
+    /// Whether the current configuration and `next` both use a plugin of this name, but with
+    /// different contents.
     fn is_replaced(&self, plugin: &str, next: &Loaded) -> bool {
         self.current
             .digests

@@ -41,19 +41,21 @@ pub(super) struct ResetArgs {
     engine: EngineArgs,
 }
 
-/// The records that a pipeline has given to one target.
+/// How many records a pipeline has delivered to one sink's target.
 #[derive(Serialize)]
 struct Holding {
     sink: SinkId,
     target: String,
     records: u64,
-    /// False if the ledger no longer has all decisions, so that there may be more.
+    /// Whether `records` is exact. It is only a lower bound if the ledger no longer has all
+    /// decisions, or if some replays cannot be counted.
     is_exact: bool,
 }
 
 pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
-    let (reader, id) = (look(&config).await?, &args.pipeline);
+    let reader = look(&config).await?;
+    let id = &args.pipeline;
     history(&*reader, id).await?;
     let agree = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
         let all = with_queues(&*reader, id).await?;
@@ -92,7 +94,8 @@ pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failu
     Ok(Exit::Done)
 }
 
-/// The facts of the pipeline, and then those of its replays.
+/// Reads the facts of the pipeline `id`, followed by those of the queue pipelines that
+/// `weir replay` has created for it.
 async fn with_queues(
     reader: &dyn LedgerReader,
     id: &PipelineId,
@@ -106,13 +109,17 @@ async fn with_queues(
         .filter(|other| queue::is_of(other.pipeline.as_str(), id.as_str()))
     {
         let facts = history(reader, &summary.pipeline).await?;
-        // Long names can share their first part.
-        all.extend((facts.manifest.source == queue::identity(id)).then_some(facts));
+        // Long pipeline names can share the prefix that names a queue, so check the queue's source
+        // too.
+        if facts.manifest.source == queue::identity(id) {
+            all.push(facts);
+        }
     }
     Ok(all)
 }
 
-/// Counts since the last start from the beginning. The user may have emptied the targets then.
+/// Counts the records that each target has received since the pipeline last started from the
+/// beginning, when the user may have emptied the targets. `all` is the result of [`with_queues`].
 fn holdings(all: &[PipelineFacts]) -> Vec<Holding> {
     let Some((own, replays)) = all.split_first() else {
         return Vec::new();
@@ -129,10 +136,9 @@ fn holdings(all: &[PipelineFacts]) -> Vec<Holding> {
         || since
             .first()
             .is_none_or(|first| first.base == Epoch::GENESIS);
-    let replayed = replays
-        .iter()
-        .flat_map(|facts| &facts.decisions)
-        .filter(|_| last_start.is_none());
+    // After an earlier reset, it is unknown whether a replay came before or after it.
+    let counted_replays = if last_start.is_none() { replays } else { &[] };
+    let replayed = counted_replays.iter().flat_map(|facts| &facts.decisions);
     let handles = Vec::from_iter(
         since
             .iter()
@@ -158,6 +164,7 @@ fn holdings(all: &[PipelineFacts]) -> Vec<Holding> {
         .collect()
 }
 
+/// The warning that lists the records in each target, which the next run would duplicate.
 fn describe(holdings: &[Holding]) -> String {
     let line = |Holding {
                     sink,
@@ -178,8 +185,9 @@ fn describe(holdings: &[Holding]) -> String {
     )
 }
 
-/// The parts of a deferred sink hold nothing open at their target, and the source gives their
-/// records again. Returns whether other transactions wait for their commit.
+/// Marks the pending transactions of deferred sinks as committed, without sending their parts. They
+/// hold nothing open at the target, and the source will provide their records again. Returns
+/// whether other sinks still have transactions to commit.
 async fn give_up_parts(ledger: &dyn Ledger, all: &[PipelineFacts]) -> Result<bool, Failure> {
     let mut owes_commits = false;
     for facts in all {
@@ -206,17 +214,15 @@ async fn give_up_parts(ledger: &dyn Ledger, all: &[PipelineFacts]) -> Result<boo
     Ok(owes_commits)
 }
 
-/// A decided transaction would otherwise stay prepared at its target, with its locks.
+/// Runs the pipeline only to commit its decided transactions, and fails if one remains. After a
+/// reset, it would stay prepared at its target, and keep its locks.
 async fn commit_first(args: &ResetArgs, ledger: &LedgerConfig) -> Result<(), Failure> {
-    let ((mut config, plugins), id) = (
-        load(&args.config.config, &args.engine).await?,
-        &args.pipeline,
-    );
+    let (mut config, plugins) = load(&args.config.config, &args.engine).await?;
+    let id = &args.pipeline;
     selected(&config, std::slice::from_ref(id))?;
-    config
-        .pipelines
-        .values_mut()
-        .for_each(|pipeline| pipeline.settings.settles_only = true);
+    for pipeline in config.pipelines.values_mut() {
+        pipeline.settings.settles_only = true;
+    }
     let errors = match run_alone(&config, &plugins, id).await?.outcome {
         Outcome::Stopped { pipelines } => pipelines
             .iter()

@@ -34,10 +34,17 @@ pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Resul
     })
     .await?;
     if output.json {
-        let data = json!({ "pipeline": args.pipeline, "epoch": done.decision.epoch, "rewound_to": args.to, "doubled": done.doubled, "counted": done.counted });
+        let data = json!({
+            "pipeline": args.pipeline,
+            "epoch": done.decision.epoch,
+            "rewound_to": args.to,
+            "doubled": done.doubled,
+            "counted": done.counted,
+        });
         output.data(&data.to_string());
     } else {
-        let (epoch, to) = (done.decision.epoch, args.to);
+        let epoch = done.decision.epoch;
+        let to = args.to;
         output.tell(&format!(
             "{}: epoch {epoch} sets it back to epoch {to}; the next run resumes from there",
             args.pipeline
@@ -46,6 +53,7 @@ pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Resul
     Ok(Exit::Done)
 }
 
+/// Checks that the rewind is possible, asks for confirmation, and writes it to the ledger.
 async fn plan_and_set_back(
     args: &RewindArgs,
     draft: Draft,
@@ -73,7 +81,8 @@ pub(super) fn not_done(facts: &PipelineFacts, why: RewindError) -> Failure {
     }
 }
 
-/// Refuses an epoch whose open windows are gone. Weir keeps fewer state files than decisions.
+/// Fails if a state file of epoch `to` is missing or incomplete, so that its open windows cannot be
+/// restored. Weir keeps state files for fewer epochs than it keeps decisions.
 async fn require_state(draft: Draft, facts: &PipelineFacts, to: Epoch) -> Result<(), Failure> {
     let files = |epoch: Epoch| {
         let decision = facts
@@ -193,7 +202,7 @@ fn cannot(facts: &PipelineFacts, why: &CannotRewind) -> Failure {
     }
 }
 
-/// Epochs as ranges: `0, 7 to 12`.
+/// Formats a set of epochs as ranges, such as `0, 7 to 12`.
 fn ranges(epochs: &BTreeSet<Epoch>) -> String {
     let mut runs: Vec<(u64, u64)> = Vec::new();
     for epoch in epochs {

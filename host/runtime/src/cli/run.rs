@@ -1,15 +1,17 @@
-//! `weir run`.
+//! `weir run` starts a host. It runs the pipelines, together with the admin server, the progress
+//! display, the signal handlers and the reloader, and prints a summary at the end.
 
 use std::io::{self, IsTerminal};
 
 use indicatif::MultiProgress;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::{Notify, watch};
 use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::lease::Wait;
 use weir_pipeline::progress::Progress;
 use weir_pipeline::shutdown;
 use weir_pipeline::stop::{Stop, Then};
+use weir_protocol::PipelineId;
 use weir_service::admin;
 use weir_service::supervisor::{self, Outcome, RunOptions};
 use weir_service::units::{counted, grouped};
@@ -56,9 +58,11 @@ pub(super) async fn run(
     } else {
         Wait::StandBy
     };
-    let (ledger, lease_period) = (config.ledger.clone(), config.lease.period);
+    let ledger = config.ledger.clone();
+    let lease_period = config.lease.period;
     let (reloader, pipelines) = Reloader::new(loaded, watcher, args.engine, args.pipeline.clone());
-    let ((stopper, shutdown), reload) = (shutdown::channel(), Notify::new());
+    let (stopper, shutdown) = shutdown::channel();
+    let reload = Notify::new();
     let options = RunOptions {
         pipelines,
         only: args.pipeline,
@@ -76,7 +80,8 @@ pub(super) async fn run(
         }
         std::future::pending::<std::convert::Infallible>().await
     };
-    // The signal handlers are in place before the ledger opens.
+    // `biased` polls the signal branch first, so its handlers are installed before the ledger
+    // opens.
     let result = tokio::select! {
         biased;
         error = signals::handle(hangups, &stopper, &reload) => return Err(no_signals(error)),
@@ -85,7 +90,7 @@ pub(super) async fn run(
         never = time_limit => match never {},
     };
     if let Some(display) = display {
-        // The sender is gone, so it draws the last state and ends.
+        // The sender of the progress was dropped, so the display draws the last state and ends.
         let _ = display.await;
     }
     if let Some(server) = server {
@@ -104,7 +109,8 @@ pub(super) async fn run(
     })
 }
 
-/// A run that has only set parts aside must not look like a success.
+/// Turns a successful outcome into a stop if some deferred sink has only set parts aside, and sent
+/// none. A run whose target refused everything must not look like a success.
 pub(super) fn unless_all_refused(outcome: Outcome, last: &Progress) -> Outcome {
     let refused = last.pipelines.iter().filter_map(|(id, pipeline)| {
         let (sink, _) = pipeline.sinks.iter().find(|(_, sink)| {
@@ -131,6 +137,7 @@ pub(super) fn unless_all_refused(outcome: Outcome, last: &Progress) -> Outcome {
     }
 }
 
+/// The failure for signal handlers that cannot be installed.
 pub(super) fn no_signals(error: io::Error) -> Failure {
     Failure::Coded {
         code: code::INTERNAL,
@@ -139,6 +146,7 @@ pub(super) fn no_signals(error: io::Error) -> Failure {
     }
 }
 
+/// The exit code for the outcome of a run.
 pub(super) fn exit(outcome: &Outcome) -> Exit {
     match outcome {
         Outcome::Done | Outcome::StoodBy => Exit::Done,
@@ -150,25 +158,41 @@ pub(super) fn exit(outcome: &Outcome) -> Exit {
 /// Prints the final summary. Errors were already logged when they happened.
 pub(super) fn tell(outcome: &Outcome, last: &Progress, output: Output) {
     if output.json {
-        let (name, stopped) = match outcome {
-            Outcome::Done => ("done", json!({})),
-            Outcome::StoodBy => ("stood-by", json!({})),
-            Outcome::Outstanding { pipelines } => {
-                ("outstanding", json!({ "outstanding": pipelines }))
-            }
-            Outcome::Stopped { pipelines } => {
-                let stopped: Vec<_> =
-                    pipelines.iter().map(|(id, stop)| json!({ "pipeline": id, "code": stop.code, "message": stop.message })).collect();
-                ("stopped", json!({ "stopped": stopped }))
-            }
-        };
-        let mut summary = json!({ "outcome": name, "pipelines": last.pipelines });
-        if let (Some(summary), Some(more)) = (summary.as_object_mut(), stopped.as_object()) {
-            summary.extend(more.clone());
-        }
-        output.data(&summary.to_string());
-        return;
+        output.data(&json_summary(outcome, last).to_string());
+    } else {
+        print_counts(last, output);
+        print_outcome(outcome, output);
     }
+}
+
+fn json_summary(outcome: &Outcome, last: &Progress) -> Value {
+    let (name, details) = match outcome {
+        Outcome::Done => ("done", json!({})),
+        Outcome::StoodBy => ("stood-by", json!({})),
+        Outcome::Outstanding { pipelines } => ("outstanding", json!({ "outstanding": pipelines })),
+        Outcome::Stopped { pipelines } => {
+            let describe = |(id, stop): &(PipelineId, Stop)| {
+                json!({
+                    "pipeline": id,
+                    "code": stop.code,
+                    "message": stop.message,
+                })
+            };
+            let stopped: Vec<_> = pipelines.iter().map(describe).collect();
+            ("stopped", json!({ "stopped": stopped }))
+        }
+    };
+    let mut summary = json!({ "outcome": name, "pipelines": last.pipelines });
+    if let Some(summary) = summary.as_object_mut()
+        && let Some(more) = details.as_object()
+    {
+        summary.extend(more.clone());
+    }
+    summary
+}
+
+/// Prints how many records each pipeline has read, and how many of them were not delivered.
+fn print_counts(last: &Progress, output: Output) {
     for (id, pipeline) in &last.pipelines {
         let letters = match pipeline.dead_letters {
             0 => String::new(),
@@ -184,7 +208,8 @@ pub(super) fn tell(outcome: &Outcome, last: &Progress, output: Output) {
             0 => String::new(),
             records => format!(", {} set aside", grouped(records)),
         };
-        let (records, decided) = (grouped(pipeline.records), pipeline.decided);
+        let records = grouped(pipeline.records);
+        let decided = pipeline.decided;
         let late = pipeline
             .late_dropped
             .map(|late| format!(", {} dropped", counted(late, "late record")))
@@ -208,6 +233,10 @@ pub(super) fn tell(outcome: &Outcome, last: &Progress, output: Output) {
             ));
         }
     }
+}
+
+/// Prints why the run has ended, unless all pipelines are done.
+fn print_outcome(outcome: &Outcome, output: Output) {
     match outcome {
         Outcome::Done => {}
         Outcome::StoodBy => {

@@ -32,13 +32,10 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         exit: Exit::Internal,
     })?;
     let gone = holder.as_ref().is_some_and(|holder| holder.is_gone(&here));
-    let said = reader
-        .standing()
-        .await
-        .map_err(refused)?
-        .filter(|_| !gone)
-        .map(|bytes| HostStatus::read(&bytes))
-        .unwrap_or_default();
+    let said = match reader.standing().await.map_err(refused)? {
+        Some(bytes) if !gone => HostStatus::read(&bytes),
+        _ => Default::default(),
+    };
     for one in &mut pipelines {
         one.told = said.get(&one.facts.pipeline).cloned();
     }
@@ -56,21 +53,7 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         return Ok(Exit::Done);
     }
     if args.verbose {
-        let rows: Vec<Vec<String>> = pipelines.iter().map(Pipeline::row).collect();
-        output.data(&table(
-            &[
-                "PIPELINE",
-                "GENERATION",
-                "EPOCH",
-                "DECIDED",
-                "UNCONFIRMED",
-                "SWEEPS",
-                "OLDEST",
-                "LEFT",
-                "STATE",
-            ],
-            &rows,
-        ));
+        show_epochs(&pipelines, output);
     } else {
         show_records(reader.as_ref(), &pipelines, output).await?;
     }
@@ -95,12 +78,33 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
+/// Prints the table of `--verbose`, with one row for each pipeline.
+fn show_epochs(pipelines: &[Pipeline], output: Output) {
+    let rows: Vec<Vec<String>> = pipelines.iter().map(Pipeline::row).collect();
+    output.data(&table(
+        &[
+            "PIPELINE",
+            "GENERATION",
+            "EPOCH",
+            "DECIDED",
+            "UNCONFIRMED",
+            "SWEEPS",
+            "OLDEST",
+            "LEFT",
+            "STATE",
+        ],
+        &rows,
+    ));
+}
+
+/// Prints the default table, with one row for each sink, and notes on what its counts cover.
 async fn show_records(
     reader: &dyn LedgerReader,
     pipelines: &[Pipeline],
     output: Output,
 ) -> Result<(), Failure> {
-    let (mut rows, mut limits) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut limits = Vec::new();
     for one in pipelines {
         let id = &one.facts.pipeline;
         let kept = history(reader, id).await?;
@@ -142,10 +146,14 @@ async fn show_records(
         ],
         &rows,
     ));
-    limits.iter().for_each(|limit| output.tell(limit));
+    for limit in &limits {
+        output.tell(limit);
+    }
     Ok(())
 }
 
+/// Reads the state of the pipeline `only` from the ledger, or that of all pipelines. `configured`
+/// holds the names of the pipelines in the configuration.
 async fn pipelines(
     reader: &dyn LedgerReader,
     only: Option<&PipelineId>,
@@ -161,12 +169,13 @@ async fn pipelines(
             known.iter().map(|summary| summary.pipeline.as_str()),
         ));
     }
-    let (mut pipelines, letters) = (Vec::new(), reader.open_letters().await.map_err(refused)?);
+    let mut pipelines = Vec::new();
+    let letters = reader.open_letters().await.map_err(refused)?;
     for summary in known
         .iter()
         .filter(|summary| only.is_none_or(|wanted| summary.pipeline == *wanted))
     {
-        // A pipeline is never removed from a ledger.
+        // The facts should always exist, because a pipeline is never removed from a ledger.
         let Some(facts) = reader.peek(&summary.pipeline).await.map_err(refused)? else {
             continue;
         };
@@ -193,20 +202,22 @@ async fn pipelines(
     Ok(pipelines)
 }
 
+/// Everything that `weir status` knows about one pipeline.
 struct Pipeline {
     facts: PipelineFacts,
     times: Times,
     owed: Owed,
-    /// Whether the configuration has it.
+    /// Whether the configuration file still has this pipeline.
     configured: bool,
     open_letters: u64,
-    /// Its window after the newest decision.
+    /// The progress of the pipeline's window, as of the newest decision.
     decided_window: Option<WindowProgress>,
-    /// The state that a running host reports.
+    /// The pipeline's status as the running host reports it, if a host runs it.
     told: Option<PipelineStatus>,
 }
 
 impl Pipeline {
+    /// The progress of the window: from the running host, or else from the newest decision.
     fn window(&self) -> Option<&WindowProgress> {
         self.told
             .as_ref()
@@ -214,7 +225,8 @@ impl Pipeline {
             .or(self.decided_window.as_ref())
     }
 
-    /// The sink of dead letters has a row only while some wait.
+    /// The pipeline's rows in the default table, one for each sink. The sink for dead letters has a
+    /// row only while it has a transaction to commit. `kept` is the pipeline's stored history.
     fn record_rows(&self, kept: &PipelineFacts) -> Vec<Vec<String>> {
         let state = self
             .told
@@ -254,6 +266,7 @@ impl Pipeline {
         rows.collect()
     }
 
+    /// A note on the pipeline's open dead letters, if it has any.
     fn about_letters(&self, kept: &PipelineFacts) -> Option<String> {
         let id = &kept.pipeline;
         let of_records = kept.manifest.sinks.iter().filter(|sink| !sink.dead_letters);
@@ -281,6 +294,7 @@ impl Pipeline {
         })
     }
 
+    /// The pipeline's row in the table of `--verbose`.
     fn row(&self) -> Vec<String> {
         let left = match (self.owed.transactions.is_empty(), self.owed.left_ms()) {
             (true, _) => String::new(),
@@ -319,13 +333,11 @@ impl Pipeline {
                 self.owed.transactions.len()
             ));
         }
-        remarks.extend(
-            self.facts
-                .manifest
-                .past
-                .moved
-                .then(|| format!("{id}: moved to Flink; the ledger does not follow its job")),
-        );
+        if self.facts.manifest.past.moved {
+            remarks.push(format!(
+                "{id}: moved to Flink; the ledger does not follow its job"
+            ));
+        }
         if let Some(told) = &self.told {
             remarks.extend(
                 told.lag
@@ -385,30 +397,36 @@ impl Pipeline {
 
     fn json(&self) -> Value {
         let mut data = json!({
-            "configured": self.configured, "state": self.told.as_ref().map(|told| told.state), "note": self.told.as_ref().map(|told| &told.note), "sinks": self.sinks(),
-            "generation": self.facts.generation, "head": self.facts.head, "decided": self.times.decided.get(&self.facts.head.epoch),
-            "unconfirmed": self.owed.transactions.len(), "sweeps": self.owed.sweeps.iter().map(|sweep| sweep.generation).collect::<Vec<_>>(),
+            "configured": self.configured,
+            "state": self.told.as_ref().map(|told| told.state),
+            "note": self.told.as_ref().map(|told| &told.note),
+            "sinks": self.sinks(),
+            "generation": self.facts.generation,
+            "head": self.facts.head,
+            "decided": self.times.decided.get(&self.facts.head.epoch),
+            "unconfirmed": self.owed.transactions.len(),
+            "sweeps": self.owed.sweeps.iter().map(|sweep| sweep.generation).collect::<Vec<_>>(),
             "undecided_may_exist": self.facts.undecided_may_exist,
-            "oldest_ms": self.owed.oldest_ms(), "left_ms": self.owed.left_ms(),
-            "lag": self.told.as_ref().map(|told| told.lag), "oldest_open_s": self.told.as_ref().map(|told| told.oldest_open_s),
+            "oldest_ms": self.owed.oldest_ms(),
+            "left_ms": self.owed.left_ms(),
+            "lag": self.told.as_ref().map(|told| told.lag),
+            "oldest_open_s": self.told.as_ref().map(|told| told.oldest_open_s),
         });
-        if let Some((data, told)) = data
-            .as_object_mut()
-            .zip(self.told.as_ref().filter(|told| !told.blocked.is_empty()))
-        {
-            data.insert("blocked".to_owned(), json!(told.blocked));
-        }
-        if let Some(data) = data.as_object_mut().filter(|_| self.open_letters > 0) {
-            data.insert("open_letters".to_owned(), self.open_letters.into());
-        }
-        if let Some(data) = data
-            .as_object_mut()
-            .filter(|_| self.facts.manifest.past.moved)
-        {
-            data.insert("moved".to_owned(), true.into());
-        }
-        if let Some((data, window)) = data.as_object_mut().zip(self.window()) {
-            data.insert("window".to_owned(), json!(window));
+        if let Some(fields) = data.as_object_mut() {
+            if let Some(told) = &self.told
+                && !told.blocked.is_empty()
+            {
+                fields.insert("blocked".to_owned(), json!(told.blocked));
+            }
+            if self.open_letters > 0 {
+                fields.insert("open_letters".to_owned(), self.open_letters.into());
+            }
+            if self.facts.manifest.past.moved {
+                fields.insert("moved".to_owned(), true.into());
+            }
+            if let Some(window) = self.window() {
+                fields.insert("window".to_owned(), json!(window));
+            }
         }
         data
     }

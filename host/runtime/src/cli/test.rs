@@ -20,7 +20,8 @@ const LABEL_WIDTH: usize = 10;
 
 pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure> {
     let (config, _) = load(args.config.path(), &args.engine).await?;
-    let (mut reports, mut failed) = (Vec::new(), 0);
+    let mut reports = Vec::new();
+    let mut failed = 0;
     for (id, pipeline) in selected(&config, &args.pipeline)? {
         for (number, test) in (1..).zip(&pipeline.tests) {
             let differences = run(pipeline, test).await.unwrap_or_else(|error| {
@@ -28,7 +29,13 @@ pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure
             });
             let passed = differences.is_empty();
             failed += usize::from(!passed);
-            reports.push(json!({ "pipeline": id, "number": number, "name": test.name, "passed": passed, "differences": differences }));
+            reports.push(json!({
+                "pipeline": id,
+                "number": number,
+                "name": test.name,
+                "passed": passed,
+                "differences": differences,
+            }));
             if !output.json {
                 let name = if test.name.is_empty() {
                     String::new()
@@ -39,9 +46,9 @@ pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure
                     "{:<6}  {id}: test {number}{name}",
                     if passed { "ok" } else { "FAILED" }
                 ));
-                differences.iter().for_each(|one| {
-                    output.records(&labelled(one.kind, LABEL_WIDTH, one.text.as_deref()))
-                });
+                for one in &differences {
+                    output.records(&labelled(one.kind, LABEL_WIDTH, one.text.as_deref()));
+                }
             }
         }
     }
@@ -67,11 +74,11 @@ pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure
     })
 }
 
-/// One way in which a result differs from its test.
+/// One way in which the output of the steps differs from what a test expects.
 #[derive(Serialize)]
 struct Difference {
     kind: &'static str,
-    /// `None` is a null record.
+    /// The record or the message to show. `None` stands for a null record.
     text: Option<String>,
 }
 
@@ -84,12 +91,12 @@ impl Difference {
     }
 }
 
+/// Passes a test's input through the pipeline's steps, and returns the differences from the
+/// expected output. The order of the output counts, unless the pipeline has a window.
 async fn run(pipeline: &PipelineConfig, test: &Test) -> Result<Vec<Difference>, SourceError> {
     let input = records::shape(&test.input, pipeline.source.kind().format())?;
-    let (key, values) = (
-        records::encode(&test.key, &input).await?.pop().flatten(),
-        records::encode(&test.input, &input).await?,
-    );
+    let key = records::encode(&test.key, &input).await?.pop().flatten();
+    let values = records::encode(&test.input, &input).await?;
     let Rehearsed {
         records: given,
         undecodable,
@@ -103,10 +110,13 @@ async fn run(pipeline: &PipelineConfig, test: &Test) -> Result<Vec<Difference>, 
     let expected = records::encode(&test.output, &evaluation.format).await?;
     let same = |one, other| records::same(one, other, evaluation.format.format);
 
-    let (mut differences, mut unexpected) = (Vec::new(), evaluation.output().collect::<Vec<_>>());
+    let mut differences = Vec::new();
+    let mut unexpected = evaluation.output().collect::<Vec<_>>();
     for record in &expected {
         match unexpected.iter().position(|found| same(record, *found)) {
-            Some(index) => _ = unexpected.remove(index),
+            Some(index) => {
+                unexpected.remove(index);
+            }
             None => differences.push(Difference::new("missing", text(record))),
         }
     }

@@ -7,6 +7,7 @@ use weir_config::{Draft, ProcessVariables};
 use weir_pipeline::owed::{
     Owed, OwedState, OwedSweep, OwedTransaction, SweptSink, UndecidedTransaction,
 };
+use weir_protocol::PipelineFacts;
 use weir_service::units::{ago, grouped, time};
 
 use super::Failure;
@@ -15,7 +16,7 @@ use super::ledger::{history, look, refused};
 use super::output::{Output, table};
 use crate::error::Exit;
 
-/// Rounds an age up, because the table shows whole seconds.
+/// One second, which is added to an age to round it up, because the table shows whole seconds.
 const SECOND: Duration = Duration::from_secs(1);
 
 pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Result<Exit, Failure> {
@@ -29,7 +30,11 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
     let times = reader.times(&args.pipeline).await.map_err(refused)?;
     let owed = Owed::of(&facts, &times).map_err(refused)?;
     if output.json {
-        let mut data = json!({ "pipeline": facts.pipeline, "generation": facts.generation, "head": facts.head });
+        let mut data = json!({
+            "pipeline": facts.pipeline,
+            "generation": facts.generation,
+            "head": facts.head,
+        });
         if let (Some(data), Ok(serde_json::Value::Object(owed))) =
             (data.as_object_mut(), serde_json::to_value(&owed))
         {
@@ -38,6 +43,13 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
         output.data(&data.to_string());
         return Ok(Exit::Done);
     }
+    print_tables(&facts, &owed, configured, output);
+    Ok(Exit::Done)
+}
+
+/// Prints the pending commits, the pending sweeps and the undecided transactions. `configured` says
+/// whether the configuration file still has the pipeline.
+fn print_tables(facts: &PipelineFacts, owed: &Owed, configured: bool, output: Output) {
     if !owed.transactions.is_empty() {
         let rows: Vec<Vec<String>> = owed.transactions.iter().map(transaction_row).collect();
         output.data(&table(
@@ -85,7 +97,6 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
              may be prepared; the next start aborts them"
         ));
     }
-    Ok(Exit::Done)
 }
 
 fn transaction_row(owed: &OwedTransaction) -> Vec<String> {
@@ -125,7 +136,7 @@ fn undecided_row(undecided: &UndecidedTransaction) -> Vec<String> {
     ]
 }
 
-/// A row for each sink.
+/// The table rows of a pending sweep, one for each sink whose undecided transactions it aborts.
 fn sweep_rows(owed: &OwedSweep) -> Vec<Vec<String>> {
     let epochs: Vec<String> = owed.epochs.iter().map(ToString::to_string).collect();
     let row = |sink: &SweptSink| {

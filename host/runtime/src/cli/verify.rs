@@ -1,4 +1,5 @@
-//! `weir verify FILE`.
+//! `weir verify PLUGIN` runs the conformance suite of `weir-verify` on a sink or a step, and prints
+//! the results.
 
 use std::path::Path;
 
@@ -15,8 +16,9 @@ use super::load::load_plugin;
 use super::output::Output;
 use crate::error::{Exit, code};
 
-/// The lines of a plugin's log that a failed case shows, and the bytes of each.
+/// How many lines of the plugin's log are shown for a failed case.
 const SHOWN_LOG_LINES: usize = 8;
+/// The maximum length of each log line that is shown for a failed case.
 const SHOWN_LOG_BYTES: usize = 300;
 
 /// Runs the conformance suite, and reports each case as it ends.
@@ -97,13 +99,16 @@ async fn step(plugin: &StepPlugin, args: &VerifyArgs, output: Output) -> Result<
     ))
 }
 
-/// How far a run has looked. A step has no target to count or compare.
+/// What a run of the suite has covered.
 struct Reach {
+    /// Whether the records in the target were counted. `None` for a step, which has no target.
     counted: Option<bool>,
+    /// Whether the records in the target were compared with those sent. `None` for a step.
     compared: Option<bool>,
     unchecked: Vec<Unchecked>,
 }
 
+/// A note that `--only` has skipped cases, if fewer than `all` were chosen.
 fn left_out(all: usize, chosen: usize) -> Option<Unchecked> {
     (chosen < all).then(|| {
         Unchecked::new(
@@ -113,6 +118,7 @@ fn left_out(all: usize, chosen: usize) -> Option<Unchecked> {
     })
 }
 
+/// Prints the report of a finished case, unless the output is JSON, and returns it.
 fn shown(ended: Result<CaseReport, Trouble>, output: Output) -> Result<CaseReport, Failure> {
     let report = ended.map_err(failure)?;
     if !output.json {
@@ -121,7 +127,7 @@ fn shown(ended: Result<CaseReport, Trouble>, output: Output) -> Result<CaseRepor
     Ok(report)
 }
 
-/// The cases for sinks, those that only deferred sinks have, and those for steps.
+/// The names of all cases: first for sinks, then only for deferred sinks, and then for steps.
 fn all_names() -> Vec<String> {
     let sinks: Vec<String> = all().into_iter().map(|case| case.name).collect();
     let senders: Vec<String> = deferred()
@@ -146,7 +152,8 @@ fn list_all(output: Output) -> Exit {
     Exit::Done
 }
 
-/// The cases that were asked for, in the suite's order.
+/// Keeps the cases that `only` names, or all if it is empty, in the suite's order. Fails if a name
+/// is not a case for this `kind` of plugin.
 fn chosen<C>(
     mut cases: Vec<C>,
     name: fn(&C) -> &String,
@@ -170,6 +177,7 @@ fn chosen<C>(
     Ok(cases)
 }
 
+/// Fails if `--only` names a case that no suite has, and suggests similar names.
 fn refuse_unknown(only: &[String]) -> Result<(), Failure> {
     let cases = all_names();
     for name in only {
@@ -209,7 +217,7 @@ fn failure(trouble: Trouble) -> Failure {
     }
 }
 
-/// One case, for people.
+/// Formats the report of one case for people.
 fn text(report: &CaseReport) -> String {
     let CaseReport {
         case,
@@ -230,7 +238,9 @@ fn text(report: &CaseReport) -> String {
                 .iter()
                 .map(|line| format!("\n    log       {line}"))
                 .collect();
-            let (called, expected, answered) = (&breach.called, &breach.expected, &breach.answered);
+            let called = &breach.called;
+            let expected = &breach.expected;
+            let answered = &breach.answered;
             let after = breach
                 .after
                 .as_ref()
@@ -245,7 +255,8 @@ fn text(report: &CaseReport) -> String {
     }
 }
 
-/// The end of a log, without repeats. A library may write much, and `--json` has more of it.
+/// The last [`SHOWN_LOG_LINES`] distinct lines of a plugin's log. A library in the plugin may log a
+/// lot, and `--json` shows more of it.
 fn last_lines(log: &[String]) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for line in log
@@ -276,8 +287,16 @@ fn tell(
     let skipped = number(|outcome| matches!(outcome, Outcome::NotApplicable { .. }));
     if output.json {
         let all = json!({
-            "plugin": name, "version": version, "sha256": digest, "counted": reach.counted, "compared": reach.compared,
-            "passed": passed, "failed": failed, "not_applicable": skipped, "cases": reports, "not_checked": reach.unchecked,
+            "plugin": name,
+            "version": version,
+            "sha256": digest,
+            "counted": reach.counted,
+            "compared": reach.compared,
+            "passed": passed,
+            "failed": failed,
+            "not_applicable": skipped,
+            "cases": reports,
+            "not_checked": reach.unchecked,
         });
         output.data(&all.to_string());
     } else {

@@ -13,29 +13,32 @@ use std::time::Duration;
 use weir_config::{Draft, ProcessVariables, Report};
 use weir_service::clock;
 
-/// The time between two looks at the files.
+/// The time between two polls of the files.
 const POLL: Duration = Duration::from_millis(500);
 
-/// For how many looks changed files must stay the same.
+/// For how many polls changed files must stay the same before the change is reported.
 const LOOKS_AT_REST: u32 = 2;
 
-/// Compares the files with their state at the last read.
+/// Detects changes to a configuration and to the files that it names, since it was last read.
 pub(super) struct Watcher {
     config: PathBuf,
-    /// `None` for a path without a file.
+    /// The stamps of the watched files when the configuration was last read.
     known: Stamps,
 }
 
+/// The stamp of each path, or `None` if there is no regular file at that path.
 pub(super) type Stamps = BTreeMap<PathBuf, Option<Stamp>>;
 
-/// Differs after any change of a file. Times are only compared, so a stepped clock does no harm.
+/// The metadata of a file that differs after any change to it. Times are only compared for
+/// equality, so a jump of the clock does no harm.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Stamp {
     device: u64,
     inode: u64,
     bytes: u64,
     modified: (i64, i64),
-    /// Also moves when a copy restores the time of modification, and when permissions change.
+    /// The file's `ctime`, in seconds and nanoseconds. Unlike `modified`, it also changes when a
+    /// copy restores the modification time, and when permissions change.
     changed: (i64, i64),
 }
 
@@ -49,7 +52,7 @@ impl Watcher {
 
     /// Reads the configuration, and from now on watches it and the files that it names.
     pub(super) fn read(&mut self) -> Result<Draft, Report> {
-        // Before the read, so that a write during the read counts as a change.
+        // The stamp is taken before the read, so that a write during the read counts as a change.
         let config = stamps([self.config.clone()]);
         let draft = Draft::read(&self.config, &ProcessVariables);
         self.known = match &draft {
@@ -60,9 +63,12 @@ impl Watcher {
         draft
     }
 
-    /// Waits until files have changed and come to rest, and returns them.
+    /// Waits until some files have changed, have then stayed the same, and are no longer open for
+    /// writing. Returns their paths.
     pub(super) async fn changes(&self) -> Vec<PathBuf> {
-        let (mut last, mut at_rest, mut told) = (self.known.clone(), 0, BTreeSet::new());
+        let mut last = self.known.clone();
+        let mut at_rest = 0;
+        let mut told = BTreeSet::new();
         loop {
             clock::sleep(POLL).await;
             let now = self.look().await;
@@ -80,7 +86,8 @@ impl Watcher {
             if changed.is_empty() || at_rest < LOOKS_AT_REST {
                 continue;
             }
-            // A copy can pause for any time, and the beginning of a YAML file can be valid.
+            // Also wait until no process writes to the files. A copy can pause for any time, and
+            // the first half of a YAML file can be valid.
             let files = changed.clone();
             match tokio::task::spawn_blocking(move || writers::find(&files))
                 .await
@@ -104,14 +111,16 @@ impl Watcher {
         self.look().await == self.known
     }
 
-    /// Takes these files as they are now for unchanged. Another file may have changed a moment ago.
+    /// Accepts the present state of `files` as unchanged. The other files keep their old stamps,
+    /// because one of them may have changed a moment ago.
     pub(super) async fn ignore_changes(&mut self, files: &[PathBuf]) {
         let now = self.look().await;
         self.known
             .extend(now.into_iter().filter(|(path, _)| files.contains(path)));
     }
 
-    /// Runs on another thread, since a network mount may not answer.
+    /// Reads the current stamps of the watched files. This runs on another thread, because a
+    /// network mount may hang.
     async fn look(&self) -> Stamps {
         let paths: Vec<PathBuf> = self.known.keys().cloned().collect();
         tokio::task::spawn_blocking(move || stamps(paths))
@@ -120,14 +129,14 @@ impl Watcher {
     }
 }
 
+/// Reads the current stamp of each path.
 pub(super) fn stamps(paths: impl IntoIterator<Item = PathBuf>) -> Stamps {
     let stamp = |path: &Path| {
-        // A configuration that came through a pipe cannot be read again.
+        // Only regular files are watched. A configuration that came through a pipe cannot be read
+        // again.
         let file = path.metadata().ok().filter(|file| file.is_file())?;
-        let (modified, changed) = (
-            (file.mtime(), file.mtime_nsec()),
-            (file.ctime(), file.ctime_nsec()),
-        );
+        let modified = (file.mtime(), file.mtime_nsec());
+        let changed = (file.ctime(), file.ctime_nsec());
         Some(Stamp {
             device: file.dev(),
             inode: file.ino(),

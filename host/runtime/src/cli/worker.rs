@@ -19,12 +19,14 @@ use super::args::EngineArgs;
 use super::load;
 use crate::error::{Exit, code};
 
-/// Requests that are read while the plugin works on an earlier one.
+/// How many requests are queued while the plugin works on an earlier one.
 const READ_AHEAD: usize = 2;
 /// How often the worker shows that it is still working on a request.
 const BUSY_EVERY: Duration = Duration::from_secs(2);
-/// How long a worker waits for another one to compile. That one may be frozen.
+/// How long a worker waits for another worker to compile the plugins. The wait is limited, because
+/// the other worker may be frozen.
 const COMPILE_PATIENCE: Duration = Duration::from_secs(300);
+/// The time between two attempts to lock the cache of compiled plugins.
 const LOCK_EVERY: Duration = Duration::from_millis(20);
 
 pub(super) async fn worker(engine: EngineArgs) -> Result<Exit, Failure> {
@@ -38,16 +40,18 @@ pub(super) async fn worker(engine: EngineArgs) -> Result<Exit, Failure> {
     })
 }
 
+/// Answers the connector's requests one by one, and sends `Busy` frames during a long call. Ends
+/// after a violation of the protocol.
 async fn serve(engine: &EngineArgs) -> io::Result<Exit> {
-    // The standard streams would copy each batch through their buffers.
+    // Use the file descriptors directly, because Rust's standard streams would copy each batch
+    // through their buffers.
     let unbuffered = |stream: BorrowedFd<'_>| stream.try_clone_to_owned().map(File::from);
-    let (mut requests, mut stdout) = (
-        read_in_background(unbuffered(io::stdin().as_fd())?)?,
-        unbuffered(io::stdout().as_fd())?,
-    );
-    let (mut open, mut connection) = (None, None);
+    let mut requests = read_in_background(unbuffered(io::stdin().as_fd())?)?;
+    let mut stdout = unbuffered(io::stdout().as_fd())?;
+    let mut open = None;
+    let mut connection = None;
     while let Some(request) = requests.recv().await {
-        let mut answering = pin!(answer(request, (&mut open, &mut connection), engine));
+        let mut answering = pin!(answer(request, &mut open, &mut connection, engine));
         let answer = loop {
             match tokio::time::timeout(BUSY_EVERY, &mut answering).await {
                 Ok(answer) => break answer.unwrap_or_else(Answer::Error),
@@ -62,8 +66,8 @@ async fn serve(engine: &EngineArgs) -> io::Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// Ends the process when the pipe closes, even within a call. So a killed TaskManager leaves no
-/// worker.
+/// Starts a thread that reads requests from `pipe`. The thread ends the process when the pipe
+/// closes, even during a call of the plugin, so that a killed TaskManager leaves no worker behind.
 fn read_in_background(pipe: File) -> io::Result<mpsc::Receiver<Result<Request, WorkerError>>> {
     let (sender, receiver) = mpsc::channel(READ_AHEAD);
     std::thread::Builder::new()
@@ -81,9 +85,12 @@ fn read_in_background(pipe: File) -> io::Result<mpsc::Receiver<Result<Request, W
     Ok(receiver)
 }
 
+/// Answers one request. `OPEN` creates the `worker`, which answers all later requests. Before that,
+/// `LOGIN` returns Kafka's client properties, and caches the parsed settings in `connection`.
 async fn answer(
     request: Result<Request, WorkerError>,
-    (worker, connection): (&mut Option<Worker>, &mut Option<Connection>),
+    worker: &mut Option<Worker>,
+    connection: &mut Option<Connection>,
     engine: &EngineArgs,
 ) -> Result<Answer, WorkerError> {
     match (request?, worker) {
@@ -118,6 +125,8 @@ async fn answer(
     }
 }
 
+/// Handles the request `OPEN`: loads the plugins, checks the sink's configuration, and opens the
+/// sink.
 async fn open(request: &Open, engine: &EngineArgs) -> Result<(Worker, Answer), WorkerError> {
     let options = Options::new(&request.options).map_err(|report| WorkerError::from(&report))?;
     let turn = take_turn(engine.cache.as_deref()).await;
@@ -143,17 +152,18 @@ async fn open(request: &Open, engine: &EngineArgs) -> Result<(Worker, Answer), W
     .await
 }
 
-/// Locks the cache, so that one worker compiles and the others find its result. The lock only saves
-/// work, so a worker goes on without it after any failure.
+/// Locks the cache folder until the returned file is dropped, so that one worker compiles and the
+/// others reuse its result. The lock only saves work, so after any failure this returns `None`, and
+/// the worker continues without it.
 async fn take_turn(cache: Option<&Path>) -> Option<File> {
     use std::os::unix::fs::DirBuilderExt as _;
-    let folder = std::fs::DirBuilder::new()
+    let cache = cache?;
+    std::fs::DirBuilder::new()
         .recursive(true)
         .mode(0o700)
-        .create(cache?)
-        .ok()
-        .and(cache)
-        .and_then(|cache| File::open(cache).ok())?;
+        .create(cache)
+        .ok()?;
+    let folder = File::open(cache).ok()?;
     let locked = async {
         while matches!(folder.try_lock(), Err(std::fs::TryLockError::WouldBlock)) {
             tokio::time::sleep(LOCK_EVERY).await;

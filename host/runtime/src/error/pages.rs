@@ -1,8 +1,8 @@
-//! The text of `docs/errors/`, inside the binary.
+//! The error pages of `docs/errors/`, which `build.rs` embeds in the binary.
 
 use weir_protocol::Code;
 
-/// Each file's name without `.md`, and its text.
+/// The name, without `.md`, and the text of each file in `docs/errors/`.
 static FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/error_pages.rs"));
 
 /// Everything that the manual says about a code, as Markdown.
@@ -19,7 +19,8 @@ pub fn page(code: Code) -> String {
     .to_owned()
 }
 
-/// The paragraph that says what to do. A test checks that every code has one.
+/// The paragraph "What to do" from the manual's section on an error code. A test checks that every
+/// code has one.
 pub fn remedy(code: Code) -> Option<&'static str> {
     section(code)?
         .split("\n\n")
@@ -27,6 +28,8 @@ pub fn remedy(code: Code) -> Option<&'static str> {
         .map(str::trim)
 }
 
+/// The section on an error code in `docs/errors/README.md`, without its heading and its link to
+/// further details.
 fn section(code: Code) -> Option<&'static str> {
     let (_, rest) = file("README")?.split_once(&format!("\n### {code}\n"))?;
     Some(rest.split("\n##").next()?.split("\nMore: ").next()?.trim())

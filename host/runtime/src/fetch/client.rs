@@ -1,4 +1,5 @@
-//! Downloads with redirects. A login goes only to the origin that it is meant for.
+//! The HTTP client for downloads. It follows redirects, but sends credentials only to the origin
+//! that they are meant for.
 
 use std::io::ErrorKind;
 
@@ -11,9 +12,9 @@ use weir_records::text::clean_line;
 use super::{Access, check_size, read_limited};
 
 const MAX_REDIRECTS: usize = 10;
-/// How much of an error's body is read.
+/// How much of the body of an error response is read.
 const MAX_ERROR_BYTES: u64 = 64 << 10;
-/// How much of its text is shown.
+/// How much of a registry's error message is shown to the user.
 const MAX_REASON_BYTES: usize = 500;
 
 pub(super) struct Client {
@@ -25,6 +26,7 @@ pub(super) struct Client {
 pub(super) struct Answer {
     response: Response<Body>,
     origin: String,
+    /// Whether any redirect led to another origin. No credentials were sent from there on.
     has_left_origin: bool,
 }
 
@@ -38,24 +40,29 @@ impl Client {
         })
     }
 
+    /// Sends a GET request, and follows up to [`MAX_REDIRECTS`] redirects. `authorization` is no
+    /// longer sent once a redirect has left the origin of `first`.
     pub(super) fn get(
         &self,
         first: &Url,
         accept: &str,
         authorization: Option<&str>,
     ) -> Result<Answer, String> {
-        let (mut url, mut has_left_origin) = (first.clone(), false);
+        let mut url = first.clone();
+        let mut has_left_origin = false;
         for _ in 0..=MAX_REDIRECTS {
             has_left_origin |= url.origin() != first.origin();
             let origin = url.origin().ascii_serialization();
+            let authorization = if has_left_origin { None } else { authorization };
             let response = self
-                .get_once(&url, accept, authorization.filter(|_| !has_left_origin))
+                .get_once(&url, accept, authorization)
                 .map_err(|why| format!("{origin} {why}"))?;
-            let Some(location) = response
-                .headers()
-                .get("location")
-                .filter(|_| response.status().is_redirection())
-            else {
+            let location = if response.status().is_redirection() {
+                response.headers().get("location")
+            } else {
+                None
+            };
+            let Some(location) = location else {
                 return Ok(Answer {
                     response,
                     origin,
@@ -71,7 +78,7 @@ impl Client {
         ))
     }
 
-    /// Sends a form that holds a secret, and so follows no redirect.
+    /// Posts a form. The form holds a secret, so redirects are not followed.
     pub(super) fn post(&self, url: &Url, form: &[(&str, &str)]) -> Result<Answer, String> {
         let origin = url.origin().ascii_serialization();
         let sent = self.check(url, true).and_then(|()| {
@@ -87,7 +94,8 @@ impl Client {
         })
     }
 
-    /// The error continues a sentence that begins with the origin.
+    /// Sends one GET request, without following a redirect. The error's text continues a sentence
+    /// that begins with the origin.
     fn get_once(
         &self,
         url: &Url,
@@ -95,16 +103,15 @@ impl Client {
         authorization: Option<&str>,
     ) -> Result<Response<Body>, String> {
         self.check(url, authorization.is_some())?;
-        let request = self.agent.get(url.as_str()).header("accept", accept);
-        authorization
-            .into_iter()
-            .fold(request, |request, login| {
-                request.header("authorization", login)
-            })
-            .call()
-            .map_err(explain)
+        let mut request = self.agent.get(url.as_str()).header("accept", accept);
+        if let Some(authorization) = authorization {
+            request = request.header("authorization", authorization);
+        }
+        request.call().map_err(explain)
     }
 
+    /// Refuses a URL that contains credentials, and one without TLS unless `--plain-http` allows
+    /// it. Even then, a secret is sent without TLS only to this machine.
     fn check(&self, url: &Url, has_secret: bool) -> Result<(), String> {
         if !url.username().is_empty() || url.password().is_some() {
             return Err(
@@ -123,13 +130,14 @@ impl Client {
     }
 }
 
+/// Describes a failed request, as the rest of a sentence that begins with the origin.
 fn explain(error: ureq::Error) -> String {
     match error {
         ureq::Error::Io(error) if error.kind() == ErrorKind::InvalidData => {
             let why = weir_http::explain_tls(&error).replace("`ca_file`", "`--ca-file`");
             format!("fails in TLS: {why}. A registry without TLS needs `--plain-http`")
         }
-        // Their texts would quote the address.
+        // The messages of these errors are not shown, because they would quote the URL.
         ureq::Error::BadUri(_) | ureq::Error::Http(_) => {
             "cannot be asked: the address or the token has an invalid character".to_owned()
         }
@@ -138,18 +146,23 @@ fn explain(error: ureq::Error) -> String {
 }
 
 impl Answer {
-    /// How the server wants a login. A server behind a redirect must not choose where a login goes.
+    /// The header `WWW-Authenticate` of a 401 response, which says how to authenticate. It is
+    /// ignored after a redirect to another origin, because that server must not choose where
+    /// credentials go.
     pub(super) fn challenge(&self) -> Option<&str> {
         let is_asked = self.response.status() == 401 && !self.has_left_origin;
+        if !is_asked {
+            return None;
+        }
         self.response
             .headers()
-            .get("www-authenticate")
-            .filter(|_| is_asked)?
+            .get("www-authenticate")?
             .to_str()
             .ok()
     }
 
-    /// The body of a success.
+    /// Reads the body of a successful response, up to `limit` bytes. Any other response becomes an
+    /// error with advice.
     pub(super) fn bytes(self, limit: u64) -> Result<Vec<u8>, String> {
         self.bytes_or(
             limit,
@@ -158,8 +171,8 @@ impl Answer {
         )
     }
 
-    /// Like [`Self::bytes`]. An error has the registry's own words without the `secrets`, and
-    /// `login_advice` if the login may be its cause.
+    /// Like [`Self::bytes`], for a registry. An error quotes the registry's message with the
+    /// `secrets` hidden, and gives `login_advice` if authentication may be the cause.
     pub(super) fn bytes_of_registry(
         self,
         limit: u64,
@@ -175,7 +188,8 @@ impl Answer {
         reason: impl FnOnce(Body) -> Option<String>,
         login_advice: &str,
     ) -> Result<Vec<u8>, String> {
-        let (status, origin) = (self.response.status(), self.origin);
+        let status = self.response.status();
+        let origin = self.origin;
         let advice = match status.as_u16() {
             200 if self.response.body().mime_type() == Some("text/html") => {
                 "It sends a web page; use the address of the file itself"
@@ -201,7 +215,8 @@ impl Answer {
     }
 }
 
-/// The messages of the distribution specification's error, or the error of a token service.
+/// Extracts the messages from the JSON error of a registry or of a token service, with the
+/// `secrets` hidden.
 fn reason(body: Body, secrets: &[String]) -> Option<String> {
     let body: Value =
         serde_json::from_slice(&read_limited(body.into_reader(), MAX_ERROR_BYTES).ok()?).ok()?;
@@ -214,11 +229,10 @@ fn reason(body: Body, secrets: &[String]) -> Option<String> {
         keys.iter()
             .find_map(|key| error.get(key)?.as_str().filter(|text| !text.is_empty()))
     });
-    let words = secrets
-        .iter()
-        .fold(Vec::from_iter(texts).join("; "), |words, secret| {
-            words.replace(secret, "***")
-        });
+    let mut words = texts.collect::<Vec<_>>().join("; ");
+    for secret in secrets {
+        words = words.replace(secret, "***");
+    }
     Some(clean_line(&words, MAX_REASON_BYTES)).filter(|words| !words.is_empty())
 }
 

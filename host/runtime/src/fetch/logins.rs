@@ -1,5 +1,5 @@
-//! The logins that `docker login` and `oras login` have stored: in Docker's `config.json`, or with
-//! a credential helper.
+//! Finds the credentials that `docker login` and `oras login` have stored, in Docker's
+//! `config.json` or with a credential helper.
 
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Write as _};
@@ -14,31 +14,35 @@ use weir_records::text::clean_line;
 
 use super::read_limited;
 
-/// Docker Hub's names. The first serves its API.
+/// The host names of Docker Hub. The first one serves its API.
 pub(super) const HUB_HOSTS: [&str; 3] = ["registry-1.docker.io", "docker.io", "index.docker.io"];
-/// The name under which Docker stores the login for Docker Hub.
+/// The key under which Docker stores the credentials for Docker Hub.
 const HUB_KEY: &str = "https://index.docker.io/v1/";
-/// The user name with which a helper marks a refresh token.
+/// The user name with which a credential helper marks its secret as a refresh token.
 const TOKEN_USER: &str = "<token>";
-/// A helper may ask for a passphrase.
+/// How long to wait for a credential helper. The time is long, because the helper may ask the user
+/// for a passphrase.
 const HELPER_LIMIT: Duration = Duration::from_secs(60);
 const MAX_ANSWER_BYTES: u64 = 1 << 20;
 
-/// It has no `Debug`, because it holds a secret.
+/// The credentials for a registry or a web server. The type has no `Debug`, because it holds a
+/// secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Login {
     Password {
         user: String,
         password: String,
     },
-    /// A token for the registry itself.
+    /// A bearer token, which is sent to the server itself, and not to a token service.
     Bearer(String),
-    /// An OAuth2 refresh token, which only the token service takes. Azure stores such logins.
+    /// An OAuth2 refresh token, which only the token service accepts. Azure stores credentials of
+    /// this kind.
     Refresh(String),
 }
 
 impl Login {
-    /// The header `Authorization`.
+    /// The value of the header `Authorization`, or `None` for a refresh token, which is sent in a
+    /// form.
     pub(super) fn authorization(&self) -> Option<String> {
         match self {
             Self::Password { user, password } => Some(format!(
@@ -60,6 +64,7 @@ impl Login {
     }
 }
 
+/// The keys of Docker's `config.json` that concern credentials.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct DockerConfig {
@@ -68,6 +73,7 @@ struct DockerConfig {
     creds_store: Option<String>,
 }
 
+/// The stored credentials of one registry, below `auths` in Docker's `config.json`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Entry {
@@ -78,6 +84,7 @@ struct Entry {
     registrytoken: String,
 }
 
+/// The JSON that a credential helper prints for the command `get`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct HelperAnswer {
@@ -85,8 +92,8 @@ struct HelperAnswer {
     secret: String,
 }
 
-/// The login for exactly this host and port. An error says why there may be one that cannot be
-/// read.
+/// Finds the stored credentials for exactly this host and port. An error means that credentials may
+/// exist but cannot be read, and says why.
 pub(super) fn stored(host: &str) -> Result<Option<Login>, String> {
     let variable = |name| {
         std::env::var_os(name)
@@ -115,16 +122,18 @@ impl DockerConfig {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
             Err(error) => Err(format!("{} cannot be read: {error}", file.display())),
             Ok(bytes) if bytes.trim_ascii().is_empty() => Ok(Self::default()),
-            // The parser's message may quote a password.
+            // Only the line number is shown, because the parser's message may quote a password.
             Ok(bytes) => serde_json::from_slice(&bytes)
                 .map_err(|error| format!("{} is invalid in line {}", file.display(), error.line())),
         }
     }
 
-    /// The helper's name, and the name under which it knows the host.
+    /// The name of the credential helper for `host`, and the key under which that helper knows the
+    /// host.
     fn helper<'a>(&'a self, host: &'a str) -> Option<(&'a str, &'a str)> {
         if let Some((key, helper)) = find(self.cred_helpers.as_ref(), host) {
-            // An empty name takes the host out of the general store.
+            // An empty helper name means that this host uses no helper, not even the general
+            // `credsStore`.
             return (!helper.is_empty()).then_some((
                 helper,
                 if HUB_HOSTS.contains(&host) {
@@ -147,6 +156,7 @@ impl DockerConfig {
         ))
     }
 
+    /// The credentials for `host` that are stored in `config.json` itself.
     fn login(&self, host: &str) -> Option<Login> {
         let (_, entry) = find(self.auths.as_ref(), host)?;
         let filled = |text: &str| (!text.is_empty()).then(|| text.to_owned());
@@ -168,7 +178,8 @@ impl DockerConfig {
     }
 }
 
-/// A key is a host, or a URL from an older Docker. The plain host comes first.
+/// Finds the entry for `host` in a map of Docker's `config.json`. A key is a host, or a URL if an
+/// older Docker wrote it. An exact match takes precedence.
 fn find<'a, T>(entries: Option<&'a BTreeMap<String, T>>, host: &str) -> Option<(&'a str, &'a T)> {
     let names_host = |key: &str| {
         let named = key
@@ -183,7 +194,8 @@ fn find<'a, T>(entries: Option<&'a BTreeMap<String, T>>, host: &str) -> Option<(
     Some((key, entry))
 }
 
-/// A helper fails in the same way if it has no login, so the caller goes on without one.
+/// Runs `docker-credential-NAME get` for the registry `key`. A helper that has no credentials fails
+/// like a broken one, so the caller continues anonymously after an error.
 fn ask_helper(name: &str, key: &str) -> Result<Login, String> {
     let program = format!("docker-credential-{name}");
     let failed = |what: &str| {
@@ -202,12 +214,12 @@ fn ask_helper(name: &str, key: &str) -> Result<Login, String> {
         .stderr(Stdio::null())
         .spawn();
     let mut helper = started.map_err(|error| failed(&format!("cannot be started: {error}")))?;
-    // A helper that does not read its input still answers.
-    let _ = helper
-        .stdin
-        .take()
-        .map(|mut input| input.write_all(key.as_bytes()));
-    let ((sender, answers), output) = (mpsc::channel(), helper.stdout.take());
+    if let Some(mut input) = helper.stdin.take() {
+        // The write may fail, because a helper can answer without reading its input.
+        let _ = input.write_all(key.as_bytes());
+    }
+    let (sender, answers) = mpsc::channel();
+    let output = helper.stdout.take();
     std::thread::spawn(move || {
         sender.send(output.and_then(|output| read_limited(output, MAX_ANSWER_BYTES).ok()))
     });
@@ -222,10 +234,11 @@ fn ask_helper(name: &str, key: &str) -> Result<Login, String> {
             HELPER_LIMIT.as_secs()
         ))
     })?;
-    match answer
-        .filter(|_| has_succeeded)
-        .and_then(|bytes| serde_json::from_slice(&bytes).ok())
-    {
+    let parsed = match answer {
+        Some(bytes) if has_succeeded => serde_json::from_slice(&bytes).ok(),
+        _ => None,
+    };
+    match parsed {
         Some(HelperAnswer { username, secret }) if username == TOKEN_USER => {
             Ok(Login::Refresh(secret))
         }

@@ -12,11 +12,12 @@ use super::client::Client;
 use super::logins::{self, HUB_HOSTS, Login};
 use super::{Access, check_size};
 
-/// The size that the distribution specification asks clients to take.
+/// The manifest size that the OCI distribution specification asks clients to accept.
 const MAX_MANIFEST_BYTES: u64 = 4 << 20;
 const ACCEPTED: &str = "application/vnd.oci.image.manifest.v1+json, \
                         application/vnd.oci.image.index.v1+json, \
                         application/vnd.docker.distribution.manifest.v2+json, */*";
+/// The pattern of `HOST/NAME[:TAG][@DIGEST]`, with one group for each of the four components.
 const REFERENCE: &str =
     r"^([^/@?#\\]+)/([a-z0-9][a-z0-9._/-]*)(?::(\w[\w.-]*))?(?:@(sha256:[0-9a-f]{64}))?$";
 
@@ -43,33 +44,37 @@ struct Platform {
     architecture: String,
 }
 
+/// The response of a registry's token service, which may use either field for the token.
 #[derive(Deserialize)]
 struct Token {
     token: Option<String>,
     access_token: Option<String>,
 }
 
+/// A client for one repository of a registry, which authenticates when the registry asks for it.
 struct Repository<'a> {
     client: Client,
     access: &'a Access,
     host: &'a str,
     name: &'a str,
     authorization: Option<String>,
-    /// `None` until the registry asks for a login, because a credential helper may ask for a
-    /// passphrase.
+    /// The credentials in use. They are looked up only when the registry asks for authentication,
+    /// because a credential helper may prompt for a passphrase.
     identity: Option<Identity>,
 }
 
-/// Who pulls.
+/// The credentials with which a plugin is pulled. Without credentials, the pull is anonymous.
 #[derive(Default)]
 struct Identity {
     login: Option<Login>,
+    /// Whether the credentials were stored by Docker, rather than given to the command.
     is_stored: bool,
-    /// What to do if the registry refuses it.
+    /// The advice to show if the registry refuses these credentials.
     advice: String,
 }
 
-/// `reference` is `HOST/NAME`, perhaps with `:TAG` and `@DIGEST`.
+/// Downloads the WebAssembly layer of an artifact. `reference` is `HOST/NAME`, optionally with
+/// `:TAG` and `@DIGEST`.
 pub(super) fn pull(reference: &str, access: &Access) -> Result<Vec<u8>, String> {
     let (host, name, version) = parse(reference)
         .ok_or("the reference is invalid. Write `oci://HOST/NAME:TAG`, with NAME in lower case")?;
@@ -106,14 +111,16 @@ pub(super) fn pull(reference: &str, access: &Access) -> Result<Vec<u8>, String> 
     repository.get("blobs", &layer.reference()?, MAX_COMPONENT_BYTES)
 }
 
-/// Host, name, and digest or tag.
+/// Splits a reference into the host, the name and the version. The version is the digest, or else
+/// the tag, or else `latest`.
 fn parse(reference: &str) -> Option<(&str, &str, &str)> {
     let parts = Regex::new(REFERENCE).ok()?.captures(reference)?;
     let part = |index| parts.get(index).map(|part| part.as_str());
     Some((part(1)?, part(2)?, part(4).or(part(3)).unwrap_or("latest")))
 }
 
-/// The host that serves the API, and the repository's full name.
+/// Returns the host that serves the registry's API, and the repository's full name. They differ
+/// from the reference only for Docker Hub.
 fn locate<'a>(host: &'a str, name: &str) -> (&'a str, String) {
     match HUB_HOSTS.iter().any(|hub| hub.eq_ignore_ascii_case(host)) {
         true if name.contains('/') => (HUB_HOSTS[0], name.to_owned()),
@@ -123,7 +130,8 @@ fn locate<'a>(host: &'a str, name: &str) -> (&'a str, String) {
 }
 
 impl Identity {
-    /// The command line comes before a stored login.
+    /// Chooses the credentials for `host`. `--user` and `WEIR_PLUGIN_TOKEN` take precedence over
+    /// stored credentials.
     fn at(host: &str, access: &Access) -> Self {
         let log_in = format!(
             "`docker login{}`",
@@ -175,19 +183,18 @@ impl Descriptor {
 }
 
 impl Repository<'_> {
-    /// A stored login that has expired must not keep a user from a public plugin.
+    /// Fetches the first manifest of a pull. If that fails with stored credentials, it retries
+    /// anonymously, so that expired credentials do not block a public plugin.
     fn first_manifest(&mut self, version: &str) -> Result<Manifest, String> {
         self.manifest(version).or_else(|error| {
             let Some(stored) = self.identity.take().filter(|identity| identity.is_stored) else {
                 return Err(error);
             };
-            (self.identity, self.authorization) = (
-                Some(Identity {
-                    advice: stored.advice,
-                    ..Identity::default()
-                }),
-                None,
-            );
+            self.identity = Some(Identity {
+                advice: stored.advice,
+                ..Identity::default()
+            });
+            self.authorization = None;
             self.manifest(version).map_err(|_| error)
         })
     }
@@ -202,7 +209,8 @@ impl Repository<'_> {
         })
     }
 
-    /// Logs in if the registry asks for that. If `version` is a digest, the bytes must have it.
+    /// Fetches a manifest or a blob, as `kind` says, and authenticates if the registry asks for it.
+    /// If `version` is a digest, the bytes must match it.
     fn get(&mut self, kind: &str, version: &str, limit: u64) -> Result<Vec<u8>, String> {
         let Self { host, name, .. } = *self;
         let scheme = if self.access.plain_http {
@@ -236,8 +244,10 @@ impl Repository<'_> {
         Ok(bytes)
     }
 
-    /// Most registries name a service that gives a short-lived token, also to anonymous users. A
-    /// token without a user is such a token already.
+    /// Answers an authentication challenge, and returns the value for the header `Authorization`.
+    ///
+    /// Most registries name a service that issues short-lived tokens, also to anonymous users. A
+    /// token that was given without `--user` is taken to be such a token, and is sent as it is.
     fn log_in(&self, challenge: &str) -> Result<Option<String>, String> {
         let login = self.login();
         let own = login.and_then(Login::authorization);
@@ -294,7 +304,8 @@ impl Repository<'_> {
         self.identity.as_ref()?.login.as_ref()
     }
 
-    /// A registry's error may quote what it was sent.
+    /// The secrets to hide in error messages, because a registry's error may quote what it was
+    /// sent.
     fn secrets(&self) -> Vec<String> {
         let headers = [
             self.authorization.clone(),
@@ -312,6 +323,7 @@ impl Repository<'_> {
     }
 }
 
+/// The value of the parameter `name` in a `WWW-Authenticate` header.
 fn parameter<'c>(challenge: &'c str, name: &str) -> Option<&'c str> {
     let found = Regex::new(&format!(r#"(?i)[ ,]{name}=(?:"([^"]*)"|([^, ]+))"#))
         .ok()?

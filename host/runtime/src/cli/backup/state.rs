@@ -13,9 +13,10 @@ use super::not_made;
 use crate::cli::Failure;
 use crate::cli::ledger::refused;
 
-/// Why the files were not copied. None of the copies remains.
+/// Why the state files were not copied. In either case, no partial copy remains.
 pub(super) enum NotCopied {
-    /// A running host may have removed this file after the ledger was copied.
+    /// The named state file is missing. A running host may have removed it after the ledger was
+    /// copied, so a retry can help.
     Gone(String),
     Failed(Failure),
 }
@@ -26,8 +27,8 @@ impl From<Failure> for NotCopied {
     }
 }
 
-/// Fills a folder beside the ledger's copy, which holds the facts `copied`. Returns the number of
-/// files.
+/// Copies the state files that the facts `copied` refer to into a folder beside `copy`, the copy of
+/// the ledger. Returns the number of files.
 pub(super) async fn copy(
     draft: &Draft,
     original: &LedgerConfig,
@@ -41,11 +42,9 @@ pub(super) async fn copy(
             shown.display()
         ))
     };
-    let (root, stores, mut files) = (
-        std::path::absolute(&shown).map_err(cannot_create)?,
-        Stores::default(),
-        Vec::new(),
-    );
+    let root = std::path::absolute(&shown).map_err(cannot_create)?;
+    let stores = Stores::default();
+    let mut files = Vec::new();
     for facts in copied {
         let store = |place: &StatePlace| stores.open(place, facts.ledger, &facts.pipeline);
         let to = store(&StatePlace::Folder(root.clone()));
@@ -58,10 +57,10 @@ pub(super) async fn copy(
             .state_place(&facts.pipeline, original)
             .map_err(Failure::from)?;
         let from = store(&place);
-        // The host removes files soon, so all are read before the first is written.
+        // A running host soon removes old state files, so all are read before the first is written.
         for name in names {
             match from.read(&name).await {
-                // The ledger's copy has it.
+                // The file is stored in the ledger, so the copy of the ledger already contains it.
                 Ok(Some(_)) if matches!(place, StatePlace::Ledger(_)) => {}
                 Ok(Some(contents)) => files.push((to.clone(), name, contents)),
                 Ok(None) => return Err(NotCopied::Gone(format!("{name} in {}", from.describe()))),

@@ -1,4 +1,5 @@
-//! A child process that can be ended with all that it has started.
+//! Runs a child process in its own process group, so that it can be stopped together with all
+//! processes that it has started.
 
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitStatus, Stdio};
@@ -9,10 +10,12 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use super::not_possible;
 use crate::cli::Failure;
 
-/// How long a run may take to commit its last epoch.
+/// How long to wait for the child's exit after each signal. After SIGTERM, a run uses this time to
+/// commit its last epoch.
 const STOP_LIMIT: Duration = Duration::from_secs(3);
 
-/// Keeps the process if its caller stops waiting.
+/// The most recently started child process. It is kept here so that `stop` can still end it after
+/// the future of `run` was dropped.
 #[derive(Default)]
 pub(super) struct Child(Option<tokio::process::Child>);
 
@@ -32,11 +35,12 @@ impl Child {
             .map_err(failed)
     }
 
-    /// Returns when the process has ended.
+    /// Sends SIGTERM to the child's process group, and SIGKILL if the child has not ended after
+    /// [`STOP_LIMIT`]. Waits for the child's exit.
     pub(super) async fn stop(&mut self) {
         let Some(child) = &mut self.0 else { return };
         for signal in [Signal::TERM, Signal::KILL] {
-            // A process has no id after its end.
+            // A child that has ended has no id, and needs no further signal.
             let Some(group) = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)) else {
                 return;
             };

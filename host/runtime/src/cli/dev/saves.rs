@@ -12,23 +12,27 @@ use weir_service::clock;
 use crate::cli::new::products::is_product;
 use crate::cli::watch::{Stamps, stamps, writers};
 
-/// The time between two looks. Changed files must also stay the same for so long.
+/// The time between two scans of the project's folder. Changed files must also stay the same for
+/// this long.
 const POLL: Duration = Duration::from_millis(50);
-/// The pause while the only changed files are still open for writing, as a log is.
+/// The time between scans while all changed files are still open for writing, as a log file is.
 const WRITER_PAUSE: Duration = Duration::from_millis(400);
-/// In a large folder, the pause is so many times as long as a look.
+/// The pause after a scan is at least ten times as long as the scan took, which limits the CPU use
+/// in a large folder.
 const PAUSE_PER_LOOK: u32 = 10;
 /// The largest file whose content is compared.
 const MAX_COMPARED_BYTES: u64 = 16 << 20;
-/// How the names of plugins, ledgers, logs and the spare files of editors end.
+/// The name endings of files whose changes are ignored: plugins, ledgers, logs, and the temporary
+/// files of editors.
 const IGNORED_ENDINGS: [&str; 9] = [
     ".wasm", ".db", ".db-shm", ".db-wal", ".log", ".partial", ".tmp", "~", "#",
 ];
 
+/// Watches a project's source files for `weir dev`.
 pub(super) struct Saves {
     folder: PathBuf,
     known: Stamps,
-    /// The contents of the files that have changed so far.
+    /// The content hash of each file that has changed so far, for [`Self::ignore_rewrites`].
     contents: BTreeMap<PathBuf, Hash>,
 }
 
@@ -41,8 +45,9 @@ impl Saves {
         }
     }
 
-    /// Call this after a build. One that generates a source each time would otherwise start the
-    /// next build, without end.
+    /// Treats files that were rewritten with the same content as unchanged. Call this after a
+    /// build: a build that generates a source file each time would otherwise trigger the next
+    /// build, without end.
     pub(super) fn ignore_rewrites(&mut self) {
         for (file, stamp) in stamps(self.contents.keys().cloned()) {
             if self.known.get(&file) != Some(&stamp)
@@ -88,6 +93,8 @@ impl Saves {
     }
 }
 
+/// The hash of a file's content. Returns `None` if the file is unreadable, is not a regular file,
+/// or exceeds [`MAX_COMPARED_BYTES`].
 fn content(file: &Path) -> Option<Hash> {
     file.metadata()
         .ok()
@@ -95,7 +102,7 @@ fn content(file: &Path) -> Option<Hash> {
     Some(Hash::of(&fs::read(file).ok()?))
 }
 
-/// The files that a person may edit. It follows no link to a folder.
+/// Lists the files below `folder` that a person may edit. Does not follow links to folders.
 fn sources(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {

@@ -1,4 +1,5 @@
-//! The folder `.weir-dev`, which takes all that the runs of `weir dev` store on this machine.
+//! The scratch folder `.weir-dev`, which holds everything that the runs of `weir dev` store on this
+//! machine.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -12,11 +13,13 @@ use crate::cli::Failure;
 
 const NAME: &str = ".weir-dev";
 
+/// The folder `.weir-dev` of one project.
 pub(super) struct Scratch {
     project: PathBuf,
 }
 
 impl Scratch {
+    /// Locates the scratch folder beside the configuration file, which must exist. Creates nothing.
     pub(super) fn beside(config: &Path) -> Result<Self, Failure> {
         let project = std::path::absolute(config)
             .ok()
@@ -37,12 +40,12 @@ impl Scratch {
         &self.project
     }
 
-    /// Holds the folders that replace the sinks' own.
+    /// The folder below which the sinks write, instead of into their configured folders.
     pub(super) fn output(&self) -> PathBuf {
         self.join("run/folders")
     }
 
-    /// Creates the folder. It belongs to this process while the result is open.
+    /// Creates the scratch folder, and locks it. The lock lasts while the returned file is open.
     pub(super) fn claim(&self) -> Result<File, Failure> {
         let created = fs::create_dir_all(self.join("plugins"))
             .and_then(|()| fs::write(self.join(".gitignore"), "*\n"));
@@ -58,15 +61,17 @@ impl Scratch {
         }
     }
 
-    /// Removes what the last run has left. Returns a folder with the plugins of the build, and the
-    /// others of `installed`.
+    /// Removes the files of the last run. Returns a folder with links to the plugins that the build
+    /// has made, and to all other plugins in the folder `installed`.
     pub(super) fn renew(&self, installed: Option<PathBuf>) -> Result<PathBuf, Failure> {
-        let (run, plugins) = (self.join("run"), self.join("run/plugins"));
+        let run = self.join("run");
+        let plugins = self.join("run/plugins");
         if run.exists() {
             fs::remove_dir_all(&run).map_err(unusable)?;
         }
         fs::create_dir_all(&plugins).map_err(unusable)?;
-        // A new project lacks it until its first `make`. The check of the config reports a failure.
+        // A new project has no plugin folder until its first `make`. If creating it fails, the
+        // check of the configuration reports that.
         let _ = installed.as_ref().map(fs::create_dir);
         let folders = [self.join("plugins")].into_iter().chain(installed);
         for entry in folders.flat_map(fs::read_dir).flatten().flatten() {
@@ -78,20 +83,19 @@ impl Scratch {
         Ok(plugins)
     }
 
-    /// Moves the ledger, the state of windows, the spools and all folders that sinks write to.
+    /// Changes `config` so that the ledger, the state of windows, the spools and all folders that
+    /// sinks write to are in the scratch folder.
     pub(super) fn redirect(&self, config: &mut Config) -> Result<(), Failure> {
         config.ledger = LedgerConfig::Sqlite {
             path: self.join("run/ledger.db"),
         };
         for pipeline in config.pipelines.values_mut() {
-            pipeline
-                .state
-                .iter_mut()
-                .for_each(|place| *place = StatePlace::Folder(self.join("run/state")));
-            pipeline
-                .spool
-                .iter_mut()
-                .for_each(|folder| *folder = self.join("run/spool"));
+            if let Some(place) = &mut pipeline.state {
+                *place = StatePlace::Folder(self.join("run/state"));
+            }
+            if let Some(folder) = &mut pipeline.spool {
+                *folder = self.join("run/spool");
+            }
             for sink in pipeline.sinks.values_mut().chain(&mut pipeline.dead_letter) {
                 self.redirect_sink(sink).map_err(unusable)?;
             }
@@ -107,7 +111,7 @@ impl Scratch {
             .filter(|folder| folder.write)
             .map(|folder| &mut folder.host);
         for folder in granted.chain(sink.set_aside.as_mut().map(|aside| &mut aside.folder)) {
-            // Only plain names, so that no `..` leads out again.
+            // Drop `/` and `..` from the path, so that it cannot lead out of the scratch folder.
             let below = folder
                 .strip_prefix(&self.project)
                 .unwrap_or(folder)

@@ -1,4 +1,5 @@
-//! One run of `weir dev`: the whole sample, on an empty ledger.
+//! One trial run of `weir dev`, in a child process. It delivers the whole sample, starting from an
+//! empty ledger.
 
 use std::path::{Path, PathBuf};
 
@@ -17,7 +18,7 @@ use crate::cli::output::Output;
 use crate::cli::{Failure, run};
 use crate::error::Exit;
 
-/// How many of the written files are named.
+/// The maximum number of output files that are listed after a run.
 const SHOWN_FILES: usize = 10;
 
 pub(super) async fn run(
@@ -27,7 +28,7 @@ pub(super) async fn run(
 ) -> Result<Exit, Failure> {
     let draft = Draft::read(args.config.path(), &ProcessVariables)?;
     let folder = scratch.renew(draft.plugins_folder())?;
-    // Each save would leave an entry in the cache, which nothing reads again.
+    // The cache is off, because each save would add a compiled plugin that is never used again.
     let engine = EngineArgs {
         cache: None,
         no_cache: true,
@@ -60,6 +61,7 @@ pub(super) async fn run(
     Ok(run::exit(&outcome))
 }
 
+/// Refuses a pipeline that reads from Kafka, and warns about each sink that writes to a server.
 fn check(id: &PipelineId, pipeline: &PipelineConfig, output: Output) -> Result<(), Failure> {
     // A run would also move the offsets of the pipeline's consumer group.
     if matches!(pipeline.source, SourceConfig::Kafka(_)) {
@@ -82,7 +84,7 @@ fn check(id: &PipelineId, pipeline: &PipelineConfig, output: Output) -> Result<(
     Ok(())
 }
 
-/// With their sizes, in the order of their paths.
+/// Lists the files below `folder` with their sizes, sorted by path. Skips hidden files and folders.
 fn visible_files(folder: &Path) -> Vec<(PathBuf, u64)> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let mut files = Vec::new();

@@ -95,7 +95,8 @@ pub(in crate::cli) struct RevertArgs {
 }
 
 impl FlinkArgs {
-    /// What the ledger keeps of them. Other settings could hold secrets.
+    /// The flags that the ledger stores for the move `id`, so that `weir flink revert` can use them
+    /// again. Other settings are left out, because they could hold secrets.
     pub(super) fn destination(&self, id: String) -> Destination {
         let path = |path: &Option<PathBuf>| {
             Some(
@@ -122,21 +123,18 @@ impl FlinkArgs {
         }
     }
 
-    /// With the flags of the move in place of missing ones.
+    /// Fills in the flags that are missing with those that the ledger stored when the pipeline
+    /// moved.
     pub(super) fn or_those_of(mut self, earlier: &Destination) -> Self {
         let path = |path: &Option<String>| {
             path.as_ref()
                 .map(PathBuf::from)
                 .filter(|path| path.exists())
         };
-        (self.flink_home, self.jar) = (
-            self.flink_home.or(path(&earlier.home)),
-            self.jar.or(path(&earlier.jar)),
-        );
-        (self.jobmanager, self.checkpoints) = (
-            self.jobmanager.or(earlier.jobmanager.clone()),
-            self.checkpoints.or(earlier.checkpoints.clone()),
-        );
+        self.flink_home = self.flink_home.or(path(&earlier.home));
+        self.jar = self.jar.or(path(&earlier.jar));
+        self.jobmanager = self.jobmanager.or(earlier.jobmanager.clone());
+        self.checkpoints = self.checkpoints.or(earlier.checkpoints.clone());
         self.option.splice(
             ..0,
             earlier
@@ -147,6 +145,7 @@ impl FlinkArgs {
         self
     }
 
+    /// Flink's folder, from `--flink-home` or else from the variable `FLINK_HOME`.
     pub(super) fn home(&self) -> Option<PathBuf> {
         self.flink_home.clone().or_else(|| {
             std::env::var_os("FLINK_HOME")

@@ -20,11 +20,12 @@ use crate::error::{Exit, code};
 
 const JAR: &str = "weir-flink.jar";
 const MAIN_CLASS: &str = "weir.flink.job.PipelineJob";
-/// Flink prints the id after these words.
+/// The words that Flink prints before the id of a submitted job.
 const SUBMITTED: &str = "Job has been submitted with JobID ";
 /// How many lines of Flink's output a message shows.
 const LINES_SHOWN: usize = 12;
 
+/// Runs `bin/flink` with the connector's jar and the settings of one job.
 pub(super) struct Client {
     program: PathBuf,
     jar: PathBuf,
@@ -32,10 +33,12 @@ pub(super) struct Client {
     settings: Properties,
 }
 
-/// A job's description, in a private file. Dropping it removes the file.
+/// A temporary file with a job's description, which only its owner can read. Dropping this value
+/// removes the file.
 struct Description(PathBuf);
 
 impl Client {
+    /// Locates `bin/flink` and the connector's jar.
     pub(super) fn find(args: &FlinkArgs, settings: Properties) -> Result<Self, Failure> {
         let programs = match args.home() {
             Some(home) => vec![home.join("bin/flink")],
@@ -51,12 +54,11 @@ impl Client {
             .into_iter()
             .flatten()
             .map(|path| path.with_file_name(JAR));
-        let jar = args
-            .jar
-            .clone()
-            .map_or_else(|| installed.collect(), |jar| vec![jar])
-            .into_iter()
-            .find(|jar: &PathBuf| jar.is_file());
+        let candidates = match &args.jar {
+            Some(jar) => vec![jar.clone()],
+            None => installed.collect(),
+        };
+        let jar = candidates.into_iter().find(|jar| jar.is_file());
         let jar = jar.ok_or_else(|| {
             missing(
                 "weir-flink.jar was not found. Name it with `--jar`; in Weir's source, `make \
@@ -71,15 +73,15 @@ impl Client {
         })
     }
 
-    /// Fails if the cluster has such a job. The inner error says why it does not answer.
+    /// Fails if the cluster has a job with this job's name. If Flink cannot list its jobs, the
+    /// inner error holds Flink's output, and the caller decides whether to continue.
     pub(super) async fn refuse_running(&self) -> Result<Result<(), String>, Failure> {
-        let (jobs, name) = (
-            self.flink("list", &[]).await,
-            self.settings
-                .get("pipeline.name")
-                .cloned()
-                .unwrap_or_default(),
-        );
+        let jobs = self.flink("list", &[]).await;
+        let name = self
+            .settings
+            .get("pipeline.name")
+            .cloned()
+            .unwrap_or_default();
         if let Some(line) = jobs
             .iter()
             .flat_map(|jobs| jobs.lines())
@@ -93,7 +95,8 @@ impl Client {
         Ok(jobs.map(drop))
     }
 
-    /// Runs an action of the connector on this machine. Returns what it has read in a savepoint.
+    /// Runs the connector's `action` on this machine, and logs its warnings. Returns the offsets
+    /// that it has read from a savepoint, if any. An error's message begins with `otherwise`.
     pub(super) async fn ask(
         &self,
         action: &str,
@@ -104,19 +107,19 @@ impl Client {
             .flink("run", &self.job(action, &Description::write(description)?))
             .await;
         let said = said.map_err(|said| refused(format!("{otherwise}:{said}")))?;
-        said.lines()
+        for warning in said
+            .lines()
             .filter_map(|line| line.strip_prefix("weir warning "))
-            .for_each(|warning| tracing::warn!("{warning}"));
+        {
+            tracing::warn!("{warning}");
+        }
         let read = |line: &str| {
             let [topic, index, offset, version] =
                 Vec::from_iter(line.split(' ')).try_into().ok()?;
-            Some((
-                (topic.to_owned(), index.parse().ok()?),
-                (
-                    offset.parse().ok()?,
-                    Some(version.parse().ok()?).filter(|version| *version > 0),
-                ),
-            ))
+            let partition = (topic.to_owned(), index.parse().ok()?);
+            let offset = offset.parse().ok()?;
+            let version = Some(version.parse().ok()?).filter(|version| *version > 0);
+            Some((partition, (offset, version)))
         };
         let all: Option<_> = said
             .lines()
@@ -165,6 +168,7 @@ impl Client {
             })
     }
 
+    /// The arguments of `flink run` that start the connector's main class with `action`.
     fn job<'a>(&'a self, action: &'a str, description: &'a Description) -> [&'a OsStr; 5] {
         [
             "-c".as_ref(),
@@ -175,7 +179,8 @@ impl Client {
         ]
     }
 
-    /// Returns the command's output, or the lines that explain its failure.
+    /// Runs `flink ACTION ARGUMENTS`. Returns its stdout, or else the lines that explain its
+    /// failure.
     async fn flink(&self, action: &str, arguments: &[&OsStr]) -> Result<String, String> {
         let mut command = Command::new(&self.program);
         command
@@ -241,8 +246,8 @@ impl Drop for Description {
     }
 }
 
-/// The file for Java's `Properties.load`. People read a `kept` one, so its values have only the
-/// escapes that they need.
+/// Formats `properties` for Java's `Properties.load`. `is_kept` means that the file stays for
+/// people to read, so its values get only the escapes that they need.
 pub(super) fn as_text(properties: &Properties, is_kept: bool) -> String {
     const MARKS: &[u8] = b"\\=:#! ";
     let value = |value: &str| {
@@ -268,20 +273,22 @@ pub(super) fn as_text(properties: &Properties, is_kept: bool) -> String {
         .collect()
 }
 
+/// Replaces the characters in `marks`, and all that are not printable ASCII, by `\uXXXX`.
 fn escaped(text: &str, marks: &[u8]) -> String {
-    text.encode_utf16().fold(String::new(), |mut out, unit| {
-        let _ = match u8::try_from(unit)
-            .ok()
-            .filter(|byte| (b' '..=b'~').contains(byte) && !marks.contains(byte))
-        {
-            Some(byte) => out.write_char(byte.into()),
-            None => write!(out, "\\u{unit:04x}"),
-        };
-        out
-    })
+    let mut out = String::new();
+    for unit in text.encode_utf16() {
+        match u8::try_from(unit) {
+            Ok(byte @ b' '..=b'~') if !marks.contains(&byte) => out.push(byte.into()),
+            _ => {
+                let _ = write!(out, "\\u{unit:04x}");
+            }
+        }
+    }
+    out
 }
 
-/// Flink refuses a path without a scheme, and its processes have other working directories.
+/// Turns a local path into an absolute `file://` URI, and leaves a URI as it is. Flink refuses a
+/// path without a scheme, and its processes have other working directories.
 pub(super) fn uri(place: &str) -> String {
     match std::path::absolute(Path::new(place)) {
         Ok(path) if !place.contains(":/") => format!("file://{}", path.display()),
@@ -291,7 +298,7 @@ pub(super) fn uri(place: &str) -> String {
 
 /// The end of Flink's output without its stack frames, indented. The root cause comes last.
 fn shown(said: &str) -> String {
-    // The connector's own error says it all.
+    // If the connector has reported a coded error, the output before it adds nothing.
     let said = said
         .rfind("error[")
         .and_then(|at| said.get(at..))

@@ -27,7 +27,7 @@ use crate::cli::ledger::{refused, unknown_pipeline};
 use crate::cli::load::{Loaded, load_draft, plugin_file};
 use crate::error::{Exit, code};
 
-/// Keys and their values.
+/// Java properties, such as Flink's settings or a job's description.
 pub(super) type Properties = BTreeMap<String, String>;
 
 /// A pipeline whose configuration can run on Flink.
@@ -36,16 +36,18 @@ pub(super) struct Job {
     pipeline: Configured,
     source: Box<KafkaSourceConfig>,
     pub(super) options: JobOptions,
-    /// The plugins that are not built in.
+    /// The file of each plugin that is not built in, by the plugin's name.
     files: BTreeMap<String, PathBuf>,
 }
 
-/// What the ledger has of it.
+/// What the ledger stores about a job's pipeline. It is empty if the pipeline has never run.
 #[derive(Default)]
 pub(super) struct Stored {
     pub(super) facts: Option<PipelineFacts>,
+    /// The position of each split, as of the newest decision.
     pub(super) decided: Positions,
-    sighting: Option<Vec<u8>>,
+    /// The source's scan state: the splits that it has seen, but not yet delivered.
+    scan_state: Option<Vec<u8>>,
 }
 
 impl Job {
@@ -59,10 +61,8 @@ impl Job {
         let mut draft = Draft::read(file, &ProcessVariables)?;
         let id = choose(&draft, file, id)?;
         draft.refuse_for_flink(&id);
-        let (options, step_plugins) = (
-            draft.job_options(&id, keeps_variables),
-            draft.step_plugins_of(id.as_str()),
-        );
+        let options = draft.job_options(&id, keeps_variables);
+        let step_plugins = draft.step_plugins_of(id.as_str());
         let Loaded {
             config, plugins, ..
         } = load_draft(draft, &args.engine).await?;
@@ -107,6 +107,7 @@ impl Job {
         &self.pipeline.id
     }
 
+    /// Reads what the ledger stores about the pipeline, without taking the lease.
     pub(super) async fn stored(&self) -> Result<Stored, Failure> {
         let Some(ledger) = weir_service::ledger::open_existing(&self.ledger)
             .await
@@ -114,10 +115,8 @@ impl Job {
         else {
             return Ok(Stored::default());
         };
-        let (facts, sighting) = (
-            ledger.peek(self.id()).await.map_err(refused)?,
-            ledger.sighting(self.id()).await.map_err(refused)?,
-        );
+        let facts = ledger.peek(self.id()).await.map_err(refused)?;
+        let sighting = ledger.sighting(self.id()).await.map_err(refused)?;
         let state = facts
             .as_ref()
             .map(PipelineState::from_facts)
@@ -130,11 +129,12 @@ impl Job {
                 .cloned()
                 .unwrap_or_default(),
             facts,
-            sighting,
+            scan_state: sighting,
         })
     }
 
-    /// The manifest of a pipeline that no host has run. No host owes its sinks anything.
+    /// The manifest for a pipeline that no host has run. It lists no sinks, because no host has
+    /// transactions to commit or abort there.
     pub(super) fn first_manifest(&self) -> Manifest {
         reconfigured::manifest(
             &self.pipeline.config.settings,
@@ -143,7 +143,8 @@ impl Job {
         )
     }
 
-    /// Where the job starts. `needs_records` is false if a savepoint has newer offsets.
+    /// Finds the Kafka offsets at which the job starts. `needs_records` says whether Kafka must
+    /// still have the records at those offsets; it is false if a savepoint has newer ones.
     pub(super) async fn handover(
         &self,
         stored: &Stored,
@@ -160,8 +161,8 @@ impl Job {
         Ok(handover)
     }
 
-    /// The keys that take a savepoint past the records that Kafka has lost since. Fails unless
-    /// `abandon` accepts each loss.
+    /// Returns the `jump.*` properties, which move a savepoint's offsets past the records that
+    /// Kafka has lost since. Fails unless the configuration's `abandon` accepts each loss.
     pub(super) async fn jumps(
         &self,
         stored: &Stored,
@@ -185,6 +186,9 @@ impl Job {
         Ok(jumps.collect())
     }
 
+    /// Asks Kafka where each partition continues from the stored positions, which those in `newer`
+    /// override. Kafka must still have the records of the splits in `newer`, or of all splits if
+    /// `needs_all` is set.
     async fn discover(
         &self,
         stored: &Stored,
@@ -197,7 +201,7 @@ impl Job {
             .collect();
         let found = self.source.handover(
             &self.pipeline.folder,
-            (&all, stored.sighting.as_deref()),
+            (&all, stored.scan_state.as_deref()),
             |split| needs_all || newer.contains_key(split),
         );
         found
@@ -205,7 +209,9 @@ impl Job {
             .map_err(|error| not_possible(Stop::from_discovery(error)))
     }
 
-    /// Under other ids, such a sink would overwrite records or keep them twice.
+    /// Fails if the pipeline has an idempotent sink. Call this when records get other ids on Flink,
+    /// because that sink would then overwrite or duplicate records. `why` explains the change of
+    /// ids.
     fn refuse_idempotent(&self, why: &str) -> Result<(), Failure> {
         let Some(sink) = self.first_sink(Guarantee::Idempotent) else {
             return Ok(());
@@ -221,12 +227,14 @@ impl Job {
         })
     }
 
+    /// Fails if an exactly-once pipeline has a deferred sink, which cannot give that guarantee on
+    /// Flink.
     fn refuse_deferred(&self) -> Result<(), Failure> {
         let is_exactly_once = self.pipeline.config.settings.delivery == Delivery::ExactlyOnce;
-        let Some(sink) = self
-            .first_sink(Guarantee::Deferred)
-            .filter(|_| is_exactly_once)
-        else {
+        if !is_exactly_once {
+            return Ok(());
+        }
+        let Some(sink) = self.first_sink(Guarantee::Deferred) else {
             return Ok(());
         };
         let message = format!(
@@ -254,7 +262,8 @@ impl Job {
             .map(|(id, _)| id)
     }
 
-    /// The user's `-D` overrides each of them.
+    /// Derives Flink's settings for the job from the pipeline's configuration. A `-D` flag
+    /// overrides any of them.
     pub(super) fn flink_settings(&self, args: &FlinkArgs, parallelism: Option<u32>) -> Properties {
         let settings = &self.pipeline.config.settings;
         let millis = |time: Duration| format!("{}ms", time.as_millis().max(1));
@@ -302,111 +311,129 @@ impl Job {
             .collect()
     }
 
-    /// docs/design/0021-worker-protocol.md lists the keys.
+    /// Describes the job for the connector. docs/design/0021-worker-protocol.md lists the keys.
     pub(super) fn description(
         &self,
         handover: Option<&Handover>,
         args: &FlinkArgs,
-        (to, savepoint): (&Destination, Option<&str>),
+        to: &Destination,
+        savepoint: Option<&str>,
     ) -> Properties {
         let mut all = Properties::new();
-        let mut add =
-            |key: &str, value: &dyn ToString| drop(all.insert(key.to_owned(), value.to_string()));
-        add("version", &1);
-        add("pipeline", self.id());
-        add("bounded", &!self.source.follows());
+        set(&mut all, "version", 1);
+        set(&mut all, "pipeline", self.id());
+        self.describe_source(&mut all);
+        if let Some(handover) = handover {
+            describe_offsets(&mut all, handover);
+        }
+        describe_client(&mut all, args, to, savepoint);
+        for (name, file) in &self.files {
+            set(&mut all, &format!("plugin.{name}"), file.display());
+        }
+        self.describe_sinks(&mut all, args, to);
+        all
+    }
+
+    /// Adds the keys that say which topics the job reads, and how it connects to Kafka.
+    fn describe_source(&self, all: &mut Properties) {
+        set(all, "bounded", !self.source.follows());
         match self.source.subscription() {
-            Subscription::Topics(topics) => add("topics", &topics.join(",")),
-            Subscription::Pattern(pattern) => add("pattern", &pattern),
+            Subscription::Topics(topics) => set(all, "topics", topics.join(",")),
+            Subscription::Pattern(pattern) => set(all, "pattern", pattern),
         }
-        add("awaits-topics", &self.source.awaits_topics());
-        self.source
-            .counts_tombstones()
-            .iter()
-            .for_each(|all| add("versions", &if *all { "all" } else { "values" }));
-        for (partition, offset, version) in handover.into_iter().flat_map(Handover::starts) {
-            add(
-                &format!("offset.{}.{}", partition.topic, partition.index),
-                &offset,
+        set(all, "awaits-topics", self.source.awaits_topics());
+        if let Some(counts_tombstones) = self.source.counts_tombstones() {
+            set(
+                all,
+                "versions",
+                if counts_tombstones { "all" } else { "values" },
             );
-            version.iter().for_each(|version| {
-                add(
-                    &format!("last-version.{}.{}", partition.topic, partition.index),
-                    version,
-                )
-            });
-            add(&format!("topic-id.{}", partition.topic), &partition.id);
         }
-        handover
-            .into_iter()
-            .flat_map(|handover| &handover.live_ids)
-            .for_each(|(topic, id)| add(&format!("live-id.{topic}"), id));
         if let Some(connection) = &self.options.connection {
-            add("connection", connection);
-            add("folder", &self.pipeline.folder.display());
+            set(all, "connection", connection);
+            set(all, "folder", self.pipeline.folder.display());
         } else {
             let properties = self
                 .source
                 .flink_properties(&self.pipeline.folder)
                 .into_iter()
                 .chain(self.options.login.clone());
-            properties.for_each(|(key, value)| add(&format!("kafka.{key}"), &value));
+            for (key, value) in properties {
+                set(all, &format!("kafka.{key}"), value);
+            }
         }
-        savepoint
-            .iter()
-            .for_each(|path| add("client.savepoint", &super::client::uri(path)));
-        std::env::current_exe()
-            .iter()
-            .for_each(|binary| add("client.binary", &binary.display()));
-        args.engine
-            .cache
-            .iter()
-            .flat_map(std::path::absolute)
-            .for_each(|cache| add("client.cache", &cache.display()));
-        let register = to.register.clone().or_else(|| {
-            Some(format!(
-                "{}/weir",
-                to.checkpoints.as_ref()?.trim_end_matches('/')
-            ))
-        });
-        register
-            .iter()
-            .for_each(|folder| add("client.register", folder));
-        self.files
-            .iter()
-            .for_each(|(name, file)| add(&format!("plugin.{name}"), &file.display()));
-        let config = &self.pipeline.config;
-        add(
-            "sinks",
-            &config
-                .sinks
-                .keys()
-                .map(|sink| sink.as_str())
-                .collect::<Vec<_>>()
-                .join(","),
-        );
-        for ((name, sink), yaml) in config.sinks.iter().zip(self.options.sinks.values()) {
-            add(&format!("sink.{name}.plugin"), &sink.plugin);
-            add(&format!("sink.{name}.delivery"), &config.settings.delivery);
-            add(
-                &format!("sink.{name}.format"),
-                &json!(config.source.kind().format())
-                    .as_str()
-                    .unwrap_or_default(),
-            );
-            add(&format!("sink.{name}.yaml"), yaml);
-            add(&format!("sink.{name}.move"), &to.id);
-            args.option
-                .iter()
-                .for_each(|(key, value)| add(&format!("sink.{name}.{key}"), value));
-        }
-        all
     }
+
+    /// Adds the key `sinks`, and the `sink.NAME.*` keys of each sink. `--option` overrides those.
+    fn describe_sinks(&self, all: &mut Properties, args: &FlinkArgs, to: &Destination) {
+        let config = &self.pipeline.config;
+        let names: Vec<_> = config.sinks.keys().map(|sink| sink.as_str()).collect();
+        set(all, "sinks", names.join(","));
+        let format = json!(config.source.kind().format());
+        for ((name, sink), yaml) in config.sinks.iter().zip(self.options.sinks.values()) {
+            let key = |suffix: &str| format!("sink.{name}.{suffix}");
+            set(all, &key("plugin"), &sink.plugin);
+            set(all, &key("delivery"), config.settings.delivery);
+            set(all, &key("format"), format.as_str().unwrap_or_default());
+            set(all, &key("yaml"), yaml);
+            set(all, &key("move"), &to.id);
+            for (option, value) in &args.option {
+                set(all, &key(option), value);
+            }
+        }
+    }
+}
+
+/// Adds the keys that say where the job starts in each partition, and the ids of the topics.
+fn describe_offsets(all: &mut Properties, handover: &Handover) {
+    for (partition, offset, version) in handover.starts() {
+        let topic = &partition.topic;
+        let index = partition.index;
+        set(all, &format!("offset.{topic}.{index}"), offset);
+        if let Some(version) = version {
+            set(all, &format!("last-version.{topic}.{index}"), version);
+        }
+        set(all, &format!("topic-id.{topic}"), partition.id);
+    }
+    for (topic, id) in &handover.live_ids {
+        set(all, &format!("live-id.{topic}"), id);
+    }
+}
+
+/// Adds the `client.*` keys, for the part of the connector that runs on this machine.
+fn describe_client(
+    all: &mut Properties,
+    args: &FlinkArgs,
+    to: &Destination,
+    savepoint: Option<&str>,
+) {
+    if let Some(path) = savepoint {
+        set(all, "client.savepoint", super::client::uri(path));
+    }
+    if let Ok(binary) = std::env::current_exe() {
+        set(all, "client.binary", binary.display());
+    }
+    if let Some(cache) = &args.engine.cache
+        && let Ok(cache) = std::path::absolute(cache)
+    {
+        set(all, "client.cache", cache.display());
+    }
+    if let Some(register) = &to.register {
+        set(all, "client.register", register);
+    } else if let Some(checkpoints) = &to.checkpoints {
+        let register = format!("{}/weir", checkpoints.trim_end_matches('/'));
+        set(all, "client.register", register);
+    }
+}
+
+fn set(properties: &mut Properties, key: &str, value: impl ToString) {
+    properties.insert(key.to_owned(), value.to_string());
 }
 
 /// The pipeline that the command line names, or the only one.
 fn choose(draft: &Draft, file: &Path, id: Option<&PipelineId>) -> Result<PipelineId, Failure> {
-    let (names, file) = (draft.pipeline_names(), file.display().to_string());
+    let names = draft.pipeline_names();
+    let file = file.display().to_string();
     match (id, names.as_slice()) {
         (_, []) => Err(draft.clone().report().into()),
         (Some(id), _) if names.iter().any(|name| name == id.as_str()) => Ok(id.clone()),

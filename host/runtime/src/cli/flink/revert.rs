@@ -1,13 +1,14 @@
-//! Gives a moved pipeline back to hosts. Design note 36 says what a kill leaves after each step.
+//! `weir flink revert` gives a pipeline that has moved to Flink back to Weir's own hosts. Design
+//! note 36 describes the state that remains if the command is killed after each of its steps.
 
 use std::sync::Arc;
 
 use serde_json::json;
-use weir_config::{Draft, ProcessVariables};
+use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_ledger::Ledger;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::moving::Moving;
-use weir_protocol::{PipelineFacts, Positions};
+use weir_protocol::{Epoch, PipelineFacts, PipelineId, Positions};
 use weir_steps::position::after_skip;
 
 use super::args::RevertArgs;
@@ -21,20 +22,18 @@ use crate::cli::output::Output;
 use crate::error::Exit;
 
 pub(super) async fn revert(args: &RevertArgs, output: Output) -> Result<Exit, Failure> {
-    let (id, config) = (
-        &args.pipeline,
-        Draft::read(&args.config.config, &ProcessVariables)?.ledger()?,
-    );
-    let read = async || history(ledger::look(&config).await?.as_ref(), id).await;
-    let facts = read().await?;
+    let id = &args.pipeline;
+    let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
+    let facts = read_facts(&config, id).await?;
     if !facts.manifest.past.moved {
         return Err(cannot_move(format!("pipeline {id} has not moved to Flink")));
     }
-    // Weir 0.3.0 has not noted where its register is.
+    // Weir 0.3.0 did not store the location of the job's register in the ledger. For a pipeline
+    // that it moved, only the flags can name that folder.
     let is_known = facts.manifest.past.destination.is_some()
         || args.flink.checkpoints.is_some()
         || !args.flink.option.is_empty();
-    let looks = args.savepoint.is_some() || is_known && !args.force;
+    let looks = args.savepoint.is_some() || (is_known && !args.force);
     let place = if args.savepoint.is_some() {
         "at the savepoint".to_owned()
     } else {
@@ -53,45 +52,15 @@ pub(super) async fn revert(args: &RevertArgs, output: Output) -> Result<Exit, Fa
         ),
         args.yes,
     )?;
-    let epoch = alone(
-        ledger::open(&config).await?,
-        &config,
-        async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
-            let (positions, mut facts) = (
-                if looks {
-                    settle(args, &facts).await?
-                } else {
-                    Positions::new()
-                },
-                facts.clone(),
-            );
-            // Hosts refuse the pipeline until the ledger has the positions.
-            if !positions.is_empty() {
-                Moving {
-                    ledger,
-                    lease,
-                    pipeline: id,
-                    known: Some(&facts),
-                }
-                .record(&facts.manifest, positions)
-                .await
-                .map_err(not_possible)?;
-                facts = read().await?;
-            }
-            let mut manifest = facts.manifest.clone();
-            (manifest.past.moved, manifest.past.destination) = (false, None);
-            Moving {
-                ledger,
-                lease,
-                pipeline: id,
-                known: Some(&facts),
-            }
-            .record(&manifest, Positions::new())
-            .await
-            .map_err(not_possible)?;
-            Ok(facts.head.epoch)
-        },
-    )
+    let ledger = ledger::open(&config).await?;
+    let epoch = alone(ledger, &config, async |ledger, lease| {
+        let positions = if looks {
+            settle(args, &facts).await?
+        } else {
+            Positions::new()
+        };
+        record_return(ledger, lease, &config, id, facts.clone(), positions).await
+    })
     .await?;
     match output.json {
         true => output.data(&json!({ "pipeline": id, "epoch": epoch }).to_string()),
@@ -100,28 +69,67 @@ pub(super) async fn revert(args: &RevertArgs, output: Output) -> Result<Exit, Fa
     Ok(Exit::Done)
 }
 
-/// Ends the job's transactions, and returns the savepoint's positions.
+/// Writes the job's last `positions` to the ledger, and then clears the pipeline's flag `moved`.
+/// In that order, hosts refuse the pipeline until the ledger has the positions. Returns the epoch
+/// from which hosts continue.
+async fn record_return(
+    ledger: &Arc<dyn Ledger>,
+    lease: &Lease,
+    config: &LedgerConfig,
+    id: &PipelineId,
+    mut facts: PipelineFacts,
+    positions: Positions,
+) -> Result<Epoch, Failure> {
+    if !positions.is_empty() {
+        let moving = Moving {
+            ledger,
+            lease,
+            pipeline: id,
+            known: Some(&facts),
+        };
+        moving
+            .record(&facts.manifest, positions)
+            .await
+            .map_err(not_possible)?;
+        facts = read_facts(config, id).await?;
+    }
+    let mut manifest = facts.manifest.clone();
+    manifest.past.moved = false;
+    manifest.past.destination = None;
+    let moving = Moving {
+        ledger,
+        lease,
+        pipeline: id,
+        known: Some(&facts),
+    };
+    moving
+        .record(&manifest, Positions::new())
+        .await
+        .map_err(not_possible)?;
+    Ok(facts.head.epoch)
+}
+
+async fn read_facts(config: &LedgerConfig, id: &PipelineId) -> Result<PipelineFacts, Failure> {
+    history(ledger::look(config).await?.as_ref(), id).await
+}
+
+/// Commits or aborts the transactions that the job has left, and returns the savepoint's positions.
+/// Without a savepoint, it returns no positions.
 async fn settle(args: &RevertArgs, facts: &PipelineFacts) -> Result<Positions, Failure> {
     let earlier = facts.manifest.past.destination.clone().unwrap_or_default();
-    let (flink, savepoint) = (
-        args.flink.clone().or_those_of(&earlier),
-        args.savepoint.as_deref(),
-    );
+    let flink = args.flink.clone().or_those_of(&earlier);
+    let savepoint = args.savepoint.as_deref();
     let job = Job::load(&args.config.config, Some(&args.pipeline), &flink, false).await?;
-    let (client, stored) = (
-        Client::find(&flink, job.flink_settings(&flink, None))?,
-        job.stored().await?,
-    );
-    match (
-        if args.ended {
-            Ok(())
-        } else {
-            client.refuse_running().await?
-        },
-        savepoint,
-    ) {
+    let client = Client::find(&flink, job.flink_settings(&flink, None))?;
+    let stored = job.stored().await?;
+    let has_ended = if args.ended {
+        Ok(())
+    } else {
+        client.refuse_running().await?
+    };
+    match (has_ended, savepoint) {
         (Ok(()), _) => {}
-        // The register bars a job that still runs.
+        // Continuing is safe, because the connector's register fences off a job that still runs.
         (Err(_), None) => tracing::warn!(
             "Flink cannot list the cluster's jobs. Cancel this pipeline's job when the cluster is \
              back"
@@ -141,7 +149,8 @@ async fn settle(args: &RevertArgs, facts: &PipelineFacts) -> Result<Positions, F
     let description = job.description(
         handover.as_ref(),
         &flink,
-        (&flink.destination(earlier.id), savepoint),
+        &flink.destination(earlier.id),
+        savepoint,
     );
     let reached = client
         .ask("revert", &description, "the pipeline cannot come back yet")

@@ -1,5 +1,5 @@
-//! Moves a pipeline to Flink. Everything that can refuse the move comes before the ledger records
-//! it.
+//! `weir flink submit` moves a pipeline to Flink. Every check that can refuse the move runs before
+//! the ledger records it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use weir_pipeline::lease::Lease;
 use weir_pipeline::moving::{Moving, require_settled};
 use weir_pipeline::stop::Stop;
 use weir_protocol::past::Destination;
-use weir_protocol::{Manifest, PipelineId, Positions};
+use weir_protocol::{Manifest, PipelineFacts, PipelineId, Positions};
 
 use super::args::SubmitArgs;
 use super::client::{self, Client};
@@ -30,7 +30,8 @@ pub(super) async fn submit(args: &SubmitArgs, output: Output) -> Result<Exit, Fa
         args.describe.is_some(),
     )
     .await?;
-    let (id, settings) = (job.id(), job.flink_settings(&args.flink, args.parallelism));
+    let id = job.id();
+    let settings = job.flink_settings(&args.flink, args.parallelism);
     check_secrets(&job, args)?;
     if let Some(file) = &args.describe {
         write(file, depart(&job, args, None).await?, settings)?;
@@ -63,33 +64,19 @@ pub(super) async fn submit(args: &SubmitArgs, output: Output) -> Result<Exit, Fa
     Ok(Exit::Done)
 }
 
-/// Records the move, and returns the job's description.
+/// Records the move in the ledger, and returns the job's description. `client` is `None` for
+/// `--describe`, which contacts no cluster.
 async fn depart(
     job: &Job,
     args: &SubmitArgs,
     client: Option<&Client>,
 ) -> Result<Properties, Failure> {
-    let (stored, config) = (job.stored().await?, &job.ledger);
+    let stored = job.stored().await?;
+    let config = &job.ledger;
     let known = stored.facts.as_ref();
-    let mut manifest = known.map_or_else(
-        || job.first_manifest(),
-        |facts| Manifest {
-            window: None,
-            ..facts.manifest.clone()
-        },
-    );
-    let has_moved = std::mem::replace(&mut manifest.past.moved, true);
+    let has_moved = known.is_some_and(|facts| facts.manifest.past.moved);
     check_repeat(job.id(), args, has_moved)?;
-    if !has_moved {
-        let id =
-            getrandom::u64().map_err(|error| not_possible(Stop::internal(error.to_string())))?;
-        manifest.past.destination = Some(args.flink.destination(format!("{id:016x}")).into());
-    }
-    let earlier = manifest.past.destination.clone().unwrap_or_default();
-    // A new family begins in the folders of this command.
-    if args.again || args.describe.is_some() {
-        manifest.past.destination = Some(args.flink.destination(earlier.id.clone()).into());
-    }
+    let (manifest, earlier) = moved_manifest(job, args, known)?;
     let record = async |ledger: &Arc<dyn Ledger>, lease: &Lease, beginnings| {
         // If a host has run meanwhile, the generation differs and the ledger refuses.
         Moving {
@@ -117,21 +104,20 @@ async fn depart(
         )
         .await;
     }
-    // A later submit mostly changes nothing, so a host may keep running the ledger's other
-    // pipelines.
+    // A repeated submit usually changes nothing in the ledger. The lease is taken only if it does,
+    // so that a host can keep running the ledger's other pipelines.
     let (beginnings, description) = prepare(job, args, client, &stored, &earlier).await?;
     let has_new_folder = |now: &Destination| {
         !earlier.id.is_empty()
             && (&now.register, &now.checkpoints) != (&earlier.register, &earlier.checkpoints)
     };
-    if !has_moved
-        || args.savepoint.is_none() && !beginnings.is_empty()
-        || manifest
-            .past
-            .destination
-            .as_deref()
-            .is_some_and(has_new_folder)
-    {
+    let has_new_positions = args.savepoint.is_none() && !beginnings.is_empty();
+    let has_new_destination = manifest
+        .past
+        .destination
+        .as_deref()
+        .is_some_and(has_new_folder);
+    if !has_moved || has_new_positions || has_new_destination {
         let ledger = weir_service::ledger::open(config).await.map_err(refused)?;
         alone(ledger, config, async |ledger, lease| {
             record(ledger, lease, beginnings).await
@@ -141,7 +127,36 @@ async fn depart(
     Ok(description)
 }
 
-/// Makes all checks. Returns the positions that the ledger lacks, and the description.
+/// Returns the manifest that marks the pipeline as moved, and the destination that the ledger had
+/// before. If the pipeline has not moved yet, that destination is new, with a random id.
+fn moved_manifest(
+    job: &Job,
+    args: &SubmitArgs,
+    known: Option<&PipelineFacts>,
+) -> Result<(Manifest, Destination), Failure> {
+    let mut manifest = known.map_or_else(
+        || job.first_manifest(),
+        |facts| Manifest {
+            window: None,
+            ..facts.manifest.clone()
+        },
+    );
+    let has_moved = std::mem::replace(&mut manifest.past.moved, true);
+    if !has_moved {
+        let id =
+            getrandom::u64().map_err(|error| not_possible(Stop::internal(error.to_string())))?;
+        manifest.past.destination = Some(args.flink.destination(format!("{id:016x}")).into());
+    }
+    let earlier = manifest.past.destination.clone().unwrap_or_default();
+    // These flags start a job without a savepoint, so it uses the folders that this command names.
+    if args.again || args.describe.is_some() {
+        manifest.past.destination = Some(args.flink.destination(earlier.id.clone()).into());
+    }
+    Ok((manifest, earlier))
+}
+
+/// Checks that the ledger, Kafka and the cluster allow the move. Returns the start positions that
+/// the ledger lacks, and the job's description.
 async fn prepare(
     job: &Job,
     args: &SubmitArgs,
@@ -149,21 +164,16 @@ async fn prepare(
     stored: &Stored,
     to: &Destination,
 ) -> Result<(Positions, Properties), Failure> {
-    stored
-        .facts
-        .iter()
-        .try_for_each(require_settled)
-        .map_err(not_possible)?;
+    if let Some(facts) = &stored.facts {
+        require_settled(facts).map_err(not_possible)?;
+    }
     let has_moved = stored
         .facts
         .as_ref()
         .is_some_and(|facts| facts.manifest.past.moved);
     let handover = job.handover(stored, !has_moved || args.again).await?;
-    let mut description = job.description(
-        Some(&handover),
-        &args.flink,
-        (to, args.savepoint.as_deref()),
-    );
+    let mut description =
+        job.description(Some(&handover), &args.flink, to, args.savepoint.as_deref());
     description.insert(
         "repeatable".to_owned(),
         (args.again || client.is_none()).to_string(),
@@ -199,6 +209,8 @@ async fn prepare(
     Ok((handover.beginnings, description))
 }
 
+/// Writes the file of `--describe`: the job's description without the keys for this machine, and
+/// Flink's settings.
 fn write(file: &Path, mut description: Properties, settings: Properties) -> Result<(), Failure> {
     description.retain(|key, _| !key.starts_with("client."));
     description.extend(
@@ -215,6 +227,8 @@ fn write(file: &Path, mut description: Properties, settings: Properties) -> Resu
     })
 }
 
+/// Warns about secrets that are written literally, because they become a part of the job. With
+/// `--describe` they would end up in a file, so they are an error.
 fn check_secrets(job: &Job, args: &SubmitArgs) -> Result<(), Failure> {
     let flags = args
         .flink
@@ -247,7 +261,8 @@ fn check_secrets(job: &Job, args: &SubmitArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A second job from the ledger's offsets would write again what the first has committed.
+/// Checks that the flags fit whether the pipeline has already moved. Above all, a second job from
+/// the ledger's offsets would duplicate the records that the first has committed.
 fn check_repeat(id: &PipelineId, args: &SubmitArgs, has_moved: bool) -> Result<(), Failure> {
     let message = match (has_moved, args.savepoint.is_some()) {
         (true, false) if !args.again && args.describe.is_none() => format!(

@@ -1,22 +1,25 @@
-//! The keys of `weir init --from s3://…`. The URL's query and the usual variables of AWS's tools
-//! give them.
+//! Finds the keys of the `s3` source for `weir init --from s3://…`. Their values come from the
+//! URL's query, and from the environment variables that AWS's tools use.
 
 use weir_config::{ProcessVariables, Variables as _};
 
 use super::text::{Line, Written};
 
-/// Each key, and the variables that can have its value.
+/// The keys that locate the object store, each with the environment variables that can supply its
+/// value.
 const OF_STORE: [(&str, [&str; 2]); 2] = [
     ("endpoint", ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]),
     ("region", ["AWS_REGION", "AWS_DEFAULT_REGION"]),
 ];
+/// The keys below `credentials`, each with the environment variable that supplies its value.
 const OF_LOGIN: [(&str, &str); 3] = [
     ("access_key", "AWS_ACCESS_KEY_ID"),
     ("secret_key", "AWS_SECRET_ACCESS_KEY"),
     ("session_token", "AWS_SESSION_TOKEN"),
 ];
 
-/// The URL and its query. Any other `?` is a wildcard.
+/// Splits a URL into the pattern and the query. A `?` begins a query only if `endpoint=` or
+/// `region=` follows; any other `?` is a wildcard.
 pub(super) fn split(url: &str) -> (&str, &str) {
     let is_query = |query: &str| {
         OF_STORE.iter().any(|(key, _)| {
@@ -30,6 +33,8 @@ pub(super) fn split(url: &str) -> (&str, &str) {
         .unwrap_or((url, ""))
 }
 
+/// The keys of the `s3` source for `url`. Credentials are written as references to variables or to
+/// a file, never as values.
 pub(super) fn keys(url: &str) -> Vec<Line> {
     let (url, query) = split(url);
     let mut keys = vec![Line::new("url", url)];

@@ -1,4 +1,5 @@
-//! The configuration of `weir init --from SOURCE --to SINK`.
+//! The configuration of `weir init --from SOURCE --to SINK`: a skeleton with the sink's first keys,
+//! which the user fills in. The source is not read.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -13,7 +14,8 @@ use weir_engine::{Grants, Plugin, Remedy};
 use super::bucket;
 use super::text::Line;
 
-/// The keys to begin with. The value `NAME` stands for the pipeline's name.
+/// The hint in a sink's schema that lists the keys for a first configuration. The value `NAME`
+/// stands for the pipeline's name.
 #[derive(Deserialize)]
 struct FirstConfig(Map<String, Value>);
 
@@ -25,7 +27,7 @@ impl Hint for FirstConfig {
 #[derive(Clone, Debug)]
 pub(in crate::cli) enum Source {
     Files(String),
-    /// The URL, with its query.
+    /// An `s3://` URL, including its query.
     Objects(String),
     Topic {
         brokers: String,
@@ -53,7 +55,7 @@ impl Source {
         })
     }
 
-    /// A name for the pipeline.
+    /// Derives a name for the pipeline from the file or the topic.
     pub(super) fn name(&self) -> String {
         name_of(match self {
             Self::Topic { topic, .. } => topic.split('?').next().unwrap_or_default(),
@@ -62,8 +64,8 @@ impl Source {
         })
     }
 
-    /// The text behind `source:`.
-    fn describe(&self, config: &Path) -> String {
+    /// The YAML that follows the key `source:` in the configuration file `config`.
+    pub(super) fn describe(&self, config: &Path) -> String {
         match self {
             Self::Topic { brokers, topic } => {
                 format!(" {}", flow(&topic_url(brokers, topic).into()))
@@ -78,7 +80,8 @@ impl Source {
     }
 }
 
-/// A source of files, with the format that their names suggest.
+/// The YAML block of a `file` or `s3` source: `keys`, and the format that the extension in
+/// `pattern` suggests.
 fn block(kind: &str, mut keys: Vec<Line>, pattern: &str) -> String {
     let name = pattern
         .rsplit('/')
@@ -94,8 +97,8 @@ fn block(kind: &str, mut keys: Vec<Line>, pattern: &str) -> String {
     format!("\n{}", Line::block(kind, keys).yaml(6).trim_end())
 }
 
-/// The file's name without its endings. For a pattern into a tree of folders, it is that of the top
-/// folder.
+/// The file name in `pattern`, without its extensions. For a pattern with `/**`, this is the name
+/// of the folder before that wildcard.
 fn stem(pattern: &str) -> &str {
     let top = pattern
         .split("/**")
@@ -108,23 +111,26 @@ fn stem(pattern: &str) -> &str {
         .unwrap_or_default()
 }
 
-/// The short form of a Kafka source.
+/// The short form of a Kafka source, `kafka://BROKERS/TOPIC?KEYS`. Without keys, the format is
+/// JSON.
 pub(super) fn topic_url(brokers: &str, topic: &str) -> String {
     let (name, keys) = topic.split_once('?').unwrap_or((topic, "format=json"));
     format!("kafka://{brokers}/{name}?{keys}")
 }
 
-/// A relative path in a configuration starts at its folder.
+/// Rewrites a path from the command line for use in the file `config`. A relative path there starts
+/// at that file's folder, so the path is made absolute if the file is in another folder.
 pub(super) fn seen_from(config: &Path, path: &str) -> String {
     let is_elsewhere = config
         .parent()
         .is_some_and(|folder| folder != "" && folder != ".");
-    std::path::absolute(path)
-        .ok()
-        .filter(|_| is_elsewhere)
-        .map_or(path.to_owned(), |path| path.display().to_string())
+    if is_elsewhere && let Ok(absolute) = std::path::absolute(path) {
+        return absolute.display().to_string();
+    }
+    path.to_owned()
 }
 
+/// Turns any text into a valid pipeline name. If nothing of it remains, the name is `records`.
 fn name_of(text: &str) -> String {
     let words: Vec<_> = text
         .split(|letter: char| !letter.is_ascii_alphanumeric())
@@ -143,16 +149,19 @@ fn name_of(text: &str) -> String {
     }
 }
 
-/// The text, and the folder that its sink writes to.
+/// Returns the text of the configuration and, for a built-in sink that writes files, the folder to
+/// create.
 pub(super) fn write(
     file: &Path,
     source: &Source,
     sink: &str,
     plugin: &Plugin,
 ) -> (String, Option<String>) {
-    let (name, source) = (source.name(), source.describe(file));
+    let name = source.name();
+    let source = source.describe(file);
     let schema = &plugin.description().config_schema;
-    let (sink, shown) = (flow(&sink.into()), flow(&name.as_str().into()));
+    let sink = flow(&sink.into());
+    let shown = flow(&name.as_str().into());
     let mut text = format!(
         "pipelines:\n  {shown}:\n    source:{source}\n    sinks:\n      out:\n        plugin: \
          {sink}\n"
@@ -162,78 +171,74 @@ pub(super) fn write(
         .or_else(|| schema.pointer("/examples/0")?.as_object().cloned())
         .unwrap_or_default();
     let reach = Reach::of(plugin).unwrap_or_default();
-    let (named, is_built_in) = (
-        reach.named(&config.clone().into()),
-        plugin.inspection().built_in,
-    );
-    config.extend(
-        reach
-            .folder
-            .zip(named.folder.clone())
-            .filter(|_| !is_built_in)
-            .map(|(key, (guest, _))| (key, guest.into())),
-    );
-    let given = config.iter().map(|(key, value)| {
-        (
-            key.as_str(),
-            match value {
-                Value::Object(keys) if !keys.is_empty() => keys
-                    .iter()
-                    .map(|(key, value)| {
-                        format!(
-                            "\n            {}: {}",
-                            flow(&key.as_str().into()),
-                            flow(value)
-                        )
-                    })
-                    .collect(),
-                _ if value == "NAME" => shown.clone(),
-                _ => flow(value),
-            },
-        )
-    });
-    let required = schema
-        .get("required")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str);
-    let others = required
-        .filter(|key| !config.contains_key(*key))
-        .map(|key| {
-            (
-                key,
-                schema
-                    .get("properties")
-                    .and_then(|all| example(schema, all.get(key)?))
-                    .unwrap_or_else(|| "# required".to_owned()),
-            )
-        });
-    for (index, (key, value)) in given.chain(others).enumerate() {
-        let _ = writeln!(
-            text,
-            "{}          {}: {value}",
-            if index == 0 { "        config:\n" } else { "" },
-            flow(&key.into())
-        );
+    let named = reach.named(&config.clone().into());
+    let is_built_in = plugin.inspection().built_in;
+    if !is_built_in
+        && let Some(key) = reach.folder
+        && let Some((guest, _)) = &named.folder
+    {
+        config.insert(key, guest.clone().into());
     }
+    text += &config_block(&config, schema, &shown);
+
     let needed = plugin
         .missing_grants(&Grants::default())
         .into_iter()
         .find(|missing| missing.declared && !is_built_in);
     if let Some(Remedy::Add(line)) = needed.map(|missing| missing.remedy) {
-        // The user grants, and not the plugin's schema.
+        // The grant is only suggested in a comment, because the user must give it. A plugin's
+        // schema cannot grant anything.
         let _ = writeln!(
             text,
             "        # {}",
             named.line().unwrap_or(line).replace(char::is_control, " ")
         );
     }
-    (
-        text.replace(": \n", ":\n"),
-        named
-            .folder
-            .filter(|_| is_built_in)
-            .map(|(_, written)| written),
-    )
+    let folder = match named.folder {
+        Some((_, written)) if is_built_in => Some(written),
+        _ => None,
+    };
+    (text.replace(": \n", ":\n"), folder)
+}
+
+/// The sink's `config` block: the keys of `config`, and then the other keys that `schema` requires,
+/// each with an example. The result is empty if there are no keys.
+fn config_block(config: &Map<String, Value>, schema: &Value, pipeline_name: &str) -> String {
+    let mut entries = Vec::new();
+    for (key, value) in config {
+        let value = match value {
+            Value::Object(keys) if !keys.is_empty() => keys
+                .iter()
+                .map(|(key, value)| {
+                    format!(
+                        "\n            {}: {}",
+                        flow(&key.as_str().into()),
+                        flow(value)
+                    )
+                })
+                .collect(),
+            _ if value == "NAME" => pipeline_name.to_owned(),
+            _ => flow(value),
+        };
+        entries.push((key.as_str(), value));
+    }
+    let required = schema.get("required").and_then(Value::as_array);
+    for key in required.into_iter().flatten().filter_map(Value::as_str) {
+        if !config.contains_key(key) {
+            let value = schema
+                .get("properties")
+                .and_then(|all| example(schema, all.get(key)?))
+                .unwrap_or_else(|| "# required".to_owned());
+            entries.push((key, value));
+        }
+    }
+
+    let mut text = String::new();
+    if !entries.is_empty() {
+        text += "        config:\n";
+    }
+    for (key, value) in entries {
+        let _ = writeln!(text, "          {}: {value}", flow(&key.into()));
+    }
+    text
 }

@@ -15,14 +15,15 @@ use crate::error::{Exit, code};
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 const MAX_ANSWER_BYTES: u64 = 1024 * 1024;
 
-/// Where a server lists the others. wit/README.md describes the fields.
+/// The hint in a sink's schema that says how to ask one server of a cluster for the others.
+/// wit/README.md describes the fields.
 #[derive(Deserialize)]
 pub(super) struct Listing {
     path: String,
     list: String,
     host: String,
     port: String,
-    /// With fewer servers, the config gets the keys of `otherwise`.
+    /// If the cluster has fewer servers than this, the sink's config gets the keys of `otherwise`.
     #[serde(default)]
     pub(super) enough: usize,
     #[serde(default)]
@@ -30,7 +31,8 @@ pub(super) struct Listing {
 }
 
 impl Listing {
-    /// Asks `server`, a base URL, with the target's login. This call blocks.
+    /// Fetches the cluster's servers from `server`, a base URL, with the target's credentials. This
+    /// call blocks.
     pub(super) fn ask(&self, server: &str, target: &Target) -> Result<Vec<HostPort>, Failure> {
         let failed = |why: String| Failure::Coded {
             code: code::INIT_BAD_TARGET,
@@ -72,17 +74,14 @@ impl Listing {
             ))
         })?;
         let address = |one: &Value| {
-            let (host, port) = (
-                one.get(&self.host)?.as_str()?,
-                one.get(&self.port)?.as_u64()?,
-            );
-            if host.contains(':') {
+            let host = one.get(&self.host)?.as_str()?;
+            let port = one.get(&self.port)?.as_u64()?;
+            let address = if host.contains(':') {
                 format!("[{host}]:{port}")
             } else {
                 format!("{host}:{port}")
-            }
-            .parse()
-            .ok()
+            };
+            address.parse().ok()
         };
         let all: Vec<_> = listed
             .iter()

@@ -1,4 +1,4 @@
-//! Reads a source, and finds its keys and the types of its fields.
+//! Reads a source for `weir init`, and infers the source's settings and the types of its fields.
 
 use std::path::Path;
 
@@ -16,29 +16,31 @@ use weir_steps::names::plain;
 use super::text::{Line, values};
 use crate::error::code;
 
-/// Files are read up to so many bytes of records.
+/// The inference reads at most 1 GiB of records from files.
 const MAX_BYTES: u64 = 1 << 30;
 /// The most records that are read from a topic.
 const TOPIC_RECORDS: usize = 10_000;
-/// The most columns that Weir gives a table.
+/// The maximum number of fields, and so of columns in the table that Weir creates.
 const MAX_FIELDS: usize = 1000;
 
-/// What a source holds.
+/// What `weir init` has inferred about a source.
 pub(super) struct Survey {
-    /// The line `source`.
+    /// The pipeline's key `source`, with the inferred settings.
     pub(super) source: Line,
-    /// Empty if the records have schemas.
+    /// The inferred columns. There are none if the records carry their own schemas, as in Parquet.
     pub(super) columns: Vec<Column>,
     pub(super) is_json: bool,
-    /// With the keys that the sink needs.
+    /// How the values are interpreted, such as the order of dates. The sink needs the same
+    /// settings.
     pub(super) reading: Reading,
-    /// On which records the types rest.
+    /// A phrase that says which records the types were inferred from, such as "from all 12
+    /// records".
     pub(super) basis: String,
     /// Describes the records that cannot be decoded, if there are some.
     pub(super) bad_records: Option<String>,
 }
 
-/// One reading of a source.
+/// The statistics of one pass over a source's records.
 #[derive(Default)]
 struct Pass {
     guess: Guess,
@@ -46,11 +48,15 @@ struct Pass {
     bytes: u64,
     bad_records: u64,
     first_bad: Option<SourceError>,
+    /// Whether the pass has read the source to its end.
     is_whole: bool,
 }
 
 impl Survey {
-    /// `keys` say where a source of this `kind` finds its files, in a configuration in `folder`.
+    /// Infers the settings and types of a `file` or `s3` source, as `kind` says. `keys` locate its
+    /// files, relative to the configuration's `folder`.
+    ///
+    /// The files are read again each time a pass shows that the source needs another setting.
     pub(super) async fn of_files(
         kind: &str,
         mut keys: Vec<Line>,
@@ -77,15 +83,14 @@ impl Survey {
             Pass::of_files(json!({ kind: values(keys) }), folder, reading).await
         };
         let mut pass = read(&keys, reading).await;
-        if trouble(&pass) == Some(codes::CSV_QUOTE)
-            && matches!(
-                layout,
-                Layout::Csv(Table {
-                    separator: '\t',
-                    ..
-                })
-            )
-        {
+        let is_tsv = matches!(
+            layout,
+            Layout::Csv(Table {
+                separator: '\t',
+                ..
+            })
+        );
+        if is_tsv && trouble(&pass) == Some(codes::CSV_QUOTE) {
             keys.extend([
                 Line::new("quote", "none")
                     .noting("some quotes enclose no value, so all count as text"),
@@ -118,6 +123,8 @@ impl Survey {
         )
     }
 
+    /// The result for a source whose records carry their own schemas, so that no types are
+    /// inferred.
     fn with_schemas(source: Line, reading: Reading) -> Self {
         Self {
             source,
@@ -129,7 +136,8 @@ impl Survey {
         }
     }
 
-    /// `url` is the short form of the source.
+    /// Infers the types of a Kafka topic from a sample of up to [`TOPIC_RECORDS`] records. `url` is
+    /// the short form of the source.
     pub(super) async fn of_topic(
         url: &str,
         folder: &Path,
@@ -137,7 +145,8 @@ impl Survey {
     ) -> Result<Self, SourceError> {
         let config = weir_config::short_source::parse(url)
             .ok_or_else(|| no_table("write the topic as kafka://HOST:PORT/TOPIC?KEY=VALUE"))?;
-        let (config, line) = (parse(config)?, Line::new("source", url));
+        let config = parse(config)?;
+        let line = Line::new("source", url);
         if config.kind().has_schemas() {
             return Ok(Self::with_schemas(line, reading));
         }
@@ -170,6 +179,7 @@ impl Survey {
     }
 }
 
+/// The source's keys that describe the layout of its first file.
 fn keys_of(layout: &Layout) -> Vec<Line> {
     let json = Line::new("format", "json");
     let Table {
@@ -219,7 +229,7 @@ fn keys_of(layout: &Layout) -> Vec<Line> {
     keys
 }
 
-/// The code of the error, or of the first bad record.
+/// The error code of a pass that failed, or else the code of its first undecodable record.
 fn trouble(pass: &Result<Pass, SourceError>) -> Option<weir_protocol::Code> {
     match pass {
         Ok(pass) => pass.first_bad.as_ref().map(|error| error.code),
@@ -249,7 +259,7 @@ impl Pass {
             guess: guess.with(reading),
             ..Self::default()
         };
-        // It draws only on a terminal.
+        // The progress bar is drawn only on a terminal.
         let bar = ProgressBar::no_length();
         if let Ok(style) =
             ProgressStyle::with_template("reading {wide_bar} {bytes} of {total_bytes}")
@@ -275,7 +285,7 @@ impl Pass {
                     return Ok(());
                 }
                 self.add(&Sample::next(&mut reader).await?)?;
-                // A compressed file holds more than its size.
+                // The records of a compressed file can exceed the file's size.
                 bar.set_length(total.max(self.bytes));
                 bar.set_position(self.bytes);
             }
@@ -317,7 +327,9 @@ impl Pass {
         Ok(())
     }
 
-    /// Gives `reading` the keys that the sink can take, and returns those with the word for null.
+    /// Returns the conventions that this pass has found, such as the order of dates and the word
+    /// for null, and stores them in `reading`. If the sink has no keys for dates and decimals, only
+    /// the word for null is kept.
     fn habits(&self, reading: &mut Reading) -> Habits {
         let found = self.guess.habits();
         let habits = if reading.is_strict {
@@ -334,6 +346,7 @@ impl Pass {
         habits
     }
 
+    /// Turns the final pass into the result. Fails if the records do not form a table.
     fn into_survey(
         self,
         source: Line,
@@ -346,9 +359,8 @@ impl Pass {
                 counted(self.bad_records, "record")
             )
         });
-        if let Some(bad) = bad_records
-            .as_ref()
-            .filter(|_| self.bad_records > self.records)
+        if self.bad_records > self.records
+            && let Some(bad) = &bad_records
         {
             return Err(no_table(bad));
         }

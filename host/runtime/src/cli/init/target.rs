@@ -11,7 +11,7 @@ use super::servers::Listing;
 use crate::cli::Failure;
 use crate::error::{Exit, code};
 
-/// The schemes that are not the name of their sink.
+/// The URL schemes that differ from the name of their sink, each with that name.
 const OTHER_SCHEMES: [(&str, &str); 3] = [
     ("postgresql", "postgres"),
     ("mariadb", "mysql"),
@@ -22,13 +22,14 @@ const FORMS: &str = "write postgres://USER:PASSWORD@HOST:PORT/DATABASE, the same
 /// In a [`UrlHint`], the value that stands for the password.
 pub(super) const PASSWORD: &str = "PASSWORD";
 
-/// wit/README.md describes the fields.
+/// The hint in a sink's schema that says how a URL becomes the sink's config. wit/README.md
+/// describes the fields.
 #[derive(Deserialize)]
 pub(super) struct UrlHint {
     config: Map<String, Value>,
-    /// The usual ones of HTTP and HTTPS.
+    /// The target's default ports for HTTP and for HTTPS.
     ports: Option<[u16; 2]>,
-    /// The key that maps columns to fields.
+    /// The name of the sink's config key that maps columns to fields.
     pub(super) renames: Option<String>,
     pub(super) servers: Option<Listing>,
 }
@@ -37,13 +38,13 @@ impl Hint for UrlHint {
     const KEYWORD: &str = "x-weir-url";
 }
 
-/// The argument of `--to`.
+/// The parsed URL of `--to`.
 pub(super) struct Target {
     scheme: String,
     pub(super) has_tls: bool,
-    /// Behind the scheme and its slashes.
+    /// The text after the scheme and its slashes. For `parquet:FOLDER`, this is the folder.
     rest: String,
-    /// Without the password. `None` if the text names no server.
+    /// The URL without its password, or `None` if the text names no server.
     url: Option<Url>,
     pub(super) password: Option<String>,
 }
@@ -64,7 +65,7 @@ impl Target {
         }
     }
 
-    /// The name of its sink.
+    /// The name of the sink that takes URLs with this scheme.
     pub(super) fn sink(&self) -> &str {
         OTHER_SCHEMES
             .iter()
@@ -76,7 +77,7 @@ impl Target {
         Some(decode(self.url.as_ref()?.username())).filter(|user| !user.is_empty())
     }
 
-    /// The base URL of its HTTP server.
+    /// The base URL of the target's HTTP server, or `None` if the sink does not use HTTP.
     pub(super) fn server(&self, hint: &UrlHint) -> Option<String> {
         let url = self.url.as_ref()?;
         let [plain, secure] = hint.ports?;
@@ -92,8 +93,9 @@ impl Target {
         ))
     }
 
-    /// The sink's keys. [`PASSWORD`] stays, and a part that the URL lacks drops its key, unless
-    /// `schema` requires that. `folder` rewrites a path for the configuration's file.
+    /// Builds the sink's config by replacing the hint's placeholders with parts of the URL. The
+    /// placeholder [`PASSWORD`] stays. If the URL lacks a part, its key is left out, or is an error
+    /// if `schema` requires it. `folder` rewrites a path for use in the configuration file.
     pub(super) fn config(
         &self,
         hint: &UrlHint,
@@ -101,27 +103,7 @@ impl Target {
         name: &str,
         folder: impl Fn(&str) -> String,
     ) -> Result<Map<String, Value>, Failure> {
-        let database = self
-            .url
-            .as_ref()
-            .map(|url| decode(url.path().trim_matches('/')))
-            .filter(|database| !database.is_empty());
-        let parts = [
-            ("URL", self.url.as_ref().map(Url::to_string)),
-            ("SERVER", self.server(hint)),
-            ("DATABASE", database),
-            ("USER", self.user()),
-            (
-                PASSWORD,
-                self.password.as_ref().map(|_| PASSWORD.to_owned()),
-            ),
-            (
-                "PATH",
-                Some(folder(&self.rest)).filter(|_| !self.rest.is_empty()),
-            ),
-            ("SCHEME", Some(self.scheme.clone())),
-            ("NAME", Some(name.to_owned())),
-        ];
+        let parts = self.placeholders(hint, name, folder);
         let has_query = self.url.as_ref().is_some_and(|url| url.query().is_some());
         if has_query && hint.ports.is_some() {
             return Err(unusable(format!(
@@ -167,9 +149,39 @@ impl Target {
         }
         Ok(config)
     }
+
+    /// Each placeholder that a hint may use, with its value from this URL. The keys of the config
+    /// are written in this order.
+    fn placeholders(
+        &self,
+        hint: &UrlHint,
+        name: &str,
+        folder: impl Fn(&str) -> String,
+    ) -> [(&'static str, Option<String>); 8] {
+        let database = self
+            .url
+            .as_ref()
+            .map(|url| decode(url.path().trim_matches('/')))
+            .filter(|database| !database.is_empty());
+        let path = (!self.rest.is_empty()).then(|| folder(&self.rest));
+        [
+            ("URL", self.url.as_ref().map(Url::to_string)),
+            ("SERVER", self.server(hint)),
+            ("DATABASE", database),
+            ("USER", self.user()),
+            (
+                PASSWORD,
+                self.password.as_ref().map(|_| PASSWORD.to_owned()),
+            ),
+            ("PATH", path),
+            ("SCHEME", Some(self.scheme.clone())),
+            ("NAME", Some(name.to_owned())),
+        ]
+    }
 }
 
-/// Removes the password from the login, or from the parameters.
+/// Removes the password from the URL's user information and from its query, and returns it. A
+/// password in the query wins.
 fn take_password(url: &mut Url) -> Option<String> {
     let in_login = url.password().map(decode);
     let _ = url.set_password(None);

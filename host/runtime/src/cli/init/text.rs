@@ -1,20 +1,21 @@
-//! The lines of a pipeline in YAML. Names and values come from the user's files, so each stays
-//! text.
+//! Builds the YAML of a pipeline. Names and values come from the user's files, so they are escaped,
+//! and cannot add keys or expand variables.
 
 use serde_json::Value;
 use weir_config::example::flow;
 use weir_config::{ProcessVariables, Variables as _};
 
-/// One key, with a comment on a doubt.
+/// One key of a YAML mapping, with its value, and perhaps a comment that explains a guess.
 pub(super) struct Line {
     pub(super) key: String,
     pub(super) value: Written,
     pub(super) note: Option<String>,
 }
 
+/// The value of a [`YamlEntry`].
 pub(super) enum Written {
     Value(Value),
-    /// The text between `${` and `}`.
+    /// A reference to a variable. Holds the text between `${` and `}`.
     Variable(String),
     Block(Vec<Line>),
 }
@@ -44,7 +45,7 @@ impl Line {
         }
     }
 
-    /// The comments of this line and those below it, each behind its key.
+    /// The comments of this entry and of all nested entries, each as `KEY: COMMENT`.
     pub(super) fn notes(&self) -> Vec<String> {
         let own = self
             .note
@@ -58,9 +59,10 @@ impl Line {
         own.chain(below.iter().flat_map(Self::notes)).collect()
     }
 
-    /// The text, with `indent` spaces before its first line.
+    /// Formats the entry as YAML, indented by `indent` spaces.
     pub(super) fn yaml(&self, indent: usize) -> String {
-        // A key is always text, and the manual writes this one without quotes.
+        // The key `null` needs no quotes: Weir reads every key as text, and the manual writes it
+        // so.
         let key = if self.key == "null" {
             self.key.clone()
         } else {
@@ -89,7 +91,7 @@ impl Line {
     }
 }
 
-/// The values of a block as a JSON object, with those of its variables.
+/// Converts entries to a JSON object, and replaces each variable by its value.
 pub(super) fn values(lines: &[Line]) -> Value {
     let value = |line: &Line| match &line.value {
         Written::Value(value) => value.clone(),

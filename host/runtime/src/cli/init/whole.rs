@@ -38,7 +38,7 @@ pub(super) async fn init(
         .as_ref()
         .map_or_else(|| source.name(), ToString::to_string);
     let old = read_if_there(file)?;
-    // A taken name is refused before the long read.
+    // Refuse a name that is already taken now, before the slow read of the source.
     with_pipeline(file, old.as_deref(), &Line::new(&name, 0))?;
 
     let target = Target::parse(url);
@@ -49,10 +49,11 @@ pub(super) async fn init(
         }) => Err(unknown_scheme()),
         other => other,
     }?;
-    // Only a built-in sink gets its grant from its config.
-    let hint = UrlHint::of(&plugin)
-        .filter(|_| plugin.inspection().built_in)
-        .ok_or_else(unknown_scheme)?;
+    // A URL works only for a built-in sink, because no other sink gets its grants from its config.
+    let hint = match UrlHint::of(&plugin) {
+        Some(hint) if plugin.inspection().built_in => hint,
+        _ => return Err(unknown_scheme()),
+    };
     let schema = &plugin.description().config_schema;
     let mut config = target.config(&hint, schema, &name, |path| seen_from(file, path))?;
     let grant = grant(&target, &hint, &mut config)?;
@@ -61,19 +62,17 @@ pub(super) async fn init(
         .named(&config.clone().into());
     let mut folders = Vec::from_iter(named.folder.map(|(_, written)| written));
 
+    // The inference may choose an order of dates or a decimal mark only if the sink has keys for
+    // both.
     let is_strict = ["date_order", "decimal_mark"]
         .iter()
         .any(|key| schema.pointer(&format!("/properties/{key}")).is_none());
-    let survey = survey(
-        source,
-        file,
-        Reading {
-            is_strict,
-            keeps_local_times: true,
-            ..Reading::default()
-        },
-    )
-    .await?;
+    let reading = Reading {
+        is_strict,
+        keeps_local_times: true,
+        ..Reading::default()
+    };
+    let survey = survey(source, file, reading).await?;
     let password = target
         .password
         .as_deref()
@@ -86,6 +85,24 @@ pub(super) async fn init(
         ),
     ];
     sink.extend(grant);
+    let pipeline = pipeline_entry(&name, survey, sink, &mut folders);
+    let text = with_pipeline(file, old.as_deref(), &pipeline)?;
+
+    for folder in folders.iter().map(|folder| file.with_file_name(folder)) {
+        fs::create_dir_all(&folder).map_err(|error| not_written(&folder, &error))?;
+    }
+    let password_file = password
+        .map(|password| password.store(file))
+        .transpose()?
+        .flatten();
+    write(file, &text, old.is_some()).map_err(|error| not_written(file, &error))?;
+    report(file, &pipeline, password_file, output);
+    Ok(Exit::Done)
+}
+
+/// Assembles the pipeline from the source, its types and the keys of the sink. If some records
+/// cannot be decoded, it adds a sink for dead letters, and adds that sink's folder to `folders`.
+fn pipeline_entry(name: &str, survey: Survey, sink: Vec<Line>, folders: &mut Vec<String>) -> Line {
     let Survey {
         source,
         columns,
@@ -114,21 +131,10 @@ pub(super) async fn init(
         lines.push(Line::block("dead_letter", keys).noting(format!("{bad}. They go to {folder}")));
         folders.push(folder);
     }
-    let pipeline = Line::block(&name, lines);
-    let text = with_pipeline(file, old.as_deref(), &pipeline)?;
-
-    for folder in folders.iter().map(|folder| file.with_file_name(folder)) {
-        fs::create_dir_all(&folder).map_err(|error| not_written(&folder, &error))?;
-    }
-    let password_file = password
-        .map(|password| password.store(file))
-        .transpose()?
-        .flatten();
-    write(file, &text, old.is_some()).map_err(|error| not_written(file, &error))?;
-    report(file, &pipeline, password_file, output);
-    Ok(Exit::Done)
+    Line::block(name, lines)
 }
 
+/// Reads the source, and infers its settings and types. `file` is the configuration.
 async fn survey(source: &Source, file: &Path, reading: Reading) -> Result<Survey, Failure> {
     let folder = file
         .parent()
@@ -158,8 +164,9 @@ async fn survey(source: &Source, file: &Path, reading: Reading) -> Result<Survey
     })
 }
 
-/// The line `grant`, if the cluster has more servers than the URL names. A small cluster adds keys
-/// to `config`.
+/// Asks a cluster for its servers, and returns the key `grant` that lets the sink reach them.
+/// Returns `None` if the sink's schema describes no such list. For a small cluster, it also adds
+/// keys to `config`, as the schema says.
 fn grant(
     target: &Target,
     hint: &UrlHint,
@@ -168,21 +175,15 @@ fn grant(
     let Some((listing, server)) = hint.servers.as_ref().zip(target.server(hint)) else {
         return Ok(None);
     };
-    let others = Vec::from_iter(
-        listing
-            .ask(&server, target)?
-            .iter()
-            .map(ToString::to_string),
-    );
+    let servers = listing.ask(&server, target)?;
+    let others: Vec<String> = servers.iter().map(ToString::to_string).collect();
     if others.len() < listing.enough {
         config.extend(listing.otherwise.clone());
     }
-    let all = Vec::from_iter(
-        server
-            .rsplit('/')
-            .take(1)
-            .chain(others.iter().map(String::as_str)),
-    );
+    let host_and_port = server.rsplit('/').take(1);
+    let all: Vec<&str> = host_and_port
+        .chain(others.iter().map(String::as_str))
+        .collect();
     Ok(Some(Line::new("grant", json!({ "http": all })).noting(
         format!(
             "{server} has named {}, so the sink may reach them",
@@ -191,21 +192,23 @@ fn grant(
     )))
 }
 
+/// The keys of the sink's `config`: those from the URL, the inferred conventions for dates and
+/// decimals, and the columns whose names differ from their fields.
 fn sink_keys(
     config: Map<String, Value>,
     password: Option<&Password<'_>>,
     hint: &UrlHint,
     survey: &Survey,
 ) -> Vec<Line> {
-    let line = |(key, value): (String, Value)| match password.filter(|_| value == PASSWORD) {
-        Some(password) => Line {
+    let line = |(key, value): (String, Value)| match password {
+        Some(password) if value == PASSWORD => Line {
             key,
             value: Written::Variable(password.variable()),
             note: None,
         },
-        None => Line::new(&key, value),
+        _ => Line::new(&key, value),
     };
-    let mut keys = Vec::from_iter(config.into_iter().map(line));
+    let mut keys: Vec<Line> = config.into_iter().map(line).collect();
     let Reading {
         date_order,
         decimal_mark,
@@ -235,39 +238,40 @@ fn sink_keys(
         line.noting("some values allow only this reading; it applies to every column")
     }));
 
-    // A CSV source renames its fields itself.
-    let fields = Vec::from_iter(
-        survey
-            .columns
-            .iter()
-            .filter(|_| survey.is_json)
-            .map(|column| column.name.clone()),
-    );
-    let renamed = plain(&fields)
-        .into_iter()
-        .zip(&fields)
-        .filter(|(column, field)| column != *field);
-    let renamed = Vec::from_iter(renamed.map(|(column, field)| Line::new(&column, field.as_str())));
-    keys.extend(
-        hint.renames
-            .as_ref()
-            .filter(|_| !renamed.is_empty())
-            .map(|key| Line::block(key, renamed)),
-    );
+    // A CSV source renames its fields itself, so only JSON needs a mapping in the sink.
+    if survey.is_json
+        && let Some(key) = &hint.renames
+    {
+        let renamed = renamed_columns(&survey.columns);
+        if !renamed.is_empty() {
+            keys.push(Line::block(key, renamed));
+        }
+    }
     keys
 }
 
-/// Where a run finds the password.
+/// An entry `COLUMN: FIELD` for each field whose name is not a plain column name.
+fn renamed_columns(columns: &[Column]) -> Vec<Line> {
+    let fields: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
+    plain(&fields)
+        .into_iter()
+        .zip(&fields)
+        .filter(|(column, field)| column != *field)
+        .map(|(column, field)| Line::new(&column, field.as_str()))
+        .collect()
+}
+
+/// Where `weir run` will find the target's password.
 enum Password<'a> {
-    /// An environment variable has it now.
+    /// The environment variable of this name already holds the password.
     Variable(String),
-    File {
-        name: String,
-        text: &'a str,
-    },
+    /// The password `text` goes into the file `name`, beside the configuration.
+    File { name: String, text: &'a str },
 }
 
 impl<'a> Password<'a> {
+    /// Chooses an environment variable with a secret's name that already holds the password `text`,
+    /// or else the file `PIPELINE.password`.
     fn of(text: &'a str, pipeline: &str) -> Self {
         let is_plain = |name: &String| {
             name.chars()
@@ -288,6 +292,7 @@ impl<'a> Password<'a> {
         )
     }
 
+    /// The text between `${` and `}` with which the configuration refers to the password.
     fn variable(&self) -> String {
         match self {
             Self::Variable(name) => name.clone(),
@@ -295,13 +300,14 @@ impl<'a> Password<'a> {
         }
     }
 
-    /// Writes its file beside the configuration, for its owner alone. An earlier one stays if it
-    /// has the same password.
+    /// Writes the password file, if one is needed, and returns its path. Only its owner can read
+    /// it. An existing file is reused if it holds the same password, and is an error otherwise.
     fn store(&self, config: &Path) -> Result<Option<PathBuf>, Failure> {
         let Self::File { name, text } = self else {
             return Ok(None);
         };
-        let (path, line) = (config.with_file_name(name), format!("{text}\n"));
+        let path = config.with_file_name(name);
+        let line = format!("{text}\n");
         if fs::read_to_string(&path).is_ok_and(|old| old == line) {
             return Ok(Some(path));
         }
@@ -324,7 +330,8 @@ fn read_if_there(file: &Path) -> Result<Option<String>, Failure> {
     }
 }
 
-/// The new text of the file.
+/// Returns the configuration's text with `pipeline` added. `old` is the present text, if the file
+/// exists.
 fn with_pipeline(file: &Path, old: Option<&str>, pipeline: &Line) -> Result<String, Failure> {
     let Some(old) = old else {
         return Ok(format!("pipelines:\n{}", pipeline.yaml(2)));
@@ -354,8 +361,8 @@ fn with_pipeline(file: &Path, old: Option<&str>, pipeline: &Line) -> Result<Stri
     })
 }
 
-/// An existing file is replaced in one step, so neither a full disk nor a watching host finds half
-/// of it.
+/// Writes the configuration. An existing file is replaced atomically, so that a full disk cannot
+/// truncate it, and a watching host never reads half of it.
 fn write(file: &Path, text: &str, exists: bool) -> io::Result<()> {
     let file = if exists {
         file.canonicalize()?
@@ -380,7 +387,15 @@ fn write(file: &Path, text: &str, exists: bool) -> io::Result<()> {
 fn report(file: &Path, pipeline: &Line, password_file: Option<PathBuf>, output: Output) {
     let notes = pipeline.notes();
     if output.json {
-        return output.data(&json!({ "file": file, "pipeline": pipeline.key, "password_file": password_file, "notes": notes }).to_string());
+        return output.data(
+            &json!({
+                "file": file,
+                "pipeline": pipeline.key,
+                "password_file": password_file,
+                "notes": notes,
+            })
+            .to_string(),
+        );
     }
     output.tell(&format!(
         "Wrote the pipeline {} into {}.",

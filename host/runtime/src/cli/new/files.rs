@@ -1,4 +1,5 @@
-//! The files of `sdk/` inside the binary, and the way from there into a project.
+//! Selects templates and SDKs from the files of `sdk/` that are embedded in the binary, and writes
+//! them into a project.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -18,7 +19,7 @@ static EMBEDDED: &[(&str, bool, &[u8])] = include!(concat!(env!("OUT_DIR"), "/sd
 /// The text in a template that stands for the project's name.
 const PLACEHOLDER: &str = "my-sink";
 
-/// Files by their relative path.
+/// A set of files to write into a project, by their relative paths.
 #[derive(Default)]
 pub(super) struct Files(BTreeMap<String, File>);
 
@@ -49,17 +50,16 @@ impl Files {
         Ok(files)
     }
 
-    /// The files that belong to the author. A language's file replaces a common one, and a
-    /// pattern's file a general one.
+    /// The template files of a new sink called `name`, which the author will edit. A language's
+    /// file overrides a file for all languages, and a pattern's file overrides one for all
+    /// patterns.
     pub(super) fn template(
         language: Language,
         pattern: Pattern,
         name: &str,
     ) -> Result<Self, String> {
-        let (own, pattern) = (
-            format!("{}/template", name_of(&language)),
-            name_of(&pattern),
-        );
+        let own = format!("{}/template", name_of(&language));
+        let pattern = name_of(&pattern);
         let patterns: Vec<String> = Pattern::value_variants()
             .iter()
             .map(|pattern| format!("{}/", name_of(pattern)))
@@ -70,12 +70,12 @@ impl Files {
                 .into_iter()
                 .filter(|(path, _)| !patterns.iter().any(|other| path.starts_with(other)))
         };
-        let mut files = Self(
-            general("template")
-                .chain(Self::below(&format!("template/{pattern}")).0)
-                .chain(general(&own))
-                .collect(),
-        );
+        let mut files = Self::default();
+        files.0.extend(general("template"));
+        files
+            .0
+            .extend(Self::below(&format!("template/{pattern}")).0);
+        files.0.extend(general(&own));
         files
             .0
             .extend(Self::required(&format!("{own}/{pattern}"))?.0);
@@ -87,6 +87,7 @@ impl Files {
         Ok(files)
     }
 
+    /// The embedded files below `sdk/FOLDER`. Fails if there are none.
     fn required(folder: &str) -> Result<Self, String> {
         let files = Self::below(folder);
         if files.0.is_empty() {
@@ -98,7 +99,8 @@ impl Files {
         }
     }
 
-    /// The ending `.in` keeps tools in Weir's own checkout from reading a file.
+    /// The embedded files below `sdk/FOLDER`, without the extension `.in`. That extension only
+    /// keeps tools from reading a template in Weir's own repository.
     fn below(folder: &str) -> Self {
         let files = EMBEDDED.iter().filter_map(|&(path, is_executable, bytes)| {
             let path = path.strip_prefix(folder)?.strip_prefix('/')?;
@@ -126,7 +128,8 @@ impl Files {
         );
     }
 
-    /// Writes all files or none. It replaces no file.
+    /// Writes all files into `folder`, and never overwrites one. After a failure, it removes what
+    /// it has created.
     pub(super) fn write(&self, folder: &Path) -> Result<(), String> {
         let mut made = Vec::new();
         let written = self.0.iter().try_for_each(|(path, file)| {
@@ -148,7 +151,8 @@ impl Files {
 }
 
 impl File {
-    /// Adds the folders and the file that it creates to `made`.
+    /// Creates the file at `path`, with any missing parent folders. Adds each path that it creates
+    /// to `made`.
     fn write(&self, path: &Path, made: &mut Vec<PathBuf>) -> io::Result<()> {
         let missing: Vec<&Path> = path
             .ancestors()

@@ -1,4 +1,5 @@
-//! The files that builds leave inside an SDK's folder. `build.rs` uses this module, too.
+//! Recognises the artifacts that builds leave inside an SDK's folder. `build.rs` uses this module,
+//! too.
 
 /// Whether a file or folder of this name comes from a compiler, a linter or a package manager.
 pub(crate) fn is_product(name: &str) -> bool {

@@ -12,9 +12,10 @@ use weir_protocol::Hash;
 use super::products::is_product;
 use crate::cli::args::Language;
 
-/// Its name in the SDK's folder.
+/// The name of the receipt's file in the SDK's folder.
 pub(super) const FILE: &str = ".receipt.json";
 
+/// The content of `.receipt.json`: which SDK was written, and the hash of each of its files.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Receipt {
     pub(super) language: Language,
@@ -42,20 +43,27 @@ impl Receipt {
 
     /// The files in the SDK's folder that the author has added or edited.
     pub(super) fn foreign_files(&self, sdk: &Path) -> io::Result<Vec<String>> {
-        let (mut foreign, mut folders) = (Vec::new(), vec![String::new()]);
+        let mut foreign = Vec::new();
+        let mut folders = vec![String::new()];
         while let Some(folder) = folders.pop() {
             for entry in fs::read_dir(sdk.join(&folder))? {
                 let entry = entry?;
-                let (name, kind) = (entry.file_name().display().to_string(), entry.file_type()?);
+                let name = entry.file_name().display().to_string();
+                let kind = entry.file_type()?;
                 let path = format!("{folder}{name}");
                 if path == FILE || is_product(&name) {
                     continue;
                 }
-                match self.files.get(&path) {
-                    _ if kind.is_dir() => folders.push(format!("{path}/")),
-                    Some(hash) if kind.is_file() && *hash == Hash::of(&fs::read(entry.path())?) => {
-                    }
-                    _ => foreign.push(path),
+                if kind.is_dir() {
+                    folders.push(format!("{path}/"));
+                    continue;
+                }
+                let is_unchanged = match self.files.get(&path) {
+                    Some(hash) if kind.is_file() => *hash == Hash::of(&fs::read(entry.path())?),
+                    _ => false,
+                };
+                if !is_unchanged {
+                    foreign.push(path);
                 }
             }
         }

@@ -1,4 +1,5 @@
-//! `weir new --update`.
+//! `weir new --update` replaces a project's copy of the SDK by the one in this binary. It refuses
+//! if the author has changed that copy.
 
 use std::path::Path;
 use std::{fs, io};
@@ -14,8 +15,9 @@ use crate::cli::args::Language;
 use crate::cli::output::Output;
 use crate::error::{Exit, code};
 
-/// The SDK's folder while it is written, and while it is replaced.
+/// The temporary folder into which the new SDK is written.
 const NEW_FOLDER: &str = ".weir-sdk-new";
+/// The temporary name of the old SDK's folder, while the new one takes its place.
 const OLD_FOLDER: &str = ".weir-sdk-old";
 
 /// Replaces a project's SDK. `asked` is the language of the command line.
@@ -30,11 +32,9 @@ pub(super) fn update(
         message,
         exit: Exit::NotPossible,
     })?;
-    let (sdk, language, version) = (
-        project.join(SDK_FOLDER),
-        name_of(&language),
-        env!("CARGO_PKG_VERSION"),
-    );
+    let sdk = project.join(SDK_FOLDER);
+    let language = name_of(&language);
+    let version = env!("CARGO_PKG_VERSION");
     if output.json {
         output.data(
             &json!({ "folder": sdk, "language": language, "version": version, "before": before })
@@ -49,7 +49,8 @@ pub(super) fn update(
     Ok(())
 }
 
-/// Returns the language, and the version of the replaced SDK.
+/// Swaps the project's SDK folder for a new one, with two renames. Returns the language, and the
+/// version of the old SDK if there was one.
 fn replace(project: &Path, asked: Option<Language>) -> Result<(Language, Option<String>), String> {
     let [sdk, new, old] = [SDK_FOLDER, NEW_FOLDER, OLD_FOLDER].map(|name| project.join(name));
     let failed = |error: io::Error| {
@@ -62,7 +63,7 @@ fn replace(project: &Path, asked: Option<Language>) -> Result<(Language, Option<
         path.symlink_metadata()
             .is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
     };
-    // An update was interrupted between its two renames.
+    // If an earlier update was interrupted between its two renames, restore the old SDK first.
     if is_missing(&sdk) && !is_missing(&old) {
         fs::rename(&old, &sdk).map_err(failed)?;
     }
@@ -71,11 +72,12 @@ fn replace(project: &Path, asked: Option<Language>) -> Result<(Language, Option<
     } else {
         Some(unchanged(&sdk, asked)?)
     };
-    let Some(language) = receipt
-        .as_ref()
-        .map(|receipt| receipt.language)
-        .or(asked.filter(|_| project.is_dir()))
-    else {
+    let language = match &receipt {
+        Some(receipt) => Some(receipt.language),
+        None if project.is_dir() => asked,
+        None => None,
+    };
+    let Some(language) = language else {
         return Err(format!(
             "{} does not exist. Run this in a project of `weir new`; if it has lost that folder, \
              add --lang",
@@ -93,15 +95,17 @@ fn replace(project: &Path, asked: Option<Language>) -> Result<(Language, Option<
     };
     let swapped = set_aside
         .and_then(|()| fs::rename(&new, &sdk).inspect_err(|_| drop(fs::rename(&old, &sdk))));
-    // The next update removes a folder that stays.
+    // If this removal fails, the next update removes the folder.
     let _ = fs::remove_dir_all(if swapped.is_ok() { &old } else { &new });
     swapped.map_err(failed)?;
     Ok((language, receipt.map(|receipt| receipt.version)))
 }
 
-/// The receipt of an SDK folder that holds none of the author's work.
+/// Reads the receipt of an SDK folder. Fails if the author has added or edited files there, or if
+/// the SDK is not for the language `asked`.
 fn unchanged(sdk: &Path, asked: Option<Language>) -> Result<Receipt, String> {
-    let (shown, file) = (sdk.display(), receipt::FILE);
+    let shown = sdk.display();
+    let file = receipt::FILE;
     let receipt = Receipt::read(sdk).map_err(|error| {
         format!(
             "{shown} is not an SDK that `weir new` wrote: its {file} cannot be read: {error}. \

@@ -19,7 +19,8 @@ use crate::cli::output::Output;
 use crate::error::{Exit, code};
 use crate::fetch::{Access, fetch};
 
-/// Holds the token. Other users of the machine could read an argument.
+/// The environment variable with the token or password for a download. It is not a flag, because
+/// other users of the machine can read a process's arguments.
 const TOKEN_VARIABLE: &str = "WEIR_PLUGIN_TOKEN";
 
 #[derive(Debug, Args)]
@@ -56,7 +57,8 @@ pub(in crate::cli) struct AddArgs {
     engine: EngineArgs,
 }
 
-/// `folder` is the one that stands before the subcommand.
+/// Downloads, checks and installs a plugin. `folder` is the value of a `--folder` before the word
+/// `add`; one after that word takes precedence.
 pub(super) async fn add(
     args: AddArgs,
     folder: Option<PathBuf>,
@@ -77,7 +79,8 @@ pub(super) async fn add(
         .load_bytes(args.name.as_deref().unwrap_or("new"), bytes.clone())
         .await;
     let plugin = loaded.map_err(|error| refused(&error))?;
-    let (about, digest) = (About::of(&plugin), plugin.inspection().digest);
+    let about = About::of(&plugin);
+    let digest = plugin.inspection().digest;
     let name = args.name.as_deref().unwrap_or(about.name);
     if matches!(plugin, AnyPlugin::Step(_)) != args.step {
         let problem = if args.step {
@@ -89,7 +92,9 @@ pub(super) async fn add(
     }
     let file = folder.join(format!("{name}.wasm"));
     if !fs::read(&file).is_ok_and(|installed| installed == bytes) {
-        if let Some(other) = holder_of(name, &folder).filter(|_| !args.replace) {
+        if !args.replace
+            && let Some(other) = holder_of(name, &folder)
+        {
             let message = format!(
                 "this plugin would replace {other}. Allow that with `--replace`, or choose \
                  another `--name`"
@@ -104,30 +109,39 @@ pub(super) async fn add(
         })?;
     }
     if output.json {
-        output.data(&json!({ "name": name, "file": file, "sha256": digest, "description": super::description(&plugin) }).to_string());
+        output.data(
+            &json!({
+                "name": name,
+                "file": file,
+                "sha256": digest,
+                "description": super::description(&plugin),
+            })
+            .to_string(),
+        );
     } else {
-        let head = format!(
-            "{} {}: {}\n\nfile       {}\nclass      {}",
-            about.name,
-            about.version,
-            about.summary,
-            file.display(),
-            about.class
-        );
-        output.tell(
-            &[
-                vec![head],
-                needs(&plugin),
-                vec!["\nIt reaches only what you grant. To use and pin it, write:\n".to_owned()],
-            ]
-            .concat()
-            .join("\n"),
-        );
+        output.tell(&summary(&plugin, &file));
         output.data(&format!("plugin: {name:?}\nsha256: {digest}"));
     }
     Ok(Exit::Done)
 }
 
+/// The message about a plugin that is now installed as `file`.
+fn summary(plugin: &AnyPlugin, file: &Path) -> String {
+    let about = About::of(plugin);
+    let mut lines = vec![format!(
+        "{} {}: {}\n\nfile       {}\nclass      {}",
+        about.name,
+        about.version,
+        about.summary,
+        file.display(),
+        about.class
+    )];
+    lines.extend(needs(plugin));
+    lines.push("\nIt reaches only what you grant. To use and pin it, write:\n".to_owned());
+    lines.join("\n")
+}
+
+/// Fetches the plugin's bytes, and checks them against `--sha256`.
 async fn download(args: &AddArgs) -> Result<Vec<u8>, Failure> {
     let token = std::env::var(TOKEN_VARIABLE)
         .ok()
@@ -161,7 +175,7 @@ async fn download(args: &AddArgs) -> Result<Vec<u8>, Failure> {
     }
 }
 
-/// The plugin that has this name now.
+/// Describes the installed or built-in plugin that is already called `name`, if there is one.
 fn holder_of(name: &str, folder: &Path) -> Option<String> {
     let built_in = || {
         built_in::names()
@@ -173,7 +187,8 @@ fn holder_of(name: &str, folder: &Path) -> Option<String> {
         .or_else(built_in)
 }
 
-/// A host that watches the folder ignores the hidden file, and then sees the whole plugin at once.
+/// Writes the plugin to a hidden file, and renames that to `file`. A host that watches the folder
+/// ignores the hidden file, and so never sees an incomplete plugin.
 fn install(folder: &Path, file: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     let hidden = folder.join(format!(

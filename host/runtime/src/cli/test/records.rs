@@ -1,4 +1,4 @@
-//! Makes records of a test's YAML values, and compares records.
+//! Converts the YAML values of a test into records, and compares records.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use weir_steps::format::Convert;
 
 use crate::error::code;
 
-/// JSON below this depth is compared as text.
+/// JSON that is nested more deeply than this is compared as text.
 const MAX_DEPTH: usize = 128;
 
 fn one_or_many(records: &Json) -> &[Json] {
@@ -22,7 +22,8 @@ fn one_or_many(records: &Json) -> &[Json] {
         .map_or(std::slice::from_ref(records), Vec::as_slice)
 }
 
-/// A test reads no header, so the keys of its input are the columns of CSV.
+/// The format and the columns of a test's input. A test has no CSV header, so the keys of its input
+/// records name the columns.
 pub(super) fn shape(input: &Json, format: Format) -> Result<Input, SourceError> {
     let mut columns = Vec::new();
     if format == Format::Csv {
@@ -62,6 +63,7 @@ pub(super) async fn encode(records: &Json, shape: &Input) -> Result<Vec<Record>,
     Ok(encoded)
 }
 
+/// Encodes a mapping as one CSV row, with its values in the order of `columns`.
 async fn csv_row(
     fields: &serde_json::Map<String, Json>,
     columns: &[String],
@@ -72,7 +74,8 @@ async fn csv_row(
             list(columns.iter().map(String::as_str))
         )));
     }
-    // Other names, because a column's own name may look like a path.
+    // The conversion uses the names `c0`, `c1` and so on, because it could mistake a column's real
+    // name for a path.
     let names: Vec<String> = (0..columns.len())
         .map(|index| format!("c{index}"))
         .collect();
@@ -105,14 +108,17 @@ fn invalid(message: String) -> SourceError {
 /// Compares JSON by value, and other formats byte for byte.
 pub(super) fn same(one: &Record, other: &Record, format: Format) -> bool {
     let parse = |record: &Record| serde_json::from_slice::<Box<RawValue>>(record.as_deref()?).ok();
-    one == other
-        || format == Format::Json
-            && parse(one)
-                .zip(parse(other))
-                .is_some_and(|(one, other)| same_json(&one, &other, MAX_DEPTH))
+    if one == other {
+        return true;
+    }
+    format == Format::Json
+        && parse(one)
+            .zip(parse(other))
+            .is_some_and(|(one, other)| same_json(&one, &other, MAX_DEPTH))
 }
 
-/// Works on the text, because a float would make long numbers equal that differ.
+/// Compares two JSON texts by value, down to `depth` levels. Numbers are also compared by their
+/// digits, because two different long numbers can round to the same float.
 fn same_json(one: &RawValue, other: &RawValue, depth: usize) -> bool {
     fn both<'a, T: serde::Deserialize<'a>>(
         one: &'a RawValue,

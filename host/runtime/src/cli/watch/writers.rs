@@ -6,7 +6,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
-/// One of the files that a process may still write to, and the id of that process.
+/// Returns one of `files` that some process has open for writing, and the id of that process.
 pub(in crate::cli) fn find(files: &[PathBuf]) -> Option<(PathBuf, u32)> {
     let by_target: BTreeMap<PathBuf, &PathBuf> = files
         .iter()
