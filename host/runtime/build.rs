@@ -8,8 +8,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-#[path = "src/cli/new/products.rs"]
-mod products;
+#[path = "src/cli/new/artifacts.rs"]
+mod artifacts;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
@@ -139,7 +139,7 @@ fn add_files(sdk: &Path, path: &str, files: &mut Vec<String>) -> Result<()> {
     for entry in fs::read_dir(sdk.join(path))? {
         let name = entry?.file_name().display().to_string();
         let is_test = name.ends_with("_test.go") && path.split('/').nth(1) == Some("weir");
-        if !is_test && !products::is_product(&name) {
+        if !is_test && !artifacts::is_product(&name) {
             add_files(sdk, &format!("{path}/{name}"), files)?;
         }
     }

@@ -56,7 +56,6 @@
 //!    `docs/errors/README.md`.
 //! 6. Run this package's golden tests with `BLESS=1`, which updates `docs/cli.md`.
 
-mod alone;
 mod args;
 mod backup;
 mod check;
@@ -77,6 +76,7 @@ mod ledger;
 mod load;
 mod markdown;
 mod new;
+mod one_shot;
 mod output;
 mod plugins;
 mod reload;

@@ -1,7 +1,7 @@
 //! Gets a plugin's file from a path, a web server or a registry. Only `weir plugins add` uses it.
 
 mod client;
-mod logins;
+mod credentials;
 mod registry;
 
 use std::fs::File;
@@ -12,7 +12,7 @@ use url::Url;
 use weir_engine::limits::MAX_COMPONENT_BYTES;
 
 use client::Client;
-use logins::Login;
+use credentials::Login;
 
 /// The credentials and the TLS settings for a download. The type has no `Debug`, because it holds a
 /// token.

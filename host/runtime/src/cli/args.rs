@@ -9,7 +9,7 @@ use weir_engine::{Compiler, Natives};
 use weir_protocol::{Label, PipelineId, ProtocolError};
 
 use super::flink::args::FlinkCommand;
-use super::init::job::Source;
+use super::init::source::Source;
 use crate::error::Exit;
 use crate::telemetry::{LOG_VARIABLE, LogFormat, LogOptions};
 

@@ -7,10 +7,10 @@ use weir_service::supervisor::Outcome;
 use weir_service::units::counted;
 use weir_steps::window::format_time;
 
-use super::alone::{Ran, run_alone};
 use super::args::CloseArgs;
 use super::ledger::{history, look, window_state};
 use super::load::{load, selected};
+use super::one_shot::{Ran, run_alone};
 use super::output::Output;
 use super::{Failure, run};
 use crate::error::{Exit, code};

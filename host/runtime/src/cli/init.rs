@@ -11,12 +11,14 @@
 //! | `yaml` | formats the result |
 
 mod bucket;
-pub(super) mod job;
+mod complete;
+mod inference;
+mod password;
 mod servers;
-mod survey;
+mod skeleton;
+pub(super) mod source;
 mod target;
-mod text;
-mod whole;
+mod yaml;
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
@@ -49,7 +51,7 @@ pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure
         && let Some(url) = &args.to
         && url.contains(':')
     {
-        return whole::init(&args, source, url, output).await;
+        return complete::init(&args, source, url, output).await;
     }
     if args.name.is_some() {
         return Err(target::unusable(
@@ -57,7 +59,7 @@ pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure
         ));
     }
     let (text, out) = match args.from.as_ref().zip(args.to.as_ref()) {
-        Some((source, sink)) => job::write(
+        Some((source, sink)) => skeleton::write(
             file,
             source,
             sink,

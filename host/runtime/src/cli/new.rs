@@ -3,8 +3,8 @@
 //! `files` holds the embedded templates and SDKs. `update` replaces a project's SDK, and uses
 //! `receipt` to find the author's changes. `artifacts` recognises the files that builds leave.
 
+pub(super) mod artifacts;
 mod files;
-pub(super) mod products;
 mod receipt;
 mod update;
 

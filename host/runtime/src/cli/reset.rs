@@ -19,11 +19,11 @@ use weir_service::supervisor::Outcome;
 use weir_service::units::counted;
 
 use super::Failure;
-use super::alone::run_alone;
 use super::args::{ConfigArgs, EngineArgs};
 use super::confirm::confirm;
 use super::ledger::{alone, history, look, open, refused};
 use super::load::{load, selected};
+use super::one_shot::run_alone;
 use super::output::Output;
 use super::rewind::{not_done, stopped};
 use crate::error::{Exit, code};

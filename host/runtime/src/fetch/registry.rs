@@ -9,7 +9,7 @@ use weir_engine::limits::MAX_COMPONENT_BYTES;
 use weir_protocol::Hash;
 
 use super::client::Client;
-use super::logins::{self, HUB_HOSTS, Login};
+use super::credentials::{self, HUB_HOSTS, Login};
 use super::{Access, check_size};
 
 /// The manifest size that the OCI distribution specification asks clients to accept.
@@ -155,7 +155,7 @@ impl Identity {
                 advice,
             };
         }
-        match logins::stored(host) {
+        match credentials::stored(host) {
             Ok(None) => Self {
                 advice: needed,
                 ..Self::default()

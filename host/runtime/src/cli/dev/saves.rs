@@ -9,7 +9,7 @@ use std::time::Duration;
 use weir_protocol::Hash;
 use weir_service::clock;
 
-use crate::cli::new::products::is_product;
+use crate::cli::new::artifacts::is_product;
 use crate::cli::watch::{Stamps, stamps, writers};
 
 /// The time between two scans of the project's folder. Changed files must also stay the same for

@@ -11,9 +11,9 @@ use weir_sources::SourceConfig;
 
 use super::scratch::Scratch;
 use super::{DevArgs, not_possible};
-use crate::cli::alone::run_together;
 use crate::cli::args::EngineArgs;
 use crate::cli::load::{Loaded, load_draft_with, selected};
+use crate::cli::one_shot::run_together;
 use crate::cli::output::Output;
 use crate::cli::{Failure, run};
 use crate::error::Exit;

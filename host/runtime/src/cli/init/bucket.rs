@@ -3,7 +3,7 @@
 
 use weir_config::{ProcessVariables, Variables as _};
 
-use super::text::{Line, Written};
+use super::yaml::{Line, Written};
 
 /// The keys that locate the object store, each with the environment variables that can supply its
 /// value.

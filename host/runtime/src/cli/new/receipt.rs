@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use weir_protocol::Hash;
 
-use super::products::is_product;
+use super::artifacts::is_product;
 use crate::cli::args::Language;
 
 /// The name of the receipt's file in the SDK's folder.

@@ -13,7 +13,7 @@ use weir_sources::{SourceConfig, codes};
 use weir_steps::guess::{Column, Guess, Habits, Reading};
 use weir_steps::names::plain;
 
-use super::text::{Line, values};
+use super::yaml::{Line, values};
 use crate::error::code;
 
 /// The inference reads at most 1 GiB of records from files.
