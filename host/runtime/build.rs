@@ -139,7 +139,7 @@ fn add_files(sdk: &Path, path: &str, files: &mut Vec<String>) -> Result<()> {
     for entry in fs::read_dir(sdk.join(path))? {
         let name = entry?.file_name().display().to_string();
         let is_test = name.ends_with("_test.go") && path.split('/').nth(1) == Some("weir");
-        if !is_test && !artifacts::is_product(&name) {
+        if !is_test && !artifacts::is_artifact(&name) {
             add_files(sdk, &format!("{path}/{name}"), files)?;
         }
     }

@@ -216,7 +216,7 @@ async fn dispatch(
 enum Failure {
     /// The configuration was refused.
     Config(Box<Report>),
-    /// Any other error, identified by its code.
+    /// An error that is not a report on the configuration, identified by its code.
     Coded {
         /// The error code, which `weir explain <code>` describes.
         code: Code,

@@ -11,40 +11,40 @@ use std::path::PathBuf;
 use url::Url;
 use weir_engine::limits::MAX_COMPONENT_BYTES;
 
-use client::Client;
-use credentials::Login;
+use client::DownloadClient;
+use credentials::Credentials;
 
 /// The credentials and the TLS settings for a download. The type has no `Debug`, because it holds a
 /// token.
-pub(crate) struct Access {
+pub(crate) struct FetchOptions {
     pub(crate) user: Option<String>,
     pub(crate) token: Option<String>,
     pub(crate) ca_file: Option<PathBuf>,
     pub(crate) plain_http: bool,
 }
 
-impl Access {
+impl FetchOptions {
     /// The value of the header `Authorization`, if there is a token.
     fn authorization(&self) -> Option<String> {
         self.login()?.authorization()
     }
 
     /// The credentials from `--user` and `WEIR_PLUGIN_TOKEN`, if there is a token.
-    fn login(&self) -> Option<Login> {
+    fn login(&self) -> Option<Credentials> {
         let token = self.token.clone()?;
         Some(match self.user.clone() {
-            Some(user) => Login::Password {
+            Some(user) => Credentials::Password {
                 user,
                 password: token,
             },
-            None => Login::Bearer(token),
+            None => Credentials::Bearer(token),
         })
     }
 }
 
 /// Reads a plugin's bytes from `source`: a path, an HTTP or HTTPS URL, or an `oci://` reference.
 /// This call blocks. An error never shows a URL's path, which may be secret.
-pub(crate) fn fetch(source: &str, access: &Access) -> Result<Vec<u8>, String> {
+pub(crate) fn fetch(source: &str, options: &FetchOptions) -> Result<Vec<u8>, String> {
     match source.split_once("://") {
         None => {
             let file = File::open(source);
@@ -56,15 +56,15 @@ pub(crate) fn fetch(source: &str, access: &Access) -> Result<Vec<u8>, String> {
             })?;
             read_limited(file, MAX_COMPONENT_BYTES)
         }
-        Some(("oci", reference)) => registry::pull(reference, access),
+        Some(("oci", reference)) => registry::pull(reference, options),
         Some(("http" | "https", _)) => {
             let url =
                 Url::parse(source).map_err(|error| format!("the address is invalid: {error}"))?;
-            Client::new(access)?
+            DownloadClient::new(options)?
                 .get(
                     &url,
                     "application/octet-stream, */*",
-                    access.authorization().as_deref(),
+                    options.authorization().as_deref(),
                 )?
                 .bytes(MAX_COMPONENT_BYTES)
         }

@@ -9,7 +9,7 @@ use weir_engine::{Compiler, Natives};
 use weir_protocol::{Label, PipelineId, ProtocolError};
 
 use super::flink::args::FlinkCommand;
-use super::init::source::Source;
+use super::init::source::SourceArg;
 use crate::error::Exit;
 use crate::telemetry::{LOG_VARIABLE, LogFormat, LogOptions};
 
@@ -189,8 +189,8 @@ pub(super) struct InitArgs {
     #[command(flatten)]
     pub(super) config: FileArgs,
     /// The path or pattern of files, or kafka://HOST:PORT/TOPIC
-    #[arg(long, value_name = "SOURCE", requires = "to", value_parser = Source::parse)]
-    pub(super) from: Option<Source>,
+    #[arg(long, value_name = "SOURCE", requires = "to", value_parser = SourceArg::parse)]
+    pub(super) from: Option<SourceArg>,
     /// A URL with postgres://, mysql://, clickhouse:// or doris://, or parquet:FOLDER. With the
     /// name of a sink instead, Weir reads nothing, and leaves the keys to you
     #[arg(long, value_name = "TARGET", requires = "from")]

@@ -18,7 +18,7 @@ use super::args::BackupArgs;
 use super::ledger::{history, look, missing, refused};
 use super::output::Output;
 use crate::error::{Exit, code};
-use state::NotCopied;
+use state::StateCopyError;
 
 /// The maximum number of attempts at a backup. An attempt fails if a running host removes a state
 /// file that the copy of the ledger needs.
@@ -88,14 +88,14 @@ async fn copy(
             .inspect_err(|_| warn_if_left(to, fs::remove_file(to)))
         {
             Ok(files) => return Ok((copied, files)),
-            Err(NotCopied::Gone(_)) if attempt < ATTEMPTS => attempt += 1,
-            Err(NotCopied::Gone(file)) => {
+            Err(StateCopyError::Gone(_)) if attempt < ATTEMPTS => attempt += 1,
+            Err(StateCopyError::Gone(file)) => {
                 return Err(not_made(format!(
                     "the ledger needs the file {file}, which is missing; restore it, or correct \
                      `state`"
                 )));
             }
-            Err(NotCopied::Failed(failure)) => return Err(failure),
+            Err(StateCopyError::Failed(failure)) => return Err(failure),
         }
     }
 }

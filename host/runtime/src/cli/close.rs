@@ -10,7 +10,7 @@ use weir_steps::window::format_time;
 use super::args::CloseArgs;
 use super::ledger::{history, look, window_state};
 use super::load::{load, selected};
-use super::one_shot::{Ran, run_alone};
+use super::one_shot::{OneShotRun, run_alone};
 use super::output::Output;
 use super::{Failure, run};
 use crate::error::{Exit, code};
@@ -37,16 +37,16 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     let facts = async || history(look(&config.ledger).await?.as_ref(), id).await;
     let before = facts().await?;
 
-    let Ran {
+    let OneShotRun {
         outcome,
         progress,
         was_interrupted,
     } = run_alone(&config, &plugins, id).await?;
     if !matches!(outcome, Outcome::Done) {
-        run::tell(&outcome, &progress, output);
+        run::print_summary(&outcome, &progress, output);
         return Ok(run::exit(&outcome));
     }
-    let closed = Closed::between(&before, &facts().await?)?;
+    let closed = CloseSummary::between(&before, &facts().await?)?;
     if output.json {
         output.data(&json!(closed).to_string());
     } else {
@@ -63,7 +63,7 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
 
 /// What `weir close` has closed and written, according to the ledger.
 #[derive(Serialize)]
-struct Closed {
+struct CloseSummary {
     pipeline: PipelineId,
     windows: u64,
     records: u64,
@@ -73,7 +73,7 @@ struct Closed {
     open_windows: u64,
 }
 
-impl Closed {
+impl CloseSummary {
     /// Compares the pipeline's facts from before and after the run that closed its windows.
     fn between(before: &PipelineFacts, after: &PipelineFacts) -> Result<Self, Failure> {
         let was = window_state(before)?;

@@ -20,10 +20,10 @@ use super::output::Output;
 use crate::error::{Exit, code};
 
 /// The size of the sample, in records, if the source is not read to its end.
-const RECORDS: usize = 1000;
+const SAMPLE_RECORDS: usize = 1000;
 /// A bounded source of up to 64 MiB is read to its end. A sample could mislead: in a sorted file,
 /// the first number with a leading zero may be anywhere.
-const WHOLE_BYTES: u64 = 64 << 20;
+const READ_ALL_BYTES: u64 = 64 << 20;
 const NO_RECORDS: &str = "no record with fields would reach the sinks now; `weir run --dry` shows \
                           what the first records become";
 const NO_FIELDS: &str = "the records have no fields; set the source's `format` to `json` or `csv`";
@@ -33,11 +33,11 @@ pub(super) async fn guess_columns(config: &Config, reads_all: bool, output: Outp
     let mut pipelines = Map::new();
     let mut problems = Vec::new();
     for (id, pipeline) in &config.pipelines {
-        match Guessed::of(pipeline, &config.folder, reads_all).await {
-            Ok(guessed) if output.json => {
-                pipelines.insert(id.to_string(), guessed.json());
+        match InferredColumns::of(pipeline, &config.folder, reads_all).await {
+            Ok(inferred) if output.json => {
+                pipelines.insert(id.to_string(), inferred.json());
             }
-            Ok(guessed) => output.records(&guessed.yaml(id)),
+            Ok(inferred) => output.records(&inferred.yaml(id)),
             Err(error) => {
                 if !output.json {
                     output.tell(&format!("error[{}]: pipeline {id}: {error}", error.code));
@@ -62,7 +62,7 @@ pub(super) async fn guess_columns(config: &Config, reads_all: bool, output: Outp
 }
 
 /// The columns that were inferred from the output of one pipeline's steps.
-struct Guessed {
+struct InferredColumns {
     /// How many records the inference has seen, counted after the steps.
     records: u64,
     undecodable: u64,
@@ -74,7 +74,7 @@ struct Guessed {
     columns: Vec<Column>,
 }
 
-impl Guessed {
+impl InferredColumns {
     /// Reads the pipeline's source, applies its steps, and infers the columns of their output.
     /// `reads_all` forces reading to the end, instead of a sample.
     async fn of(
@@ -88,10 +88,10 @@ impl Guessed {
             .open(folder, 1, &Default::default())?;
         let input = sample::prepare(source.as_mut())
             .await?
-            .ok_or_else(|| cannot(NO_RECORDS))?;
+            .ok_or_else(|| no_columns(NO_RECORDS))?;
         source.describe_records(schema::Wanted::Columns);
         let mut guess = None;
-        let mut own = None;
+        let mut source_schema = None;
         let mut records = 0;
         let mut undecodable = 0;
         let is_for_types = pipeline.sinks.values().any(creates_table);
@@ -105,7 +105,7 @@ impl Guessed {
                 Format::Json => guess.get_or_insert_with(|| Guess::json().with(reading)),
                 Format::Csv => guess
                     .get_or_insert_with(|| Guess::csv(&evaluation.format.columns).with(reading)),
-                Format::Lines | Format::Opaque => return Err(cannot(NO_FIELDS)),
+                Format::Lines | Format::Opaque => return Err(no_columns(NO_FIELDS)),
             };
             records += evaluation
                 .output()
@@ -113,14 +113,17 @@ impl Guessed {
                 .inspect(|record| guess.add(record))
                 .count() as u64;
             undecodable += sample.0.iter().filter(|record| record.is_err()).count() as u64;
-            own = own.take().or(sample.1);
+            source_schema = source_schema.take().or(sample.1);
             Ok(())
         };
         read_samples(source.as_mut(), reads_all, add).await?;
 
-        let mut guess = guess.ok_or_else(|| cannot(NO_RECORDS))?;
+        let mut guess = guess.ok_or_else(|| no_columns(NO_RECORDS))?;
         let steps = &pipeline.settings.steps;
-        if let Some(known) = steps.open_before(&input).await?.schema(own.as_deref())
+        if let Some(known) = steps
+            .open_before(&input)
+            .await?
+            .schema(source_schema.as_deref())
             && steps.window.is_none()
         {
             declare_known_types(&mut guess, known.columns());
@@ -128,7 +131,7 @@ impl Guessed {
         let drops_a_field = guess.has_unnamed_values();
         let columns = guess.columns();
         if records == 0 || columns.is_empty() {
-            Err(cannot(NO_RECORDS))
+            Err(no_columns(NO_RECORDS))
         } else {
             Ok(Self {
                 records,
@@ -193,7 +196,7 @@ impl Guessed {
 }
 
 /// Passes records of `source` to `add`: all of them if `reads_all` is set or the source is small,
-/// and otherwise one sample of [`RECORDS`] records.
+/// and otherwise one sample of [`SAMPLE_RECORDS`] records.
 async fn read_samples(
     source: &mut dyn Source,
     reads_all: bool,
@@ -207,9 +210,9 @@ async fn read_samples(
     let is_small = source.bounded()
         && source
             .unread_bytes()
-            .is_some_and(|bytes| bytes <= WHOLE_BYTES);
+            .is_some_and(|bytes| bytes <= READ_ALL_BYTES);
     if reads_all && !source.bounded() {
-        return Err(cannot(
+        return Err(no_columns(
             "`--all` needs a source that ends; set `follow: false` for the guess",
         ));
     }
@@ -224,7 +227,7 @@ async fn read_samples(
         }
     } else {
         let wanted = Wanted {
-            records: RECORDS..=RECORDS,
+            records: SAMPLE_RECORDS..=SAMPLE_RECORDS,
             waits: true,
         };
         add(Sample::read(source, &wanted).await?).await?;
@@ -232,7 +235,7 @@ async fn read_samples(
     Ok(())
 }
 
-fn cannot(why: &str) -> SourceError {
+fn no_columns(why: &str) -> SourceError {
     SourceError::stop(code::CHECK_NO_COLUMNS, why.to_owned())
 }
 
@@ -241,7 +244,7 @@ fn cannot(why: &str) -> SourceError {
 fn scalar(text: &str) -> String {
     let is_word = text
         .chars()
-        .all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+        .all(|character| character.is_ascii_alphanumeric() || character == '_');
     if is_word {
         text.to_owned()
     } else {

@@ -19,9 +19,9 @@ use super::args::FileArgs;
 use super::output::Output;
 use super::run::no_signals;
 use crate::error::{Exit, code};
-use child::Child;
-use saves::Saves;
-use scratch::Scratch;
+use child::ChildGroup;
+use saves::SaveWatcher;
+use scratch::ScratchFolder;
 
 /// The environment variable that marks a child process of `weir dev`, which runs the pipelines
 /// once.
@@ -43,7 +43,7 @@ pub(super) struct DevArgs {
 }
 
 pub(super) async fn dev(args: DevArgs, output: Output) -> Result<Exit, Failure> {
-    let scratch = Scratch::beside(args.config.path())?;
+    let scratch = ScratchFolder::beside(args.config.path())?;
     if std::env::var_os(TRIAL_VARIABLE).is_some() {
         return trial::run(&args, &scratch, output).await;
     }
@@ -52,17 +52,17 @@ pub(super) async fn dev(args: DevArgs, output: Output) -> Result<Exit, Failure> 
     let mut interrupt = listen(SignalKind::interrupt())?;
     let mut terminate = listen(SignalKind::terminate())?;
     let mut hangup = listen(SignalKind::hangup())?;
-    let mut session = Session {
+    let mut session = DevSession {
         args: &args,
         output,
-        child: Child::default(),
+        child: ChildGroup::default(),
     };
     let work = async {
         if args.once {
             session.once().await
         } else {
             session
-                .repeat(Saves::new(scratch.project()))
+                .repeat(SaveWatcher::new(scratch.project()))
                 .await
                 .map(|never| match never {})
         }
@@ -83,21 +83,21 @@ pub(super) async fn dev(args: DevArgs, output: Output) -> Result<Exit, Failure> 
 }
 
 /// The parent process of `weir dev`, which starts the builds and the runs.
-struct Session<'a> {
+struct DevSession<'a> {
     args: &'a DevArgs,
     output: Output,
     /// The child process that is running now: the build command, or the trial run.
-    child: Child,
+    child: ChildGroup,
 }
 
-impl Session<'_> {
+impl DevSession<'_> {
     async fn once(&mut self) -> Result<Exit, Failure> {
         self.build().await?;
         self.run().await
     }
 
     /// Builds and runs, and starts over at each save. A save interrupts the run.
-    async fn repeat(&mut self, mut saves: Saves) -> Result<Infallible, Failure> {
+    async fn repeat(&mut self, mut saves: SaveWatcher) -> Result<Infallible, Failure> {
         loop {
             // A save does not end a build: builds write files too, such as Cargo.lock.
             let built = self.build().await;

@@ -19,7 +19,7 @@ const TICK: Duration = Duration::from_millis(200);
 
 /// Redraws the progress lines until the sender of `watched` is dropped, and then clears them.
 pub(super) async fn show(mut watched: watch::Receiver<Progress>, display: MultiProgress) {
-    let mut lines: BTreeMap<PipelineId, Line> = BTreeMap::new();
+    let mut lines: BTreeMap<PipelineId, ProgressLine> = BTreeMap::new();
     let mut waiting: Option<ProgressBar> = None;
     loop {
         let changed = tokio::select! {
@@ -44,7 +44,7 @@ pub(super) async fn show(mut watched: watch::Receiver<Progress>, display: MultiP
         for (id, pipeline) in &progress.pipelines {
             lines
                 .entry(id.clone())
-                .or_insert_with(|| Line::new(id, &display))
+                .or_insert_with(|| ProgressLine::new(id, &display))
                 .draw(pipeline, clock::now());
         }
         if let Some(Err(_)) = changed {
@@ -72,7 +72,7 @@ fn spinner(prefix: &str, display: &MultiProgress) -> ProgressBar {
 }
 
 /// One pipeline's line in the progress display.
-struct Line {
+struct ProgressLine {
     bar: ProgressBar,
     /// When the current measurement of the rate began.
     since: Instant,
@@ -81,7 +81,7 @@ struct Line {
     per_second: u64,
 }
 
-impl Line {
+impl ProgressLine {
     fn new(id: &PipelineId, display: &MultiProgress) -> Self {
         Self {
             bar: spinner(id.as_str(), display),

@@ -26,7 +26,7 @@ pub(super) async fn dry_run(args: RunArgs, output: Output) -> Result<Exit, Failu
     let mut exit = Exit::Done;
     let mut pipelines = Map::new();
     for (id, pipeline) in selected(&config, &args.pipeline)? {
-        let preview = Preview::of(pipeline, &config.folder).await;
+        let preview = DryRunPreview::of(pipeline, &config.folder).await;
         if preview.is_err() {
             exit = Exit::PipelineStopped;
         }
@@ -52,14 +52,14 @@ pub(super) async fn dry_run(args: RunArgs, output: Output) -> Result<Exit, Failu
 
 /// What a pipeline's steps make of the first records of its source.
 #[derive(Default)]
-struct Preview {
+struct DryRunPreview {
     /// One trace for each source record, in order, including records that cannot be decoded.
     records: Vec<Trace>,
     /// One trace for each row of the window, if the pipeline has a window.
     rows: Option<Vec<Trace>>,
 }
 
-impl Preview {
+impl DryRunPreview {
     async fn of(pipeline: &PipelineConfig, folder: &Path) -> Result<Self, SourceError> {
         let mut source = pipeline
             .source

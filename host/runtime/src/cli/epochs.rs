@@ -25,11 +25,11 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
     let times = reader.times(&args.pipeline).await.map_err(refused)?;
     let shown = facts.decisions.len().saturating_sub(args.last);
     let decisions = facts.decisions.get(shown..).unwrap_or_default();
-    let confirmed = Confirmed::of(&facts);
+    let states = CommitStates::of(&facts);
     if output.json {
         let decisions = decisions
             .iter()
-            .map(|decision| decision_json(decision, &times, &confirmed))
+            .map(|decision| decision_json(decision, &times, &states))
             .collect::<Result<Vec<_>, _>>()?;
         let debts: Vec<Value> = facts
             .debts
@@ -52,7 +52,7 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
     let has_window = decisions.iter().any(|decision| decision.state.is_some());
     let rows: Vec<Vec<String>> = decisions
         .iter()
-        .map(|decision| row(decision, &confirmed, has_window))
+        .map(|decision| row(decision, &states, has_window))
         .collect();
     let of_window: &[&str] = if has_window { &["ROWS", "LATE"] } else { &[] };
     output.data(&table(
@@ -78,12 +78,12 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
 
 /// Counts the records that `sink` has committed in the epochs that the ledger still keeps.
 pub(super) fn delivered(facts: &PipelineFacts, sink: &SinkId) -> u64 {
-    let confirmed = Confirmed::of(facts);
+    let states = CommitStates::of(facts);
     let handles = facts.decisions.iter().flat_map(|decision| {
         decision
             .handles
             .iter()
-            .filter(|handle| confirmed.verdict(handle).is_some())
+            .filter(|handle| states.verdict(handle).is_some())
             .chain(&decision.once)
     });
     handles
@@ -93,15 +93,15 @@ pub(super) fn delivered(facts: &PipelineFacts, sink: &SinkId) -> u64 {
 }
 
 /// An index, by transaction label, of what has happened to a pipeline's decided transactions.
-struct Confirmed<'a> {
+struct CommitStates<'a> {
     verdicts: BTreeMap<&'a Label, Verdict>,
     replaced: BTreeMap<&'a Label, &'a Replacement>,
     /// Transactions that count as committed because an operator resolved them or abandoned their
     /// target.
-    told: BTreeSet<&'a Label>,
+    resolved: BTreeSet<&'a Label>,
 }
 
-impl<'a> Confirmed<'a> {
+impl<'a> CommitStates<'a> {
     fn of(facts: &'a PipelineFacts) -> Self {
         Self {
             verdicts: facts
@@ -114,11 +114,11 @@ impl<'a> Confirmed<'a> {
                 .iter()
                 .map(|replacement| (&replacement.lost, replacement))
                 .collect(),
-            told: facts
+            resolved: facts
                 .resolutions
                 .iter()
-                .filter(|told| told.answer == Answer::Committed)
-                .map(|told| &told.label)
+                .filter(|resolved| resolved.answer == Answer::Committed)
+                .map(|resolved| &resolved.label)
                 .collect(),
         }
     }
@@ -156,21 +156,22 @@ impl<'a> Confirmed<'a> {
     /// Whether `handle` is settled only because an operator has resolved or abandoned at least one
     /// of its transactions.
     fn is_settled_by_hand(&self, handle: &PreparedHandle) -> bool {
-        let is_settled = |label| self.told.contains(&label) || self.verdicts.contains_key(&label);
+        let is_settled =
+            |label| self.resolved.contains(&label) || self.verdicts.contains_key(&label);
         self.verdict(handle).is_none() && self.labels(handle).into_iter().all(is_settled)
     }
 }
 
-fn row<'a>(decision: &'a Decision, confirmed: &Confirmed<'a>, has_window: bool) -> Vec<String> {
+fn row<'a>(decision: &'a Decision, states: &CommitStates<'a>, has_window: bool) -> Vec<String> {
     let done = decision
         .handles
         .iter()
-        .filter(|handle| confirmed.verdict(handle).is_some())
+        .filter(|handle| states.verdict(handle).is_some())
         .count();
-    let told = decision
+    let resolved = decision
         .handles
         .iter()
-        .filter(|handle| confirmed.is_settled_by_hand(handle))
+        .filter(|handle| states.is_settled_by_hand(handle))
         .count();
     let all = decision.prepared().count();
     let state = match (decision.rewound_to, done, all) {
@@ -178,8 +179,8 @@ fn row<'a>(decision: &'a Decision, confirmed: &Confirmed<'a>, has_window: bool) 
         _ if !decision.once.is_empty() => "committed at most once".to_owned(),
         (None, _, 0) => "nothing to commit".to_owned(),
         (None, done, all) if done == all => "committed".to_owned(),
-        (None, done, all) if done + told == all => {
-            format!("settled, {told} of {all} by `weir resolve` or `abandon`")
+        (None, done, all) if done + resolved == all => {
+            format!("settled, {resolved} of {all} by `weir resolve` or `abandon`")
         }
         (None, 0, _) => "not committed yet".to_owned(),
         (None, done, all) => format!("{done} of {all} committed"),
@@ -238,14 +239,14 @@ fn read_in(decision: &Decision) -> (u64, u64) {
 fn decision_json(
     decision: &Decision,
     times: &Times,
-    confirmed: &Confirmed<'_>,
+    states: &CommitStates<'_>,
 ) -> Result<Value, Failure> {
     let head = decision.head().map_err(refused)?;
     let (records, bytes) = read_in(decision);
     let handles: Vec<Value> = decision
         .handles
         .iter()
-        .map(|handle| handle_json(handle, confirmed))
+        .map(|handle| handle_json(handle, states))
         .collect();
     let once: Vec<Value> = decision.once.iter().map(once_json).collect();
     Ok(json!({
@@ -267,7 +268,7 @@ fn decision_json(
     }))
 }
 
-fn handle_json(handle: &PreparedHandle, confirmed: &Confirmed<'_>) -> Value {
+fn handle_json(handle: &PreparedHandle, states: &CommitStates<'_>) -> Value {
     json!({
         "sink": handle.transaction.sink,
         "lane": handle.transaction.lane,
@@ -275,8 +276,8 @@ fn handle_json(handle: &PreparedHandle, confirmed: &Confirmed<'_>) -> Value {
         "format": handle.format,
         "handle_bytes": handle.handle.len(),
         "held": handle.held,
-        "confirmed": confirmed.verdict(handle),
-        "replaced_by": confirmed.replacement(handle).map(|handle| &handle.transaction.label),
+        "confirmed": states.verdict(handle),
+        "replaced_by": states.replacement(handle).map(|handle| &handle.transaction.label),
         "slices": handle.slices,
         "rejected": handle.rejected,
         "dead_letters": handle.dead_letters,

@@ -36,7 +36,7 @@ use crate::error::{Exit, code};
 const CONFIG: &str = include_str!("init.yaml");
 
 /// The advice that is printed after the sample configuration was written.
-const CHANGES: &str = r#"To move your own data, rename the pipeline and change these keys:
+const NEXT_STEPS: &str = r#"To move your own data, rename the pipeline and change these keys:
 
   source   { file: { path: "in/*.jsonl", format: json, follow: true } }
   sinks    `weir plugins` lists the sinks; `weir plugins inspect doris` shows the keys of one
@@ -63,7 +63,7 @@ pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure
             file,
             source,
             sink,
-            &installed(file, sink, &args.engine).await?,
+            &load_sink(file, sink, &args.engine).await?,
         ),
         None => (CONFIG.to_owned(), Some("out".to_owned())),
     };
@@ -95,7 +95,7 @@ pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure
         let out = out.unwrap_or_default();
         output.tell(&format!(
             "Wrote {shown}. Now `weir run{argument}` writes generated orders into \
-             {}/.\n\n{CHANGES}",
+             {}/.\n\n{NEXT_STEPS}",
             out.display()
         ));
     }
@@ -113,7 +113,7 @@ fn argument(file: &Path) -> String {
 }
 
 /// Loads the plugin called `sink`, which is built in or in the default plugin folder beside `file`.
-async fn installed(
+async fn load_sink(
     file: &Path,
     sink: &str,
     engine: &EngineArgs,

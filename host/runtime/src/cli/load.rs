@@ -21,7 +21,7 @@ pub(super) async fn load(
     file: &Path,
     engine: &EngineArgs,
 ) -> Result<(Config, BTreeMap<String, Plugin>), Failure> {
-    let Loaded {
+    let LoadedConfig {
         config, plugins, ..
     } = load_draft(Draft::read(file, &ProcessVariables)?, engine).await?;
     refuse_foreign_ledger(&config).await?;
@@ -67,7 +67,7 @@ pub(super) async fn refuse_foreign_ledger(config: &Config) -> Result<(), Failure
 }
 
 /// A checked configuration with its plugins.
-pub(super) struct Loaded {
+pub(super) struct LoadedConfig {
     pub(super) config: Config,
     /// The plugins of the configuration's sinks, by name.
     pub(super) plugins: BTreeMap<String, Plugin>,
@@ -77,7 +77,7 @@ pub(super) struct Loaded {
 
 /// Checks a configuration that was already read, and loads its plugins. Unlike [`load`], it does
 /// not check whom the ledger belongs to.
-pub(super) async fn load_draft(draft: Draft, engine: &EngineArgs) -> Result<Loaded, Failure> {
+pub(super) async fn load_draft(draft: Draft, engine: &EngineArgs) -> Result<LoadedConfig, Failure> {
     let folder = draft.plugins_folder();
     load_draft_with(draft, folder.as_deref(), engine).await
 }
@@ -87,7 +87,7 @@ pub(super) async fn load_draft_with(
     draft: Draft,
     plugins: Option<&Path>,
     engine: &EngineArgs,
-) -> Result<Loaded, Failure> {
+) -> Result<LoadedConfig, Failure> {
     let catalog = catalog(
         plugins,
         (draft.plugins_used(), draft.step_plugins_used()),
@@ -95,7 +95,7 @@ pub(super) async fn load_draft_with(
     )
     .await?;
     let config = draft.check(&catalog).await?;
-    Ok(Loaded {
+    Ok(LoadedConfig {
         config,
         digests: catalog.digests(),
         plugins: catalog.into_plugins(),
@@ -124,7 +124,7 @@ pub(super) async fn catalog(
     let sinks = &sinks & &known;
     let steps = &steps & &known;
     if !sinks.is_empty() || !steps.is_empty() {
-        let engine = start(engine)?;
+        let engine = start_engine(engine)?;
         for name in sinks {
             let plugin = by_name(&engine, folder, &name).await;
             catalog
@@ -216,7 +216,7 @@ pub(super) async fn load_plugin(
     argument: &Path,
     engine: &EngineArgs,
 ) -> Result<AnyPlugin, Failure> {
-    let engine = start(engine)?;
+    let engine = start_engine(engine)?;
     let named = match argument.to_str().filter(|name| !name.contains(['.', '/'])) {
         Some(name) => {
             by_name(
@@ -255,23 +255,23 @@ pub(super) fn plugin_folder(config: &Path) -> Result<(PathBuf, bool), Failure> {
 
 /// Starts the engine with its cache of compiled plugins. A service may have no writable home, so an
 /// unusable default cache only causes a warning.
-pub(super) fn start(args: &EngineArgs) -> Result<Engine, Failure> {
+pub(super) fn start_engine(args: &EngineArgs) -> Result<Engine, Failure> {
     let cache = if args.no_cache {
         None
     } else {
         args.cache.clone().or_else(default_cache)
     };
-    let start = |cache| {
+    let with_cache = |cache| {
         Engine::new(EngineOptions {
             cache,
             natives: args.natives.clone(),
             compiler: args.compiler,
         })
     };
-    let engine = match start(cache) {
+    let engine = match with_cache(cache) {
         Err(error) if error.code() == codes::PLUGIN_CACHE && args.cache.is_none() => {
             tracing::warn!(%error, "plugins are compiled at each start; name a folder for them with --cache");
-            start(None)
+            with_cache(None)
         }
         started => started,
     };

@@ -18,7 +18,7 @@ use super::Failure;
 use super::args::{Language, NewArgs, Pattern};
 use super::output::Output;
 use crate::error::{Exit, code};
-use files::{Files, name_of};
+use files::{ProjectFiles, name_of};
 
 /// The folder of a project that holds the SDK.
 const SDK_FOLDER: &str = "weir";
@@ -52,7 +52,7 @@ fn create(
         exit: Exit::NotPossible,
     };
     let name = sink_name(folder)?;
-    let mut files = Files::template(language, pattern, &name).map_err(not_written)?;
+    let mut files = ProjectFiles::template(language, pattern, &name).map_err(not_written)?;
     let in_the_way: Vec<&str> = files
         .paths()
         .chain([SDK_FOLDER])
@@ -69,7 +69,10 @@ fn create(
             list(in_the_way)
         )));
     }
-    files.add_under(SDK_FOLDER, Files::sdk(language).map_err(not_written)?);
+    files.add_under(
+        SDK_FOLDER,
+        ProjectFiles::sdk(language).map_err(not_written)?,
+    );
     files.write(folder).map_err(not_written)?;
 
     let language = name_of(&language);
@@ -98,8 +101,9 @@ fn create(
 fn sink_name(folder: &Path) -> Result<String, Failure> {
     let path = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
     let name = path.file_name().unwrap_or_default().display().to_string();
-    let is_allowed =
-        |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';
+    let is_allowed = |character: char| {
+        character.is_ascii_lowercase() || character.is_ascii_digit() || character == '-'
+    };
     let rule = if !name.starts_with(|first: char| first.is_ascii_lowercase())
         || !name.chars().all(is_allowed)
     {
@@ -128,7 +132,7 @@ fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
     let is_plain = text
         .chars()
-        .all(|letter| letter.is_alphanumeric() || "/._-".contains(letter));
+        .all(|character| character.is_alphanumeric() || "/._-".contains(character));
     if is_plain {
         text
     } else {

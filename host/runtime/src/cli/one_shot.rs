@@ -16,7 +16,7 @@ use super::run::no_signals;
 use crate::signals::{self, Hangups};
 
 /// The outcome and the final progress of a one-shot run.
-pub(super) struct Ran {
+pub(super) struct OneShotRun {
     pub(super) outcome: Outcome,
     pub(super) progress: Progress,
     /// Whether a signal stopped the run.
@@ -28,7 +28,7 @@ pub(super) async fn run_alone(
     config: &Config,
     plugins: &Plugins,
     id: &PipelineId,
-) -> Result<Ran, Failure> {
+) -> Result<OneShotRun, Failure> {
     run_together(config, plugins, vec![id.clone()]).await
 }
 
@@ -37,7 +37,7 @@ pub(super) async fn run_together(
     config: &Config,
     plugins: &Plugins,
     only: Vec<PipelineId>,
-) -> Result<Ran, Failure> {
+) -> Result<OneShotRun, Failure> {
     let (_reloads, pipelines) = watch::channel(pipelines(config, plugins, &mut Default::default()));
     let (progress, watched) = watch::channel(Progress::default());
     let options = RunOptions {
@@ -61,7 +61,7 @@ pub(super) async fn run_together(
         outcome = supervisor::run(&config.ledger, period, options, shutdown.clone()) => outcome?,
     };
     let progress = watched.borrow().clone();
-    Ok(Ran {
+    Ok(OneShotRun {
         outcome,
         progress,
         was_interrupted: shutdown.asked(),

@@ -102,11 +102,11 @@ impl Output {
 /// record cannot change the terminal.
 pub(super) fn labelled(label: &str, width: usize, text: Option<&str>) -> String {
     let mut line = format!("  {label:<width$}  ");
-    for letter in text.unwrap_or("(null record)").chars() {
-        if letter.is_control() {
-            line.extend(letter.escape_default())
+    for character in text.unwrap_or("(null record)").chars() {
+        if character.is_control() {
+            line.extend(character.escape_default())
         } else {
-            line.push(letter)
+            line.push(character)
         }
     }
     line

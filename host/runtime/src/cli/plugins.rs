@@ -13,7 +13,7 @@ use weir_service::units::size;
 use super::Failure;
 use super::args::{EngineArgs, InspectArgs, PluginsArgs, PluginsCommand};
 use super::check::class;
-use super::load::{load_plugin, packaged_folder, plugin_folder, refused, start};
+use super::load::{load_plugin, packaged_folder, plugin_folder, refused, start_engine};
 use super::output::{Output, table};
 use crate::built_in;
 use crate::error::Exit;
@@ -56,7 +56,7 @@ async fn discover(
     must_exist: bool,
     engine: &EngineArgs,
 ) -> Result<Vec<NamedPlugin>, Failure> {
-    let engine = start(engine)?;
+    let engine = start_engine(engine)?;
     let mut found = if must_exist || folder.is_dir() {
         engine
             .discover(folder)
@@ -104,7 +104,7 @@ fn print_table(found: &[NamedPlugin], output: Output) {
     for (name, plugin) in found {
         match plugin {
             Ok(plugin) => {
-                let about = About::of(plugin);
+                let about = PluginSummary::of(plugin);
                 rows.push(vec![
                     name.clone(),
                     about.version.to_owned(),
@@ -138,7 +138,7 @@ async fn inspect(args: InspectArgs, output: Output) -> Result<Exit, Failure> {
 }
 
 /// The part of a description that sinks and steps share.
-struct About<'a> {
+struct PluginSummary<'a> {
     name: &'a str,
     version: &'a str,
     summary: &'a str,
@@ -147,7 +147,7 @@ struct About<'a> {
     class: &'a str,
 }
 
-impl<'a> About<'a> {
+impl<'a> PluginSummary<'a> {
     fn of(plugin: &'a AnyPlugin) -> Self {
         match plugin {
             AnyPlugin::Sink(sink) => {
@@ -228,7 +228,7 @@ fn as_json(plugin: &AnyPlugin) -> Value {
 
 fn as_text(plugin: &AnyPlugin) -> String {
     let file = plugin.inspection();
-    let about = About::of(plugin);
+    let about = PluginSummary::of(plugin);
     let mut lines = vec![
         format!("{} {}: {}", about.name, about.version, about.summary),
         String::new(),

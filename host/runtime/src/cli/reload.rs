@@ -13,14 +13,14 @@ use weir_service::endpoints::{Configured, SourceStates, pipelines};
 
 use super::Failure;
 use super::args::EngineArgs;
-use super::load::{Loaded, load_draft};
-use super::watch::Watcher;
+use super::load::{LoadedConfig, load_draft};
+use super::watch::ConfigWatcher;
 use crate::error::code;
 
 /// Holds the configuration that is in force, and replaces it on a reload.
 pub(super) struct Reloader {
-    current: Loaded,
-    watcher: Watcher,
+    current: LoadedConfig,
+    watcher: ConfigWatcher,
     states: SourceStates,
     engine: EngineArgs,
     /// The pipelines that `--pipeline` has selected. If the list is empty, all pipelines run.
@@ -31,8 +31,8 @@ pub(super) struct Reloader {
 impl Reloader {
     /// Returns the reloader, and the channel through which the host receives its pipelines.
     pub(super) fn new(
-        current: Loaded,
-        watcher: Watcher,
+        current: LoadedConfig,
+        watcher: ConfigWatcher,
         engine: EngineArgs,
         only: Vec<PipelineId>,
     ) -> (Self, watch::Receiver<Pipelines>) {
@@ -55,7 +55,7 @@ impl Reloader {
     /// Reloads whenever `asked` is notified, which SIGHUP does. With `follows_files`, a changed
     /// file also causes a reload; otherwise the change is only logged, once for each file.
     pub(super) async fn run(mut self, asked: &Notify, follows_files: bool) -> Infallible {
-        let mut told = BTreeSet::new();
+        let mut logged = BTreeSet::new();
         loop {
             let changed = tokio::select! {
                 biased;
@@ -64,7 +64,7 @@ impl Reloader {
             };
             match changed {
                 None => {
-                    told.clear();
+                    logged.clear();
                     let read = self.read_and_try().await;
                     self.conclude(read);
                 }
@@ -73,7 +73,7 @@ impl Reloader {
                     self.follow_files().await;
                 }
                 Some(files) => {
-                    for file in files.iter().filter(|&file| told.insert(file.clone())) {
+                    for file in files.iter().filter(|&file| logged.insert(file.clone())) {
                         tracing::info!(
                             "{} has changed, and waits for SIGHUP; `weir run --watch` reloads by \
                              itself",
@@ -88,7 +88,7 @@ impl Reloader {
 
     /// Reads the configuration, and opens each sink of the changed pipelines once. A mistake such
     /// as a wrong password then refuses the reload, instead of stopping a healthy pipeline.
-    async fn read_and_try(&mut self) -> Result<Loaded, String> {
+    async fn read_and_try(&mut self) -> Result<LoadedConfig, String> {
         let next = self.read().await?;
         self.try_changed_sinks(&next).await.map(|()| next)
     }
@@ -104,7 +104,7 @@ impl Reloader {
 
     /// Reads and checks the configuration, without connecting to a target. The error says why the
     /// reload is refused.
-    async fn read(&mut self) -> Result<Loaded, String> {
+    async fn read(&mut self) -> Result<LoadedConfig, String> {
         let draft = self.watcher.read().map_err(|report| report.plain())?;
         match load_draft(draft, &self.engine).await {
             Ok(next) if next.config.ledger == self.current.config.ledger => {
@@ -119,7 +119,7 @@ impl Reloader {
     }
 
     /// The selected pipelines that are new or different in `next`.
-    fn changed(&self, next: &Loaded) -> Vec<Configured> {
+    fn changed(&self, next: &LoadedConfig) -> Vec<Configured> {
         let runs = |id| self.only.is_empty() || self.only.contains(id);
         let changed = next
             .config
@@ -131,24 +131,24 @@ impl Reloader {
             .collect()
     }
 
-    async fn check_changed_sinks(&self, next: &Loaded) -> Result<(), String> {
-        for ends in self.changed(next) {
-            if let Some(mistake) = configs::mistakes(&ends).await.first() {
+    async fn check_changed_sinks(&self, next: &LoadedConfig) -> Result<(), String> {
+        for pipeline in self.changed(next) {
+            if let Some(mistake) = configs::mistakes(&pipeline).await.first() {
                 return Err(format!(
                     "error[{}]: pipeline {}: {}",
-                    mistake.code, ends.id, mistake.message
+                    mistake.code, pipeline.id, mistake.message
                 ));
             }
         }
         Ok(())
     }
 
-    async fn try_changed_sinks(&self, next: &Loaded) -> Result<(), String> {
-        for ends in self.changed(next) {
-            try_sinks(&ends).await.map_err(|stop| {
+    async fn try_changed_sinks(&self, next: &LoadedConfig) -> Result<(), String> {
+        for pipeline in self.changed(next) {
+            try_sinks(&pipeline).await.map_err(|stop| {
                 format!(
                     "error[{}]: pipeline {}: {}",
-                    stop.code, ends.id, stop.message
+                    stop.code, pipeline.id, stop.message
                 )
             })?;
         }
@@ -156,7 +156,7 @@ impl Reloader {
     }
 
     /// Applies a configuration that has passed its checks, or logs why it was refused.
-    fn conclude(&mut self, read: Result<Loaded, String>) {
+    fn conclude(&mut self, read: Result<LoadedConfig, String>) {
         match read {
             Ok(next) => self.apply(next),
             Err(reason) => tracing::error!(
@@ -168,7 +168,7 @@ impl Reloader {
     }
 
     /// Sends the pipelines of `next` to the host. Unchanged pipelines keep running.
-    fn apply(&mut self, next: Loaded) {
+    fn apply(&mut self, next: LoadedConfig) {
         let old = &self.current.config;
         let new = &next.config;
         for (key, changed) in [
@@ -218,7 +218,7 @@ impl Reloader {
     }
 
     /// Whether the pipeline `id` has the same configuration and the same sink plugins in `next`.
-    fn is_unchanged(&self, id: &PipelineId, next: &Loaded) -> bool {
+    fn is_unchanged(&self, id: &PipelineId, next: &LoadedConfig) -> bool {
         let both = self
             .current
             .config
@@ -235,7 +235,7 @@ impl Reloader {
 
     /// Whether the current configuration and `next` both use a plugin of this name, but with
     /// different contents.
-    fn is_replaced(&self, plugin: &str, next: &Loaded) -> bool {
+    fn is_replaced(&self, plugin: &str, next: &LoadedConfig) -> bool {
         self.current
             .digests
             .get(plugin)

@@ -43,7 +43,7 @@ pub(super) struct ResetArgs {
 
 /// How many records a pipeline has delivered to one sink's target.
 #[derive(Serialize)]
-struct Holding {
+struct DeliveredRecords {
     sink: SinkId,
     target: String,
     records: u64,
@@ -62,17 +62,17 @@ pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failu
         if all.iter().any(|facts| facts.manifest.past.moved) {
             return Err(stopped(Stop::moved(id)));
         }
-        let holdings = holdings(&all);
+        let delivered_records = delivered_records(&all);
         confirm(
             &format!(
                 "Pipeline {id} will read its source from the beginning.{}",
-                describe(&holdings)
+                describe(&delivered_records)
             ),
             args.yes,
         )?;
-        Ok((holdings, give_up_parts(&**ledger, &all).await?))
+        Ok((delivered_records, give_up_parts(&**ledger, &all).await?))
     };
-    let (holdings, owes_commits) = alone(open(&config).await?, &config, agree).await?;
+    let (delivered_records, owes_commits) = alone(open(&config).await?, &config, agree).await?;
     if owes_commits {
         commit_first(&args, &config).await?;
     }
@@ -84,11 +84,11 @@ pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failu
     };
     alone(open(&config).await?, &config, begin).await?;
     if output.json {
-        output.data(&json!({ "pipeline": id, "targets": holdings }).to_string());
+        output.data(&json!({ "pipeline": id, "targets": delivered_records }).to_string());
     } else {
         output.tell(&format!(
             "{id}: the next run reads the source from the beginning.{}",
-            describe(&holdings)
+            describe(&delivered_records)
         ));
     }
     Ok(Exit::Done)
@@ -120,7 +120,7 @@ async fn with_queues(
 
 /// Counts the records that each target has received since the pipeline last started from the
 /// beginning, when the user may have emptied the targets. `all` is the result of [`with_queues`].
-fn holdings(all: &[PipelineFacts]) -> Vec<Holding> {
+fn delivered_records(all: &[PipelineFacts]) -> Vec<DeliveredRecords> {
     let Some((own, replays)) = all.split_first() else {
         return Vec::new();
     };
@@ -145,7 +145,7 @@ fn holdings(all: &[PipelineFacts]) -> Vec<Holding> {
             .chain(replayed)
             .flat_map(|decision| decision.prepared()),
     );
-    let holding = |sink: &weir_protocol::SinkManifest| Holding {
+    let delivered_to = |sink: &weir_protocol::SinkManifest| DeliveredRecords {
         sink: sink.sink.clone(),
         target: sink.shown().to_owned(),
         records: handles
@@ -160,18 +160,18 @@ fn holdings(all: &[PipelineFacts]) -> Vec<Holding> {
         .sinks
         .iter()
         .filter(|sink| !sink.dead_letters)
-        .map(holding)
+        .map(delivered_to)
         .collect()
 }
 
 /// The warning that lists the records in each target, which the next run would duplicate.
-fn describe(holdings: &[Holding]) -> String {
-    let line = |Holding {
+fn describe(delivered_records: &[DeliveredRecords]) -> String {
+    let line = |DeliveredRecords {
                     sink,
                     target,
                     records,
                     is_exact,
-                }: &Holding| {
+                }: &DeliveredRecords| {
         let at_least = if *is_exact { "" } else { "at least " };
         format!(
             "\n  - sink {sink} has got {at_least}{} at {target}",
@@ -181,7 +181,7 @@ fn describe(holdings: &[Holding]) -> String {
     format!(
         "{}\nWeir deletes nothing there. Remove these records before the next run, or they will \
          be there twice. An idempotent sink may also hold those of an unfinished epoch.",
-        String::from_iter(holdings.iter().map(line))
+        String::from_iter(delivered_records.iter().map(line))
     )
 }
 

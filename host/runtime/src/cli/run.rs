@@ -22,7 +22,7 @@ use super::display;
 use super::load::{load_draft, refuse_foreign_ledger, selected};
 use super::output::Output;
 use super::reload::Reloader;
-use super::watch::Watcher;
+use super::watch::ConfigWatcher;
 use crate::error::{Exit, code};
 use crate::signals::{self, Hangups};
 
@@ -33,7 +33,7 @@ pub(super) async fn run(
     display: MultiProgress,
 ) -> Result<Exit, Failure> {
     let hangups = Hangups::listen().map_err(no_signals)?;
-    let mut watcher = Watcher::new(args.config.path());
+    let mut watcher = ConfigWatcher::new(args.config.path());
     let loaded = load_draft(watcher.read()?, &args.engine).await?;
     let config = &loaded.config;
     refuse_foreign_ledger(config).await?;
@@ -98,7 +98,7 @@ pub(super) async fn run(
     }
     let last = watched.borrow().clone();
     let outcome = unless_all_refused(result?, &last);
-    tell(&outcome, &last, output);
+    print_summary(&outcome, &last, output);
     if is_late && !output.json {
         output.tell("the time limit ended this run; the next one goes on from there");
     }
@@ -156,7 +156,7 @@ pub(super) fn exit(outcome: &Outcome) -> Exit {
 }
 
 /// Prints the final summary. Errors were already logged when they happened.
-pub(super) fn tell(outcome: &Outcome, last: &Progress, output: Output) {
+pub(super) fn print_summary(outcome: &Outcome, last: &Progress, output: Output) {
     if output.json {
         output.data(&json_summary(outcome, last).to_string());
     } else {

@@ -32,12 +32,12 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         exit: Exit::Internal,
     })?;
     let gone = holder.as_ref().is_some_and(|holder| holder.is_gone(&here));
-    let said = match reader.standing().await.map_err(refused)? {
+    let host_status = match reader.standing().await.map_err(refused)? {
         Some(bytes) if !gone => HostStatus::read(&bytes),
         _ => Default::default(),
     };
     for one in &mut pipelines {
-        one.told = said.get(&one.facts.pipeline).cloned();
+        one.live_status = host_status.get(&one.facts.pipeline).cloned();
     }
     if output.json {
         let lease = holder
@@ -57,15 +57,15 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
     } else {
         show_records(reader.as_ref(), &pipelines, output).await?;
     }
-    let asked = said
+    let asked = host_status
         .iter()
         .filter(|(id, _)| args.pipeline.as_ref().is_none_or(|only| only == *id));
-    for (id, told) in asked {
-        if let Some(note) = &told.note {
-            output.tell(&format!("{id}: {}: {note}", told.state));
+    for (id, live_status) in asked {
+        if let Some(note) = &live_status.note {
+            output.tell(&format!("{id}: {}: {note}", live_status.state));
         }
     }
-    for text in pipelines.iter().flat_map(Pipeline::remarks) {
+    for text in pipelines.iter().flat_map(PipelineReport::remarks) {
         output.tell(&text);
     }
     output.tell(&match holder {
@@ -79,8 +79,8 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
 }
 
 /// Prints the table of `--verbose`, with one row for each pipeline.
-fn show_epochs(pipelines: &[Pipeline], output: Output) {
-    let rows: Vec<Vec<String>> = pipelines.iter().map(Pipeline::row).collect();
+fn show_epochs(pipelines: &[PipelineReport], output: Output) {
+    let rows: Vec<Vec<String>> = pipelines.iter().map(PipelineReport::row).collect();
     output.data(&table(
         &[
             "PIPELINE",
@@ -100,7 +100,7 @@ fn show_epochs(pipelines: &[Pipeline], output: Output) {
 /// Prints the default table, with one row for each sink, and notes on what its counts cover.
 async fn show_records(
     reader: &dyn LedgerReader,
-    pipelines: &[Pipeline],
+    pipelines: &[PipelineReport],
     output: Output,
 ) -> Result<(), Failure> {
     let mut rows = Vec::new();
@@ -158,7 +158,7 @@ async fn pipelines(
     reader: &dyn LedgerReader,
     only: Option<&PipelineId>,
     configured: &[String],
-) -> Result<Vec<Pipeline>, Failure> {
+) -> Result<Vec<PipelineReport>, Failure> {
     let known = reader.pipelines().await.map_err(refused)?;
     if let Some(wanted) = only
         && !known.iter().any(|summary| summary.pipeline == *wanted)
@@ -189,21 +189,21 @@ async fn pipelines(
         let decided_window = (facts.manifest.window.is_some() || state.windows > 0)
             .then(|| WindowProgress::from(&state));
         let open_letters = letters.get(&summary.pipeline).copied().unwrap_or(0);
-        pipelines.push(Pipeline {
+        pipelines.push(PipelineReport {
             facts,
             decided_window,
             times,
             owed,
             configured,
             open_letters,
-            told: None,
+            live_status: None,
         });
     }
     Ok(pipelines)
 }
 
 /// Everything that `weir status` knows about one pipeline.
-struct Pipeline {
+struct PipelineReport {
     facts: PipelineFacts,
     times: Times,
     owed: Owed,
@@ -213,25 +213,25 @@ struct Pipeline {
     /// The progress of the pipeline's window, as of the newest decision.
     decided_window: Option<WindowProgress>,
     /// The pipeline's status as the running host reports it, if a host runs it.
-    told: Option<PipelineStatus>,
+    live_status: Option<PipelineStatus>,
 }
 
-impl Pipeline {
+impl PipelineReport {
     /// The progress of the window: from the running host, or else from the newest decision.
     fn window(&self) -> Option<&WindowProgress> {
-        self.told
+        self.live_status
             .as_ref()
-            .and_then(|told| told.window.as_ref())
+            .and_then(|live_status| live_status.window.as_ref())
             .or(self.decided_window.as_ref())
     }
 
     /// The pipeline's rows in the default table, one for each sink. The sink for dead letters has a
     /// row only while it has a transaction to commit. `kept` is the pipeline's stored history.
     fn record_rows(&self, kept: &PipelineFacts) -> Vec<Vec<String>> {
-        let state = self
-            .told
-            .as_ref()
-            .map_or_else(|| "not running".to_owned(), |told| told.state.to_string());
+        let state = self.live_status.as_ref().map_or_else(
+            || "not running".to_owned(),
+            |live_status| live_status.state.to_string(),
+        );
         let letters = grouped(self.open_letters);
         let rows = kept.manifest.sinks.iter().filter_map(|sink| {
             let owed = || {
@@ -316,9 +316,10 @@ impl Pipeline {
                 |oldest| time(Duration::from_millis(oldest)),
             ),
             left,
-            self.told
-                .as_ref()
-                .map_or_else(|| "-".to_owned(), |told| told.state.to_string()),
+            self.live_status.as_ref().map_or_else(
+                || "-".to_owned(),
+                |live_status| live_status.state.to_string(),
+            ),
         ]
     }
 
@@ -338,17 +339,19 @@ impl Pipeline {
                 "{id}: moved to Flink; the ledger does not follow its job"
             ));
         }
-        if let Some(told) = &self.told {
+        if let Some(live_status) = &self.live_status {
             remarks.extend(
-                told.lag
+                live_status
+                    .lag
                     .map(|lag| format!("{id}: lag: about {lag} records")),
             );
             remarks.extend(
-                told.blocked
+                live_status
+                    .blocked
                     .iter()
                     .map(|blocked| format!("{id}: {}", blocked.message)),
             );
-            let age = told
+            let age = live_status
                 .oldest_open_s
                 .filter(|age| *age > 0)
                 .map(|age| time(Duration::from_secs(age)));
@@ -398,8 +401,8 @@ impl Pipeline {
     fn json(&self) -> Value {
         let mut data = json!({
             "configured": self.configured,
-            "state": self.told.as_ref().map(|told| told.state),
-            "note": self.told.as_ref().map(|told| &told.note),
+            "state": self.live_status.as_ref().map(|live_status| live_status.state),
+            "note": self.live_status.as_ref().map(|live_status| &live_status.note),
             "sinks": self.sinks(),
             "generation": self.facts.generation,
             "head": self.facts.head,
@@ -409,14 +412,14 @@ impl Pipeline {
             "undecided_may_exist": self.facts.undecided_may_exist,
             "oldest_ms": self.owed.oldest_ms(),
             "left_ms": self.owed.left_ms(),
-            "lag": self.told.as_ref().map(|told| told.lag),
-            "oldest_open_s": self.told.as_ref().map(|told| told.oldest_open_s),
+            "lag": self.live_status.as_ref().map(|live_status| live_status.lag),
+            "oldest_open_s": self.live_status.as_ref().map(|live_status| live_status.oldest_open_s),
         });
         if let Some(fields) = data.as_object_mut() {
-            if let Some(told) = &self.told
-                && !told.blocked.is_empty()
+            if let Some(live_status) = &self.live_status
+                && !live_status.blocked.is_empty()
             {
-                fields.insert("blocked".to_owned(), json!(told.blocked));
+                fields.insert("blocked".to_owned(), json!(live_status.blocked));
             }
             if self.open_letters > 0 {
                 fields.insert("open_letters".to_owned(), self.open_letters.into());

@@ -25,7 +25,10 @@ pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure
     for (id, pipeline) in selected(&config, &args.pipeline)? {
         for (number, test) in (1..).zip(&pipeline.tests) {
             let differences = run(pipeline, test).await.unwrap_or_else(|error| {
-                vec![Difference::new("error", format!("{}: {error}", error.code))]
+                vec![TestDifference::new(
+                    "error",
+                    format!("{}: {error}", error.code),
+                )]
             });
             let passed = differences.is_empty();
             failed += usize::from(!passed);
@@ -76,13 +79,13 @@ pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure
 
 /// One way in which the output of the steps differs from what a test expects.
 #[derive(Serialize)]
-struct Difference {
+struct TestDifference {
     kind: &'static str,
     /// The record or the message to show. `None` stands for a null record.
     text: Option<String>,
 }
 
-impl Difference {
+impl TestDifference {
     fn new(kind: &'static str, text: impl Into<Option<String>>) -> Self {
         Self {
             kind,
@@ -93,7 +96,7 @@ impl Difference {
 
 /// Passes a test's input through the pipeline's steps, and returns the differences from the
 /// expected output. The order of the output counts, unless the pipeline has a window.
-async fn run(pipeline: &PipelineConfig, test: &Test) -> Result<Vec<Difference>, SourceError> {
+async fn run(pipeline: &PipelineConfig, test: &Test) -> Result<Vec<TestDifference>, SourceError> {
     let input = records::shape(&test.input, pipeline.source.kind().format())?;
     let key = records::encode(&test.key, &input).await?.pop().flatten();
     let values = records::encode(&test.input, &input).await?;
@@ -117,20 +120,20 @@ async fn run(pipeline: &PipelineConfig, test: &Test) -> Result<Vec<Difference>, 
             Some(index) => {
                 unexpected.remove(index);
             }
-            None => differences.push(Difference::new("missing", text(record))),
+            None => differences.push(TestDifference::new("missing", text(record))),
         }
     }
     differences.extend(
         unexpected
             .into_iter()
-            .map(|record| Difference::new("unexpected", text(record))),
+            .map(|record| TestDifference::new("unexpected", text(record))),
     );
     if differences.is_empty() && evaluation.rows.is_none() {
         let early = expected
             .iter()
             .zip(evaluation.output())
             .find(|(record, found)| !same(record, found));
-        differences.extend(early.map(|(_, found)| Difference::new("too early", text(found))));
+        differences.extend(early.map(|(_, found)| TestDifference::new("too early", text(found))));
     }
     let all_rejected = || {
         undecodable
@@ -141,13 +144,13 @@ async fn run(pipeline: &PipelineConfig, test: &Test) -> Result<Vec<Difference>, 
     let rejected = all_rejected().count();
     if rejected != test.rejected {
         for (record, reason) in all_rejected() {
-            differences.push(Difference::new(
+            differences.push(TestDifference::new(
                 "rejected",
                 format!("{}: {reason}", text(record).as_deref().unwrap_or("null")),
             ));
         }
         if test.rejected > 0 {
-            differences.push(Difference::new(
+            differences.push(TestDifference::new(
                 "expected",
                 format!(
                     "{}, but found {rejected}",

@@ -56,16 +56,16 @@ async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit
     .into_iter()
     .chain(suite.unchecked())
     .collect();
-    let reach = Reach {
+    let coverage = SuiteCoverage {
         counted: Some(suite.counts()),
         compared: Some(suite.compares()),
         unchecked,
     };
-    Ok(tell(
+    Ok(print_summary(
         &about.name,
         &about.version,
         plugin.digest(),
-        &reach,
+        &coverage,
         &reports,
         output,
     ))
@@ -82,28 +82,28 @@ async fn step(plugin: &StepPlugin, args: &VerifyArgs, output: Output) -> Result<
         reports.push(shown(suite.run(case).await, output)?);
     }
     let about = plugin.description();
-    let reach = Reach {
+    let coverage = SuiteCoverage {
         counted: None,
         compared: None,
         unchecked: left_out(steps::all().len(), cases.len())
             .into_iter()
             .collect(),
     };
-    Ok(tell(
+    Ok(print_summary(
         &about.name,
         &about.version,
         plugin.digest(),
-        &reach,
+        &coverage,
         &reports,
         output,
     ))
 }
 
 /// What a run of the suite has covered.
-struct Reach {
+struct SuiteCoverage {
     /// Whether the records in the target were counted. `None` for a step, which has no target.
     counted: Option<bool>,
-    /// Whether the records in the target were compared with those sent. `None` for a step.
+    /// Whether the contents of the target's records were compared, too. `None` for a step.
     compared: Option<bool>,
     unchecked: Vec<Unchecked>,
 }
@@ -272,11 +272,11 @@ fn last_lines(log: &[String]) -> Vec<String> {
 }
 
 /// Prints the summary and returns the exit code.
-fn tell(
+fn print_summary(
     name: &str,
     version: &str,
     digest: Hash,
-    reach: &Reach,
+    coverage: &SuiteCoverage,
     reports: &[CaseReport],
     output: Output,
 ) -> Exit {
@@ -290,20 +290,20 @@ fn tell(
             "plugin": name,
             "version": version,
             "sha256": digest,
-            "counted": reach.counted,
-            "compared": reach.compared,
+            "counted": coverage.counted,
+            "compared": coverage.compared,
             "passed": passed,
             "failed": failed,
             "not_applicable": skipped,
             "cases": reports,
-            "not_checked": reach.unchecked,
+            "not_checked": coverage.unchecked,
         });
         output.data(&all.to_string());
     } else {
         output.tell(&format!(
             "{name} {version}: {passed} passed, {failed} failed, {skipped} not applicable"
         ));
-        for Unchecked { what, why } in &reach.unchecked {
+        for Unchecked { what, why } in &coverage.unchecked {
             output.tell(&format!("not checked: {what}, because {why}"));
         }
     }

@@ -17,22 +17,22 @@ use weir_service::clock;
 const POLL: Duration = Duration::from_millis(500);
 
 /// For how many polls changed files must stay the same before the change is reported.
-const LOOKS_AT_REST: u32 = 2;
+const STABLE_POLLS: u32 = 2;
 
 /// Detects changes to a configuration and to the files that it names, since it was last read.
-pub(super) struct Watcher {
+pub(super) struct ConfigWatcher {
     config: PathBuf,
     /// The stamps of the watched files when the configuration was last read.
-    known: Stamps,
+    known: FileStamps,
 }
 
 /// The stamp of each path, or `None` if there is no regular file at that path.
-pub(super) type Stamps = BTreeMap<PathBuf, Option<Stamp>>;
+pub(super) type FileStamps = BTreeMap<PathBuf, Option<FileStamp>>;
 
 /// The metadata of a file that differs after any change to it. Times are only compared for
 /// equality, so a jump of the clock does no harm.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Stamp {
+pub(super) struct FileStamp {
     device: u64,
     inode: u64,
     bytes: u64,
@@ -42,11 +42,11 @@ pub(super) struct Stamp {
     changed: (i64, i64),
 }
 
-impl Watcher {
+impl ConfigWatcher {
     pub(super) fn new(config: &Path) -> Self {
         Self {
             config: config.to_owned(),
-            known: Stamps::new(),
+            known: FileStamps::new(),
         }
     }
 
@@ -67,13 +67,13 @@ impl Watcher {
     /// writing. Returns their paths.
     pub(super) async fn changes(&self) -> Vec<PathBuf> {
         let mut last = self.known.clone();
-        let mut at_rest = 0;
-        let mut told = BTreeSet::new();
+        let mut stable_polls = 0;
+        let mut logged = BTreeSet::new();
         loop {
             clock::sleep(POLL).await;
-            let now = self.look().await;
-            at_rest = if now == last {
-                LOOKS_AT_REST.min(at_rest + 1)
+            let now = self.current_stamps().await;
+            stable_polls = if now == last {
+                STABLE_POLLS.min(stable_polls + 1)
             } else {
                 0
             };
@@ -83,7 +83,7 @@ impl Watcher {
                 .filter(|(path, stamp)| self.known.get(*path) != Some(stamp))
                 .map(|(path, _)| path.clone())
                 .collect();
-            if changed.is_empty() || at_rest < LOOKS_AT_REST {
+            if changed.is_empty() || stable_polls < STABLE_POLLS {
                 continue;
             }
             // Also wait until no process writes to the files. A copy can pause for any time, and
@@ -95,7 +95,7 @@ impl Watcher {
                 .flatten()
             {
                 None => return changed,
-                Some((file, process)) if told.insert((file.clone(), process)) => {
+                Some((file, process)) if logged.insert((file.clone(), process)) => {
                     tracing::info!(
                         "{} has changed, but process {process} still writes to it",
                         file.display()
@@ -108,20 +108,20 @@ impl Watcher {
 
     /// Whether no file has changed since the last read.
     pub(super) async fn is_current(&self) -> bool {
-        self.look().await == self.known
+        self.current_stamps().await == self.known
     }
 
     /// Accepts the present state of `files` as unchanged. The other files keep their old stamps,
     /// because one of them may have changed a moment ago.
     pub(super) async fn ignore_changes(&mut self, files: &[PathBuf]) {
-        let now = self.look().await;
+        let now = self.current_stamps().await;
         self.known
             .extend(now.into_iter().filter(|(path, _)| files.contains(path)));
     }
 
     /// Reads the current stamps of the watched files. This runs on another thread, because a
     /// network mount may hang.
-    async fn look(&self) -> Stamps {
+    async fn current_stamps(&self) -> FileStamps {
         let paths: Vec<PathBuf> = self.known.keys().cloned().collect();
         tokio::task::spawn_blocking(move || stamps(paths))
             .await
@@ -130,14 +130,14 @@ impl Watcher {
 }
 
 /// Reads the current stamp of each path.
-pub(super) fn stamps(paths: impl IntoIterator<Item = PathBuf>) -> Stamps {
+pub(super) fn stamps(paths: impl IntoIterator<Item = PathBuf>) -> FileStamps {
     let stamp = |path: &Path| {
         // Only regular files are watched. A configuration that came through a pipe cannot be read
         // again.
         let file = path.metadata().ok().filter(|file| file.is_file())?;
         let modified = (file.mtime(), file.mtime_nsec());
         let changed = (file.ctime(), file.ctime_nsec());
-        Some(Stamp {
+        Some(FileStamp {
             device: file.dev(),
             inode: file.ino(),
             bytes: file.len(),

@@ -25,7 +25,7 @@ const READ_AHEAD: usize = 2;
 const BUSY_EVERY: Duration = Duration::from_secs(2);
 /// How long a worker waits for another worker to compile the plugins. The wait is limited, because
 /// the other worker may be frozen.
-const COMPILE_PATIENCE: Duration = Duration::from_secs(300);
+const COMPILE_WAIT_LIMIT: Duration = Duration::from_secs(300);
 /// The time between two attempts to lock the cache of compiled plugins.
 const LOCK_EVERY: Duration = Duration::from_millis(20);
 
@@ -129,14 +129,14 @@ async fn answer(
 /// sink.
 async fn open(request: &Open, engine: &EngineArgs) -> Result<(Worker, Answer), WorkerError> {
     let options = Options::new(&request.options).map_err(|report| WorkerError::from(&report))?;
-    let turn = take_turn(engine.cache.as_deref()).await;
+    let lock = lock_cache(engine.cache.as_deref()).await;
     let catalog = load::catalog(
         options.plugins_folder().as_deref(),
         options.plugins_used(),
         engine,
     )
     .await?;
-    drop(turn);
+    drop(lock);
     let config = worker::check(
         options,
         (&request.pipeline, request.has_ids),
@@ -155,7 +155,7 @@ async fn open(request: &Open, engine: &EngineArgs) -> Result<(Worker, Answer), W
 /// Locks the cache folder until the returned file is dropped, so that one worker compiles and the
 /// others reuse its result. The lock only saves work, so after any failure this returns `None`, and
 /// the worker continues without it.
-async fn take_turn(cache: Option<&Path>) -> Option<File> {
+async fn lock_cache(cache: Option<&Path>) -> Option<File> {
     use std::os::unix::fs::DirBuilderExt as _;
     let cache = cache?;
     std::fs::DirBuilder::new()
@@ -169,7 +169,7 @@ async fn take_turn(cache: Option<&Path>) -> Option<File> {
             tokio::time::sleep(LOCK_EVERY).await;
         }
     };
-    tokio::time::timeout(COMPILE_PATIENCE, locked)
+    tokio::time::timeout(COMPILE_WAIT_LIMIT, locked)
         .await
         .ok()
         .map(|()| folder)

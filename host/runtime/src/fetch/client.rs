@@ -9,7 +9,7 @@ use ureq::{Agent, Body, Proxy};
 use url::{Host, Url};
 use weir_records::text::clean_line;
 
-use super::{Access, check_size, read_limited};
+use super::{FetchOptions, check_size, read_limited};
 
 const MAX_REDIRECTS: usize = 10;
 /// How much of the body of an error response is read.
@@ -17,26 +17,26 @@ const MAX_ERROR_BYTES: u64 = 64 << 10;
 /// How much of a registry's error message is shown to the user.
 const MAX_REASON_BYTES: usize = 500;
 
-pub(super) struct Client {
+pub(super) struct DownloadClient {
     agent: Agent,
     plain_http: bool,
 }
 
 /// The response at the end of all redirects.
-pub(super) struct Answer {
+pub(super) struct DownloadResponse {
     response: Response<Body>,
     origin: String,
     /// Whether any redirect led to another origin. No credentials were sent from there on.
     has_left_origin: bool,
 }
 
-impl Client {
-    pub(super) fn new(access: &Access) -> Result<Self, String> {
-        let agent = weir_http::agent(access.ca_file.as_deref(), Proxy::try_from_env())
+impl DownloadClient {
+    pub(super) fn new(options: &FetchOptions) -> Result<Self, String> {
+        let agent = weir_http::agent(options.ca_file.as_deref(), Proxy::try_from_env())
             .map_err(|error| error.to_string())?;
         Ok(Self {
             agent,
-            plain_http: access.plain_http,
+            plain_http: options.plain_http,
         })
     }
 
@@ -47,7 +47,7 @@ impl Client {
         first: &Url,
         accept: &str,
         authorization: Option<&str>,
-    ) -> Result<Answer, String> {
+    ) -> Result<DownloadResponse, String> {
         let mut url = first.clone();
         let mut has_left_origin = false;
         for _ in 0..=MAX_REDIRECTS {
@@ -63,7 +63,7 @@ impl Client {
                 None
             };
             let Some(location) = location else {
-                return Ok(Answer {
+                return Ok(DownloadResponse {
                     response,
                     origin,
                     has_left_origin,
@@ -79,7 +79,11 @@ impl Client {
     }
 
     /// Posts a form. The form holds a secret, so redirects are not followed.
-    pub(super) fn post(&self, url: &Url, form: &[(&str, &str)]) -> Result<Answer, String> {
+    pub(super) fn post(
+        &self,
+        url: &Url,
+        form: &[(&str, &str)],
+    ) -> Result<DownloadResponse, String> {
         let origin = url.origin().ascii_serialization();
         let sent = self.check(url, true).and_then(|()| {
             self.agent
@@ -87,7 +91,7 @@ impl Client {
                 .send_form(form.iter().copied())
                 .map_err(explain)
         });
-        Ok(Answer {
+        Ok(DownloadResponse {
             response: sent.map_err(|why| format!("{origin} {why}"))?,
             origin,
             has_left_origin: false,
@@ -145,7 +149,7 @@ fn explain(error: ureq::Error) -> String {
     }
 }
 
-impl Answer {
+impl DownloadResponse {
     /// The header `WWW-Authenticate` of a 401 response, which says how to authenticate. It is
     /// ignored after a redirect to another origin, because that server must not choose where
     /// credentials go.
@@ -177,16 +181,16 @@ impl Answer {
         self,
         limit: u64,
         secrets: &[String],
-        login_advice: &str,
+        auth_advice: &str,
     ) -> Result<Vec<u8>, String> {
-        self.bytes_or(limit, |body| reason(body, secrets), login_advice)
+        self.bytes_or(limit, |body| reason(body, secrets), auth_advice)
     }
 
     fn bytes_or(
         self,
         limit: u64,
         reason: impl FnOnce(Body) -> Option<String>,
-        login_advice: &str,
+        auth_advice: &str,
     ) -> Result<Vec<u8>, String> {
         let status = self.response.status();
         let origin = self.origin;
@@ -204,7 +208,7 @@ impl Answer {
             401 | 403 if self.has_left_origin => {
                 "A token does not follow a redirect; to send it there, use that server's address"
             }
-            401 | 403 => login_advice,
+            401 | 403 => auth_advice,
             404 => "Check the name and the version. Some servers answer so if a token is missing",
             _ => "Try again later",
         };

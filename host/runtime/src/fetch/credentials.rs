@@ -28,7 +28,7 @@ const MAX_ANSWER_BYTES: u64 = 1 << 20;
 /// The credentials for a registry or a web server. The type has no `Debug`, because it holds a
 /// secret.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) enum Login {
+pub(super) enum Credentials {
     Password {
         user: String,
         password: String,
@@ -40,7 +40,7 @@ pub(super) enum Login {
     Refresh(String),
 }
 
-impl Login {
+impl Credentials {
     /// The value of the header `Authorization`, or `None` for a refresh token, which is sent in a
     /// form.
     pub(super) fn authorization(&self) -> Option<String> {
@@ -68,7 +68,7 @@ impl Login {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct DockerConfig {
-    auths: Option<BTreeMap<String, Entry>>,
+    auths: Option<BTreeMap<String, AuthEntry>>,
     cred_helpers: Option<BTreeMap<String, String>>,
     creds_store: Option<String>,
 }
@@ -76,7 +76,7 @@ struct DockerConfig {
 /// The stored credentials of one registry, below `auths` in Docker's `config.json`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Entry {
+struct AuthEntry {
     auth: String,
     username: String,
     password: String,
@@ -87,14 +87,14 @@ struct Entry {
 /// The JSON that a credential helper prints for the command `get`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct HelperAnswer {
+struct HelperResponse {
     username: String,
     secret: String,
 }
 
 /// Finds the stored credentials for exactly this host and port. An error means that credentials may
 /// exist but cannot be read, and says why.
-pub(super) fn stored(host: &str) -> Result<Option<Login>, String> {
+pub(super) fn stored(host: &str) -> Result<Option<Credentials>, String> {
     let variable = |name| {
         std::env::var_os(name)
             .filter(|value| !value.is_empty())
@@ -157,7 +157,7 @@ impl DockerConfig {
     }
 
     /// The credentials for `host` that are stored in `config.json` itself.
-    fn login(&self, host: &str) -> Option<Login> {
+    fn login(&self, host: &str) -> Option<Credentials> {
         let (_, entry) = find(self.auths.as_ref(), host)?;
         let filled = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let decoded = BASE64
@@ -169,9 +169,9 @@ impl DockerConfig {
             .split_once(':')
             .unwrap_or((&entry.username, &entry.password));
         let token = filled(&entry.registrytoken)
-            .map(Login::Bearer)
-            .or(filled(&entry.identitytoken).map(Login::Refresh));
-        token.or(filled(password).map(|password| Login::Password {
+            .map(Credentials::Bearer)
+            .or(filled(&entry.identitytoken).map(Credentials::Refresh));
+        token.or(filled(password).map(|password| Credentials::Password {
             user: user.to_owned(),
             password,
         }))
@@ -196,7 +196,7 @@ fn find<'a, T>(entries: Option<&'a BTreeMap<String, T>>, host: &str) -> Option<(
 
 /// Runs `docker-credential-NAME get` for the registry `key`. A helper that has no credentials fails
 /// like a broken one, so the caller continues anonymously after an error.
-fn ask_helper(name: &str, key: &str) -> Result<Login, String> {
+fn ask_helper(name: &str, key: &str) -> Result<Credentials, String> {
     let program = format!("docker-credential-{name}");
     let failed = |what: &str| {
         format!(
@@ -239,13 +239,15 @@ fn ask_helper(name: &str, key: &str) -> Result<Login, String> {
         _ => None,
     };
     match parsed {
-        Some(HelperAnswer { username, secret }) if username == TOKEN_USER => {
-            Ok(Login::Refresh(secret))
+        Some(HelperResponse { username, secret }) if username == TOKEN_USER => {
+            Ok(Credentials::Refresh(secret))
         }
-        Some(HelperAnswer { username, secret }) if !secret.is_empty() => Ok(Login::Password {
-            user: username,
-            password: secret,
-        }),
+        Some(HelperResponse { username, secret }) if !secret.is_empty() => {
+            Ok(Credentials::Password {
+                user: username,
+                password: secret,
+            })
+        }
         _ => Err(failed("gives no login for this registry")),
     }
 }
@@ -292,7 +294,7 @@ mod tests {
         ] {
             assert_eq!(secret(other), "", "{other}");
         }
-        assert!(config.login("c.example") == Some(Login::Refresh("four".to_owned())));
+        assert!(config.login("c.example") == Some(Credentials::Refresh("four".to_owned())));
     }
 
     #[test]

@@ -8,9 +8,9 @@ use weir_config::pin;
 use weir_engine::limits::MAX_COMPONENT_BYTES;
 use weir_protocol::Hash;
 
-use super::client::Client;
-use super::credentials::{self, HUB_HOSTS, Login};
-use super::{Access, check_size};
+use super::client::DownloadClient;
+use super::credentials::{self, Credentials, HUB_HOSTS};
+use super::{FetchOptions, check_size};
 
 /// The manifest size that the OCI distribution specification asks clients to accept.
 const MAX_MANIFEST_BYTES: u64 = 4 << 20;
@@ -23,50 +23,50 @@ const REFERENCE: &str =
 
 /// A manifest, or an index of manifests.
 #[derive(Deserialize)]
-struct Manifest {
+struct OciManifest {
     #[serde(default)]
-    layers: Vec<Descriptor>,
+    layers: Vec<OciDescriptor>,
     #[serde(default)]
-    manifests: Vec<Descriptor>,
+    manifests: Vec<OciDescriptor>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Descriptor {
+struct OciDescriptor {
     media_type: String,
     digest: String,
     size: u64,
-    platform: Option<Platform>,
+    platform: Option<OciPlatform>,
 }
 
 #[derive(Deserialize)]
-struct Platform {
+struct OciPlatform {
     architecture: String,
 }
 
 /// The response of a registry's token service, which may use either field for the token.
 #[derive(Deserialize)]
-struct Token {
+struct TokenResponse {
     token: Option<String>,
     access_token: Option<String>,
 }
 
 /// A client for one repository of a registry, which authenticates when the registry asks for it.
-struct Repository<'a> {
-    client: Client,
-    access: &'a Access,
+struct RepositoryClient<'a> {
+    client: DownloadClient,
+    options: &'a FetchOptions,
     host: &'a str,
     name: &'a str,
     authorization: Option<String>,
     /// The credentials in use. They are looked up only when the registry asks for authentication,
     /// because a credential helper may prompt for a passphrase.
-    identity: Option<Identity>,
+    identity: Option<RegistryIdentity>,
 }
 
 /// The credentials with which a plugin is pulled. Without credentials, the pull is anonymous.
 #[derive(Default)]
-struct Identity {
-    login: Option<Login>,
+struct RegistryIdentity {
+    login: Option<Credentials>,
     /// Whether the credentials were stored by Docker, rather than given to the command.
     is_stored: bool,
     /// The advice to show if the registry refuses these credentials.
@@ -75,20 +75,20 @@ struct Identity {
 
 /// Downloads the WebAssembly layer of an artifact. `reference` is `HOST/NAME`, optionally with
 /// `:TAG` and `@DIGEST`.
-pub(super) fn pull(reference: &str, access: &Access) -> Result<Vec<u8>, String> {
+pub(super) fn pull(reference: &str, options: &FetchOptions) -> Result<Vec<u8>, String> {
     let (host, name, version) = parse(reference)
         .ok_or("the reference is invalid. Write `oci://HOST/NAME:TAG`, with NAME in lower case")?;
     let (host, name) = locate(host, name);
-    let mut repository = Repository {
-        client: Client::new(access)?,
-        access,
+    let mut repository = RepositoryClient {
+        client: DownloadClient::new(options)?,
+        options,
         host,
         name: &name,
         authorization: None,
         identity: None,
     };
     let mut manifest = repository.first_manifest(version)?;
-    let is_for_wasm = |entry: &&Descriptor| {
+    let is_for_wasm = |entry: &&OciDescriptor| {
         entry
             .platform
             .as_ref()
@@ -129,10 +129,10 @@ fn locate<'a>(host: &'a str, name: &str) -> (&'a str, String) {
     }
 }
 
-impl Identity {
+impl RegistryIdentity {
     /// Chooses the credentials for `host`. `--user` and `WEIR_PLUGIN_TOKEN` take precedence over
     /// stored credentials.
-    fn at(host: &str, access: &Access) -> Self {
+    fn at(host: &str, options: &FetchOptions) -> Self {
         let log_in = format!(
             "`docker login{}`",
             if HUB_HOSTS.contains(&host) {
@@ -145,12 +145,12 @@ impl Identity {
             "Check the name. A private plugin needs {log_in}, or `--user` and a password in \
              WEIR_PLUGIN_TOKEN"
         );
-        if access.token.is_some() || access.user.is_some() {
+        if options.token.is_some() || options.user.is_some() {
             let advice = "Check the name, and WEIR_PLUGIN_TOKEN. A password or an access token \
                           also needs `--user`"
                 .to_owned();
             return Self {
-                login: access.login(),
+                login: options.login(),
                 is_stored: false,
                 advice,
             };
@@ -173,7 +173,7 @@ impl Identity {
     }
 }
 
-impl Descriptor {
+impl OciDescriptor {
     fn reference(&self) -> Result<String, String> {
         Ok(format!(
             "sha256:{}",
@@ -182,24 +182,24 @@ impl Descriptor {
     }
 }
 
-impl Repository<'_> {
+impl RepositoryClient<'_> {
     /// Fetches the first manifest of a pull. If that fails with stored credentials, it retries
     /// anonymously, so that expired credentials do not block a public plugin.
-    fn first_manifest(&mut self, version: &str) -> Result<Manifest, String> {
+    fn first_manifest(&mut self, version: &str) -> Result<OciManifest, String> {
         self.manifest(version).or_else(|error| {
             let Some(stored) = self.identity.take().filter(|identity| identity.is_stored) else {
                 return Err(error);
             };
-            self.identity = Some(Identity {
+            self.identity = Some(RegistryIdentity {
                 advice: stored.advice,
-                ..Identity::default()
+                ..RegistryIdentity::default()
             });
             self.authorization = None;
             self.manifest(version).map_err(|_| error)
         })
     }
 
-    fn manifest(&mut self, version: &str) -> Result<Manifest, String> {
+    fn manifest(&mut self, version: &str) -> Result<OciManifest, String> {
         let bytes = self.get("manifests", version, MAX_MANIFEST_BYTES)?;
         serde_json::from_slice(&bytes).map_err(|_| {
             format!(
@@ -213,7 +213,7 @@ impl Repository<'_> {
     /// If `version` is a digest, the bytes must match it.
     fn get(&mut self, kind: &str, version: &str, limit: u64) -> Result<Vec<u8>, String> {
         let Self { host, name, .. } = *self;
-        let scheme = if self.access.plain_http {
+        let scheme = if self.options.plain_http {
             "http"
         } else {
             "https"
@@ -225,7 +225,7 @@ impl Repository<'_> {
             .get(&url, ACCEPTED, self.authorization.as_deref())?;
         if let Some(challenge) = answer.challenge() {
             self.identity
-                .get_or_insert_with(|| Identity::at(host, self.access));
+                .get_or_insert_with(|| RegistryIdentity::at(host, self.options));
             self.authorization = self.log_in(challenge)?;
             answer = self
                 .client
@@ -250,9 +250,9 @@ impl Repository<'_> {
     /// token that was given without `--user` is taken to be such a token, and is sent as it is.
     fn log_in(&self, challenge: &str) -> Result<Option<String>, String> {
         let login = self.login();
-        let own = login.and_then(Login::authorization);
+        let own = login.and_then(Credentials::authorization);
         if !challenge.to_ascii_lowercase().starts_with("bearer ")
-            || matches!(login, Some(Login::Bearer(_)))
+            || matches!(login, Some(Credentials::Bearer(_)))
         {
             return Ok(own);
         }
@@ -270,7 +270,7 @@ impl Repository<'_> {
         let mut fields =
             Vec::from_iter(parameter(challenge, "service").map(|name| ("service", name)));
         fields.push(("scope", &scope));
-        let answer = if let Some(Login::Refresh(token)) = login {
+        let answer = if let Some(Credentials::Refresh(token)) = login {
             fields.extend([
                 ("grant_type", "refresh_token"),
                 ("client_id", "weir"),
@@ -285,7 +285,7 @@ impl Repository<'_> {
         let answer =
             answer.bytes_of_registry(MAX_MANIFEST_BYTES, &self.secrets(), self.advice())?;
         let token = serde_json::from_slice(&answer).ok().and_then(
-            |Token {
+            |TokenResponse {
                  token,
                  access_token,
              }| token.or(access_token),
@@ -300,7 +300,7 @@ impl Repository<'_> {
         )
     }
 
-    fn login(&self) -> Option<&Login> {
+    fn login(&self) -> Option<&Credentials> {
         self.identity.as_ref()?.login.as_ref()
     }
 
@@ -309,14 +309,14 @@ impl Repository<'_> {
     fn secrets(&self) -> Vec<String> {
         let headers = [
             self.authorization.clone(),
-            self.login().and_then(Login::authorization),
+            self.login().and_then(Credentials::authorization),
         ];
         let tokens = headers
             .iter()
             .flatten()
             .filter_map(|header| Some(header.split_once(' ')?.1));
         tokens
-            .chain(self.login().map(Login::secret))
+            .chain(self.login().map(Credentials::secret))
             .filter(|secret| !secret.is_empty())
             .map(str::to_owned)
             .collect()

@@ -14,14 +14,14 @@ use crate::cli::Failure;
 use crate::cli::ledger::refused;
 
 /// Why the state files were not copied. In either case, no partial copy remains.
-pub(super) enum NotCopied {
+pub(super) enum StateCopyError {
     /// The named state file is missing. A running host may have removed it after the ledger was
     /// copied, so a retry can help.
     Gone(String),
     Failed(Failure),
 }
 
-impl From<Failure> for NotCopied {
+impl From<Failure> for StateCopyError {
     fn from(failure: Failure) -> Self {
         Self::Failed(failure)
     }
@@ -34,7 +34,7 @@ pub(super) async fn copy(
     original: &LedgerConfig,
     copied: &[PipelineFacts],
     copy: &Path,
-) -> Result<u64, NotCopied> {
+) -> Result<u64, StateCopyError> {
     let shown = state_folder_beside(copy);
     let cannot_create = |error: io::Error| {
         not_made(format!(
@@ -63,7 +63,12 @@ pub(super) async fn copy(
                 // The file is stored in the ledger, so the copy of the ledger already contains it.
                 Ok(Some(_)) if matches!(place, StatePlace::Ledger(_)) => {}
                 Ok(Some(contents)) => files.push((to.clone(), name, contents)),
-                Ok(None) => return Err(NotCopied::Gone(format!("{name} in {}", from.describe()))),
+                Ok(None) => {
+                    return Err(StateCopyError::Gone(format!(
+                        "{name} in {}",
+                        from.describe()
+                    )));
+                }
                 Err(error) => {
                     return Err(not_made(format!(
                         "cannot read {name} in {}: {error}",

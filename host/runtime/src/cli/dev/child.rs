@@ -17,9 +17,9 @@ const STOP_LIMIT: Duration = Duration::from_secs(3);
 /// The most recently started child process. It is kept here so that `stop` can still end it after
 /// the future of `run` was dropped.
 #[derive(Default)]
-pub(super) struct Child(Option<tokio::process::Child>);
+pub(super) struct ChildGroup(Option<tokio::process::Child>);
 
-impl Child {
+impl ChildGroup {
     pub(super) async fn run(&mut self, mut command: Command) -> Result<ExitStatus, Failure> {
         let program = command.get_program().display().to_string();
         let failed = |error| not_possible(format!("cannot run {program}: {error}"));

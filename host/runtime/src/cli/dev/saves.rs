@@ -9,8 +9,8 @@ use std::time::Duration;
 use weir_protocol::Hash;
 use weir_service::clock;
 
-use crate::cli::new::artifacts::is_product;
-use crate::cli::watch::{Stamps, stamps, writers};
+use crate::cli::new::artifacts::is_artifact;
+use crate::cli::watch::{FileStamps, stamps, writers};
 
 /// The time between two scans of the project's folder. Changed files must also stay the same for
 /// this long.
@@ -19,7 +19,7 @@ const POLL: Duration = Duration::from_millis(50);
 const WRITER_PAUSE: Duration = Duration::from_millis(400);
 /// The pause after a scan is at least ten times as long as the scan took, which limits the CPU use
 /// in a large folder.
-const PAUSE_PER_LOOK: u32 = 10;
+const PAUSE_PER_SCAN: u32 = 10;
 /// The largest file whose content is compared.
 const MAX_COMPARED_BYTES: u64 = 16 << 20;
 /// The name endings of files whose changes are ignored: plugins, ledgers, logs, and the temporary
@@ -29,14 +29,14 @@ const IGNORED_ENDINGS: [&str; 9] = [
 ];
 
 /// Watches a project's source files for `weir dev`.
-pub(super) struct Saves {
+pub(super) struct SaveWatcher {
     folder: PathBuf,
-    known: Stamps,
+    known: FileStamps,
     /// The content hash of each file that has changed so far, for [`Self::ignore_rewrites`].
     contents: BTreeMap<PathBuf, Hash>,
 }
 
-impl Saves {
+impl SaveWatcher {
     pub(super) fn new(folder: &Path) -> Self {
         Self {
             folder: folder.to_owned(),
@@ -64,7 +64,7 @@ impl Saves {
         loop {
             let started = clock::now();
             let now = stamps(sources(&self.folder));
-            let mut pause = POLL.max(started.elapsed() * PAUSE_PER_LOOK);
+            let mut pause = POLL.max(started.elapsed() * PAUSE_PER_SCAN);
             if now == last && now != self.known {
                 let changed = BTreeSet::from_iter(
                     now.keys()
@@ -108,7 +108,7 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let name = entry.file_name().display().to_string();
         if name.starts_with('.')
-            || is_product(&name)
+            || is_artifact(&name)
             || IGNORED_ENDINGS.iter().any(|ending| name.ends_with(ending))
         {
             continue;
@@ -142,7 +142,7 @@ mod tests {
             fs::write(file, text).unwrap();
         };
         write("out/.gitignore", "*\n!.gitignore\n");
-        let mut saves = Saves::new(project.path());
+        let mut saves = SaveWatcher::new(project.path());
         let mut next = async || {
             tokio::time::timeout(Duration::from_secs(5), saves.next())
                 .await
@@ -174,7 +174,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_build_that_writes_the_same_source_again_is_no_save() {
         let project = tempfile::tempdir().unwrap();
-        let mut saves = Saves::new(project.path());
+        let mut saves = SaveWatcher::new(project.path());
         for (text, is_save) in [
             ("first", true),
             ("first", false),

@@ -14,11 +14,11 @@ use crate::cli::Failure;
 const NAME: &str = ".weir-dev";
 
 /// The folder `.weir-dev` of one project.
-pub(super) struct Scratch {
+pub(super) struct ScratchFolder {
     project: PathBuf,
 }
 
-impl Scratch {
+impl ScratchFolder {
     /// Locates the scratch folder beside the configuration file, which must exist. Creates nothing.
     pub(super) fn beside(config: &Path) -> Result<Self, Failure> {
         let project = std::path::absolute(config)

@@ -9,10 +9,10 @@ use weir_protocol::PipelineId;
 use weir_service::units::size;
 use weir_sources::SourceConfig;
 
-use super::scratch::Scratch;
+use super::scratch::ScratchFolder;
 use super::{DevArgs, not_possible};
 use crate::cli::args::EngineArgs;
-use crate::cli::load::{Loaded, load_draft_with, selected};
+use crate::cli::load::{LoadedConfig, load_draft_with, selected};
 use crate::cli::one_shot::run_together;
 use crate::cli::output::Output;
 use crate::cli::{Failure, run};
@@ -23,7 +23,7 @@ const SHOWN_FILES: usize = 10;
 
 pub(super) async fn run(
     args: &DevArgs,
-    scratch: &Scratch,
+    scratch: &ScratchFolder,
     output: Output,
 ) -> Result<Exit, Failure> {
     let draft = Draft::read(args.config.path(), &ProcessVariables)?;
@@ -35,7 +35,7 @@ pub(super) async fn run(
         natives: Default::default(),
         compiler: Compiler::Quick,
     };
-    let Loaded {
+    let LoadedConfig {
         mut config,
         plugins,
         ..
@@ -48,7 +48,7 @@ pub(super) async fn run(
     scratch.redirect(&mut config)?;
     let ran = run_together(&config, &plugins, ids).await?;
     let outcome = run::unless_all_refused(ran.outcome, &ran.progress);
-    run::tell(&outcome, &ran.progress, output);
+    run::print_summary(&outcome, &ran.progress, output);
     for (file, bytes) in visible_files(&scratch.output()).iter().take(SHOWN_FILES) {
         output.tell(&format!(
             "dev: wrote {} ({})",

@@ -125,7 +125,7 @@ impl FlinkArgs {
 
     /// Fills in the flags that are missing with those that the ledger stored when the pipeline
     /// moved.
-    pub(super) fn or_those_of(mut self, earlier: &Destination) -> Self {
+    pub(super) fn with_defaults_from(mut self, earlier: &Destination) -> Self {
         let path = |path: &Option<String>| {
             path.as_ref()
                 .map(PathBuf::from)

@@ -26,7 +26,7 @@ const SUBMITTED: &str = "Job has been submitted with JobID ";
 const LINES_SHOWN: usize = 12;
 
 /// Runs `bin/flink` with the connector's jar and the settings of one job.
-pub(super) struct Client {
+pub(super) struct FlinkClient {
     program: PathBuf,
     jar: PathBuf,
     jobmanager: Option<String>,
@@ -35,9 +35,9 @@ pub(super) struct Client {
 
 /// A temporary file with a job's description, which only its owner can read. Dropping this value
 /// removes the file.
-struct Description(PathBuf);
+struct DescriptionFile(PathBuf);
 
-impl Client {
+impl FlinkClient {
     /// Locates `bin/flink` and the connector's jar.
     pub(super) fn find(args: &FlinkArgs, settings: Properties) -> Result<Self, Failure> {
         let programs = match args.home() {
@@ -103,11 +103,14 @@ impl Client {
         description: &Properties,
         otherwise: &str,
     ) -> Result<Reached, Failure> {
-        let said = self
-            .flink("run", &self.job(action, &Description::write(description)?))
+        let printed = self
+            .flink(
+                "run",
+                &self.job(action, &DescriptionFile::write(description)?),
+            )
             .await;
-        let said = said.map_err(|said| refused(format!("{otherwise}:{said}")))?;
-        for warning in said
+        let printed = printed.map_err(|printed| refused(format!("{otherwise}:{printed}")))?;
+        for warning in printed
             .lines()
             .filter_map(|line| line.strip_prefix("weir warning "))
         {
@@ -121,12 +124,12 @@ impl Client {
             let version = Some(version.parse().ok()?).filter(|version| *version > 0);
             Some((partition, (offset, version)))
         };
-        let all: Option<_> = said
+        let all: Option<_> = printed
             .lines()
             .filter_map(|line| line.strip_prefix("weir reached "))
             .map(read)
             .collect();
-        all.ok_or_else(|| refused(format!("{otherwise}:{}", shown(&said))))
+        all.ok_or_else(|| refused(format!("{otherwise}:{}", error_excerpt(&printed))))
     }
 
     /// Submits the job, waits until its workers have opened, and returns its id.
@@ -136,7 +139,7 @@ impl Client {
         savepoint: Option<&str>,
         pipeline: &PipelineId,
     ) -> Result<String, Failure> {
-        let description = &Description::write(description)?;
+        let description = &DescriptionFile::write(description)?;
         let savepoint = savepoint.map(uri);
         let restore = savepoint
             .iter()
@@ -147,15 +150,16 @@ impl Client {
             .chain(restore)
             .chain(self.job("run", description))
             .collect();
-        let id = |said: String| {
-            said.lines()
+        let id = |printed: String| {
+            printed
+                .lines()
                 .find_map(|line| Some(line.strip_prefix(SUBMITTED)?.trim().to_owned()))
-                .ok_or_else(|| shown(&said))
+                .ok_or_else(|| error_excerpt(&printed))
         };
         self.flink("run", &arguments)
             .await
             .and_then(id)
-            .map_err(|said| {
+            .map_err(|printed| {
                 let retry = if savepoint.is_some() {
                     "submit again"
                 } else {
@@ -163,13 +167,13 @@ impl Client {
                 };
                 refused(format!(
                     "the job has not started, and the ledger says that pipeline {pipeline} has \
-                     moved. Correct the cause. If `flink list` shows no job, {retry}:{said}"
+                     moved. Correct the cause. If `flink list` shows no job, {retry}:{printed}"
                 ))
             })
     }
 
     /// The arguments of `flink run` that start the connector's main class with `action`.
-    fn job<'a>(&'a self, action: &'a str, description: &'a Description) -> [&'a OsStr; 5] {
+    fn job<'a>(&'a self, action: &'a str, description: &'a DescriptionFile) -> [&'a OsStr; 5] {
         [
             "-c".as_ref(),
             MAIN_CLASS.as_ref(),
@@ -198,20 +202,21 @@ impl Client {
             .kill_on_drop(true)
             .output()
             .await;
-        let output = output
-            .map_err(|error| shown(&format!("cannot start {}: {error}", self.program.display())))?;
+        let output = output.map_err(|error| {
+            error_excerpt(&format!("cannot start {}: {error}", self.program.display()))
+        })?;
         let [stdout, stderr] =
             [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         tracing::debug!("flink {action}: {stdout}{stderr}");
         if output.status.success() {
             Ok(stdout.into_owned())
         } else {
-            Err(shown(&format!("{stdout}{stderr}")))
+            Err(error_excerpt(&format!("{stdout}{stderr}")))
         }
     }
 }
 
-impl Description {
+impl DescriptionFile {
     fn write(properties: &Properties) -> Result<Self, Failure> {
         Self::create(properties).map_err(|error| {
             coded(
@@ -240,7 +245,7 @@ impl Description {
     }
 }
 
-impl Drop for Description {
+impl Drop for DescriptionFile {
     fn drop(&mut self) {
         let _ = std::fs::remove_file(&self.0);
     }
@@ -297,18 +302,18 @@ pub(super) fn uri(place: &str) -> String {
 }
 
 /// The end of Flink's output without its stack frames, indented. The root cause comes last.
-fn shown(said: &str) -> String {
+fn error_excerpt(printed: &str) -> String {
     // If the connector has reported a coded error, the output before it adds nothing.
-    let said = said
+    let printed = printed
         .rfind("error[")
-        .and_then(|at| said.get(at..))
-        .unwrap_or(said);
+        .and_then(|at| printed.get(at..))
+        .unwrap_or(printed);
     let is_noise = |line: &str| {
         ["at ", "... ", "---", "WARNING: "]
             .iter()
             .any(|start| line.trim_start().starts_with(start))
     };
-    let lines: Vec<_> = said
+    let lines: Vec<_> = printed
         .lines()
         .filter(|line| !line.trim().is_empty() && !is_noise(line))
         .collect();

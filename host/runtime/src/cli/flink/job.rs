@@ -24,14 +24,14 @@ use super::args::FlinkArgs;
 use super::not_possible;
 use crate::cli::Failure;
 use crate::cli::ledger::{refused, unknown_pipeline};
-use crate::cli::load::{Loaded, load_draft, plugin_file};
+use crate::cli::load::{LoadedConfig, load_draft, plugin_file};
 use crate::error::{Exit, code};
 
 /// Java properties, such as Flink's settings or a job's description.
 pub(super) type Properties = BTreeMap<String, String>;
 
 /// A pipeline whose configuration can run on Flink.
-pub(super) struct Job {
+pub(super) struct FlinkJob {
     pub(super) ledger: LedgerConfig,
     pipeline: Configured,
     source: Box<KafkaSourceConfig>,
@@ -42,7 +42,7 @@ pub(super) struct Job {
 
 /// What the ledger stores about a job's pipeline. It is empty if the pipeline has never run.
 #[derive(Default)]
-pub(super) struct Stored {
+pub(super) struct StoredPipeline {
     pub(super) facts: Option<PipelineFacts>,
     /// The position of each split, as of the newest decision.
     pub(super) decided: Positions,
@@ -50,7 +50,7 @@ pub(super) struct Stored {
     scan_state: Option<Vec<u8>>,
 }
 
-impl Job {
+impl FlinkJob {
     /// Reads and checks the configuration, and opens each sink once.
     pub(super) async fn load(
         file: &Path,
@@ -63,7 +63,7 @@ impl Job {
         draft.refuse_for_flink(&id);
         let options = draft.job_options(&id, keeps_variables);
         let step_plugins = draft.step_plugins_of(id.as_str());
-        let Loaded {
+        let LoadedConfig {
             config, plugins, ..
         } = load_draft(draft, &args.engine).await?;
         let unchecked = || {
@@ -108,12 +108,12 @@ impl Job {
     }
 
     /// Reads what the ledger stores about the pipeline, without taking the lease.
-    pub(super) async fn stored(&self) -> Result<Stored, Failure> {
+    pub(super) async fn stored(&self) -> Result<StoredPipeline, Failure> {
         let Some(ledger) = weir_service::ledger::open_existing(&self.ledger)
             .await
             .map_err(refused)?
         else {
-            return Ok(Stored::default());
+            return Ok(StoredPipeline::default());
         };
         let facts = ledger.peek(self.id()).await.map_err(refused)?;
         let sighting = ledger.sighting(self.id()).await.map_err(refused)?;
@@ -122,7 +122,7 @@ impl Job {
             .map(PipelineState::from_facts)
             .transpose()
             .map_err(refused)?;
-        Ok(Stored {
+        Ok(StoredPipeline {
             decided: state
                 .as_ref()
                 .map(PipelineState::positions)
@@ -147,7 +147,7 @@ impl Job {
     /// still have the records at those offsets; it is false if a savepoint has newer ones.
     pub(super) async fn handover(
         &self,
-        stored: &Stored,
+        stored: &StoredPipeline,
         needs_records: bool,
     ) -> Result<Handover, Failure> {
         let handover = self
@@ -165,7 +165,7 @@ impl Job {
     /// Kafka has lost since. Fails unless the configuration's `abandon` accepts each loss.
     pub(super) async fn jumps(
         &self,
-        stored: &Stored,
+        stored: &StoredPipeline,
         handover: &Handover,
         reached: &Reached,
     ) -> Result<Properties, Failure> {
@@ -191,7 +191,7 @@ impl Job {
     /// `needs_all` is set.
     async fn discover(
         &self,
-        stored: &Stored,
+        stored: &StoredPipeline,
         newer: Positions,
         needs_all: bool,
     ) -> Result<Handover, Failure> {

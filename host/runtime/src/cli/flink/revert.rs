@@ -12,8 +12,8 @@ use weir_protocol::{Epoch, PipelineFacts, PipelineId, Positions};
 use weir_steps::position::after_skip;
 
 use super::args::RevertArgs;
-use super::client::{self, Client};
-use super::job::Job;
+use super::client::{self, FlinkClient};
+use super::job::FlinkJob;
 use super::{cannot_move, not_possible};
 use crate::cli::Failure;
 use crate::cli::confirm::confirm;
@@ -33,13 +33,13 @@ pub(super) async fn revert(args: &RevertArgs, output: Output) -> Result<Exit, Fa
     let is_known = facts.manifest.past.destination.is_some()
         || args.flink.checkpoints.is_some()
         || !args.flink.option.is_empty();
-    let looks = args.savepoint.is_some() || (is_known && !args.force);
+    let inspects_job = args.savepoint.is_some() || (is_known && !args.force);
     let place = if args.savepoint.is_some() {
         "at the savepoint".to_owned()
     } else {
         format!("where they stopped, after epoch {}", facts.head.epoch)
     };
-    if !looks {
+    if !inspects_job {
         tracing::warn!(
             "Weir does not look at the job. Cancel it first; hosts will write every record again \
              that it has committed"
@@ -54,7 +54,7 @@ pub(super) async fn revert(args: &RevertArgs, output: Output) -> Result<Exit, Fa
     )?;
     let ledger = ledger::open(&config).await?;
     let epoch = alone(ledger, &config, async |ledger, lease| {
-        let positions = if looks {
+        let positions = if inspects_job {
             settle(args, &facts).await?
         } else {
             Positions::new()
@@ -117,10 +117,10 @@ async fn read_facts(config: &LedgerConfig, id: &PipelineId) -> Result<PipelineFa
 /// Without a savepoint, it returns no positions.
 async fn settle(args: &RevertArgs, facts: &PipelineFacts) -> Result<Positions, Failure> {
     let earlier = facts.manifest.past.destination.clone().unwrap_or_default();
-    let flink = args.flink.clone().or_those_of(&earlier);
+    let flink = args.flink.clone().with_defaults_from(&earlier);
     let savepoint = args.savepoint.as_deref();
-    let job = Job::load(&args.config.config, Some(&args.pipeline), &flink, false).await?;
-    let client = Client::find(&flink, job.flink_settings(&flink, None))?;
+    let job = FlinkJob::load(&args.config.config, Some(&args.pipeline), &flink, false).await?;
+    let client = FlinkClient::find(&flink, job.flink_settings(&flink, None))?;
     let stored = job.stored().await?;
     let has_ended = if args.ended {
         Ok(())
@@ -134,10 +134,10 @@ async fn settle(args: &RevertArgs, facts: &PipelineFacts) -> Result<Positions, F
             "Flink cannot list the cluster's jobs. Cancel this pipeline's job when the cluster is \
              back"
         ),
-        (Err(said), _) => {
+        (Err(printed), _) => {
             return Err(client::refused(format!(
                 "Flink cannot say whether the job has ended. If its cluster is gone, add \
-                 `--ended`:{said}"
+                 `--ended`:{printed}"
             )));
         }
     }

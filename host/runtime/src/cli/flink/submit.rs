@@ -14,8 +14,8 @@ use weir_protocol::past::Destination;
 use weir_protocol::{Manifest, PipelineFacts, PipelineId, Positions};
 
 use super::args::SubmitArgs;
-use super::client::{self, Client};
-use super::job::{Job, Properties, Stored};
+use super::client::{self, FlinkClient};
+use super::job::{FlinkJob, Properties, StoredPipeline};
 use super::{cannot_move, not_possible};
 use crate::cli::Failure;
 use crate::cli::ledger::{self, alone, refused};
@@ -23,7 +23,7 @@ use crate::cli::output::Output;
 use crate::error::{Exit, code};
 
 pub(super) async fn submit(args: &SubmitArgs, output: Output) -> Result<Exit, Failure> {
-    let job = Job::load(
+    let job = FlinkJob::load(
         args.config.path(),
         args.pipeline.as_ref(),
         &args.flink,
@@ -34,7 +34,7 @@ pub(super) async fn submit(args: &SubmitArgs, output: Output) -> Result<Exit, Fa
     let settings = job.flink_settings(&args.flink, args.parallelism);
     check_secrets(&job, args)?;
     if let Some(file) = &args.describe {
-        write(file, depart(&job, args, None).await?, settings)?;
+        write(file, record_move(&job, args, None).await?, settings)?;
         match output.json {
             true => output
                 .data(&json!({ "pipeline": id, "file": file.display().to_string() }).to_string()),
@@ -45,10 +45,10 @@ pub(super) async fn submit(args: &SubmitArgs, output: Output) -> Result<Exit, Fa
         }
         return Ok(Exit::Done);
     }
-    let client = Client::find(&args.flink, settings)?;
+    let client = FlinkClient::find(&args.flink, settings)?;
     let job_id = client
         .run(
-            &depart(&job, args, Some(&client)).await?,
+            &record_move(&job, args, Some(&client)).await?,
             args.savepoint.as_deref(),
             id,
         )
@@ -66,10 +66,10 @@ pub(super) async fn submit(args: &SubmitArgs, output: Output) -> Result<Exit, Fa
 
 /// Records the move in the ledger, and returns the job's description. `client` is `None` for
 /// `--describe`, which contacts no cluster.
-async fn depart(
-    job: &Job,
+async fn record_move(
+    job: &FlinkJob,
     args: &SubmitArgs,
-    client: Option<&Client>,
+    client: Option<&FlinkClient>,
 ) -> Result<Properties, Failure> {
     let stored = job.stored().await?;
     let config = &job.ledger;
@@ -130,7 +130,7 @@ async fn depart(
 /// Returns the manifest that marks the pipeline as moved, and the destination that the ledger had
 /// before. If the pipeline has not moved yet, that destination is new, with a random id.
 fn moved_manifest(
-    job: &Job,
+    job: &FlinkJob,
     args: &SubmitArgs,
     known: Option<&PipelineFacts>,
 ) -> Result<(Manifest, Destination), Failure> {
@@ -152,16 +152,16 @@ fn moved_manifest(
     if args.again || args.describe.is_some() {
         manifest.past.destination = Some(args.flink.destination(earlier.id.clone()).into());
     }
-    Ok((manifest, earlier))
+    Ok((manifest, *earlier))
 }
 
 /// Checks that the ledger, Kafka and the cluster allow the move. Returns the start positions that
 /// the ledger lacks, and the job's description.
 async fn prepare(
-    job: &Job,
+    job: &FlinkJob,
     args: &SubmitArgs,
-    client: Option<&Client>,
-    stored: &Stored,
+    client: Option<&FlinkClient>,
+    stored: &StoredPipeline,
     to: &Destination,
 ) -> Result<(Positions, Properties), Failure> {
     if let Some(facts) = &stored.facts {
@@ -189,9 +189,9 @@ async fn prepare(
         );
     }
     if let Some(client) = client {
-        let unanswered = |said| {
+        let unanswered = |printed| {
             client::refused(format!(
-                "Flink cannot list the cluster's jobs, so nothing was changed:{said}"
+                "Flink cannot list the cluster's jobs, so nothing was changed:{printed}"
             ))
         };
         client.refuse_running().await?.map_err(unanswered)?;
@@ -229,7 +229,7 @@ fn write(file: &Path, mut description: Properties, settings: Properties) -> Resu
 
 /// Warns about secrets that are written literally, because they become a part of the job. With
 /// `--describe` they would end up in a file, so they are an error.
-fn check_secrets(job: &Job, args: &SubmitArgs) -> Result<(), Failure> {
+fn check_secrets(job: &FlinkJob, args: &SubmitArgs) -> Result<(), Failure> {
     let flags = args
         .flink
         .option
@@ -261,8 +261,9 @@ fn check_secrets(job: &Job, args: &SubmitArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Checks that the flags fit whether the pipeline has already moved. Above all, a second job from
-/// the ledger's offsets would duplicate the records that the first has committed.
+/// Requires `--savepoint`, `--again` or `--describe` for a pipeline that has already moved, because
+/// a second job from the ledger's offsets would duplicate what the first has committed. Refuses
+/// `--savepoint` for a pipeline that has not moved.
 fn check_repeat(id: &PipelineId, args: &SubmitArgs, has_moved: bool) -> Result<(), Failure> {
     let message = match (has_moved, args.savepoint.is_some()) {
         (true, false) if !args.again && args.describe.is_none() => format!(

@@ -13,12 +13,12 @@ use weir_steps::guess::{Column, Reading};
 use weir_steps::names::plain;
 use weir_steps::{Mark, Order};
 
-use super::inference::Survey;
-use super::password::Password;
-use super::source::{Source, seen_from, topic_url};
-use super::target::{PASSWORD, Target, UrlHint, unknown_scheme};
-use super::yaml::{Line, Written};
-use super::{argument, installed, not_written};
+use super::inference::Inference;
+use super::password::PasswordSource;
+use super::source::{SourceArg, path_for_config, topic_url};
+use super::target::{PASSWORD, TargetUrl, UrlHint, unknown_scheme};
+use super::yaml::{YamlEntry, YamlValue};
+use super::{argument, load_sink, not_written};
 use crate::cli::Failure;
 use crate::cli::args::InitArgs;
 use crate::cli::output::Output;
@@ -26,7 +26,7 @@ use crate::error::{Exit, code};
 
 pub(super) async fn init(
     args: &InitArgs,
-    source: &Source,
+    source: &SourceArg,
     url: &str,
     output: Output,
 ) -> Result<Exit, Failure> {
@@ -37,10 +37,10 @@ pub(super) async fn init(
         .map_or_else(|| source.name(), ToString::to_string);
     let old = read_if_there(file)?;
     // Refuse a name that is already taken now, before the slow read of the source.
-    with_pipeline(file, old.as_deref(), &Line::new(&name, 0))?;
+    with_pipeline(file, old.as_deref(), &YamlEntry::new(&name, 0))?;
 
-    let target = Target::parse(url);
-    let plugin = match installed(file, target.sink(), &args.engine).await {
+    let target = TargetUrl::parse(url);
+    let plugin = match load_sink(file, target.sink(), &args.engine).await {
         Err(Failure::Coded {
             code: code::CONFIG_PLUGIN_MISSING,
             ..
@@ -53,7 +53,7 @@ pub(super) async fn init(
         _ => return Err(unknown_scheme()),
     };
     let schema = &plugin.description().config_schema;
-    let mut config = target.config(&hint, schema, &name, |path| seen_from(file, path))?;
+    let mut config = target.config(&hint, schema, &name, |path| path_for_config(file, path))?;
     let grant = grant(&target, &hint, &mut config)?;
     let named = Reach::of(&plugin)
         .unwrap_or_default()
@@ -70,20 +70,20 @@ pub(super) async fn init(
         keeps_local_times: true,
         ..Reading::default()
     };
-    let survey = survey(source, file, reading).await?;
+    let inference = infer(source, file, reading).await?;
     let password = target
         .password
         .as_deref()
-        .map(|password| Password::of(password, &name));
+        .map(|password| PasswordSource::of(password, &name));
     let mut sink = vec![
-        Line::new("plugin", target.sink()),
-        Line::block(
+        YamlEntry::new("plugin", target.sink()),
+        YamlEntry::block(
             "config",
-            sink_keys(config, password.as_ref(), &hint, &survey),
+            sink_keys(config, password.as_ref(), &hint, &inference),
         ),
     ];
     sink.extend(grant);
-    let pipeline = pipeline_entry(&name, survey, sink, &mut folders);
+    let pipeline = pipeline_entry(&name, inference, sink, &mut folders);
     let text = with_pipeline(file, old.as_deref(), &pipeline)?;
 
     for folder in folders.iter().map(|folder| file.with_file_name(folder)) {
@@ -100,62 +100,74 @@ pub(super) async fn init(
 
 /// Assembles the pipeline from the source, its types and the keys of the sink. If some records
 /// cannot be decoded, it adds a sink for dead letters, and adds that sink's folder to `folders`.
-fn pipeline_entry(name: &str, survey: Survey, sink: Vec<Line>, folders: &mut Vec<String>) -> Line {
-    let Survey {
+fn pipeline_entry(
+    name: &str,
+    inference: Inference,
+    sink: Vec<YamlEntry>,
+    folders: &mut Vec<String>,
+) -> YamlEntry {
+    let Inference {
         source,
         columns,
         basis,
         bad_records,
         ..
-    } = survey;
+    } = inference;
     let mut lines = vec![source];
     if !columns.is_empty() {
-        let types = columns.iter().map(|Column { name, kind, note }| Line {
+        let types = columns.iter().map(|Column { name, kind, note }| YamlEntry {
             note: note.clone(),
-            ..Line::new(name, kind.as_str())
+            ..YamlEntry::new(name, kind.as_str())
         });
-        lines.push(Line::block("types", types.collect()).noting(format!(
-            "{}, {basis}",
-            counted(columns.len() as u64, "column")
-        )));
+        lines.push(
+            YamlEntry::block("types", types.collect()).with_note(format!(
+                "{}, {basis}",
+                counted(columns.len() as u64, "column")
+            )),
+        );
     }
-    lines.push(Line::block("sinks", vec![Line::block("out", sink)]));
+    lines.push(YamlEntry::block(
+        "sinks",
+        vec![YamlEntry::block("out", sink)],
+    ));
     if let Some(bad) = bad_records {
         let folder = format!("./rejected/{name}");
         let keys = vec![
-            Line::new("plugin", "file"),
-            Line::new("config", json!({ "directory": folder, "prefix": name })),
+            YamlEntry::new("plugin", "file"),
+            YamlEntry::new("config", json!({ "directory": folder, "prefix": name })),
         ];
-        lines.push(Line::block("dead_letter", keys).noting(format!("{bad}. They go to {folder}")));
+        lines.push(
+            YamlEntry::block("dead_letter", keys).with_note(format!("{bad}. They go to {folder}")),
+        );
         folders.push(folder);
     }
-    Line::block(name, lines)
+    YamlEntry::block(name, lines)
 }
 
 /// Reads the source, and infers its settings and types. `file` is the configuration.
-async fn survey(source: &Source, file: &Path, reading: Reading) -> Result<Survey, Failure> {
+async fn infer(source: &SourceArg, file: &Path, reading: Reading) -> Result<Inference, Failure> {
     let folder = file
         .parent()
         .filter(|folder| *folder != "")
         .unwrap_or(Path::new("."));
-    let survey = match source {
-        Source::Files(pattern) => {
-            Survey::of_files(
+    let inference = match source {
+        SourceArg::Files(pattern) => {
+            Inference::of_files(
                 "file",
-                vec![Line::new("path", seen_from(file, pattern))],
+                vec![YamlEntry::new("path", path_for_config(file, pattern))],
                 folder,
                 reading,
             )
             .await
         }
-        Source::Objects(url) => {
-            Survey::of_files("s3", super::bucket::keys(url), folder, reading).await
+        SourceArg::Objects(url) => {
+            Inference::of_files("s3", super::bucket::keys(url), folder, reading).await
         }
-        Source::Topic { brokers, topic } => {
-            Survey::of_topic(&topic_url(brokers, topic), folder, reading).await
+        SourceArg::Topic { brokers, topic } => {
+            Inference::of_topic(&topic_url(brokers, topic), folder, reading).await
         }
     };
-    survey.map_err(|error| Failure::Coded {
+    inference.map_err(|error| Failure::Coded {
         code: error.code,
         message: error.message,
         exit: Exit::NotPossible,
@@ -166,10 +178,10 @@ async fn survey(source: &Source, file: &Path, reading: Reading) -> Result<Survey
 /// Returns `None` if the sink's schema describes no such list. For a small cluster, it also adds
 /// keys to `config`, as the schema says.
 fn grant(
-    target: &Target,
+    target: &TargetUrl,
     hint: &UrlHint,
     config: &mut Map<String, Value>,
-) -> Result<Option<Line>, Failure> {
+) -> Result<Option<YamlEntry>, Failure> {
     let Some((listing, server)) = hint.servers.as_ref().zip(target.server(hint)) else {
         return Ok(None);
     };
@@ -182,38 +194,38 @@ fn grant(
     let all: Vec<&str> = host_and_port
         .chain(others.iter().map(String::as_str))
         .collect();
-    Ok(Some(Line::new("grant", json!({ "http": all })).noting(
-        format!(
+    Ok(Some(
+        YamlEntry::new("grant", json!({ "http": all })).with_note(format!(
             "{server} has named {}, so the sink may reach them",
             others.join(", ")
-        ),
-    )))
+        )),
+    ))
 }
 
 /// The keys of the sink's `config`: those from the URL, the inferred conventions for dates and
 /// decimals, and the columns whose names differ from their fields.
 fn sink_keys(
     config: Map<String, Value>,
-    password: Option<&Password<'_>>,
+    password: Option<&PasswordSource<'_>>,
     hint: &UrlHint,
-    survey: &Survey,
-) -> Vec<Line> {
+    inference: &Inference,
+) -> Vec<YamlEntry> {
     let line = |(key, value): (String, Value)| match password {
-        Some(password) if value == PASSWORD => Line {
+        Some(password) if value == PASSWORD => YamlEntry {
             key,
-            value: Written::Variable(password.variable()),
+            value: YamlValue::Variable(password.variable()),
             note: None,
         },
-        _ => Line::new(&key, value),
+        _ => YamlEntry::new(&key, value),
     };
-    let mut keys: Vec<Line> = config.into_iter().map(line).collect();
+    let mut keys: Vec<YamlEntry> = config.into_iter().map(line).collect();
     let Reading {
         date_order,
         decimal_mark,
         ..
-    } = survey.reading;
+    } = inference.reading;
     let order = date_order.map(|order| {
-        Line::new(
+        YamlEntry::new(
             "date_order",
             if order == Order::DayFirst {
                 "dmy"
@@ -223,7 +235,7 @@ fn sink_keys(
         )
     });
     let mark = decimal_mark.map(|mark| {
-        Line::new(
+        YamlEntry::new(
             "decimal_mark",
             if mark == Mark::Comma {
                 "comma"
@@ -233,29 +245,29 @@ fn sink_keys(
         )
     });
     keys.extend(order.into_iter().chain(mark).map(|line| {
-        line.noting("some values allow only this reading; it applies to every column")
+        line.with_note("some values allow only this reading; it applies to every column")
     }));
 
     // A CSV source renames its fields itself, so only JSON needs a mapping in the sink.
-    if survey.is_json
+    if inference.is_json
         && let Some(key) = &hint.renames
     {
-        let renamed = renamed_columns(&survey.columns);
+        let renamed = renamed_columns(&inference.columns);
         if !renamed.is_empty() {
-            keys.push(Line::block(key, renamed));
+            keys.push(YamlEntry::block(key, renamed));
         }
     }
     keys
 }
 
 /// An entry `COLUMN: FIELD` for each field whose name is not a plain column name.
-fn renamed_columns(columns: &[Column]) -> Vec<Line> {
+fn renamed_columns(columns: &[Column]) -> Vec<YamlEntry> {
     let fields: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
     plain(&fields)
         .into_iter()
         .zip(&fields)
         .filter(|(column, field)| column != *field)
-        .map(|(column, field)| Line::new(&column, field.as_str()))
+        .map(|(column, field)| YamlEntry::new(&column, field.as_str()))
         .collect()
 }
 
@@ -268,7 +280,7 @@ fn read_if_there(file: &Path) -> Result<Option<String>, Failure> {
 
 /// Returns the configuration's text with `pipeline` added. `old` is the present text, if the file
 /// exists.
-fn with_pipeline(file: &Path, old: Option<&str>, pipeline: &Line) -> Result<String, Failure> {
+fn with_pipeline(file: &Path, old: Option<&str>, pipeline: &YamlEntry) -> Result<String, Failure> {
     let Some(old) = old else {
         return Ok(format!("pipelines:\n{}", pipeline.yaml(2)));
     };
@@ -320,7 +332,7 @@ fn write(file: &Path, text: &str, exists: bool) -> io::Result<()> {
     fill().inspect_err(|_| drop(fs::remove_file(&new)))
 }
 
-fn report(file: &Path, pipeline: &Line, password_file: Option<PathBuf>, output: Output) {
+fn report(file: &Path, pipeline: &YamlEntry, password_file: Option<PathBuf>, output: Output) {
     let notes = pipeline.notes();
     if output.json {
         return output.data(

@@ -13,7 +13,7 @@ use weir_sources::{SourceConfig, codes};
 use weir_steps::guess::{Column, Guess, Habits, Reading};
 use weir_steps::names::plain;
 
-use super::yaml::{Line, values};
+use super::yaml::{YamlEntry, values};
 use crate::error::code;
 
 /// The inference reads at most 1 GiB of records from files.
@@ -24,9 +24,9 @@ const TOPIC_RECORDS: usize = 10_000;
 const MAX_FIELDS: usize = 1000;
 
 /// What `weir init` has inferred about a source.
-pub(super) struct Survey {
+pub(super) struct Inference {
     /// The pipeline's key `source`, with the inferred settings.
-    pub(super) source: Line,
+    pub(super) source: YamlEntry,
     /// The inferred columns. There are none if the records carry their own schemas, as in Parquet.
     pub(super) columns: Vec<Column>,
     pub(super) is_json: bool,
@@ -42,7 +42,7 @@ pub(super) struct Survey {
 
 /// The statistics of one pass over a source's records.
 #[derive(Default)]
-struct Pass {
+struct InferencePass {
     guess: Guess,
     records: u64,
     bytes: u64,
@@ -52,14 +52,14 @@ struct Pass {
     is_whole: bool,
 }
 
-impl Survey {
+impl Inference {
     /// Infers the settings and types of a `file` or `s3` source, as `kind` says. `keys` locate its
     /// files, relative to the configuration's `folder`.
     ///
     /// The files are read again each time a pass shows that the source needs another setting.
     pub(super) async fn of_files(
         kind: &str,
-        mut keys: Vec<Line>,
+        mut keys: Vec<YamlEntry>,
         folder: &Path,
         mut reading: Reading,
     ) -> Result<Self, SourceError> {
@@ -69,18 +69,18 @@ impl Survey {
         keys.extend(keys_of(&layout));
         if !folders.is_empty() {
             keys.push(
-                Line::new("metadata", json!({ "folders": folders }))
-                    .noting("the values of these folders become fields"),
+                YamlEntry::new("metadata", json!({ "folders": folders }))
+                    .with_note("the values of these folders become fields"),
             );
         }
         if layout == Layout::Parquet {
             return Ok(Self::with_schemas(
-                Line::block("source", vec![Line::block(kind, keys)]),
+                YamlEntry::block("source", vec![YamlEntry::block(kind, keys)]),
                 reading,
             ));
         }
-        let read = async |keys: &[Line], reading| {
-            Pass::of_files(json!({ kind: values(keys) }), folder, reading).await
+        let read = async |keys: &[YamlEntry], reading| {
+            InferencePass::of_files(json!({ kind: values(keys) }), folder, reading).await
         };
         let mut pass = read(&keys, reading).await;
         let is_tsv = matches!(
@@ -90,34 +90,34 @@ impl Survey {
                 ..
             })
         );
-        if is_tsv && trouble(&pass) == Some(codes::CSV_QUOTE) {
+        if is_tsv && first_error_code(&pass) == Some(codes::CSV_QUOTE) {
             keys.extend([
-                Line::new("quote", "none")
-                    .noting("some quotes enclose no value, so all count as text"),
-                Line::new("escape", "none"),
+                YamlEntry::new("quote", "none")
+                    .with_note("some quotes enclose no value, so all count as text"),
+                YamlEntry::new("escape", "none"),
             ]);
             pass = read(&keys, reading).await;
         }
-        if trouble(&pass) == Some(codes::RECORD_TOO_LONG) {
-            keys.push(Line::new(
+        if first_error_code(&pass) == Some(codes::RECORD_TOO_LONG) {
+            keys.push(YamlEntry::new(
                 "max_record_bytes",
                 format!("{}MiB", MAX_RECORD_BYTES >> 20),
             ));
             pass = read(&keys, reading).await;
         }
         let mut pass = pass?;
-        let habits = pass.habits(&mut reading);
+        let habits = pass.apply_conventions(&mut reading);
         keys.extend(habits.null.map(|word| match word {
-            "" => Line::new("null", word),
-            _ => Line::new("null", word).noting(
+            "" => YamlEntry::new("null", word),
+            _ => YamlEntry::new("null", word).with_note(
                 "it stands among numbers or times; without quotes, it is now null in every column",
             ),
         }));
         if habits != Habits::default() {
             pass = read(&keys, reading).await?;
         }
-        pass.into_survey(
-            Line::block("source", vec![Line::block(kind, keys)]),
+        pass.into_inference(
+            YamlEntry::block("source", vec![YamlEntry::block(kind, keys)]),
             !matches!(layout, Layout::Csv(_)),
             reading,
         )
@@ -125,7 +125,7 @@ impl Survey {
 
     /// The result for a source whose records carry their own schemas, so that no types are
     /// inferred.
-    fn with_schemas(source: Line, reading: Reading) -> Self {
+    fn with_schemas(source: YamlEntry, reading: Reading) -> Self {
         Self {
             source,
             columns: Vec::new(),
@@ -146,7 +146,7 @@ impl Survey {
         let config = weir_config::short_source::parse(url)
             .ok_or_else(|| no_table("write the topic as kafka://HOST:PORT/TOPIC?KEY=VALUE"))?;
         let config = parse(config)?;
-        let line = Line::new("source", url);
+        let line = YamlEntry::new("source", url);
         if config.kind().has_schemas() {
             return Ok(Self::with_schemas(line, reading));
         }
@@ -168,69 +168,70 @@ impl Survey {
         )
         .await?;
         let read = |reading| {
-            let mut pass = Pass {
+            let mut pass = InferencePass {
                 guess: Guess::json().with(reading),
-                ..Pass::default()
+                ..InferencePass::default()
             };
             pass.add(&sample).map(|()| pass)
         };
-        read(reading)?.habits(&mut reading);
-        read(reading)?.into_survey(line, true, reading)
+        read(reading)?.apply_conventions(&mut reading);
+        read(reading)?.into_inference(line, true, reading)
     }
 }
 
 /// The source's keys that describe the layout of its first file.
-fn keys_of(layout: &Layout) -> Vec<Line> {
-    let json = Line::new("format", "json");
+fn keys_of(layout: &Layout) -> Vec<YamlEntry> {
+    let json = YamlEntry::new("format", "json");
     let Table {
         separator,
         skip_lines,
         first_row,
         header,
     } = match layout {
-        Layout::JsonLines => return vec![json, Line::new("validate", true)],
-        Layout::JsonList => return vec![json, Line::new("detect", true)],
+        Layout::JsonLines => return vec![json, YamlEntry::new("validate", true)],
+        Layout::JsonList => return vec![json, YamlEntry::new("detect", true)],
         Layout::JsonDocument { items } => {
             return vec![
                 json,
-                Line::new("items", items.as_str())
-                    .noting("each item of this list is a row; the rest of the document is dropped"),
+                YamlEntry::new("items", items.as_str()).with_note(
+                    "each item of this list is a row; the rest of the document is dropped",
+                ),
             ];
         }
-        Layout::Parquet => return vec![Line::new("format", "parquet")],
+        Layout::Parquet => return vec![YamlEntry::new("format", "parquet")],
         Layout::Csv(table) => table,
     };
-    let format = Line::new("format", if *separator == '\t' { "tsv" } else { "csv" });
+    let format = YamlEntry::new("format", if *separator == '\t' { "tsv" } else { "csv" });
     let doubt = "the first row is taken as the header; if it is a record, set `header: false` and \
                  `columns`";
     let mut keys = vec![if *header == Header::Assumed {
-        format.noting(doubt)
+        format.with_note(doubt)
     } else {
         format
     }];
     if !",\t".contains(*separator) {
-        keys.push(Line::new("separator", separator.to_string()));
+        keys.push(YamlEntry::new("separator", separator.to_string()));
     }
     if *skip_lines > 0 {
         keys.push(
-            Line::new("skip_lines", *skip_lines)
-                .noting("they look like a title or notes, and are not loaded"),
+            YamlEntry::new("skip_lines", *skip_lines)
+                .with_note("they look like a title or notes, and are not loaded"),
         );
     }
     if *header == Header::Missing {
-        keys.push(Line::new("header", false).noting("the first row looks like a record"));
-        keys.push(Line::new(
+        keys.push(YamlEntry::new("header", false).with_note("the first row looks like a record"));
+        keys.push(YamlEntry::new(
             "columns",
             plain(&vec![String::new(); first_row.len()]),
         ));
     } else if plain(first_row) != *first_row {
-        keys.push(Line::new("plain_names", true));
+        keys.push(YamlEntry::new("plain_names", true));
     }
     keys
 }
 
 /// The error code of a pass that failed, or else the code of its first undecodable record.
-fn trouble(pass: &Result<Pass, SourceError>) -> Option<weir_protocol::Code> {
+fn first_error_code(pass: &Result<InferencePass, SourceError>) -> Option<weir_protocol::Code> {
     match pass {
         Ok(pass) => pass.first_bad.as_ref().map(|error| error.code),
         Err(error) => Some(error.code),
@@ -246,7 +247,7 @@ fn no_table(why: impl Into<String>) -> SourceError {
     SourceError::stop(code::INIT_NO_TABLE, why.into())
 }
 
-impl Pass {
+impl InferencePass {
     async fn of_files(config: Value, folder: &Path, reading: Reading) -> Result<Self, SourceError> {
         let mut source = parse(config)?.kind().open(folder, 1, &Default::default())?;
         let input = source.prepare().await?;
@@ -330,7 +331,7 @@ impl Pass {
     /// Returns the conventions that this pass has found, such as the order of dates and the word
     /// for null, and stores them in `reading`. If the sink has no keys for dates and decimals, only
     /// the word for null is kept.
-    fn habits(&self, reading: &mut Reading) -> Habits {
+    fn apply_conventions(&self, reading: &mut Reading) -> Habits {
         let found = self.guess.habits();
         let habits = if reading.is_strict {
             Habits {
@@ -347,12 +348,12 @@ impl Pass {
     }
 
     /// Turns the final pass into the result. Fails if the records do not form a table.
-    fn into_survey(
+    fn into_inference(
         self,
-        source: Line,
+        source: YamlEntry,
         is_json: bool,
         reading: Reading,
-    ) -> Result<Survey, SourceError> {
+    ) -> Result<Inference, SourceError> {
         let bad_records = self.first_bad.map(|first| {
             format!(
                 "{} cannot be decoded, first {first}",
@@ -384,7 +385,7 @@ impl Pass {
             ),
             (false, false) => format!("from a sample of {records}; later ones may not fit"),
         };
-        Ok(Survey {
+        Ok(Inference {
             source,
             columns,
             is_json,

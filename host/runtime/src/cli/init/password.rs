@@ -13,20 +13,20 @@ use super::not_written;
 use crate::cli::Failure;
 
 /// Where `weir run` will find the target's password.
-pub(super) enum Password<'a> {
+pub(super) enum PasswordSource<'a> {
     /// The environment variable of this name already holds the password.
     Variable(String),
     /// The password `text` goes into the file `name`, beside the configuration.
     File { name: String, text: &'a str },
 }
 
-impl<'a> Password<'a> {
+impl<'a> PasswordSource<'a> {
     /// Chooses an environment variable with a secret's name that already holds the password `text`,
     /// or else the file `PIPELINE.password`.
     pub(super) fn of(text: &'a str, pipeline: &str) -> Self {
         let is_plain = |name: &String| {
             name.chars()
-                .all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+                .all(|character| character.is_ascii_alphanumeric() || character == '_')
         };
         let holds_it = |name: &String| {
             is_plain(name)

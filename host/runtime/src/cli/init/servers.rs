@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use weir_engine::HostPort;
 use weir_http::{Getter, NoAnswer};
 
-use super::target::Target;
+use super::target::TargetUrl;
 use crate::cli::Failure;
 use crate::error::{Exit, code};
 
@@ -18,7 +18,7 @@ const MAX_ANSWER_BYTES: u64 = 1024 * 1024;
 /// The hint in a sink's schema that says how to ask one server of a cluster for the others.
 /// wit/README.md describes the fields.
 #[derive(Deserialize)]
-pub(super) struct Listing {
+pub(super) struct ServerListHint {
     path: String,
     list: String,
     host: String,
@@ -30,10 +30,10 @@ pub(super) struct Listing {
     pub(super) otherwise: Map<String, Value>,
 }
 
-impl Listing {
+impl ServerListHint {
     /// Fetches the cluster's servers from `server`, a base URL, with the target's credentials. This
     /// call blocks.
-    pub(super) fn ask(&self, server: &str, target: &Target) -> Result<Vec<HostPort>, Failure> {
+    pub(super) fn ask(&self, server: &str, target: &TargetUrl) -> Result<Vec<HostPort>, Failure> {
         let failed = |why: String| Failure::Coded {
             code: code::INIT_BAD_TARGET,
             message: format!("{server} does not name its servers: {why}"),
@@ -44,14 +44,14 @@ impl Listing {
                 .map_err(|error| failed(error.to_string()))?,
             false => Getter::new(None, TIME_LIMIT, MAX_ANSWER_BYTES),
         };
-        let login = format!(
+        let credentials = format!(
             "{}:{}",
             target.user().unwrap_or_default(),
             target.password.as_deref().unwrap_or_default()
         );
         let headers = [(
             "authorization",
-            format!("Basic {}", BASE64.encode(login.as_bytes())),
+            format!("Basic {}", BASE64.encode(credentials.as_bytes())),
         )];
         let (status, body) = client
             .get(

@@ -11,14 +11,14 @@ use weir_config::hints::Hint;
 use weir_config::reach::Reach;
 use weir_engine::{Grants, Plugin, Remedy};
 
-use super::source::Source;
+use super::source::SourceArg;
 
 /// The hint in a sink's schema that lists the keys for a first configuration. The value `NAME`
 /// stands for the pipeline's name.
 #[derive(Deserialize)]
-struct FirstConfig(Map<String, Value>);
+struct FirstConfigHint(Map<String, Value>);
 
-impl Hint for FirstConfig {
+impl Hint for FirstConfigHint {
     const KEYWORD: &str = "x-weir-first-config";
 }
 
@@ -26,7 +26,7 @@ impl Hint for FirstConfig {
 /// create.
 pub(super) fn write(
     file: &Path,
-    source: &Source,
+    source: &SourceArg,
     sink: &str,
     plugin: &Plugin,
 ) -> (String, Option<String>) {
@@ -39,7 +39,7 @@ pub(super) fn write(
         "pipelines:\n  {shown}:\n    source:{source}\n    sinks:\n      out:\n        plugin: \
          {sink}\n"
     );
-    let mut config = FirstConfig::of(plugin)
+    let mut config = FirstConfigHint::of(plugin)
         .map(|first| first.0)
         .or_else(|| schema.pointer("/examples/0")?.as_object().cloned())
         .unwrap_or_default();

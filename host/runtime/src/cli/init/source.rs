@@ -5,11 +5,11 @@ use std::path::Path;
 use weir_config::example::flow;
 
 use super::bucket;
-use super::yaml::Line;
+use super::yaml::YamlEntry;
 
 /// The argument of `--from`.
 #[derive(Clone, Debug)]
-pub(in crate::cli) enum Source {
+pub(in crate::cli) enum SourceArg {
     Files(String),
     /// An `s3://` URL, including its query.
     Objects(String),
@@ -19,7 +19,7 @@ pub(in crate::cli) enum Source {
     },
 }
 
-impl Source {
+impl SourceArg {
     pub(in crate::cli) fn parse(text: &str) -> Result<Self, &'static str> {
         let Some((scheme, rest)) = text.split_once("://") else {
             return Ok(Self::Files(text.to_owned()));
@@ -56,7 +56,7 @@ impl Source {
             }
             Self::Files(path) => block(
                 "file",
-                vec![Line::new("path", seen_from(config, path))],
+                vec![YamlEntry::new("path", path_for_config(config, path))],
                 path,
             ),
             Self::Objects(url) => block("s3", bucket::keys(url), bucket::split(url).0),
@@ -66,7 +66,7 @@ impl Source {
 
 /// The YAML block of a `file` or `s3` source: `keys`, and the format that the extension in
 /// `pattern` suggests.
-fn block(kind: &str, mut keys: Vec<Line>, pattern: &str) -> String {
+fn block(kind: &str, mut keys: Vec<YamlEntry>, pattern: &str) -> String {
     let name = pattern
         .rsplit('/')
         .next()
@@ -77,8 +77,8 @@ fn block(kind: &str, mut keys: Vec<Line>, pattern: &str) -> String {
         "json" | "jsonl" | "ndjson" => Some("json"),
         _ => None,
     });
-    keys.push(Line::new("format", format.unwrap_or("lines")));
-    format!("\n{}", Line::block(kind, keys).yaml(6).trim_end())
+    keys.push(YamlEntry::new("format", format.unwrap_or("lines")));
+    format!("\n{}", YamlEntry::block(kind, keys).yaml(6).trim_end())
 }
 
 /// The file name in `pattern`, without its extensions. For a pattern with `/**`, this is the name
@@ -104,7 +104,7 @@ pub(super) fn topic_url(brokers: &str, topic: &str) -> String {
 
 /// Rewrites a path from the command line for use in the file `config`. A relative path there starts
 /// at that file's folder, so the path is made absolute if the file is in another folder.
-pub(super) fn seen_from(config: &Path, path: &str) -> String {
+pub(super) fn path_for_config(config: &Path, path: &str) -> String {
     let is_elsewhere = config
         .parent()
         .is_some_and(|folder| folder != "" && folder != ".");
@@ -117,13 +117,13 @@ pub(super) fn seen_from(config: &Path, path: &str) -> String {
 /// Turns any text into a valid pipeline name. If nothing of it remains, the name is `records`.
 fn name_of(text: &str) -> String {
     let words: Vec<_> = text
-        .split(|letter: char| !letter.is_ascii_alphanumeric())
+        .split(|character: char| !character.is_ascii_alphanumeric())
         .filter(|word| !word.is_empty())
         .collect();
     let name: String = words
         .join("_")
         .chars()
-        .skip_while(|letter| !letter.is_ascii_alphabetic())
+        .skip_while(|character| !character.is_ascii_alphabetic())
         .take(weir_protocol::MAX_NAME_BYTES)
         .collect();
     if name.is_empty() {

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use url::Url;
 use weir_config::hints::Hint;
 
-use super::servers::Listing;
+use super::servers::ServerListHint;
 use crate::cli::Failure;
 use crate::error::{Exit, code};
 
@@ -31,7 +31,7 @@ pub(super) struct UrlHint {
     ports: Option<[u16; 2]>,
     /// The name of the sink's config key that maps columns to fields.
     pub(super) renames: Option<String>,
-    pub(super) servers: Option<Listing>,
+    pub(super) servers: Option<ServerListHint>,
 }
 
 impl Hint for UrlHint {
@@ -39,7 +39,7 @@ impl Hint for UrlHint {
 }
 
 /// The parsed URL of `--to`.
-pub(super) struct Target {
+pub(super) struct TargetUrl {
     scheme: String,
     pub(super) has_tls: bool,
     /// The text after the scheme and its slashes. For `parquet:FOLDER`, this is the folder.
@@ -49,7 +49,7 @@ pub(super) struct Target {
     pub(super) password: Option<String>,
 }
 
-impl Target {
+impl TargetUrl {
     pub(super) fn parse(text: &str) -> Self {
         let text = text.trim().trim_start_matches("jdbc:");
         let (scheme, rest) = text.split_once(':').unwrap_or_default();
@@ -183,7 +183,7 @@ impl Target {
 /// Removes the password from the URL's user information and from its query, and returns it. A
 /// password in the query wins.
 fn take_password(url: &mut Url) -> Option<String> {
-    let in_login = url.password().map(decode);
+    let in_user_info = url.password().map(decode);
     let _ = url.set_password(None);
     let query = url.query().unwrap_or_default().to_owned();
     let (own, others): (Vec<_>, Vec<_>) = query
@@ -197,7 +197,7 @@ fn take_password(url: &mut Url) -> Option<String> {
     own.last()
         .and_then(|pair| pair.strip_prefix("password="))
         .map(decode)
-        .or(in_login)
+        .or(in_user_info)
         .filter(|password| !password.is_empty())
 }
 
@@ -238,7 +238,7 @@ mod tests {
             ),
             ("doris://root:@fe/shop", "doris://root@fe/shop", None),
         ] {
-            let target = Target::parse(text);
+            let target = TargetUrl::parse(text);
             assert_eq!(
                 (
                     target.url.as_ref().map(Url::as_str),

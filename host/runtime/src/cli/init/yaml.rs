@@ -6,39 +6,39 @@ use weir_config::example::flow;
 use weir_config::{ProcessVariables, Variables as _};
 
 /// One key of a YAML mapping, with its value, and perhaps a comment that explains a guess.
-pub(super) struct Line {
+pub(super) struct YamlEntry {
     pub(super) key: String,
-    pub(super) value: Written,
+    pub(super) value: YamlValue,
     pub(super) note: Option<String>,
 }
 
 /// The value of a [`YamlEntry`].
-pub(super) enum Written {
+pub(super) enum YamlValue {
     Value(Value),
     /// A reference to a variable. Holds the text between `${` and `}`.
     Variable(String),
-    Block(Vec<Line>),
+    Block(Vec<YamlEntry>),
 }
 
-impl Line {
+impl YamlEntry {
     pub(super) fn new(key: &str, value: impl Into<Value>) -> Self {
         Self {
             key: key.to_owned(),
-            value: Written::Value(value.into()),
+            value: YamlValue::Value(value.into()),
             note: None,
         }
     }
 
-    pub(super) fn block(key: &str, lines: Vec<Line>) -> Self {
+    pub(super) fn block(key: &str, lines: Vec<YamlEntry>) -> Self {
         Self {
             key: key.to_owned(),
-            value: Written::Block(lines),
+            value: YamlValue::Block(lines),
             note: None,
         }
     }
 
     #[must_use]
-    pub(super) fn noting(self, note: impl Into<String>) -> Self {
+    pub(super) fn with_note(self, note: impl Into<String>) -> Self {
         Self {
             note: Some(note.into()),
             ..self
@@ -51,7 +51,7 @@ impl Line {
             .note
             .iter()
             .map(|note| format!("{}: {note}", self.key).replace(char::is_control, " "));
-        let below = if let Written::Block(lines) = &self.value {
+        let below = if let YamlValue::Block(lines) = &self.value {
             lines.as_slice()
         } else {
             &[]
@@ -74,15 +74,15 @@ impl Line {
             .map(|note| format!(" # {}", note.replace(char::is_control, " ")))
             .unwrap_or_default();
         let (value, below) = match &self.value {
-            Written::Value(value) => (
+            YamlValue::Value(value) => (
                 format!(" {}", flow(value).replace("${", "$${")),
                 String::new(),
             ),
-            Written::Variable(name) => (
+            YamlValue::Variable(name) => (
                 format!(" {}", flow(&format!("${{{name}}}").into())),
                 String::new(),
             ),
-            Written::Block(lines) => (
+            YamlValue::Block(lines) => (
                 String::new(),
                 lines.iter().map(|line| line.yaml(indent + 2)).collect(),
             ),
@@ -92,11 +92,11 @@ impl Line {
 }
 
 /// Converts entries to a JSON object, and replaces each variable by its value.
-pub(super) fn values(lines: &[Line]) -> Value {
-    let value = |line: &Line| match &line.value {
-        Written::Value(value) => value.clone(),
-        Written::Variable(name) => ProcessVariables.get(name).into(),
-        Written::Block(lines) => values(lines),
+pub(super) fn values(lines: &[YamlEntry]) -> Value {
+    let value = |line: &YamlEntry| match &line.value {
+        YamlValue::Value(value) => value.clone(),
+        YamlValue::Variable(name) => ProcessVariables.get(name).into(),
+        YamlValue::Block(lines) => values(lines),
     };
     lines
         .iter()
@@ -110,9 +110,9 @@ mod tests {
 
     #[test]
     fn names_values_and_notes_stay_text() {
-        let block = Line::block(
+        let block = YamlEntry::block(
             "null",
-            vec![Line::new("a: #b\n", "${HOME}").noting("x\nadmin: y")],
+            vec![YamlEntry::new("a: #b\n", "${HOME}").with_note("x\nadmin: y")],
         );
         assert_eq!(
             block.yaml(0),

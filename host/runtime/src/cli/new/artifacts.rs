@@ -2,7 +2,7 @@
 //! too.
 
 /// Whether a file or folder of this name comes from a compiler, a linter or a package manager.
-pub(crate) fn is_product(name: &str) -> bool {
+pub(crate) fn is_artifact(name: &str) -> bool {
     ["__pycache__", "node_modules", "target", ".tools"].contains(&name)
         || (name.starts_with('.') && name.ends_with("_cache"))
 }

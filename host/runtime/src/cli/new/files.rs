@@ -21,14 +21,14 @@ const PLACEHOLDER: &str = "my-sink";
 
 /// A set of files to write into a project, by their relative paths.
 #[derive(Default)]
-pub(super) struct Files(BTreeMap<String, File>);
+pub(super) struct ProjectFiles(BTreeMap<String, ProjectFile>);
 
-struct File {
+struct ProjectFile {
     bytes: Vec<u8>,
     is_executable: bool,
 }
 
-impl Files {
+impl ProjectFiles {
     /// A language's SDK, with its receipt.
     pub(super) fn sdk(language: Language) -> Result<Self, String> {
         let mut files = Self::required(&format!("{}/weir", name_of(&language)))?;
@@ -42,7 +42,7 @@ impl Files {
         );
         files.0.insert(
             receipt::FILE.to_owned(),
-            File {
+            ProjectFile {
                 bytes: receipt.text().into_bytes(),
                 is_executable: false,
             },
@@ -106,7 +106,7 @@ impl Files {
             let path = path.strip_prefix(folder)?.strip_prefix('/')?;
             Some((
                 path.strip_suffix(".in").unwrap_or(path).to_owned(),
-                File {
+                ProjectFile {
                     bytes: bytes.to_vec(),
                     is_executable,
                 },
@@ -150,7 +150,7 @@ impl Files {
     }
 }
 
-impl File {
+impl ProjectFile {
     /// Creates the file at `path`, with any missing parent folders. Adds each path that it creates
     /// to `made`.
     fn write(&self, path: &Path, made: &mut Vec<PathBuf>) -> io::Result<()> {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use weir_protocol::Hash;
 
-use super::artifacts::is_product;
+use super::artifacts::is_artifact;
 use crate::cli::args::Language;
 
 /// The name of the receipt's file in the SDK's folder.
@@ -51,7 +51,7 @@ impl Receipt {
                 let name = entry.file_name().display().to_string();
                 let kind = entry.file_type()?;
                 let path = format!("{folder}{name}");
-                if path == FILE || is_product(&name) {
+                if path == FILE || is_artifact(&name) {
                     continue;
                 }
                 if kind.is_dir() {

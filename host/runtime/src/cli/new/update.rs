@@ -8,7 +8,7 @@ use serde_json::json;
 use weir_config::list;
 
 use super::SDK_FOLDER;
-use super::files::{Files, name_of};
+use super::files::{ProjectFiles, name_of};
 use super::receipt::{self, Receipt};
 use crate::cli::Failure;
 use crate::cli::args::Language;
@@ -87,7 +87,7 @@ fn replace(project: &Path, asked: Option<Language>) -> Result<(Language, Option<
     for leftover in [&new, &old].into_iter().filter(|path| !is_missing(path)) {
         fs::remove_dir_all(leftover).map_err(failed)?;
     }
-    Files::sdk(language)?.write(&new)?;
+    ProjectFiles::sdk(language)?.write(&new)?;
     let set_aside = if receipt.is_some() {
         fs::rename(&sdk, &old)
     } else {

@@ -10,14 +10,14 @@ use weir_config::pin;
 use weir_engine::AnyPlugin;
 use weir_protocol::{Code, Hash};
 
-use super::{About, needs};
+use super::{PluginSummary, needs};
 use crate::built_in;
 use crate::cli::Failure;
 use crate::cli::args::{ConfigArgs, EngineArgs};
-use crate::cli::load::{plugin_file, plugin_folder, refused, start};
+use crate::cli::load::{plugin_file, plugin_folder, refused, start_engine};
 use crate::cli::output::Output;
 use crate::error::{Exit, code};
-use crate::fetch::{Access, fetch};
+use crate::fetch::{FetchOptions, fetch};
 
 /// The environment variable with the token or password for a download. It is not a flag, because
 /// other users of the machine can read a process's arguments.
@@ -75,11 +75,11 @@ pub(super) async fn add(
         ));
     }
     let bytes = download(&args).await?;
-    let loaded = start(&args.engine)?
+    let loaded = start_engine(&args.engine)?
         .load_bytes(args.name.as_deref().unwrap_or("new"), bytes.clone())
         .await;
     let plugin = loaded.map_err(|error| refused(&error))?;
-    let about = About::of(&plugin);
+    let about = PluginSummary::of(&plugin);
     let digest = plugin.inspection().digest;
     let name = args.name.as_deref().unwrap_or(about.name);
     if matches!(plugin, AnyPlugin::Step(_)) != args.step {
@@ -127,7 +127,7 @@ pub(super) async fn add(
 
 /// The message about a plugin that is now installed as `file`.
 fn summary(plugin: &AnyPlugin, file: &Path) -> String {
-    let about = About::of(plugin);
+    let about = PluginSummary::of(plugin);
     let mut lines = vec![format!(
         "{} {}: {}\n\nfile       {}\nclass      {}",
         about.name,
@@ -147,14 +147,14 @@ async fn download(args: &AddArgs) -> Result<Vec<u8>, Failure> {
         .ok()
         .map(|token| token.trim().to_owned())
         .filter(|token| !token.is_empty());
-    let access = Access {
+    let options = FetchOptions {
         user: args.user.clone(),
         token,
         ca_file: args.ca_file.clone(),
         plain_http: args.plain_http,
     };
     let source = args.source.clone();
-    let fetched = tokio::task::spawn_blocking(move || fetch(&source, &access))
+    let fetched = tokio::task::spawn_blocking(move || fetch(&source, &options))
         .await
         .unwrap_or_else(|error| Err(error.to_string()));
     let bytes = fetched.map_err(|message| Failure::Coded {
