@@ -273,6 +273,104 @@ fn is_zero(number: &u64) -> bool {
 mod tests {
     use super::*;
 
+    /// A stored position in which all 26 keys have a value, and no two numbers are equal.
+    const EVERY_KEY: &str = concat!(
+        r#"{"v":2,"offset":101,"record":102,"line":103,"tail":"aaaaaaaaaaaaaaaa","seen":104,"#,
+        r#""unterminated":true,"within":true,"held":105,"whole":true,"compressed":true,"#,
+        r#""begins":106,"born":18446744073709551615,"changed":1798761600000000001,"#,
+        r#""mark":"bbbbbbbbbbbbbbbb","grew":true,"gone":true,"start":107,"after":108,"inode":109,"#,
+        r#""head":{"bytes":110,"hash":"cccccccccccccccc"},"sum":4294967295,"edition":111,"#,
+        r#""ends":112,"ending":{"size":113,"hash":"dddddddddddddddd","open":true},"#,
+        r#""path":"/in/\"ä\".log"}"#,
+    );
+
+    fn decode_text(stored: &str) -> Result<Place, SourceError> {
+        let split = SplitId::try_from("file:7:2:0123456789abcdef".to_owned()).unwrap();
+        Place::decode(&split, &Position(stored.as_bytes().to_vec().into()))
+    }
+
+    /// A stored position with the required keys, and with `optional` in the middle.
+    fn stored_with(optional: &str) -> String {
+        format!(
+            r#"{{"v":2,"offset":0,"record":0,"line":0,"tail":"","seen":0,{optional}"path":""}}"#
+        )
+    }
+
+    #[test]
+    fn a_stored_position_is_written_again_byte_for_byte() {
+        let zeros = stored_with(r#""born":0,"changed":0,"mark":"","inode":0,"sum":0,"ends":0,"#);
+        for stored in [EVERY_KEY, &stored_with(""), &zeros] {
+            let encoded = decode_text(stored).unwrap().encode();
+            assert_eq!(str::from_utf8(&encoded.0).unwrap(), stored);
+        }
+    }
+
+    #[test]
+    fn each_stored_value_reaches_its_own_field() {
+        let place = decode_text(EVERY_KEY).unwrap();
+        let numbers = [
+            place.offset,
+            place.record,
+            place.line,
+            place.seen,
+            place.held,
+            place.begins,
+            place.start,
+            place.after,
+            place.inode.unwrap(),
+            place.edition,
+            place.ends.unwrap(),
+        ];
+        assert_eq!(
+            numbers,
+            [101, 102, 103, 104, 105, 106, 107, 108, 109, 111, 112]
+        );
+        assert_eq!(place.born, Some(u64::MAX));
+        assert_eq!(place.changed, Some(1_798_761_600_000_000_001));
+        assert_eq!(place.sum, Some(u32::MAX));
+        assert_eq!(place.tail, "aaaaaaaaaaaaaaaa");
+        assert_eq!(place.mark.as_deref(), Some("bbbbbbbbbbbbbbbb"));
+        assert_eq!(place.path, "/in/\"ä\".log");
+    }
+
+    #[test]
+    fn each_stored_flag_reaches_its_own_field() {
+        let keys = [
+            "unterminated",
+            "within",
+            "whole",
+            "compressed",
+            "grew",
+            "gone",
+        ];
+        for key in keys {
+            let stored = stored_with(&format!(r#""{key}":true,"#));
+            let place = decode_text(&stored).unwrap();
+            let flags = [
+                place.unterminated,
+                place.within,
+                place.whole,
+                place.compressed,
+                place.grew,
+                place.gone,
+            ];
+            assert_eq!(flags, keys.map(|other| other == key), "{key}");
+            assert_eq!(*place.encode().0, *stored.as_bytes(), "{key}");
+        }
+    }
+
+    #[test]
+    fn a_position_with_an_unknown_or_a_missing_key_is_refused() {
+        for (stored, expected) in [
+            (stored_with(r#""cursor":1,"#), "unknown field `cursor`"),
+            (r#"{"v":2}"#.to_owned(), "missing field `offset`"),
+            ("7".to_owned(), "expected struct Place"),
+        ] {
+            let message = decode_text(&stored).unwrap_err().message;
+            assert!(message.contains(expected), "{message}");
+        }
+    }
+
     #[test]
     fn a_position_of_version_1_is_read() {
         let split = SplitId::try_from("file:7:2:0123456789abcdef".to_owned()).unwrap();
