@@ -10,14 +10,7 @@
 //! [`layout`] serves `weir init`. `objects` is the source for buckets and Parquet, which shares
 //! `read`.
 
-pub mod config;
-mod disk;
-mod errors;
-mod identity;
-pub mod layout;
-mod objects;
-mod place;
-mod read;
+mod open;
 mod scan;
 
 #[cfg(test)]
@@ -29,19 +22,33 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use weir_formats::cut::{CutLimits, Cutter, Dialect, Records, Window};
 use weir_protocol::{Position, Positions, SplitId};
-use weir_records::Input;
-use weir_records::source::{Source, SourceError, SplitOrder, SplitReader};
+use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError, SplitOrder, SplitReader};
+use weir_records::{Format, Input};
 
-pub use config::{FileFormat, FileSourceConfig, Identity};
-pub use objects::S3SourceConfig;
-pub use scan::FileState;
+use crate::codes;
+use crate::common::position::Place;
+use crate::common::selection::Selection;
+use crate::common::{disk, errors, pattern};
+use crate::kind::{Contradiction, SourceKind, SourceState};
+use crate::objects::ObjectSource;
+use crate::objects::folder::Folder;
+use crate::tasks::blocking;
+use crate::text::blocks::Compression;
+use crate::text::header;
+use crate::text::settings::{Headers, Settings};
+use crate::values::Size;
+use scan::decided::{Decided, update};
+use scan::reconciler::Discovery;
+use scan::scanner::Scanner;
+use scan::tracker::Tracker;
+use scan::watch::FileWatch;
 
-use place::Place;
-use read::{Compression, Headers, Settings, header};
-use scan::{Decided, Discovery, FileWatch, Scanner, Tracker};
-
-use crate::{codes, cut_off};
+pub use crate::common::config::{FileFormat, FileSourceConfig, Identity};
+pub use crate::layout;
+pub use crate::objects::config::S3SourceConfig;
+pub use scan::history::FileState;
 
 /// Minimum time between two scans of one discovery.
 const SHORTEST_WAIT: Duration = Duration::from_millis(100);
@@ -135,7 +142,7 @@ impl Source for FileSource {
 
     fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {
         // The first discovery reports positions that cannot be decoded.
-        let _ = scan::update(Arc::make_mut(&mut self.decided), decided);
+        let _ = update(Arc::make_mut(&mut self.decided), decided);
         self.scanner.recall(&self.decided, sighting);
     }
 
@@ -175,7 +182,7 @@ impl Source for FileSource {
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
-        scan::update(Arc::make_mut(&mut self.decided), known)?;
+        update(Arc::make_mut(&mut self.decided), known)?;
         loop {
             let (scanner, decided) = (self.scanner.clone(), self.decided.clone());
             let Discovery { splits, wait } = blocking(move || scanner.discover(&decided)).await?;
@@ -219,7 +226,7 @@ impl Source for FileSource {
             self.settings.clone(),
             Tracker::new(self.scanner.clone(), split.clone())?,
         );
-        blocking(|| read::open(settings, tracker, from)).await
+        blocking(|| open::open(settings, tracker, from)).await
     }
 
     async fn changed(&self) -> Result<(), SourceError> {
@@ -246,11 +253,111 @@ impl Source for FileSource {
     }
 }
 
-/// Runs work that waits for the disk on a thread of its own.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, SourceError> + Send + 'static,
-) -> Result<T, SourceError> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(|error| cut_off(&error))?
+impl SourceKind for FileSourceConfig {
+    fn follows(&self) -> bool {
+        self.follow
+    }
+
+    fn rewrites_values(&self) -> bool {
+        self.null.is_some() || self.separator.is_some() || matches!(self.format, FileFormat::Tsv)
+    }
+
+    fn decode_again(&self, value: &[u8], fields: usize, is_decoded: bool) -> Option<Vec<u8>> {
+        let mut cutter = match is_decoded && self.is_csv() {
+            true => Cutter::csv(Dialect::new(b',', self.null.as_deref()), fields),
+            false => self.cutter(fields),
+        };
+        let line = [value, b"\n"].concat();
+        let limits = CutLimits {
+            bytes: MAX_RECORD_BYTES,
+            records: 2,
+            record_bytes: MAX_RECORD_BYTES,
+            longest: MAX_RECORD_BYTES,
+            ends: false,
+        };
+        let cut = cutter
+            .cut(
+                Window {
+                    bytes: &line,
+                    first: false,
+                    last: true,
+                    held: 0,
+                },
+                &limits,
+            )
+            .ok()
+            .filter(|cut| cut.count == 1)?;
+        let record = match &cut.records {
+            Records::Window(range) => line.get(range.clone())?,
+            Records::Copied(copy) => copy,
+        };
+        Some(record.strip_suffix(b"\n").unwrap_or(record).to_vec())
+    }
+
+    fn open(
+        &self,
+        folder: &Path,
+        lanes: u32,
+        state: &SourceState,
+    ) -> Result<Box<dyn Source>, SourceError> {
+        if self.reads_objects() {
+            return Ok(Box::new(ObjectSource::new(
+                self.clone(),
+                Folder::new(self, folder)?,
+            )));
+        }
+        Ok(Box::new(FileSource::new(
+            self.clone(),
+            folder,
+            lanes,
+            state.get::<FileState>(),
+        )?))
+    }
+
+    fn format(&self) -> Format {
+        self.format.into()
+    }
+
+    fn has_schemas(&self) -> bool {
+        self.format == FileFormat::Parquet
+    }
+
+    fn contradiction(&self, folder: &Path) -> Option<Contradiction> {
+        if let Some(found) = self.wrong_key().or_else(|| self.wrong_key_for_files()) {
+            return Some(found);
+        }
+        let no_pattern = Selection::new(self, folder).err()?;
+        Some(Contradiction {
+            key: "path",
+            code: Some(no_pattern.code),
+            message: "is not a valid file pattern".to_owned(),
+            help: no_pattern.code.remedy.to_owned(),
+            is_about_value: true,
+        })
+    }
+
+    fn too_much(&self) -> Option<String> {
+        let Size(bytes) = self.max_record_bytes;
+        (bytes > MAX_RECORD_BYTES as u64).then(|| {
+            format!(
+                "`max_record_bytes` is {bytes} bytes, but a record can have at most \
+                 {MAX_RECORD_BYTES}. Write at most `32MiB`"
+            )
+        })
+    }
+
+    fn missing_order(&self, lanes: u32) -> Option<String> {
+        let cause = if lanes > 1 {
+            "several lanes read files and ranges in no fixed order"
+        } else {
+            "followed files take turns"
+        };
+        (!self.ordered && (lanes > 1 || self.follow))
+            .then(|| format!("{cause}; add `ordered: true` to the file source"))
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let warning = |text: &String| Some(format!("in `{text}`, {}", pattern::doubt(text)?));
+        self.path.0.iter().filter_map(warning).collect()
+    }
 }

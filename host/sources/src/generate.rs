@@ -22,8 +22,8 @@ use serde::{Deserialize, Serialize};
 use weir_protocol::{Position, Positions, SplitId};
 use weir_records::{Batch, Format, Framing, Input};
 
-use crate::SourceKind;
 use crate::codes;
+use crate::kind::SourceKind;
 use crate::values::Count;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
 
@@ -112,7 +112,7 @@ impl SourceKind for GenerateSourceConfig {
         &self,
         _folder: &Path,
         _lanes: u32,
-        _state: &crate::SourceState,
+        _state: &crate::kind::SourceState,
     ) -> Result<Box<dyn Source>, SourceError> {
         Ok(Box::new(GenerateSource::new(self.clone())))
     }

@@ -29,7 +29,7 @@ use weir_protocol::{Position, Positions, Slice, SplitId};
 use weir_records::source::{BlockedSplit, Source, SourceError, SplitReader};
 use weir_records::{Format, Input};
 
-use crate::{Contradiction, Rehearsed, SourceKind};
+use crate::kind::{Contradiction, Rehearsed, SourceKind};
 use brokers::Brokers;
 pub use config::KafkaSourceConfig;
 pub use config::own_output::Output;
@@ -67,12 +67,12 @@ impl SourceKind for KafkaSourceConfig {
         &self,
         folder: &Path,
         _lanes: u32,
-        state: &crate::SourceState,
+        state: &crate::kind::SourceState,
     ) -> Result<Box<dyn Source>, SourceError> {
         Ok(Box::new(KafkaSource::new(
             self,
             folder,
-            state.schemas.clone(),
+            state.get::<Schemas>(),
         )?))
     }
 

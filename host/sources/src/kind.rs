@@ -1,12 +1,17 @@
 //! The trait that every kind of source implements, and the macro that lists the kinds for the
 //! configuration.
 
+use std::any::{Any, TypeId};
+use std::collections::HashMap;
 use std::fmt::Debug;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 
 use weir_protocol::Code;
 use weir_records::source::{Source, SourceError};
 use weir_records::{Format, Input};
+
+use crate::tasks::lock;
 
 /// The configuration of one kind of source.
 pub trait SourceKind: Debug + Send + Sync {
@@ -57,8 +62,8 @@ pub trait SourceKind: Debug + Send + Sync {
         false
     }
 
-    /// The record that today's keys make of a dead letter's value, which has `fields` fields in CSV. `is_decoded` says
-    /// that earlier keys have decoded it. `None` if they cannot.
+    /// The record that today's keys make of a dead letter's value, which has `fields` fields in
+    /// CSV. `is_decoded` says that earlier keys have decoded it. `None` if they cannot.
     fn decode_again(&self, value: &[u8], _fields: usize, is_decoded: bool) -> Option<Vec<u8>> {
         (is_decoded || !self.rewrites_values()).then(|| value.to_vec())
     }
@@ -116,11 +121,23 @@ impl Rehearsed {
     }
 }
 
-/// What a pipeline's source keeps from one generation to the next. Clones share it.
+/// What a pipeline's source keeps from one generation to the next. Clones share the same state.
+///
+/// Each kind of source stores a value of its own type here, so this module needs to know no kind.
 #[derive(Clone, Debug, Default)]
-pub struct SourceState {
-    pub(crate) file: crate::file::FileState,
-    pub(crate) schemas: crate::kafka::Schemas,
+pub struct SourceState(Arc<Mutex<HashMap<TypeId, Box<dyn Any + Send + Sync>>>>);
+
+impl SourceState {
+    /// Returns a clone of the stored `T`, and stores a default one at the first call. `T` must be a
+    /// handle whose clones share their contents.
+    pub(crate) fn get<T: Any + Clone + Default + Send + Sync>(&self) -> T {
+        let mut states = lock(&self.0);
+        let state = states
+            .entry(TypeId::of::<T>())
+            .or_insert_with(|| Box::new(T::default()));
+        // The key is the value's type, so the downcast always succeeds.
+        state.downcast_ref::<T>().cloned().unwrap_or_default()
+    }
 }
 
 /// A configuration error at one of a source's keys.
@@ -137,64 +154,3 @@ pub struct Contradiction {
     /// Whether the message follows the value as the user wrote it.
     pub is_about_value: bool,
 }
-
-/// Defines `SourceConfig` from entries of the form `"key" Variant(Config) "Description.";`.
-macro_rules! sources {
-    ($($key:literal $kind:ident($config:ty) $about:literal;)*) => {
-        /// The configuration of a pipeline's source.
-        #[derive(Clone, Debug, serde::Deserialize)]
-        pub enum SourceConfig {
-            $(
-                #[doc = $about]
-                #[serde(rename = $key)]
-                $kind(Box<$config>),
-            )*
-        }
-
-        impl SourceConfig {
-            /// The kind's key in the configuration.
-            pub fn name(&self) -> &'static str {
-                match self {
-                    $(Self::$kind(_) => $key,)*
-                }
-            }
-
-            /// The configuration as a trait object.
-            pub fn kind(&self) -> &dyn $crate::SourceKind {
-                match self {
-                    $(Self::$kind(config) => &**config,)*
-                }
-            }
-        }
-
-        $(impl From<$config> for SourceConfig {
-            fn from(config: $config) -> Self {
-                Self::$kind(Box::new(config))
-            }
-        })*
-
-        impl schemars::JsonSchema for SourceConfig {
-            fn schema_name() -> std::borrow::Cow<'static, str> {
-                "Source".into()
-            }
-
-            fn json_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
-                let mut kinds = serde_json::Map::new();
-                $(
-                    let mut kind = generator.subschema_for::<$config>();
-                    kind.insert("description".to_owned(), $about.into());
-                    kinds.insert($key.to_owned(), kind.to_value());
-                )*
-                schemars::json_schema!({
-                    "description": "The source of the records. Set exactly one of these keys.",
-                    "type": "object",
-                    "properties": kinds,
-                    "additionalProperties": false,
-                    "minProperties": 1,
-                    "maxProperties": 1,
-                })
-            }
-        }
-    };
-}
-pub(crate) use sources;

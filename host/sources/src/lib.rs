@@ -1,47 +1,59 @@
-//! The sources of records. Each kind has one folder with its configuration, checks and errors. This
-//! crate knows nothing of sinks or the protocol's decisions.
+//! The sources of records: files, buckets, Kafka topics and generated samples. This crate knows
+//! nothing of sinks or of the protocol's decisions.
 //!
-//! Modules in reading order: `kind` has the common trait; [`file`] (with buckets), [`kafka`] and
-//! [`generate`] are the sources; [`values`] parses times, sizes and counts; [`codes`] lists the
-//! error codes.
+//! To add a kind of source, add a module that implements [`SourceKind`] for its configuration, and
+//! add a line to the list in `source_config.rs`.
 //!
-//! To add a kind, add a folder and a line in the list below.
+//! The modules form floors. Each module uses only those that follow it in this table, and names
+//! them by their real paths. The top file of a folder, such as `file.rs`, may also use its own
+//! children.
+//!
+//! | floor | modules | task |
+//! | --- | --- | --- |
+//! | `source_config` | | lists the kinds of source |
+//! | `file` | `open` | opens a split of a local text file at its position |
+//! | | `scan` | decides which file on disk belongs to which split, through rotations and edits |
+//! | `layout` | | guesses a file's format, separator and header, for `weir init` alone |
+//! | `objects` | `catalog` | decides which objects of a bucket, or which Parquet files, must be read |
+//! | | `reader`, `fields`, `context` | read one split, and add the fields of `metadata` |
+//! | | `position` | defines the id and the position of an object's split |
+//! | | `bucket`, `folder`, `tables` | list and fetch objects, and refuse the folders of table formats |
+//! | | `config` | holds the keys of the `s3` source |
+//! | `parquet` | `reader`, `rows`, `columns`, `plan` | turn the rows of a Parquet file into JSON lines |
+//! | | `footer`, `pages`, `thrift`, `errors` | fetch a file's parts, within limits |
+//! | `store` | | defines what buckets and folders have in common |
+//! | `text` | `reader`, `resume` | cut the bytes of one split into batches |
+//! | | `explain`, `header`, `sniff` | handle CSV headers, and describe bad input |
+//! | | `progress`, `settings` | connect a reader to its source |
+//! | | `marks`, `checksum`, `blocks`, `buffer` | read, decompress and hash bytes |
+//! | `common` | `selection`, `pattern` | list the paths that `path` and `exclude` select |
+//! | | `losses`, `position`, `identity` | define the id and the position of a file's split |
+//! | | `contradictions`, `config` | check and hold the keys that files and buckets share |
+//! | | `errors`, `disk` | build I/O errors, and reach a file by its path |
+//! | `kafka` | | reads Kafka topics |
+//! | `generate` | | generates sample records |
+//! | `kind` | | defines the trait that each kind of source implements |
+//! | `values` | | parses times, sizes and counts |
+//! | `tasks` | | runs blocking work |
+//! | `codes` | | lists the error codes |
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 pub mod codes;
+mod common;
 pub mod file;
 pub mod generate;
 pub mod kafka;
 mod kind;
+pub mod layout;
+mod objects;
+mod parquet;
+mod source_config;
+mod store;
+mod tasks;
+mod text;
 pub mod values;
 
 pub use kind::{Contradiction, Rehearsed, SourceKind, SourceState};
+pub use source_config::SourceConfig;
 pub use weir_formats::decode::changes::DELETED;
-
-kind::sources! {
-    "file" File(file::FileSourceConfig) "Files that match a pattern.";
-    "s3" S3(file::S3SourceConfig) "Objects in a bucket of S3, or of a store like it. See docs/buckets.md.";
-    "kafka" Kafka(kafka::KafkaSourceConfig) "Apache Kafka topics.";
-    "generate" Generate(generate::GenerateSourceConfig) "Generated sample records for trying out a pipeline. The same seed gives the same records.";
-}
-
-/// The error for an interrupted blocking task, as at runtime shutdown.
-fn cut_off(error: &tokio::task::JoinError) -> weir_records::source::SourceError {
-    weir_records::source::SourceError {
-        code: codes::UNREADABLE,
-        message: format!("reading was interrupted: {error}"),
-        retry: true,
-    }
-}
-
-impl SourceConfig {
-    /// The keys that files and buckets share.
-    pub fn files_mut(&mut self) -> Option<&mut file::FileSourceConfig> {
-        match self {
-            Self::File(files) => Some(files),
-            Self::S3(bucket) => Some(&mut bucket.files),
-            Self::Kafka(_) | Self::Generate(_) => None,
-        }
-    }
-}

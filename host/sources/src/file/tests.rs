@@ -36,7 +36,7 @@ use tokio::time::timeout;
 use weir_protocol::{Position, Positions, SplitId};
 use weir_records::Batch;
 
-use super::scan::Timeouts;
+use super::scan::timeouts::Timeouts;
 use super::{FileFormat, FileSource, FileSourceConfig, FileState, Identity};
 use crate::codes;
 use weir_protocol::Code;

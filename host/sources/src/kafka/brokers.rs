@@ -10,7 +10,7 @@ use weir_records::source::SourceError;
 use super::codes::{self, coded};
 use super::config::{KafkaSourceConfig, unchecked};
 use super::network::Sockets;
-use crate::cut_off;
+use crate::tasks::cut_off;
 
 pub(super) type Client = Cluster<Sockets>;
 

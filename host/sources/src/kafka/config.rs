@@ -22,7 +22,7 @@ use self::own_output::Output;
 use self::registry::RegistryConfig;
 use self::start::{Origin, Start};
 use super::codes;
-use crate::Contradiction;
+use crate::kind::Contradiction;
 use crate::values::Time;
 
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(3600);

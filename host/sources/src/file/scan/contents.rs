@@ -6,9 +6,9 @@ use std::fs::File;
 use std::io;
 
 use super::rank::Proof;
-use crate::file::identity::{FileId, Head, MAX_HEAD_BYTES, read_at_most, short_hash};
-use crate::file::place::{Place, before};
-use crate::file::read::{Blocks, Compression, Fetched, remember};
+use crate::common::identity::{FileId, Head, MAX_HEAD_BYTES, read_at_most, short_hash};
+use crate::common::position::{Place, before};
+use crate::text::blocks::{Blocks, Compression, Fetched, remember};
 
 /// How many bytes are searched at a time for the end of a hole.
 const SEARCHED_BYTES: usize = 256 * 1024;

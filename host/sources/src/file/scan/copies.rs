@@ -9,14 +9,12 @@ use weir_records::source::SourceError;
 
 use super::contents::Contents;
 use super::found::{FoundFile, warn_unreadable};
-use super::known_files::Reconciler;
 use super::matching::KnownFile;
 use super::names::{family, is_derived};
-use super::new_files::Treatment;
-use crate::file::config::Identity;
-use crate::file::errors::{broken, unreadable};
-use crate::file::identity::Stamp;
-use crate::file::read::is_broken;
+use super::reconciler::{Reconciler, Treatment};
+use crate::common::config::Identity;
+use crate::common::errors::{broken, is_broken, unreadable};
+use crate::common::identity::Stamp;
 
 /// The number of identical bytes that proves a copy.
 const COPY_BYTES: u64 = 256;

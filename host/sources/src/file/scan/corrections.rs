@@ -9,16 +9,18 @@ use weir_records::source::SourceError;
 
 use super::found::FoundFile;
 use super::history::SplitState;
-use super::known_files::{Reconciler, named};
+use super::lookup::Tables;
 use super::matching::{KnownFile, Part};
 use super::names::same_end;
-use super::new_files::Tables;
+use super::ranges;
 use super::rank::{Doubt, Location, Rank};
+use super::reconciler::{Reconciler, named};
 use super::relocate::relocate;
-use super::{lock, ranges};
-use crate::file::errors::{self, unreadable};
-use crate::file::identity::Head;
-use crate::file::place::{FileEnding, Place};
+use crate::common::errors::unreadable;
+use crate::common::identity::Head;
+use crate::common::losses;
+use crate::common::position::{FileEnding, Place};
+use crate::tasks::lock;
 
 impl Reconciler<'_> {
     /// Matches each corrected file with its splits. The later steps then find it unchanged.
@@ -177,7 +179,7 @@ impl Reconciler<'_> {
             if has_not_moved {
                 return Err(named(
                     &last.split,
-                    errors::edited_in_place(&last.place, records),
+                    losses::edited_in_place(&last.place, records),
                 ));
             }
             self.catalog.edited.insert(group.id.clone(), records);

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use weir_protocol::{Positions, SplitId};
 
 use super::history::SplitState;
-use super::{Scanner, lock};
-use crate::file::identity::FileId;
-use crate::file::place::Place;
+use super::scanner::Scanner;
+use crate::common::identity::FileId;
+use crate::common::position::Place;
+use crate::tasks::lock;
 
 /// Removed files are remembered for 30 days, in case they are restored.
 const REMEMBERED_NANOS: u64 = 30 * 24 * 3600 * 1_000_000_000;

@@ -9,24 +9,22 @@ use std::path::{Path, PathBuf};
 
 use weir_records::source::SourceError;
 
-use super::Scanner;
+use super::cache::{DiskId, Listing};
 use super::contents::Contents;
 use super::names::family;
-use super::pattern::Listed;
 use super::rank::{Doubt, Location};
+use super::scanner::Scanner;
 use crate::codes;
-use crate::file::disk;
-use crate::file::errors::{stop, unreadable};
-use crate::file::identity::Stamp;
-use crate::file::read::Compression;
+use crate::common::disk;
+use crate::common::errors::{stop, unreadable};
+use crate::common::identity::{SplitName, Stamp};
+use crate::common::pattern::Listed;
+use crate::text::blocks::Compression;
 
 /// The same limit as in Linux.
 const MAX_LINKS: usize = 40;
 /// Maximum number of direct subfolders to search for rotated files, per folder.
 const MAX_FOLDERS_BELOW: usize = 1000;
-
-/// Device, inode and creation time.
-pub(super) type DiskId = (u64, u64, Option<u64>);
 
 /// A file found by a scan.
 #[derive(Debug)]
@@ -116,6 +114,24 @@ impl FoundFile {
         Ok(())
     }
 
+    /// Describes where the split `name` is, given that this is its file.
+    pub(super) fn listing(&self, name: &SplitName) -> Listing {
+        let compressed = self.is_compressed();
+        let size = if compressed {
+            self.stamp.size
+        } else {
+            name.range.clamp(self.stamp.size)
+        };
+        Listing {
+            path: self.path.clone(),
+            size,
+            length: if compressed { self.length() } else { None },
+            compressed,
+            vanished: false,
+        }
+    }
+
+    /// Closes the file, and remembers the length of its contents.
     pub(super) fn close(&mut self) {
         self.closed_length = self.length();
         self.contents = None;

@@ -12,13 +12,15 @@ use std::sync::{Arc, Mutex};
 
 use tokio::time::Instant;
 use weir_protocol::SplitId;
+use weir_records::source::MAX_SIGHTING_BYTES;
 
-use super::discover::{Decided, DecidedPlace, Listing};
-use super::sighting::{Partial, Sighting};
+use super::cache::Listing;
+use super::decided::{Decided, DecidedPlace};
+use super::state::{self, Partial, Sighting};
 use super::timeouts::Timeouts;
-use super::{Scanner, lock};
-use crate::file::identity::{FileId, SplitName, Stamp};
-use crate::file::place::{Place, VERSION};
+use crate::common::identity::{FileId, SplitName, Stamp};
+use crate::common::position::{Place, VERSION};
+use crate::tasks::lock;
 
 /// The part of a file source that outlives its generations. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -81,7 +83,7 @@ impl SplitState {
 
     /// The bytes after the position `read`. A compressed file counts with its size on disk until it
     /// is read to its end.
-    fn bytes_after(&self, read: Option<&Place>) -> u64 {
+    pub(super) fn bytes_after(&self, read: Option<&Place>) -> u64 {
         let (file, range) = (&self.place, self.name.range);
         let offset = read.map_or(range.from.max(file.start).max(file.after), |read| {
             read.offset
@@ -142,8 +144,49 @@ impl History {
         }
     }
 
+    /// Collects the undecided state. Omits less important entries if space runs out; those files
+    /// are then identified by their older metadata.
+    pub(super) fn scan_state(&self, decided: &Decided) -> Sighting {
+        let mut sighting = Sighting {
+            v: state::VERSION,
+            looked: self.looked,
+            partial: self.partial.values().cloned().collect(),
+            ..Sighting::default()
+        };
+        let mut room = MAX_SIGHTING_BYTES / 2;
+        let mut lesser = Vec::new();
+        for (split, state) in &self.files {
+            match decided.get(split).map(|decided| &*decided.place) {
+                Some(place)
+                    if place.progress() >= state.place.progress()
+                        && place.seen >= state.place.seen =>
+                {
+                    if state.place.gone && !place.gone {
+                        sighting.gone.insert(split.clone());
+                    } else if *state.place != *place && !state.place.gone {
+                        lesser.push((split, &state.place));
+                    }
+                }
+                Some(_) | None => {
+                    room = room.saturating_sub(Sighting::bytes(split, &state.place));
+                    sighting
+                        .files
+                        .insert(split.clone(), Place::clone(&state.place));
+                }
+            }
+        }
+        for (split, place) in lesser {
+            let bytes = Sighting::bytes(split, place);
+            if bytes <= room {
+                room -= bytes;
+                sighting.files.insert(split.clone(), Place::clone(place));
+            }
+        }
+        sighting
+    }
+
     /// Merges the observations of an earlier process.
-    fn recall(&mut self, sighting: Sighting, now: Instant) {
+    pub(super) fn recall(&mut self, sighting: Sighting, now: Instant) {
         let is_newer = self.looked < sighting.looked;
         for (split, place) in sighting.files {
             let Ok(name) = split.as_str().parse() else {
@@ -236,44 +279,6 @@ impl History {
         });
         self.newest = newest;
         self.has_scanned = true;
-    }
-}
-
-impl Scanner {
-    /// Restores the decided positions, and the sighting of an earlier generation.
-    pub(crate) fn recall(&self, decided: &Decided, sighting: Option<&[u8]>) {
-        let (mut history, now) = (self.history(), self.state.timeouts.now());
-        history.learn(decided, now);
-        match sighting.map(Sighting::decode) {
-            Some(Some(sighting)) => history.recall(sighting, now),
-            Some(None) => tracing::warn!(
-                "cannot read the file observations that another version of Weir saved; continuing \
-                 without them"
-            ),
-            None => {}
-        }
-    }
-
-    pub(crate) fn sighting(&self, decided: &Decided) -> Option<Vec<u8>> {
-        let history = self.history();
-        history
-            .looked
-            .and_then(|_| Sighting::of(&history, decided).encode())
-    }
-
-    /// The bytes that this generation still has to read. Unknown before the first scan.
-    pub(crate) fn unread_bytes(&self, decided: &Decided) -> Option<u64> {
-        let (history, read) = (self.history(), lock(&self.progress));
-        let position = |split| {
-            read.get(split)
-                .or_else(|| decided.get(split).map(|decided| &*decided.place))
-        };
-        let present = history.files.iter().filter(|(_, state)| !state.place.gone);
-        history.has_scanned.then(|| {
-            present
-                .map(|(split, state)| state.bytes_after(position(split)))
-                .sum()
-        })
     }
 }
 

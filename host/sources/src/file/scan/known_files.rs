@@ -2,64 +2,25 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
-use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
+use super::cache::Listing;
 use super::contents::Contents;
-use super::discover::{Catalog, Decided, Discovery, Listing};
 use super::history::HeldFile;
-use super::matching::{Part, Scan};
+use super::matching::Part;
 use super::names::live_log;
-use super::new_files::Tables;
 use super::ranges;
 use super::rank::{Doubt, Location, Rank};
+use super::reconciler::{ReadOrder, Reconciler, named};
 use crate::codes;
-use crate::file::errors::{self, unreadable};
-use crate::file::identity::ByteRange;
-use crate::file::place::Place;
+use crate::common::errors::unreadable;
+use crate::common::identity::ByteRange;
+use crate::common::losses;
+use crate::common::position::Place;
 
-/// Brings the history and the catalog up to date with one scan.
-pub(super) struct Reconciler<'a> {
-    pub(super) scan: Scan<'a>,
-    pub(super) decided: &'a Decided,
-    pub(super) catalog: &'a mut Catalog,
-    /// Splits that may have unread data, with their sort keys.
-    order: Vec<(ReadOrder, Vec<SplitId>)>,
-    wait: Option<Duration>,
-    /// Paths and inodes of awaited files. A file that now has one of them is not read until the
-    /// wait ends.
-    pub(super) withheld: (BTreeSet<PathBuf>, BTreeSet<u64>),
-    pub(super) tables: Tables,
-    /// The oldest modification time among the files left for a later scan.
-    pub(super) oldest_open: u64,
-}
-
-/// The read order. A renamed file was probably rotated, so it is older than the file that now has
-/// its name.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum ReadOrder {
-    Rotated { changed: u64 },
-    InOrder { found: usize },
-}
-
-impl<'a> Reconciler<'a> {
-    pub(super) fn new(scan: Scan<'a>, decided: &'a Decided, catalog: &'a mut Catalog) -> Self {
-        Self {
-            scan,
-            decided,
-            catalog,
-            order: Vec::new(),
-            wait: None,
-            withheld: Default::default(),
-            tables: Tables::default(),
-            oldest_open: u64::MAX,
-        }
-    }
-
+impl Reconciler<'_> {
     /// Goes through the files that were read or found before.
     pub(super) fn known_files(&mut self) -> Result<(), SourceError> {
         for number in 0..self.scan.known.len() {
@@ -135,35 +96,6 @@ impl<'a> Reconciler<'a> {
         }
     }
 
-    /// Returns the splits to read, and the time until another scan may resolve unclear files.
-    pub(super) fn end(mut self) -> Discovery {
-        self.catalog.stamps.clear();
-        for found in &self.scan.found {
-            let group = found.owner.and_then(|number| self.scan.known.get(number));
-            if let Some((group, (_, rank))) = group.and_then(|group| Some((group, group.matched?)))
-                && rank != Rank::EndLost
-            {
-                self.catalog
-                    .stamps
-                    .insert(found.path.clone(), (found.stamp, group.id.clone(), rank));
-            }
-        }
-        self.order.sort();
-        Discovery {
-            splits: self
-                .order
-                .into_iter()
-                .flat_map(|(_, splits)| splits)
-                .collect(),
-            wait: self.wait,
-        }
-    }
-
-    /// Requests another scan after at most `time`.
-    pub(super) fn wait_for(&mut self, time: Duration) {
-        self.wait = Some(self.wait.map_or(time, |wait| wait.min(time)));
-    }
-
     /// Lists a known file that the scan found.
     pub(super) fn found(&mut self, number: usize, at: usize) -> Result<(), SourceError> {
         let scanner = self.scan.scanner;
@@ -198,7 +130,7 @@ impl<'a> Reconciler<'a> {
             },
         };
         for part in &group.parts {
-            let listing = Listing::new(&part.name, found);
+            let listing = found.listing(&part.name);
             scanner.history().found(
                 &part.split,
                 &part.name,
@@ -387,8 +319,8 @@ impl<'a> Reconciler<'a> {
                 ),
             };
             let error = match self.catalog.edited.get(&id) {
-                Some(records) => errors::edited(code, &part.place, *records),
-                None => errors::unread(code, what, &self.current(part), unread),
+                Some(records) => losses::edited(code, &part.place, *records),
+                None => losses::unread(code, what, &self.current(part), unread),
             };
             return Err(named(&part.split, error));
         }
@@ -431,7 +363,7 @@ impl<'a> Reconciler<'a> {
             }
             let error = named(
                 &part.split,
-                errors::unread(codes::TRUNCATED, "was cut short", &self.current(part), lost),
+                losses::unread(codes::TRUNCATED, "was cut short", &self.current(part), lost),
             );
             return if self.waits_for(number) {
                 Ok(())
@@ -659,13 +591,5 @@ impl<'a> Reconciler<'a> {
                 );
             }
         }
-    }
-}
-
-/// Adds the split id to an error, because the user needs it for `abandon`.
-pub(super) fn named(split: &SplitId, error: SourceError) -> SourceError {
-    SourceError {
-        message: format!("{} (split {split})", error.message),
-        ..error
     }
 }

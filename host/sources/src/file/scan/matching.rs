@@ -11,26 +11,25 @@ use tokio::time::Instant;
 use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
+use super::cache::Stamps;
 use super::contents::{Contents, asked};
 use super::found::{self, FoundFile, Wanted, links, warn_unreadable};
 use super::names::family;
-use super::pattern::Listed;
+use super::ranges;
 use super::rank::{Context, Location, Rank, Seen, Verdict, rank};
-use super::{Scanner, ranges};
+use super::scanner::Scanner;
 use crate::codes;
-use crate::file::errors::{stop, unreadable};
-use crate::file::identity::{FileId, SplitName, Stamp, read_at_most};
-use crate::file::place::Place;
-use crate::file::read::{Compression, is_broken};
+use crate::common::errors::{is_broken, stop, unreadable};
+use crate::common::identity::{FileId, SplitName, Stamp, read_at_most};
+use crate::common::pattern::Listed;
+use crate::common::position::Place;
+use crate::text::blocks::Compression;
 
 /// Maximum number of known files to compare with a found file, per index key. Those with the
 /// closest modification time are chosen.
 const MAX_CANDIDATES: usize = 32;
 /// Maximum number of files that a scan keeps open for its later steps.
 const MAX_OPEN_FILES: usize = 64;
-
-/// The metadata, identity and match rank of each path at the latest scan.
-pub(super) type Stamps = BTreeMap<PathBuf, (Stamp, FileId, Rank)>;
 
 /// A file that was read or found before, with all its ranges.
 #[derive(Debug)]

@@ -71,6 +71,11 @@ pub(super) fn live_log(path: &Path) -> Option<PathBuf> {
     .then(|| path.with_file_name(log))
 }
 
+/// The path of the log that a file was rotated from, or else the path itself.
+pub(super) fn before_rotation(path: &Path) -> PathBuf {
+    live_log(path).unwrap_or_else(|| path.to_owned())
+}
+
 /// Whether the last `names` components of both paths are equal.
 pub(super) fn same_end(one: &Path, other: &Path, names: usize) -> bool {
     let end = |path: &Path| {

@@ -2,94 +2,36 @@
 //! ones.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::ffi::OsString;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
-use super::Scanner;
 use super::contents::{leading_nuls, packed_head};
 use super::found::warn_unreadable;
 use super::history::SplitState;
-use super::known_files::Reconciler;
-use super::matching::{KnownFile, Part, Scan};
+use super::lookup::Tables;
+use super::matching::{KnownFile, Part};
 use super::names::{family, is_derived};
 use super::ranges;
 use super::rank::{Doubt, Location, Rank};
-use super::restores::Absent;
-use super::sighting::Partial;
+use super::reconciler::{Reconciler, Treatment};
+use super::scanner::Scanner;
+use super::state::Partial;
 use crate::codes;
-use crate::file::config::{FileFormat, Identity};
-use crate::file::errors::unreadable;
-use crate::file::identity::{
+use crate::common::config::{FileFormat, Identity};
+use crate::common::errors::unreadable;
+use crate::common::identity::{
     ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, read_at_most, short_hash,
 };
-use crate::file::place::{Place, before};
-use crate::file::read::Compression;
+use crate::common::position::{Place, before};
+use crate::text::blocks::Compression;
 
 /// With more equal-sized files per lane than this, files are not split. The lanes then finish at
 /// about the same time anyway, and one decision could not list all the ranges.
 const FILES_A_LANE: u64 = 4;
-
-/// Lookup tables over all files, used for each new file.
-#[derive(Debug, Default)]
-pub(super) struct Tables {
-    /// The known files, by the inode in their id.
-    inodes: HashMap<u64, Vec<usize>>,
-    /// The found files by name.
-    pub(super) names: HashMap<OsString, Vec<usize>>,
-    /// The compressed files, by the path that they had before.
-    pub(super) packed: HashMap<PathBuf, usize>,
-    pub(super) absent: Absent,
-    /// The total size of the files that match the patterns.
-    bytes: u64,
-}
-
-impl Tables {
-    pub(super) fn of(scan: &Scan<'_>) -> Self {
-        let mut tables = Self {
-            absent: Absent::of(&scan.known),
-            ..Self::default()
-        };
-        for (number, group) in scan.known.iter().enumerate() {
-            tables
-                .inodes
-                .entry(group.id.inode)
-                .or_default()
-                .push(number);
-        }
-        for (at, found) in scan.found.iter().enumerate() {
-            if let Some(name) = found.path.file_name() {
-                tables.names.entry(name.to_owned()).or_default().push(at);
-            }
-            tables
-                .packed
-                .extend(found.plain_path().map(|path| (path, at)));
-            tables.bytes += if found.location == Location::Named {
-                found.stamp.size
-            } else {
-                0
-            };
-        }
-        tables
-    }
-}
-
-/// How to handle a file that belongs to no split.
-#[derive(Debug)]
-pub(super) enum Treatment {
-    /// Read it from offset `after`. `start` is the number of leading NULs.
-    Read { after: u64, start: u64 },
-    /// Leave it for a later scan.
-    Later,
-    /// Ignore it permanently.
-    Old,
-    /// Conclude nothing, because it has changed during the scan.
-    Rotating,
-}
 
 impl Reconciler<'_> {
     /// Handles all files that belong to no known split.

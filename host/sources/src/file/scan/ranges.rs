@@ -10,10 +10,10 @@ use std::path::Path;
 
 use weir_formats::cut::Encoding;
 
-use crate::file::config::{FileFormat, FileSourceConfig};
-use crate::file::identity::{ByteRange, Stamp, read_at_most, short_hash};
-use crate::file::place::{Place, before};
-use crate::file::read::sniff;
+use crate::common::config::{FileFormat, FileSourceConfig};
+use crate::common::identity::{ByteRange, Stamp, read_at_most, short_hash};
+use crate::common::position::{Place, before};
+use crate::text::sniff;
 
 pub(crate) const MIN_RANGE_BYTES: u64 = 16 * 1024 * 1024;
 /// How many bytes are searched at a time for the end of a record.
@@ -120,7 +120,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::file::identity::SplitName;
+    use crate::common::identity::SplitName;
 
     fn range(from: u64, to: Option<u64>) -> ByteRange {
         ByteRange { from, to }

@@ -8,9 +8,9 @@
 use std::path::{Path, PathBuf};
 
 use super::names::{family, is_derived, same_end};
-use crate::file::config::Identity;
-use crate::file::identity::FileId;
-use crate::file::place::Place;
+use crate::common::config::Identity;
+use crate::common::identity::FileId;
+use crate::common::position::Place;
 
 /// The number of matching bytes before a position that proves identical contents.
 const ENOUGH_BYTES: u64 = 256;

@@ -12,8 +12,8 @@ use super::found::FoundFile;
 use super::matching::Scan;
 use super::names::family;
 use super::rank::Rank;
-use crate::file::disk;
-use crate::file::identity::Stamp;
+use crate::common::disk;
+use crate::common::identity::Stamp;
 
 impl Scan<'_> {
     /// Looks again at the relatives of new and of missing files, and undoes the matches that no

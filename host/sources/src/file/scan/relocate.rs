@@ -8,9 +8,10 @@ use weir_records::source::MAX_RECORD_BYTES;
 
 use super::contents::Contents;
 use super::ranges;
-use crate::file::identity::{MAX_TAIL_BYTES, read_at_most, short_hash};
-use crate::file::place::{Place, before};
-use crate::file::read::{Compression, checksum, remember};
+use crate::common::identity::{MAX_TAIL_BYTES, read_at_most, short_hash};
+use crate::common::position::{Place, before};
+use crate::text::blocks::{Compression, remember};
+use crate::text::checksum;
 
 /// Most places at which one part is read whole. Only a file of equal lines has many that look
 /// alike.

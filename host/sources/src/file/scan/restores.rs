@@ -3,50 +3,24 @@
 //! `cp -a` and `tar` write a file under its own name, and set its times last. Until then, a scan
 //! sees a new file with delivered lines. So a new file waits while it may still become a known one.
 
-use std::collections::HashMap;
 use std::io;
-use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use weir_records::source::SourceError;
 
 use super::contents::Contents;
 use super::found::FoundFile;
-use super::known_files::Reconciler;
 use super::matching::KnownFile;
-use super::names::{is_derived, live_log};
-use crate::file::errors::unreadable;
-use crate::file::identity::Stamp;
+use super::names::{before_rotation, is_derived, live_log};
+use super::reconciler::Reconciler;
+use crate::common::errors::unreadable;
+use crate::common::identity::Stamp;
 
 /// The wait restarts when the file has grown by this many bytes. A live log usually grows more
 /// slowly than a copy.
 const COPIED_BYTES: u64 = 1024 * 1024;
 /// A file that has been unchanged for this long does not wait.
 const AT_REST: Duration = Duration::from_secs(60);
-
-/// The known files that a scan has not found, by the path that they had before any rotation.
-#[derive(Debug, Default)]
-pub(super) struct Absent(HashMap<PathBuf, Vec<usize>>);
-
-impl Absent {
-    pub(super) fn of(known: &[KnownFile]) -> Self {
-        let mut absent = Self::default();
-        for (number, group) in known
-            .iter()
-            .enumerate()
-            .filter(|(_, group)| group.matched.is_none())
-        {
-            if let Some(part) = group.last() {
-                absent
-                    .0
-                    .entry(before_rotation(part.place.path()))
-                    .or_default()
-                    .push(number);
-            }
-        }
-        absent
-    }
-}
 
 impl Reconciler<'_> {
     /// Whether a new file, which must be open, is left to a later scan.
@@ -112,10 +86,6 @@ fn may_become(found: &FoundFile, contents: &Contents, group: &KnownFile) -> io::
     let is_rotated = live_log(&found.path).is_some();
     let was_live = place.grew && !is_derived(&found.path);
     Ok(proof.begins && (is_rotated || found.path == place.path() && !was_live))
-}
-
-fn before_rotation(path: &Path) -> PathBuf {
-    live_log(path).unwrap_or_else(|| path.to_owned())
 }
 
 fn is_at_rest(stamp: Stamp) -> bool {

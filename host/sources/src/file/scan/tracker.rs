@@ -9,18 +9,19 @@ use std::time::Duration;
 use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
+use super::cache::Listing;
 use super::contents::Contents;
-use super::discover::Listing;
 use super::matching::Scan;
-use super::{Scanner, lock};
+use super::scanner::Scanner;
 use crate::codes;
-use crate::file::disk;
-use crate::file::errors::{unread, unreadable};
-use crate::file::identity::ByteRange;
-use crate::file::identity::{SplitName, Stamp, read_at_most};
-use crate::file::place::Place;
-use crate::file::read::Progress;
-use crate::file::read::{Compression, SplitFile, Start};
+use crate::common::disk;
+use crate::common::errors::unreadable;
+use crate::common::identity::{ByteRange, SplitName, Stamp, read_at_most};
+use crate::common::losses::unread;
+use crate::common::position::Place;
+use crate::tasks::lock;
+use crate::text::blocks::Compression;
+use crate::text::progress::Progress;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -334,4 +335,24 @@ fn is_done(from: &Place, farthest: Option<&Place>) -> bool {
         None => from.read_to_the_end(),
     };
     from.offset > 0 && is_at_end
+}
+
+/// What a reader starts with.
+pub(crate) enum Start {
+    /// `size` is the size that the scan listed, and `farthest` the farthest position ever read.
+    File {
+        file: SplitFile,
+        size: Option<u64>,
+        farthest: Option<Arc<Place>>,
+    },
+    /// The file was read to its end at this position, and is gone.
+    Ended(Box<Place>),
+}
+
+/// A split's file, open and identified.
+pub(crate) struct SplitFile {
+    pub(crate) path: PathBuf,
+    pub(crate) file: File,
+    pub(crate) stamp: Stamp,
+    pub(crate) compression: Compression,
 }

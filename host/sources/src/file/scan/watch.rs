@@ -9,8 +9,8 @@ use notify::{Event, EventKind, RecommendedWatcher, RecursiveMode, Watcher};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::lock;
-use super::pattern::only_name;
+use crate::common::pattern::only_name;
+use crate::tasks::lock;
 
 /// Minimum time between two signals, so that constant appends do not keep the host busy with scans.
 const MIN_GAP: Duration = Duration::from_millis(200);

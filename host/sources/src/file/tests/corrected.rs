@@ -1,7 +1,7 @@
 //! A file in ranges that is edited while it is half read.
 
 use super::*;
-use crate::file::scan::MIN_RANGE_BYTES;
+use crate::file::scan::ranges::MIN_RANGE_BYTES;
 
 const LANES: u64 = 4;
 const LINE_BYTES: u64 = 16_000;

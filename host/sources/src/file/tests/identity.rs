@@ -295,7 +295,8 @@ async fn positions_and_names_of_version_1_are_read_and_go_on() {
     let mut folder = Folder::followed(FileFormat::Lines);
     folder.write("in-a", "1\n");
     folder.write("in-b.gz", compressed::compress(".gz", b"2\n"));
-    folder.config.path = crate::file::config::Patterns(vec!["in-a".to_owned(), "*.gz".to_owned()]);
+    folder.config.path =
+        crate::common::config::Patterns(vec!["in-a".to_owned(), "*.gz".to_owned()]);
     folder.day().await;
     // The version 1 format: no creation time in the id, and none of the new fields.
     let old = std::mem::take(&mut folder.known)
@@ -316,7 +317,7 @@ async fn positions_and_names_of_version_1_are_read_and_go_on() {
                     format!(
                         "file:{inode}:{}:{}",
                         bytes.len(),
-                        crate::file::identity::short_hash(&bytes)
+                        crate::common::identity::short_hash(&bytes)
                     )
                 }
             };

@@ -6,7 +6,7 @@ use weir_records::source::SplitOrder;
 
 use super::*;
 use crate::SourceKind;
-use crate::file::scan::MIN_RANGE_BYTES;
+use crate::file::scan::ranges::MIN_RANGE_BYTES;
 
 #[test]
 fn only_an_ordered_source_or_one_bounded_lane_promises_an_order() {

@@ -23,7 +23,7 @@ thread_local! {
 }
 
 /// Lets the log folder of this thread's test take some steps, if it has one.
-pub(in crate::file) fn interrupt() {
+fn interrupt() {
     LOGS.with_borrow(|logs| {
         let Some(mut logs) = logs.as_ref().map(|logs| logs.lock().unwrap()) else {
             return;
@@ -223,7 +223,10 @@ fn play(seed: u64) -> Result<(), String> {
     let logs = Arc::new(Mutex::new(logs));
     let join = {
         let logs = logs.clone();
-        move || LOGS.set(Some(logs.clone()))
+        move || {
+            LOGS.set(Some(logs.clone()));
+            crate::common::disk::ON_INTERRUPT.set(interrupt);
+        }
     };
     join();
     let runtime = tokio::runtime::Builder::new_current_thread()

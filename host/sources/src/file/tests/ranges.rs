@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
-use crate::file::scan::MIN_RANGE_BYTES;
+use crate::file::scan::ranges::MIN_RANGE_BYTES;
 
 /// Numbered lines of a few kilobytes each, slightly more than fill the given number of ranges.
 fn lines(ranges: u64) -> String {

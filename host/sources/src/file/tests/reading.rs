@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::file::identity;
+use crate::common::identity;
 
 #[tokio::test]
 async fn lines_are_read_in_the_order_of_files_names() {

@@ -3,7 +3,7 @@
 use std::os::unix::net::UnixListener;
 
 use super::*;
-use crate::file::config::Patterns;
+use crate::common::config::Patterns;
 use crate::values::Time;
 
 #[tokio::test]

@@ -4,8 +4,8 @@
 use proptest::prelude::*;
 use serde_json::json;
 
-use super::super::read::sniff;
 use super::*;
+use crate::text::sniff;
 use crate::values::Size;
 use weir_records::source::{MAX_UNDECODABLE_BYTES, Undecodable};
 

@@ -7,7 +7,7 @@ use weir_formats::decode::changes::{DELETED, Events, Shaping};
 use weir_records::Format;
 
 use super::{KafkaSourceConfig, Tombstones, ValueFormat, refuse};
-use crate::Contradiction;
+use crate::kind::Contradiction;
 
 /// How a record describes a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]

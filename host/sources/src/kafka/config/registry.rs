@@ -9,7 +9,7 @@ use weir_formats::decode::{Bytes, Choices};
 use weir_kafka::http::Url;
 
 use super::wrong;
-use crate::Contradiction;
+use crate::kind::Contradiction;
 
 /// A schema registry with Confluent's HTTP interface.
 #[derive(Clone, Deserialize, JsonSchema)]

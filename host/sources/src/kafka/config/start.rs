@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use weir_kafka::Moment;
 
 use super::wrong;
-use crate::Contradiction;
+use crate::kind::Contradiction;
 
 /// The value of `start`.
 #[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]

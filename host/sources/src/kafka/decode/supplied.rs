@@ -7,10 +7,10 @@ use weir_records::source::SourceError;
 use super::Decoder;
 use super::convert::{Buffers, Converter, Reading, Refusal};
 use super::halt::Halt;
-use crate::Rehearsed;
 use crate::kafka::codes::coded;
 use crate::kafka::config::KafkaSourceConfig;
 use crate::kafka::position::Place;
+use crate::kind::Rehearsed;
 
 impl Decoder {
     /// For `weir test`. The records lie at the start of partition 0 of the first topic, and have

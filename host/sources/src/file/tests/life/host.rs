@@ -9,7 +9,7 @@ use weir_protocol::{Positions, SplitId};
 use super::super::*;
 use super::folder::LogFolder;
 use super::warnings::Warnings;
-use crate::file::config::Patterns;
+use crate::common::config::Patterns;
 use crate::file::scan;
 
 /// A host and its ledger.
@@ -154,7 +154,7 @@ impl Host {
         let running = self.running.as_mut()?;
         let (warnings, runtime, decided) = (self.warnings.clone(), &self.runtime, &self.decided);
         tracing::subscriber::with_default(warnings, || {
-            scan::update(
+            scan::decided::update(
                 std::sync::Arc::make_mut(&mut running.source.decided),
                 decided,
             )

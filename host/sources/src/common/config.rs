@@ -1,0 +1,444 @@
+//! The configuration of a file source.
+
+mod separator;
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Serialize};
+use weir_formats::cut::{Cutter, Dialect, Quoting};
+use weir_protocol::SplitId;
+use weir_records::Format;
+use weir_records::source::MAX_RECORD_BYTES;
+
+use crate::values::{Size, Time};
+pub(crate) use separator::Separator;
+
+/// Reads the files that match a pattern, in name order.
+#[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FileSourceConfig {
+    /// The files to read: one pattern or a list of patterns. `*`, `?` and `[…]` match characters in
+    /// a name, and `**` matches any number of folders. A relative path starts at the folder of the
+    /// configuration file. A name that begins with a dot matches only if the pattern has that dot.
+    /// Weir reads only regular files, and follows symbolic links.
+    #[schemars(extend("examples" = ["data/orders-*.jsonl", "/var/log/shop/*.log"]))]
+    pub(crate) path: Patterns,
+    /// The files to skip, as patterns like those in `path`. A pattern without a `/` matches the
+    /// file name in any folder.
+    #[serde(default, skip_serializing_if = "Patterns::is_empty")]
+    #[schemars(extend("examples" = ["*.gz"]))]
+    pub(crate) exclude: Patterns,
+    /// The record format. `lines`: a line of any bytes. `json`: a line with one JSON value. `csv`:
+    /// a row with RFC 4180 quoting; by default, the first row of each file is the header. `tsv`:
+    /// like `csv`, with tabs. `parquet`: a row, which becomes JSON with types.
+    #[serde(default)]
+    pub(crate) format: FileFormat,
+    /// Keep running at the end of the files, and wait for appended data and new files. With
+    /// `false`, Weir reads each file up to the size that it had at the start, and then the pipeline
+    /// ends.
+    #[serde(default)]
+    pub(crate) follow: bool,
+    /// Read all files in one lane, undivided and one after the other, also with `follow`. Set this
+    /// if the last change of a key must win, as in an upsert.
+    #[serde(default)]
+    pub(crate) ordered: bool,
+    /// For `json`: parse every line, and stop at a line that is not a JSON value. With `false`,
+    /// Weir checks only that the line is UTF-8, and leaves other checks to the sink.
+    #[serde(default)]
+    pub(crate) validate: bool,
+    /// Find each file's layout from its beginning. For `csv` without `separator`, the header tells
+    /// the separator. For `json`, each item of a list is a record. By default this is on if the
+    /// pipeline has no steps and all its sinks write to ClickHouse, Iceberg, MySQL, PostgreSQL or Parquet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "bool")]
+    pub(crate) detect: Option<bool>,
+    /// For `json`: the list whose items are the records, if a file holds a document around it. Dots lead into nested
+    /// objects. Weir drops the rest of the document.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String", length(min = 1), extend("examples" = ["features", "data.rows"]))]
+    pub(crate) items: Option<String>,
+    /// For `csv`: the field separator, one of `","`, `";"`, `"|"` or `tab`. Sinks always receive
+    /// comma-separated rows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Separator", extend("default" = ","))]
+    pub(crate) separator: Option<Separator>,
+    /// For `csv`: how values are quoted. `double`: as in RFC 4180, and as spreadsheets do. `none`: a
+    /// quote is ordinary text, as in the TSV files that databases write.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Quote", extend("default" = "double"))]
+    pub(crate) quote: Option<Quote>,
+    /// For `quote: none`: what a backslash means. `backslash`: it begins an escape, such as `\t`,
+    /// `\n` or `\\`. `none`: it is ordinary text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Escape", extend("default" = "backslash"))]
+    pub(crate) escape: Option<Escape>,
+    /// For `csv`: the number of lines before the first row of each file, such as a title.
+    #[serde(default)]
+    pub(crate) skip_lines: u32,
+    /// For `csv`: whether the first row of each file contains the column names. With `false`, the
+    /// first row is an ordinary record.
+    #[serde(default = "yes")]
+    pub(crate) header: bool,
+    /// For `csv`: the column names, in the order of the fields. They replace the names in the
+    /// header.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("examples" = [["id", "customer", "price"]]))]
+    pub(crate) columns: Vec<String>,
+    /// For `csv`: give the header's names a plain spelling, such as `order_id` for `Order ID`. A field without a name
+    /// is named by its place, such as `column_1`, and a repeated name gets a number.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) plain_names: bool,
+    /// For `csv`: the field text that means NULL, such as `"NULL"`, or `""` for an empty field.
+    /// Sinks receive `\N` instead. A quoted field is always text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String", extend("x-weir-write" = "write the text in quotes, such as `\"\"` or `\"NULL\"`"))]
+    pub(crate) null: Option<String>,
+    /// For `csv`: whether a quoted field may contain line feeds. With `false`, several lanes can
+    /// read one large file, but a row that spans several lines stops the pipeline.
+    #[serde(default = "yes")]
+    pub(crate) multiline: bool,
+    /// The maximum size of a record, including its line feed; at most `32MiB`. A longer record
+    /// stops the pipeline.
+    #[serde(default = "default_max_record")]
+    pub(crate) max_record_bytes: Size,
+    /// For `follow`: the maximum time between two checks for changes. This matters on file systems
+    /// that do not report changes.
+    #[serde(default = "default_poll")]
+    pub(crate) poll: Time,
+    /// For `follow`: how long a last line without a line feed must stay unchanged before Weir
+    /// accepts it as complete. By default Weir waits for the line feed, except that `format: json`
+    /// accepts a complete object or array after 2 seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Time")]
+    pub(crate) complete_after: Option<Time>,
+    /// How Weir decides whether a file is new in unclear cases. `auto`: choose the more likely
+    /// case, and log a warning. `content`: do not read the same contents again. `file`: read a
+    /// newly created file from its beginning, even if it is a copy.
+    #[serde(default, skip_serializing_if = "Identity::is_auto")]
+    pub(crate) identity: Identity,
+    /// Adds fields to each record, from the path of its file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Metadata")]
+    pub(crate) metadata: Option<Metadata>,
+    /// For Parquet and objects: what to do if a delivered name gets other contents. `stop`: end with an error.
+    /// `read`: deliver all records of the new contents. `ignore`: deliver none of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Replaced", extend("default" = "stop"))]
+    pub(crate) replaced: Option<Replaced>,
+    /// The splits whose unread data you accept as lost. Copy each split id from the error message.
+    /// Weir gives up unread data only for the splits listed here.
+    #[serde(default)]
+    pub(crate) abandon: Vec<String>,
+}
+
+/// Fields that come from a file's path.
+#[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(inline)]
+pub(crate) struct Metadata {
+    /// The names of folders such as `dt=2026-01-01`. Each becomes a field with the folder's value.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["dt", "country"]]))]
+    pub(crate) folders: Vec<String>,
+    /// The field for the path of the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String", length(min = 1), extend("examples" = ["source_file"]))]
+    pub(crate) file: Option<String>,
+}
+
+/// What to do if a delivered name gets other contents.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum Replaced {
+    /// End with an error.
+    #[default]
+    Stop,
+    /// Deliver all records of the new contents.
+    Read,
+    /// Deliver none of them.
+    Ignore,
+}
+
+/// How the values of a CSV file are quoted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum Quote {
+    /// As in RFC 4180.
+    Double,
+    /// A quote is ordinary text.
+    None,
+}
+
+/// What a backslash means in a file without quoting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum Escape {
+    /// It begins an escape.
+    Backslash,
+    /// It is ordinary text.
+    None,
+}
+
+/// One file pattern, or a list of them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Patterns(pub(crate) Vec<String>);
+
+/// How Weir decides whether a file is new in unclear cases.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub enum Identity {
+    /// Choose the more likely case, and log a warning.
+    #[default]
+    Auto,
+    /// Decide by contents: a file with the same contents is not read again.
+    Content,
+    /// Decide by file: a newly created file is read from its beginning, even if it is a copy.
+    File,
+}
+
+impl Identity {
+    fn is_auto(&self) -> bool {
+        *self == Self::Auto
+    }
+}
+
+impl Patterns {
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl From<&str> for Patterns {
+    fn from(pattern: &str) -> Self {
+        Self(vec![pattern.to_owned()])
+    }
+}
+
+impl From<String> for Patterns {
+    fn from(pattern: String) -> Self {
+        Self(vec![pattern])
+    }
+}
+
+impl std::fmt::Display for Patterns {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0.join(", "))
+    }
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(untagged)]
+enum OneOrMany {
+    One(String),
+    Many(Vec<String>),
+}
+
+impl<'de> Deserialize<'de> for Patterns {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Ok(match OneOrMany::deserialize(from)? {
+            OneOrMany::One(pattern) => Self(vec![pattern]),
+            OneOrMany::Many(patterns) => Self(patterns),
+        })
+    }
+}
+
+impl Serialize for Patterns {
+    fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        match &*self.0 {
+            [one] => to.serialize_str(one),
+            many => many.serialize(to),
+        }
+    }
+}
+
+impl JsonSchema for Patterns {
+    fn schema_name() -> Cow<'static, str> {
+        "Patterns".into()
+    }
+
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "type": ["string", "array"],
+            "title": "a pattern or a list of patterns",
+            "x-weir-write": "write a file pattern, or a list of patterns",
+            "minLength": 1,
+            "minItems": 1,
+            "items": { "type": "string", "minLength": 1 },
+        })
+    }
+}
+
+/// The record format of a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub enum FileFormat {
+    /// A line of any bytes.
+    #[default]
+    Lines,
+    /// A line that contains one JSON value.
+    Json,
+    /// A row as defined by RFC 4180.
+    Csv,
+    /// Like `csv`, with tabs as separators.
+    Tsv,
+    /// A row of a Parquet file.
+    Parquet,
+}
+
+impl From<FileFormat> for Format {
+    fn from(format: FileFormat) -> Self {
+        match format {
+            FileFormat::Lines => Self::Lines,
+            FileFormat::Json | FileFormat::Parquet => Self::Json,
+            FileFormat::Csv | FileFormat::Tsv => Self::Csv,
+        }
+    }
+}
+
+/// Minimum time between two scans. A smaller `poll` is raised to this value.
+pub(crate) const MIN_POLL: Duration = Duration::from_millis(50);
+
+impl FileSourceConfig {
+    /// Creates a configuration with defaults for all other keys.
+    pub fn new(path: impl Into<String>, format: FileFormat) -> Self {
+        Self {
+            path: Patterns::from(path.into()),
+            exclude: Patterns::default(),
+            format,
+            follow: false,
+            ordered: false,
+            validate: false,
+            detect: None,
+            items: None,
+            separator: None,
+            quote: None,
+            escape: None,
+            skip_lines: 0,
+            header: true,
+            columns: Vec::new(),
+            plain_names: false,
+            null: None,
+            multiline: true,
+            max_record_bytes: default_max_record(),
+            poll: default_poll(),
+            complete_after: None,
+            identity: Identity::Auto,
+            metadata: None,
+            replaced: None,
+            abandon: Vec::new(),
+        }
+    }
+
+    /// Turns on `follow`.
+    #[must_use]
+    pub fn followed(mut self) -> Self {
+        self.follow = true;
+        self
+    }
+
+    /// Turns on `detect`, unless it is set. Call it if every sink needs the fields of each record.
+    pub fn detect_by_default(&mut self) {
+        self.detect.get_or_insert(true);
+    }
+
+    /// Whether each file is written once, and known by its name, as in a bucket.
+    pub fn reads_objects(&self) -> bool {
+        self.format == FileFormat::Parquet || self.metadata.is_some()
+    }
+
+    /// One name in `columns` says that the file has one column.
+    pub(crate) fn detects_separator(&self) -> bool {
+        self.detect == Some(true)
+            && self.format == FileFormat::Csv
+            && self.separator.is_none()
+            && self.header
+            && self.columns.len() != 1
+    }
+
+    pub(crate) fn detects_lists(&self) -> bool {
+        self.detect == Some(true) && self.format == FileFormat::Json
+    }
+
+    /// The names that lead to the list of `items`.
+    pub(crate) fn items_path(&self) -> Vec<String> {
+        self.items
+            .iter()
+            .flat_map(|items| items.split('.'))
+            .map(str::to_owned)
+            .collect()
+    }
+
+    pub(crate) fn max_record(&self) -> usize {
+        usize::try_from(self.max_record_bytes.0)
+            .unwrap_or(usize::MAX)
+            .min(MAX_RECORD_BYTES)
+    }
+
+    pub(crate) fn is_csv(&self) -> bool {
+        matches!(self.format, FileFormat::Csv | FileFormat::Tsv)
+    }
+
+    /// The configured part of the CSV dialect.
+    pub(crate) fn dialect(&self) -> Dialect {
+        let usual = if self.format == FileFormat::Tsv {
+            Separator::Tab
+        } else {
+            Separator::Comma
+        };
+        let dialect = Dialect::new(self.separator.unwrap_or(usual).byte(), self.null.as_deref());
+        let quoting = match (self.quote, self.escape) {
+            (None | Some(Quote::Double), _) => Quoting::Quotes,
+            (Some(Quote::None), None | Some(Escape::Backslash)) => Quoting::Backslashes,
+            (Some(Quote::None), Some(Escape::None)) => Quoting::None,
+        };
+        Dialect {
+            quoting,
+            skip_lines: self.skip_lines,
+            header: self.header,
+            multiline: self.multiline,
+            ..dialect
+        }
+    }
+
+    /// `fields` is the number of fields in a CSV row.
+    pub(crate) fn cutter(&self, fields: usize) -> Cutter {
+        match self.format {
+            FileFormat::Lines => Cutter::lines(),
+            FileFormat::Json | FileFormat::Parquet => Cutter::json(self.validate),
+            FileFormat::Csv | FileFormat::Tsv => Cutter::csv(self.dialect(), fields),
+        }
+    }
+
+    pub(crate) fn abandons(&self, split: &SplitId) -> bool {
+        self.abandon
+            .iter()
+            .any(|given_up| given_up == split.as_str())
+    }
+
+    pub(crate) fn poll(&self) -> Duration {
+        self.poll.0.max(MIN_POLL)
+    }
+}
+
+fn yes() -> bool {
+    true
+}
+
+fn default_max_record() -> Size {
+    Size(1024 * 1024)
+}
+
+fn default_poll() -> Time {
+    Time(Duration::from_secs(1))
+}

@@ -1,0 +1,142 @@
+//! The keys that do not fit each other.
+
+use super::config::{FileFormat, FileSourceConfig, Identity, Metadata, Quote, Separator};
+use crate::kind::Contradiction;
+
+pub(crate) fn wrong(key: &'static str, message: String, help: &str) -> Option<Contradiction> {
+    Some(Contradiction {
+        key,
+        code: None,
+        message,
+        help: help.to_owned(),
+        is_about_value: false,
+    })
+}
+
+impl FileSourceConfig {
+    /// For files and buckets.
+    pub(crate) fn wrong_key(&self) -> Option<Contradiction> {
+        let csv_keys = [
+            ("separator", self.separator.is_some()),
+            ("quote", self.quote.is_some()),
+            ("skip_lines", self.skip_lines > 0),
+            ("header", !self.header),
+            ("columns", !self.columns.is_empty()),
+            ("plain_names", self.plain_names),
+            ("null", self.null.is_some()),
+        ];
+        if self.items.is_some() && self.format != FileFormat::Json {
+            return wrong(
+                "items",
+                "`items` applies only to JSON".to_owned(),
+                "write `format: json`, or remove it",
+            );
+        }
+        if self.plain_names && !(self.header && self.columns.is_empty()) {
+            return wrong(
+                "plain_names",
+                "`plain_names` applies only to the names of a header".to_owned(),
+                "remove it",
+            );
+        }
+        if let Some((key, _)) = csv_keys
+            .into_iter()
+            .find(|(_, is_set)| *is_set && !self.is_csv())
+        {
+            return wrong(
+                key,
+                format!("`{key}` applies only to CSV, but `format` is not `csv` or `tsv`"),
+                "write `format: csv`, or remove it",
+            );
+        }
+        if self.format == FileFormat::Tsv
+            && self
+                .separator
+                .is_some_and(|separator| separator != Separator::Tab)
+        {
+            return wrong(
+                "separator",
+                "`format: tsv` allows only tabs as the separator".to_owned(),
+                "write `format: csv`",
+            );
+        }
+        if self.escape.is_some() && self.quote != Some(Quote::None) {
+            return wrong(
+                "escape",
+                "`escape` applies only to files without quoting".to_owned(),
+                "write `quote: none`, or remove it",
+            );
+        }
+        let twice = self
+            .columns
+            .iter()
+            .enumerate()
+            .find(|(at, name)| self.columns.iter().take(*at).any(|other| other == *name));
+        if let Some((_, name)) = twice {
+            return wrong(
+                "columns",
+                format!("`{name}` appears twice"),
+                "give each column a unique name",
+            );
+        }
+        let separator = char::from(self.dialect().separator);
+        if self
+            .null
+            .as_ref()
+            .is_some_and(|null| null.contains([separator, '"', '\r', '\n']))
+        {
+            return wrong(
+                "null",
+                "`null` cannot contain the separator, a quote or a line break".to_owned(),
+                "write the text as it appears between two separators",
+            );
+        }
+        let Metadata { folders, file } = self.metadata.as_ref()?;
+        if self.format == FileFormat::Lines {
+            return wrong(
+                "metadata",
+                "lines have no fields".to_owned(),
+                "write `format: json`, `csv` or `parquet`, or remove it",
+            );
+        }
+        let names = Vec::from_iter(folders.iter().chain(file));
+        let (_, twice) = names
+            .iter()
+            .enumerate()
+            .find(|(at, name)| names.iter().take(*at).any(|other| other == *name))?;
+        wrong(
+            "metadata",
+            format!("`{twice}` appears twice"),
+            "give each field a unique name",
+        )
+    }
+
+    pub(crate) fn wrong_key_for_files(&self) -> Option<Contradiction> {
+        if !self.reads_objects() {
+            return self.replaced.and(wrong(
+                "replaced",
+                "`replaced` applies only to Parquet, or beside `metadata`".to_owned(),
+                "remove it",
+            ));
+        }
+        if self.follow && self.format != FileFormat::Parquet {
+            let message = "a followed text file can grow and change its name, so its path gives \
+                           no lasting fields";
+            return wrong(
+                "metadata",
+                message.to_owned(),
+                "remove `follow` or `metadata`",
+            );
+        }
+        let of_logs = [
+            ("identity", self.identity != Identity::Auto),
+            ("complete_after", self.complete_after.is_some()),
+        ];
+        let (key, _) = of_logs.into_iter().find(|(_, is_set)| *is_set)?;
+        wrong(
+            key,
+            format!("`{key}` applies neither to Parquet nor beside `metadata`"),
+            "remove it",
+        )
+    }
+}

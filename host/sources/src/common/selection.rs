@@ -1,0 +1,123 @@
+//! The paths that `path` and `exclude` select.
+
+use std::path::Path;
+
+use glob::Pattern;
+use weir_records::source::SourceError;
+
+use super::config::FileSourceConfig;
+use super::errors::stop;
+use super::pattern::{FilePattern, Listed};
+use crate::codes;
+
+/// The endings of files that Hadoop has not finished, and of its stand-ins for folders.
+const MARKER_ENDINGS: [&str; 2] = ["._COPYING_", "_$folder$"];
+
+#[derive(Debug)]
+pub(crate) struct Selection {
+    pub(crate) patterns: Vec<FilePattern>,
+    pub(crate) excluded: Vec<FilePattern>,
+}
+
+impl Selection {
+    /// Relative patterns start at `folder`.
+    pub(crate) fn new(config: &FileSourceConfig, folder: &Path) -> Result<Self, SourceError> {
+        let bad = |text: &str, why: String| {
+            stop(
+                codes::BAD_PATTERN,
+                format!("the pattern `{text}` of a file source is not valid: {why}"),
+            )
+        };
+        let folder = std::path::absolute(folder).map_err(|error| bad("", error.to_string()))?;
+        let base = folder
+            .to_str()
+            .ok_or_else(|| bad("", format!("its folder {} is not UTF-8", folder.display())))?;
+        let base = Pattern::escape(base);
+        let absolute = |pattern: &String, base: &str| {
+            let text = if Path::new(pattern).is_absolute() {
+                pattern.clone()
+            } else {
+                format!("{base}/{pattern}")
+            };
+            FilePattern::new(text).map_err(|error| bad(pattern, error.to_string()))
+        };
+        let patterns = config
+            .path
+            .0
+            .iter()
+            .map(|pattern| absolute(pattern, &base))
+            .collect::<Result<_, _>>()?;
+        let anywhere = |pattern: &&String| !pattern.contains('/');
+        let excluded = config.exclude.0.iter();
+        let excluded = excluded
+            .map(|pattern| absolute(pattern, if anywhere(&pattern) { "/**" } else { &base }))
+            .collect::<Result<_, _>>()?;
+        Ok(Self { patterns, excluded })
+    }
+
+    pub(crate) fn list(&self) -> Listed {
+        let mut listed = Listed::default();
+        for pattern in &self.patterns {
+            pattern.list(&mut listed);
+        }
+        listed.paths.retain(|path, _| !self.excludes(path));
+        listed
+    }
+
+    pub(crate) fn excludes(&self, path: &Path) -> bool {
+        self.excluded.iter().any(|pattern| pattern.names(path))
+    }
+
+    /// Whether the path is selected, and is neither a marker nor unfinished. As in Spark, the names
+    /// of those begin with `.` or `_`. A name that the pattern spells out is neither. It does no
+    /// I/O.
+    pub(crate) fn takes(&self, path: &Path) -> bool {
+        let is_marker = |name: &str| {
+            name.starts_with('.')
+                || name.starts_with('_') && !name.contains('=')
+                || MARKER_ENDINGS.iter().any(|end| name.ends_with(end))
+        };
+        let is_data = |pattern: &FilePattern| {
+            path.iter()
+                .map(|name| name.to_string_lossy())
+                .all(|name| !is_marker(&name) || pattern.spells_out(&name))
+        };
+        self.patterns
+            .iter()
+            .any(|pattern| pattern.names(path) && is_data(pattern))
+            && !self.excludes(path)
+    }
+
+    /// Whether a pattern goes into folders of any depth.
+    pub(crate) fn is_recursive(&self) -> bool {
+        self.patterns
+            .iter()
+            .any(|pattern| pattern.text.contains("**"))
+    }
+}
+
+impl FileSourceConfig {
+    /// Whether it would read a file at this absolute path. It reads nothing.
+    pub fn would_read(&self, folder: &Path, path: &Path) -> bool {
+        Selection::new(self, folder).is_ok_and(|selection| selection.takes(path))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::config::FileFormat;
+
+    #[test]
+    fn a_pattern_may_begin_with_a_dot_and_may_spell_out_a_marker() -> Result<(), SourceError> {
+        let config = FileSourceConfig {
+            exclude: "./_in/old*".into(),
+            ..FileSourceConfig::new("./_in/**/*", FileFormat::Lines)
+        };
+        let selection = Selection::new(&config, Path::new("/job"))?;
+        let takes = ["a", "_n=1/a", "old", "_SUCCESS", "_temporary/a"]
+            .map(|name| selection.takes(&Path::new("/job/_in").join(name)));
+        assert_eq!(takes, [true, true, false, false, false]);
+        Ok(())
+    }
+}

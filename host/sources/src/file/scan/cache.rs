@@ -1,0 +1,49 @@
+//! What one generation remembers from scan to scan. A new generation starts without it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use tokio::time::Instant;
+use weir_protocol::{Positions, SplitId};
+
+use super::rank::Rank;
+use crate::common::identity::{FileId, Stamp};
+
+/// The results of earlier scans in this generation.
+#[derive(Debug, Default)]
+pub(super) struct Catalog {
+    pub(super) stamps: Stamps,
+    pub(super) listings: BTreeMap<SplitId, Listing>,
+    /// The start positions of ranges that have no decided position.
+    pub(super) beginnings: Positions,
+    /// The positions in corrected files, which replace the decided ones.
+    pub(super) corrections: Positions,
+    /// The files whose delivered part was edited, each with its number of delivered records.
+    pub(super) edited: BTreeMap<FileId, u64>,
+    /// When each missing file was first missed.
+    pub(super) missing: BTreeMap<FileId, Instant>,
+    /// Files that are expected to change soon, and when the wait began.
+    pub(super) waiting: BTreeMap<PathBuf, (Stamp, Instant)>,
+    /// Files that are ignored because they are older than the pipeline.
+    pub(super) passed_over: BTreeSet<DiskId>,
+}
+
+/// Where a split is.
+#[derive(Clone, Debug)]
+pub(super) struct Listing {
+    pub(super) path: PathBuf,
+    /// The file's size when it was first found, limited to the split's end. A bounded source reads
+    /// up to here.
+    pub(super) size: u64,
+    /// The decompressed size of a compressed file, if known.
+    pub(super) length: Option<u64>,
+    pub(super) compressed: bool,
+    /// The file was fully read, so its reader may close it.
+    pub(super) vanished: bool,
+}
+
+/// The metadata, identity and match rank of each path at the latest scan.
+pub(super) type Stamps = BTreeMap<PathBuf, (Stamp, FileId, Rank)>;
+
+/// Device, inode and creation time.
+pub(super) type DiskId = (u64, u64, Option<u64>);

@@ -1,0 +1,112 @@
+//! The state that the steps after a scan's matching share, and the list of splits that they
+//! produce.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use weir_protocol::SplitId;
+use weir_records::source::SourceError;
+
+use super::cache::Catalog;
+use super::decided::Decided;
+use super::lookup::Tables;
+use super::matching::Scan;
+use super::rank::Rank;
+
+/// Brings the history and the catalog up to date with one scan.
+pub(super) struct Reconciler<'a> {
+    pub(super) scan: Scan<'a>,
+    pub(super) decided: &'a Decided,
+    pub(super) catalog: &'a mut Catalog,
+    /// Splits that may have unread data, with their sort keys.
+    pub(super) order: Vec<(ReadOrder, Vec<SplitId>)>,
+    wait: Option<Duration>,
+    /// Paths and inodes of awaited files. A file that now has one of them is not read until the
+    /// wait ends.
+    pub(super) withheld: (BTreeSet<PathBuf>, BTreeSet<u64>),
+    pub(super) tables: Tables,
+    /// The oldest modification time among the files left for a later scan.
+    pub(super) oldest_open: u64,
+}
+
+/// The read order. A renamed file was probably rotated, so it is older than the file that now has
+/// its name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ReadOrder {
+    Rotated { changed: u64 },
+    InOrder { found: usize },
+}
+
+#[derive(Debug)]
+pub(crate) struct Discovery {
+    /// The splits that may have something to read, in the order to read them.
+    pub(crate) splits: Vec<SplitId>,
+    /// Set if a file's state is unclear. Another scan after this time may resolve it.
+    pub(crate) wait: Option<Duration>,
+}
+
+/// How to handle a file that belongs to no split.
+#[derive(Debug)]
+pub(super) enum Treatment {
+    /// Read it from offset `after`. `start` is the number of leading NULs.
+    Read { after: u64, start: u64 },
+    /// Leave it for a later scan.
+    Later,
+    /// Ignore it permanently.
+    Old,
+    /// Conclude nothing, because it has changed during the scan.
+    Rotating,
+}
+
+impl<'a> Reconciler<'a> {
+    pub(super) fn new(scan: Scan<'a>, decided: &'a Decided, catalog: &'a mut Catalog) -> Self {
+        Self {
+            scan,
+            decided,
+            catalog,
+            order: Vec::new(),
+            wait: None,
+            withheld: Default::default(),
+            tables: Tables::default(),
+            oldest_open: u64::MAX,
+        }
+    }
+
+    /// Returns the splits to read, and the time until another scan may resolve unclear files.
+    pub(super) fn end(mut self) -> Discovery {
+        self.catalog.stamps.clear();
+        for found in &self.scan.found {
+            let group = found.owner.and_then(|number| self.scan.known.get(number));
+            if let Some((group, (_, rank))) = group.and_then(|group| Some((group, group.matched?)))
+                && rank != Rank::EndLost
+            {
+                self.catalog
+                    .stamps
+                    .insert(found.path.clone(), (found.stamp, group.id.clone(), rank));
+            }
+        }
+        self.order.sort();
+        Discovery {
+            splits: self
+                .order
+                .into_iter()
+                .flat_map(|(_, splits)| splits)
+                .collect(),
+            wait: self.wait,
+        }
+    }
+
+    /// Requests another scan after at most `time`.
+    pub(super) fn wait_for(&mut self, time: Duration) {
+        self.wait = Some(self.wait.map_or(time, |wait| wait.min(time)));
+    }
+}
+
+/// Adds the split id to an error, because the user needs it for `abandon`.
+pub(super) fn named(split: &SplitId, error: SourceError) -> SourceError {
+    SourceError {
+        message: format!("{} (split {split})", error.message),
+        ..error
+    }
+}

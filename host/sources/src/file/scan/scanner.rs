@@ -1,0 +1,193 @@
+//! The scanner of one generation, which holds what the scans and the readers share.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use weir_protocol::{Positions, SplitId};
+use weir_records::source::SourceError;
+
+use super::cache::Catalog;
+use super::decided::Decided;
+use super::history::{FileState, History};
+use super::state::Sighting;
+use super::watch::FileWatch;
+use crate::codes;
+use crate::common::config::FileSourceConfig;
+use crate::common::identity::FileId;
+use crate::common::pattern::Listed;
+use crate::common::position::Place;
+use crate::common::selection::Selection;
+use crate::tasks::lock;
+
+/// Scans the files for one generation.
+#[derive(Debug)]
+pub(crate) struct Scanner {
+    pub(super) config: FileSourceConfig,
+    pub(super) selection: Selection,
+    /// A large file is split into at most one range per lane.
+    pub(super) lanes: u32,
+    pub(super) state: FileState,
+    /// Locked for the length of a scan.
+    pub(super) catalog: Mutex<Catalog>,
+    /// How far each split has been read in this generation, decided or not.
+    pub(super) progress: Mutex<BTreeMap<SplitId, Place>>,
+}
+
+impl Scanner {
+    pub(crate) fn new(
+        config: FileSourceConfig,
+        folder: &Path,
+        lanes: u32,
+        state: FileState,
+    ) -> Result<Self, SourceError> {
+        let selection = Selection::new(&config, folder)?;
+        Ok(Self {
+            config,
+            selection,
+            lanes,
+            state,
+            catalog: Mutex::default(),
+            progress: Mutex::default(),
+        })
+    }
+
+    /// The current matches of the patterns, without the excluded paths. Only with `follow` may a
+    /// folder be unreadable.
+    pub(super) fn list(&self) -> Result<Listed, SourceError> {
+        let listed = self.selection.list();
+        match listed.problems.first().filter(|_| !self.config.follow) {
+            Some((path, error)) => Err(SourceError::io(
+                codes::UNREADABLE,
+                &format!("cannot list {}", path.display()),
+                error,
+            )),
+            None => Ok(listed),
+        }
+    }
+
+    /// The matching paths in name order.
+    pub(crate) fn paths(&self) -> Result<Vec<PathBuf>, SourceError> {
+        Ok(self.list()?.paths.into_keys().collect())
+    }
+
+    pub(crate) fn watch(&self) -> FileWatch {
+        FileWatch::new(
+            self.selection.patterns.iter().map(|pattern| &*pattern.text),
+            self.config.poll(),
+        )
+    }
+
+    /// Where the latest scan found a split.
+    pub(crate) fn path_of(&self, split: &SplitId) -> Option<PathBuf> {
+        lock(&self.catalog)
+            .listings
+            .get(split)
+            .map(|listing| listing.path.clone())
+    }
+
+    /// The start positions of listed ranges that have no decided position.
+    pub(crate) fn beginnings(&self) -> Positions {
+        lock(&self.catalog).beginnings.clone()
+    }
+
+    /// See [`Source::corrections`](weir_records::source::Source::corrections).
+    pub(crate) fn corrections(&self) -> Positions {
+        lock(&self.catalog).corrections.clone()
+    }
+
+    /// Returns true only the first time for each key, so that a warning is logged once.
+    pub(crate) fn first_time(&self, key: String) -> bool {
+        self.history().warned.insert(key)
+    }
+
+    pub(super) fn history(&self) -> MutexGuard<'_, History> {
+        lock(&self.state.history)
+    }
+
+    /// The farthest position that any generation has reached in a split.
+    pub(super) fn farthest_ever(&self, split: &SplitId) -> Option<Arc<Place>> {
+        self.history()
+            .files
+            .get(split)
+            .map(|state| state.place.clone())
+    }
+
+    /// Whether the file is kept open.
+    pub(super) fn holds(&self, file: &FileId) -> bool {
+        self.history().held.contains_key(file)
+    }
+
+    pub(super) fn includes(&self, path: &Path) -> bool {
+        self.selection
+            .patterns
+            .iter()
+            .any(|pattern| pattern.names(path))
+            && !self.excludes(path)
+    }
+
+    pub(super) fn excludes(&self, path: &Path) -> bool {
+        self.selection
+            .excluded
+            .iter()
+            .any(|pattern| pattern.names(path))
+    }
+
+    /// Whether files may be split into ranges. Followed files may not, because they grow. Multiline
+    /// CSV may not either, because only parsing from the beginning shows whether a line feed is
+    /// inside quotes.
+    pub(super) fn may_cut(&self) -> bool {
+        let stays_whole = self.config.follow
+            || self.config.ordered
+            || self.config.is_csv() && self.config.multiline;
+        self.lanes > 1 && !stays_whole
+    }
+
+    /// The patterns, formatted for a message.
+    pub(crate) fn shown(&self) -> String {
+        self.selection
+            .patterns
+            .iter()
+            .map(|pattern| &*pattern.text)
+            .collect::<Vec<_>>()
+            .join(", ")
+    }
+}
+
+impl Scanner {
+    /// Restores the decided positions, and the sighting of an earlier generation.
+    pub(crate) fn recall(&self, decided: &Decided, sighting: Option<&[u8]>) {
+        let (mut history, now) = (self.history(), self.state.timeouts.now());
+        history.learn(decided, now);
+        match sighting.map(Sighting::decode) {
+            Some(Some(sighting)) => history.recall(sighting, now),
+            Some(None) => tracing::warn!(
+                "cannot read the file observations that another version of Weir saved; continuing \
+                 without them"
+            ),
+            None => {}
+        }
+    }
+
+    pub(crate) fn sighting(&self, decided: &Decided) -> Option<Vec<u8>> {
+        let history = self.history();
+        history
+            .looked
+            .and_then(|_| history.scan_state(decided).encode())
+    }
+
+    /// The bytes that this generation still has to read. Unknown before the first scan.
+    pub(crate) fn unread_bytes(&self, decided: &Decided) -> Option<u64> {
+        let (history, read) = (self.history(), lock(&self.progress));
+        let position = |split| {
+            read.get(split)
+                .or_else(|| decided.get(split).map(|decided| &*decided.place))
+        };
+        let present = history.files.iter().filter(|(_, state)| !state.place.gone);
+        history.has_scanned.then(|| {
+            present
+                .map(|(split, state)| state.bytes_after(position(split)))
+                .sum()
+        })
+    }
+}

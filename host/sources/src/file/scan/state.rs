@@ -1,0 +1,58 @@
+//! File observations that the ledger stores in addition to positions, so that they survive a
+//! restart.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use weir_protocol::SplitId;
+use weir_records::source::MAX_SIGHTING_BYTES;
+
+use crate::common::position::Place;
+
+pub(super) const VERSION: u32 = 1;
+
+/// Observations that the decided positions do not contain.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Sighting {
+    pub(super) v: u32,
+    /// Changes at or after this time, in nanoseconds since 1970, may be unseen.
+    pub(super) looked: Option<u64>,
+    /// The farthest positions, if they differ from the decided ones.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) files: BTreeMap<SplitId, Place>,
+    /// Splits whose files were not found.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) gone: BTreeSet<SplitId>,
+    /// Files that have no whole line yet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) partial: Vec<Partial>,
+}
+
+/// A file that has no whole line yet, and so no split.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Partial {
+    pub(super) inode: u64,
+    pub(super) size: u64,
+    pub(super) path: String,
+}
+
+impl Sighting {
+    /// Estimates the encoded size of an entry.
+    pub(super) fn bytes(split: &SplitId, place: &Place) -> usize {
+        split.as_str().len() + place.path.len() + 400
+    }
+
+    pub(super) fn encode(&self) -> Option<Vec<u8>> {
+        serde_json::to_vec(self)
+            .ok()
+            .filter(|bytes| bytes.len() <= MAX_SIGHTING_BYTES)
+    }
+
+    /// Returns `None` for another version or invalid data. A sighting is only evidence, so the
+    /// source continues without it.
+    pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
+        serde_json::from_slice(bytes)
+            .ok()
+            .filter(|sighting: &Self| sighting.v == VERSION)
+    }
+}

@@ -1,0 +1,384 @@
+//! Guesses from the beginning of a file how it is written. Only `weir init` asks; a run never
+//! guesses this much.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use weir_formats::cut::{
+    BYTE_ORDER_MARK, Dialect, Encoding, HeaderFound, Problem, ProblemKind, begins_list,
+    find_header, list_in_document,
+};
+use weir_formats::{Number, csv, json, time};
+use weir_records::source::SourceError;
+
+use crate::codes;
+use crate::common::config::Separator;
+use crate::common::errors::{failed, stop};
+use crate::objects::fields::folders;
+use crate::store::{Contents, Store};
+use crate::text::blocks::Fetched;
+use crate::text::{header, sniff};
+
+/// So many bytes are looked at, and of those so many rows.
+const BEGINNING_BYTES: usize = 256 * 1024;
+const ROWS: usize = 100;
+
+/// How the first file of a pattern is written.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Layout {
+    /// One value a line.
+    JsonLines,
+    /// A list, or objects over several lines.
+    JsonList,
+    /// A list inside a document.
+    JsonDocument {
+        /// The value for the key of this name.
+        items: String,
+    },
+    /// Rows with separators.
+    Csv(Table),
+    /// Rows with types.
+    Parquet,
+}
+
+/// The layout of a CSV file.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Table {
+    /// The character between two fields.
+    pub separator: char,
+    /// The lines above the table.
+    pub skip_lines: usize,
+    /// The fields of its first row.
+    pub first_row: Vec<String>,
+    /// Whether those are names.
+    pub header: Header,
+}
+
+/// Whether the first row of a table is its header.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Header {
+    /// It has text above numbers or times.
+    Found,
+    /// Nothing speaks for or against it.
+    Assumed,
+    /// It looks like the rows below.
+    Missing,
+}
+
+/// What the first file that is not empty tells.
+#[derive(Debug)]
+pub struct FirstFile {
+    /// How it is written.
+    pub layout: Layout,
+    /// The names of the folders such as `dt=2026-01-01` in its path.
+    pub folders: Vec<String>,
+}
+
+impl FirstFile {
+    /// Examines the first file of a store that is not empty. This call blocks.
+    pub(crate) fn in_store(store: Arc<dyn Store>) -> Result<Self, SourceError> {
+        for contents in store.list()?.into_iter().map(|entry| Contents {
+            store: store.clone(),
+            entry,
+        }) {
+            let bytes = beginning(&contents)?;
+            let text = Encoding::of(&bytes).unwrap_or_default().to_utf8(&bytes);
+            let layout = match sniff::no_text(&bytes) {
+                _ if bytes.starts_with(b"PAR1") => Some(Layout::Parquet),
+                Some(kind) => return Err(header::wrong_kind(contents.name(), kind)),
+                None => Layout::of_text(
+                    text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&text),
+                    bytes.len() < BEGINNING_BYTES,
+                ),
+            };
+            if let Some(layout) = layout {
+                return Ok(Self {
+                    layout,
+                    folders: folders(&contents.name().to_string_lossy())
+                        .map(|(name, _)| name)
+                        .collect(),
+                });
+            }
+        }
+        Err(stop(
+            codes::NO_FILES,
+            format!(
+                "no file that matches {} has a row that Weir can read",
+                store.pattern()
+            ),
+        ))
+    }
+}
+
+impl Layout {
+    fn of_text(text: &[u8], is_whole: bool) -> Option<Self> {
+        if let Some(path) = list_in_document(text) {
+            return Some(Self::JsonDocument {
+                items: path.join("."),
+            });
+        }
+        match text.trim_ascii_start().first()? {
+            _ if begins_list(text) == Some(true) => Some(Self::JsonList),
+            b'{' => Some(Self::JsonLines),
+            _ if has_mostly_objects(text) => Some(Self::JsonLines),
+            _ => Table::of(text, is_whole).map(Self::Csv),
+        }
+    }
+}
+
+/// JSON lines may follow a comment, and their commas would pass for separators.
+fn has_mostly_objects(text: &[u8]) -> bool {
+    let lines = Vec::from_iter(
+        text.split(|byte| *byte == b'\n')
+            .map(<[u8]>::trim_ascii)
+            .filter(|line| !line.is_empty())
+            .take(ROWS),
+    );
+    let objects = lines
+        .iter()
+        .filter(|line| json::members(line).is_ok_and(|mut members| members.next().is_some()));
+    2 * objects.count() >= lines.len()
+}
+
+fn beginning(contents: &Contents) -> Result<Vec<u8>, SourceError> {
+    let (io, mut blocks) = (
+        |error| failed(contents.name(), &error),
+        contents.beginning()?,
+    );
+    while blocks.buffer.window().len() < BEGINNING_BYTES {
+        match blocks.fetch().map_err(io)? {
+            Fetched::More { .. } => {}
+            Fetched::Nothing { .. } | Fetched::Replaced { .. } => break,
+            Fetched::Broken(error) => return Err(io(error)),
+        }
+    }
+    Ok(blocks
+        .buffer
+        .window()
+        .iter()
+        .take(BEGINNING_BYTES)
+        .copied()
+        .collect())
+}
+
+struct Row {
+    /// The lines before it.
+    lines_before: usize,
+    fields: Vec<String>,
+}
+
+impl Table {
+    /// The separator that gives most rows the same number of fields wins. `1;2,5` has as many with
+    /// a comma, so that comes last.
+    fn of(text: &[u8], is_whole: bool) -> Option<Self> {
+        // Bytes that are not UTF-8 are reported with their record.
+        let text = String::from_utf8_lossy(text);
+        let tables = [
+            Separator::Tab,
+            Separator::Semicolon,
+            Separator::Pipe,
+            Separator::Comma,
+        ]
+        .map(|separator| {
+            let rows = rows(text.as_bytes(), is_whole, separator.byte());
+            let count = |width: usize| rows.iter().filter(|row| row.fields.len() == width).count();
+            let width = rows
+                .iter()
+                .map(|row| row.fields.len())
+                .max_by_key(|width| (count(*width), *width))
+                .unwrap_or_default();
+            (
+                if width > 1 { count(width) } else { 0 },
+                separator,
+                width,
+                rows,
+            )
+        });
+        let is_single = tables.iter().all(|(count, ..)| *count == 0);
+        let candidates = tables
+            .into_iter()
+            .filter(|(_, separator, ..)| !is_single || *separator == Separator::Comma);
+        let (_, separator, width, rows) = candidates.min_by_key(|(count, ..)| Reverse(*count))?;
+        let title_rows = rows
+            .iter()
+            .position(|row| !is_title(row, width))
+            .unwrap_or_default();
+        let (first, below) = rows.get(title_rows..)?.split_first()?;
+        Some(Self {
+            separator: separator.byte().into(),
+            skip_lines: if title_rows > 0 {
+                first.lines_before
+            } else {
+                0
+            },
+            header: header_in(&first.fields, below),
+            first_row: first.fields.clone(),
+        })
+    }
+}
+
+/// The first rows. A file that declares another separator has none.
+fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<Row> {
+    let line_end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
+    let (mut rows, mut rest, mut lines_before) = (Vec::new(), text, 0);
+    while rows.len() < ROWS && !rest.is_empty() {
+        let (fields, length) = match find_header(
+            rest,
+            is_whole,
+            Dialect::new(separator, None),
+            BEGINNING_BYTES,
+        ) {
+            Ok(HeaderFound::Header(row)) => (row.names, row.length),
+            Ok(HeaderFound::Empty | HeaderFound::Open)
+            | Err(Problem {
+                kind: ProblemKind::OtherSeparator { .. },
+                ..
+            }) => break,
+            // A stray quote says nothing against the separator.
+            Err(_) => {
+                let line = rest
+                    .split_inclusive(|byte| *byte == line_end)
+                    .next()
+                    .unwrap_or(rest);
+                let fields = csv::without_line_end(line).split(|byte| *byte == separator);
+                (
+                    fields
+                        .map(|field| String::from_utf8_lossy(field).into_owned())
+                        .collect(),
+                    line.len(),
+                )
+            }
+        };
+        let (row, below) = rest.split_at(length.min(rest.len()));
+        rows.push(Row {
+            lines_before,
+            fields,
+        });
+        lines_before += memchr::memchr_iter(line_end, row).count();
+        rest = below;
+    }
+    rows
+}
+
+/// A title or a comment fills few of the table's columns. A spreadsheet pads it with separators.
+fn is_title(row: &Row, width: usize) -> bool {
+    let filled = row
+        .fields
+        .iter()
+        .filter(|field| !field.trim().is_empty())
+        .count();
+    let is_comment = row
+        .fields
+        .first()
+        .is_some_and(|first| first.starts_with('#'));
+    if row.fields.len() == width {
+        filled <= 1 && width > 2
+    } else {
+        is_comment || filled * 2 <= width
+    }
+}
+
+/// A record has a number or a time wherever the next rows have one, but a header may have years. In
+/// a table of only text, a record has a value that other rows have, too.
+fn header_in(first: &[String], below: &[Row]) -> Header {
+    let is_value = |field: &String| {
+        let text = field.trim().replace(',', ".");
+        Number::parse(text.as_bytes()).is_some()
+            || time::Parts::parse_in(text.as_bytes(), Some(time::Order::DayFirst)).is_some()
+    };
+    let is_typed = |place: usize| {
+        let mut filled = below
+            .iter()
+            .filter_map(|row| row.fields.get(place))
+            .filter(|field| !field.is_empty())
+            .peekable();
+        filled.peek().is_some() && filled.all(is_value)
+    };
+    let typed = Vec::from_iter(
+        first
+            .iter()
+            .enumerate()
+            .filter(|(place, _)| is_typed(*place))
+            .map(|(_, field)| field),
+    );
+    let numbers =
+        Option::<Vec<i64>>::from_iter(typed.iter().map(|field| field.trim().parse().ok()))
+            .unwrap_or_default();
+    let is_year = |number: &i64| (1800..2200).contains(number);
+    let counts_up = numbers.len() > 2 && numbers.iter().copied().eq(0..numbers.len() as i64);
+    let are_years = numbers.len() > 1
+        && numbers.iter().all(is_year)
+        && numbers.is_sorted_by(|one, next| one < next);
+    let is_repeated = |row: &&Row| {
+        row.fields != first
+            && row
+                .fields
+                .iter()
+                .zip(first)
+                .any(|(own, first)| own == first && !own.is_empty())
+    };
+    if typed.is_empty() {
+        if below.iter().filter(is_repeated).count() > 1 {
+            Header::Missing
+        } else {
+            Header::Assumed
+        }
+    } else if !typed.into_iter().all(is_value) {
+        Header::Found
+    } else if counts_up || are_years {
+        Header::Assumed
+    } else {
+        Header::Missing
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn separator_title_and_header_are_found() {
+        for (text, expected) in [
+            ("id,name\n1,a\n", (',', 0, true)),
+            ("name\na, b\nc\n", (',', 0, true)),
+            ("id;price\r\n1;2,5\r\n2;3,5\r\n", (';', 0, true)),
+            ("1;2,5\n2;3,5\n", (';', 0, false)),
+            ("sep=|\na|b\n1|x,y\n", ('|', 0, true)),
+            ("a\tb\n\"x\" y\t1\n5\" z\t2\n", ('\t', 0, true)),
+            (
+                "Report\n\n# made, by, a, tool\nid,a,b\n1,2,3\n4,5,6\n",
+                (',', 3, true),
+            ),
+            ("Report;;\n;;\nid;a;b\n1;2;3\n", (';', 2, true)),
+            ("ham\ta\nspam\tb\nham\tc\nham\td\n", ('\t', 0, false)),
+            ("country,1990,1991\nNZ,1,2\n", (',', 0, true)),
+            ("a,2024-01-01,5.1\nb,2024-01-02,4.9\n", (',', 0, false)),
+            ("a,\"b\nc\"\rx,y\r", (',', 0, true)),
+        ] {
+            let table = Table::of(text.as_bytes(), true).map(|table| {
+                (
+                    table.separator,
+                    table.skip_lines,
+                    table.header != Header::Missing,
+                )
+            });
+            assert_eq!(table, Some(expected), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn json_is_told_from_csv() {
+        let of = |text: &str| Layout::of_text(text.as_bytes(), true);
+        assert_eq!(of("{\"a\":[{}]}\n{}\n"), Some(Layout::JsonLines));
+        assert_eq!(of("# a, b\n{\"a\":1,\"b\":2}\n"), Some(Layout::JsonLines));
+        assert_eq!(of("[{},{}]"), Some(Layout::JsonList));
+        assert_eq!(
+            of("{\n\"features\":[{}]}"),
+            Some(Layout::JsonDocument {
+                items: "features".into()
+            })
+        );
+        assert!(matches!(of("[id],[name]\n1,a\n"), Some(Layout::Csv(_))));
+        assert_eq!(of(" \n"), None);
+    }
+}

@@ -1,0 +1,262 @@
+//! A bucket as a store. It only lists and reads.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::OnceLock;
+
+use bytes::Bytes;
+use weir_http::S3Transport;
+use weir_records::source::SourceError;
+use weir_s3::{Call, Client, ErrorKind, Listed, Piece};
+
+use super::config::S3SourceConfig;
+use super::tables;
+use crate::codes;
+use crate::common::errors::stop;
+use crate::common::selection::Selection;
+use crate::store::{self, Entry, Store};
+
+pub(super) struct Bucket {
+    client: Client,
+    transport: S3Transport,
+    /// `s3://BUCKET/`
+    root: String,
+    pattern: String,
+    /// It takes a key behind a slash.
+    selection: Selection,
+    /// The tables that lie around the pattern, which no listing shows.
+    outer_tables: OnceLock<Tables>,
+}
+
+/// The format of each table's folder.
+type Tables = BTreeMap<String, &'static str>;
+
+impl Bucket {
+    /// `bucket` has no path.
+    pub(super) fn new(
+        bucket: weir_s3::Bucket,
+        transport: S3Transport,
+        pattern: &str,
+        selection: Selection,
+    ) -> Self {
+        let (root, pattern) = (format!("{bucket}/"), pattern.to_owned());
+        Self {
+            client: Client::new(bucket),
+            transport,
+            root,
+            pattern,
+            selection,
+            outer_tables: OnceLock::new(),
+        }
+    }
+
+    /// The pattern up to its first wildcard.
+    fn prefix(&self) -> &str {
+        self.pattern
+            .split(['*', '?', '['])
+            .next()
+            .unwrap_or_default()
+    }
+
+    /// A name that ends with a slash stands for a folder.
+    fn takes(&self, key: &str) -> bool {
+        !key.ends_with('/') && self.selection.takes(Path::new(&format!("/{key}")))
+    }
+
+    fn entry(&self, Listed { name, etag, size }: Listed) -> Entry {
+        Entry {
+            name: format!("{}{name}", self.root),
+            tag: etag,
+            size,
+        }
+    }
+
+    fn first_page(&self, prefix: &str) -> Result<Vec<Listed>, weir_s3::Error> {
+        Ok(self
+            .client
+            .run(&self.transport, Call::list_details(prefix, None))?
+            .objects)
+    }
+
+    /// A login may lack the right to list the folders above its own.
+    fn find_outer_tables(&self) -> Result<Tables, SourceError> {
+        let (prefix, mut found) = (self.prefix(), Tables::new());
+        let folders = prefix
+            .match_indices('/')
+            .filter_map(|(at, _)| prefix.get(..=at));
+        for (folder, (_, log, _)) in [""]
+            .into_iter()
+            .chain(folders)
+            .flat_map(|folder| tables::LOGS.map(|log| (folder, log)))
+        {
+            match self.first_page(&format!("{folder}{log}/")) {
+                Ok(page) => page
+                    .iter()
+                    .for_each(|object| note_table(&object.name, &mut found)),
+                Err(error) if error.kind == ErrorKind::Refused => {}
+                Err(error) => return Err(failed(error)),
+            }
+        }
+        Ok(found)
+    }
+}
+
+impl Store for Bucket {
+    fn identity(&self) -> String {
+        format!("s3 {}", self.pattern())
+    }
+
+    fn pattern(&self) -> String {
+        format!("{}{}", self.root, self.pattern)
+    }
+
+    fn list(&self) -> Result<Vec<Entry>, SourceError> {
+        let (mut entries, mut tables) = (Vec::new(), Tables::new());
+        let listed = self.client.each_page(self.prefix(), |token| {
+            let page = self
+                .client
+                .run(&self.transport, Call::list_details(self.prefix(), token))?;
+            for object in page.objects {
+                note_table(&object.name, &mut tables);
+                entries.extend(self.takes(&object.name).then(|| self.entry(object)));
+            }
+            Ok(page.next)
+        });
+        listed.map_err(failed)?;
+        let outer = match self.outer_tables.get() {
+            Some(known) => known,
+            None => self
+                .find_outer_tables()
+                .map(|found| self.outer_tables.get_or_init(|| found))?,
+        };
+        entries.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+        entries.dedup_by(|one, other| one.name == other.name);
+        for (table, format) in tables.iter().chain(outer) {
+            let table = format!("{}{table}", self.root);
+            let first = entries.get(entries.partition_point(|entry| entry.name < table));
+            if let Some(entry) = first.filter(|entry| entry.name.starts_with(&table)) {
+                return Err(tables::refusal(&entry.name, &table, format));
+            }
+        }
+        Ok(entries)
+    }
+
+    fn selects(&self, name: &str) -> bool {
+        name.strip_prefix(&self.root)
+            .is_some_and(|key| self.takes(key))
+    }
+
+    fn find(&self, name: &str) -> Result<Option<Entry>, SourceError> {
+        let Some(key) = name.strip_prefix(&self.root) else {
+            return Ok(None);
+        };
+        Ok(self
+            .first_page(key)
+            .map_err(failed)?
+            .into_iter()
+            .find(|object| object.name == key)
+            .map(|object| self.entry(object)))
+    }
+
+    fn read(
+        &self,
+        Entry { name, tag, .. }: &Entry,
+        range: Range<u64>,
+    ) -> Result<Bytes, SourceError> {
+        let (key, length) = (
+            name.strip_prefix(&self.root)
+                .ok_or_else(|| store::gone(name))?,
+            range.end - range.start,
+        );
+        let get = || {
+            self.client
+                .run(&self.transport, Call::get_range(key, tag, range.clone()))
+                .map_err(failed)
+        };
+        let is_short = |piece: &Piece| matches!(piece, Piece::Found(object) if (object.body.len() as u64) < length);
+        // A proxy can pass a broken download off as whole.
+        match get().and_then(|piece| if is_short(&piece) { get() } else { Ok(piece) })? {
+            Piece::Found(object) if object.etag.trim_matches('"') != tag => {
+                Err(store::changed(name))
+            }
+            Piece::Found(object) if object.body.len() as u64 == length => Ok(object.body.into()),
+            Piece::Found(object) => {
+                let got = object.body.len();
+                let message = format!(
+                    "the store gave {got} bytes of {name} for a range of {length}. If that \
+                     persists, remove the object's `Content-Encoding`, and any proxy that changes \
+                     answers"
+                );
+                Err(failed(if (got as u64) < length {
+                    weir_s3::Error::unavailable(message)
+                } else {
+                    weir_s3::Error::refused(message)
+                }))
+            }
+            Piece::Replaced => Err(store::changed(name)),
+            Piece::Missing => Err(store::gone(name)),
+            Piece::Archived => Err(stop(codes::ARCHIVED, format!("{name} is archived"))),
+        }
+    }
+}
+
+fn note_table(key: &str, tables: &mut Tables) {
+    tables.extend(tables::of_log_file(key).map(|(table, format)| (table.to_owned(), format)));
+}
+
+fn failed(error: weir_s3::Error) -> SourceError {
+    let retry = error.kind == ErrorKind::Unavailable;
+    SourceError {
+        code: if retry {
+            codes::STORE_UNAVAILABLE
+        } else {
+            codes::STORE_REFUSED
+        },
+        message: error.message,
+        retry,
+    }
+}
+
+impl S3SourceConfig {
+    /// Whether it would read this object of a bucket.
+    pub fn would_read(&self, other: &weir_s3::Bucket, name: &str) -> bool {
+        let (Ok(own), Ok(key)) = (self.client.check(), other.key(name)) else {
+            return false;
+        };
+        let (server, others) = (own.server(), other.server());
+        let is_same_server = server == others
+            || server.port == others.port && server.is_loopback() && others.is_loopback();
+        own.name() == other.name()
+            && is_same_server
+            && self
+                .files
+                .would_read(Path::new("/"), &Path::new("/").join(key))
+    }
+
+    pub(crate) fn store(&self, folder: &Path) -> Result<impl Store + use<>, SourceError> {
+        let refused = |message: String| SourceError::stop(codes::STORE_REFUSED, message);
+        let bucket = self
+            .client
+            .check()
+            .map_err(|bad| refused(bad.to_string()))?
+            .in_folder(folder);
+        let transport = self.transport(folder).map_err(refused)?;
+        Ok(Bucket::new(
+            bucket,
+            transport,
+            &self.files.path.to_string(),
+            Selection::new(&self.files, Path::new("/"))?,
+        ))
+    }
+
+    pub(super) fn transport(&self, folder: &Path) -> Result<S3Transport, String> {
+        S3Transport::new(
+            self.ca_file
+                .as_ref()
+                .map(|file| folder.join(file))
+                .as_deref(),
+        )
+        .map_err(|error| error.to_string())
+    }
+}

@@ -1,0 +1,129 @@
+//! The keys of an `s3` source: those of the S3 client, and those of the file source that do not
+//! concern logs.
+
+use std::borrow::Cow;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use serde_json::{Map, Value, json};
+
+use crate::common::config::FileSourceConfig;
+
+const OF_CLIENT: [&str; 6] = [
+    "url",
+    "region",
+    "endpoint",
+    "bucket_in_host",
+    "credentials",
+    "expected_owner",
+];
+const ONLY_FOR_FILES: [&str; 3] = ["path", "identity", "complete_after"];
+/// Each poll lists all objects, and stores charge for that.
+const POLL: &str = "10s";
+
+/// Reads the objects that match a pattern, in name order.
+#[derive(Clone, Debug)]
+pub struct S3SourceConfig {
+    /// Its URL names only the bucket.
+    pub(super) client: weir_s3::Config,
+    pub(super) ca_file: Option<String>,
+    /// Its patterns start at the bucket.
+    pub files: FileSourceConfig,
+}
+
+impl<'de> Deserialize<'de> for S3SourceConfig {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let mut keys = Map::deserialize(from)?;
+        let mut client = Map::from_iter(OF_CLIENT.iter().filter_map(|key| keys.remove_entry(*key)));
+        let url = client
+            .get("url")
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .to_owned();
+        let start = url
+            .match_indices('/')
+            .nth(2)
+            .map_or(url.len(), |(at, _)| at);
+        let (bucket, pattern) = url.split_at_checked(start).unwrap_or_default();
+        let pattern = pattern.strip_prefix('/').unwrap_or_default();
+        keys.insert(
+            "path".to_owned(),
+            json!(if pattern.is_empty() || pattern.ends_with('/') {
+                format!("{pattern}**/*")
+            } else {
+                pattern.to_owned()
+            }),
+        );
+        client.insert("url".to_owned(), json!(bucket));
+        keys.entry("poll").or_insert(json!(POLL));
+        let ca_file = keys
+            .remove("ca_file")
+            .and_then(|file| file.as_str().map(str::to_owned));
+        let mut files =
+            FileSourceConfig::deserialize(Value::Object(keys)).map_err(D::Error::custom)?;
+        // Messages name an object by its URL, and users copy that.
+        for excluded in &mut files.exclude.0 {
+            *excluded = excluded
+                .strip_prefix(bucket)
+                .filter(|rest| rest.starts_with('/'))
+                .unwrap_or(excluded)
+                .to_owned();
+        }
+        Ok(Self {
+            client: weir_s3::Config::deserialize(Value::Object(client))
+                .map_err(D::Error::custom)?,
+            ca_file,
+            files,
+        })
+    }
+}
+
+impl JsonSchema for S3SourceConfig {
+    fn schema_name() -> Cow<'static, str> {
+        "S3SourceConfig".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let properties = |schema: Schema| {
+            schema
+                .get("properties")
+                .and_then(Value::as_object)
+                .cloned()
+                .unwrap_or_default()
+        };
+        let mut keys = properties(weir_s3::Config::json_schema(generator));
+        keys.retain(|key, _| OF_CLIENT.contains(&key.as_str()));
+        keys.insert("ca_file".to_owned(), json!({ "type": "string" }));
+        keys.extend(
+            properties(FileSourceConfig::json_schema(generator))
+                .into_iter()
+                .filter(|(key, _)| !ONLY_FOR_FILES.contains(&key.as_str())),
+        );
+        let differences = json!({
+            "url": {
+                "description": "The bucket, and a pattern as in the file source's `path`. A last `/` takes all objects below that folder.",
+                "examples": ["s3://lake/orders/**/*.csv.gz"],
+            },
+            "ca_file": { "description": "A PEM file of certificate authorities to trust in addition to the public ones." },
+            "exclude": { "description": "The objects to skip, as patterns. One without a `/` matches the name in any folder; others start at the bucket." },
+            "follow": { "description": "Keep running, and wait for new objects." },
+            "poll": { "description": "For `follow`: the pause between two listings.", "default": POLL },
+            "abandon": { "description": "The URLs of vanished objects whose unread records you accept as lost." },
+        });
+        for (name, key) in keys
+            .iter_mut()
+            .filter_map(|(name, key)| Some((name, key.as_object_mut()?)))
+        {
+            key.extend(
+                differences
+                    .get(name)
+                    .and_then(Value::as_object)
+                    .cloned()
+                    .unwrap_or_default(),
+            );
+        }
+        let description = "Reads the objects that match a pattern, in name order.";
+        schemars::json_schema!({ "description": description, "type": "object", "properties": keys, "required": ["url", "credentials"], "additionalProperties": false })
+    }
+}

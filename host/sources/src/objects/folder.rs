@@ -1,0 +1,165 @@
+//! Local files as a store. A file's inode and its time of change are its tag.
+
+use std::collections::BTreeSet;
+use std::fs::Metadata;
+use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use weir_records::source::SourceError;
+
+use super::tables;
+use crate::codes;
+use crate::common::config::FileSourceConfig;
+use crate::common::disk;
+use crate::common::errors::{stop, unreadable};
+use crate::common::selection::Selection;
+use crate::parquet::footer;
+use crate::store::{self, Entry, Store};
+
+pub(crate) struct Folder {
+    /// Names start here, so that a project can move.
+    base: PathBuf,
+    patterns: String,
+    selection: Selection,
+    follows: bool,
+}
+
+impl Folder {
+    pub(crate) fn new(config: &FileSourceConfig, folder: &Path) -> Result<Self, SourceError> {
+        let base = std::path::absolute(folder).map_err(|error| unreadable(folder, &error))?;
+        Ok(Self {
+            base,
+            patterns: config.path.to_string(),
+            selection: Selection::new(config, folder)?,
+            follows: config.follow,
+        })
+    }
+
+    fn name(&self, path: &Path) -> Result<String, SourceError> {
+        let name = PathBuf::from_iter(path.strip_prefix(&self.base).unwrap_or(path).components());
+        name.into_os_string().into_string().map_err(|_| {
+            unreadable(
+                path,
+                &io::Error::new(ErrorKind::InvalidInput, "its name is not UTF-8"),
+            )
+        })
+    }
+
+    /// `seen` has the folders that are no tables.
+    fn refuse_table<'a>(file: &'a Path, seen: &mut BTreeSet<&'a Path>) -> Result<(), SourceError> {
+        for folder in file
+            .ancestors()
+            .skip(1)
+            .take_while(|folder| seen.insert(folder))
+        {
+            let logs = tables::LOGS
+                .iter()
+                .filter_map(|(_, log, _)| disk::entries(&folder.join(log)).ok())
+                .flatten()
+                .flatten();
+            for path in logs.map(|entry| entry.path()) {
+                if let Some((table, format)) = tables::of_log_file(&path.to_string_lossy()) {
+                    return Err(tables::refusal(&file.to_string_lossy(), table, format));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Store for Folder {
+    fn identity(&self) -> String {
+        format!("file {}", self.patterns)
+    }
+
+    fn pattern(&self) -> String {
+        format!("`{}` in {}", self.patterns, self.base.display())
+    }
+
+    fn list(&self) -> Result<Vec<Entry>, SourceError> {
+        let listed = self.selection.list();
+        if let Some((path, error)) = listed.problems.first() {
+            return Err(unreadable(path, error));
+        }
+        let (mut entries, mut seen) = (Vec::new(), BTreeSet::new());
+        for path in listed
+            .paths
+            .keys()
+            .filter(|path| self.selection.takes(path))
+        {
+            match disk::metadata(path) {
+                Ok(found) if found.is_file() => {
+                    Self::refuse_table(path, &mut seen)?;
+                    entries.push(entry(self.name(path)?, &found));
+                }
+                Ok(found) if found.is_dir() && self.selection.is_recursive() => {}
+                Ok(_) => {
+                    let path = path.display();
+                    return Err(stop(
+                        codes::NOT_A_FILE,
+                        format!(
+                            "{path} is no regular file. For the files in a folder, write \
+                             `{path}/**/*`"
+                        ),
+                    ));
+                }
+                Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => {}
+                Err(error) => return Err(unreadable(path, &error)),
+            }
+        }
+        Ok(entries)
+    }
+
+    fn selects(&self, name: &str) -> bool {
+        self.selection.takes(&self.base.join(name))
+    }
+
+    fn find(&self, name: &str) -> Result<Option<Entry>, SourceError> {
+        match disk::metadata(&self.base.join(name)) {
+            Ok(found) => Ok(Some(entry(name.to_owned(), &found))),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(unreadable(Path::new(name), &error)),
+        }
+    }
+
+    fn read(&self, wanted: &Entry, range: Range<u64>) -> Result<Bytes, SourceError> {
+        let name = &wanted.name;
+        let failed = |error: io::Error| {
+            if error.kind() == ErrorKind::NotFound {
+                store::gone(name)
+            } else {
+                unreadable(Path::new(name), &error)
+            }
+        };
+        let (file, mut bytes) = (
+            disk::open(&self.base.join(name)).map_err(failed)?,
+            vec![0; (range.end - range.start) as usize],
+        );
+        let read = file.read_exact_at(&mut bytes, range.start);
+        // The tag comes after the read, so that it vouches for the bytes.
+        if entry(name.clone(), &file.metadata().map_err(failed)?) != *wanted {
+            return Err(store::changed(name));
+        }
+        read.map(|()| bytes.into()).map_err(failed)
+    }
+
+    /// Only Parquet is followed, and its writer ends it with a mark. A reader reports a lasting
+    /// error.
+    fn is_whole(&self, entry: &Entry) -> bool {
+        let ending = || self.read(entry, entry.size - footer::MARK_BYTES..entry.size);
+        !self.follows
+            || entry.size >= footer::SMALLEST_BYTES
+                && ending().map_or_else(|error| !error.retry, |end| footer::is_mark(&end))
+    }
+}
+
+fn entry(name: String, found: &Metadata) -> Entry {
+    Entry {
+        name,
+        tag: format!("{}-{}.{}", found.ino(), found.mtime(), found.mtime_nsec()),
+        size: found.len(),
+    }
+}

@@ -1,0 +1,255 @@
+//! The id and the position of a split in an object.
+
+use std::ops::{Range, RangeInclusive};
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use weir_protocol::{Position, SplitId};
+use weir_records::source::SourceError;
+
+use crate::codes;
+use crate::common::config::{FileFormat, FileSourceConfig};
+use crate::common::errors::stop;
+use crate::common::position::Place;
+use crate::store::Entry;
+
+/// A Parquet file has a split for each so many bytes, and at most so many. The ids depend on both.
+const PART_BYTES: u64 = 8 * 1024 * 1024;
+const MAX_PARTS: u64 = 16;
+
+/// A split, such as `object:HASH:0@2/5`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Part {
+    /// The hash of the object's name.
+    pub(super) name: u128,
+    /// How often the name was read as new before.
+    pub(super) edition: u32,
+    pub(super) number: u16,
+    pub(super) count: u16,
+}
+
+pub(super) fn hash(text: &str) -> u128 {
+    Sha256::digest(text)
+        .first_chunk()
+        .map_or(0, |bytes| u128::from_be_bytes(*bytes))
+}
+
+impl Part {
+    /// They do not depend on the lanes, so that no decision must come before the first read.
+    pub(super) fn all(
+        entry: &Entry,
+        edition: u32,
+        config: &FileSourceConfig,
+    ) -> impl ExactSizeIterator<Item = Self> + use<> {
+        let count = if config.format == FileFormat::Parquet {
+            (entry.size / PART_BYTES).clamp(1, MAX_PARTS) as u16
+        } else {
+            1
+        };
+        let name = hash(&entry.name);
+        (0..count).map(move |number| Self {
+            name,
+            edition,
+            number,
+            count,
+        })
+    }
+
+    /// Encloses the splits of one name.
+    pub(super) fn of_name(name: u128) -> RangeInclusive<Self> {
+        Self {
+            name,
+            edition: 0,
+            number: 0,
+            count: 0,
+        }..=Self {
+            name,
+            edition: u32::MAX,
+            number: u16::MAX,
+            count: u16::MAX,
+        }
+    }
+
+    pub(super) fn of(split: &SplitId) -> Result<Self, SourceError> {
+        let parse = || {
+            let (name, rest) = split.as_str().strip_prefix("object:")?.split_once(':')?;
+            let (edition, share) = rest.split_once('@').unwrap_or((rest, "0/1"));
+            let (number, count) = share.split_once('/')?;
+            let (name, edition) = (u128::from_str_radix(name, 16).ok()?, edition.parse().ok()?);
+            Some(Self {
+                name,
+                edition,
+                number: number.parse().ok()?,
+                count: count.parse().ok().filter(|count| *count > 0)?,
+            })
+        };
+        parse().ok_or_else(|| foreign(split))
+    }
+
+    pub(super) fn id(self) -> Result<SplitId, SourceError> {
+        let Self {
+            name,
+            edition,
+            number,
+            count,
+        } = self;
+        let share = if count > 1 {
+            format!("@{number}/{count}")
+        } else {
+            String::new()
+        };
+        format!("object:{name:032x}:{edition}{share}")
+            .try_into()
+            .map_err(|error| stop(codes::BAD_POSITION, format!("{error}")))
+    }
+
+    /// It has the row groups that begin within these bytes.
+    pub(super) fn bytes(self, size: u64) -> Range<u64> {
+        let start = |number: u16| size / u64::from(self.count) * u64::from(number);
+        start(self.number)..if self.number + 1 == self.count {
+            u64::MAX
+        } else {
+            start(self.number + 1)
+        }
+    }
+}
+
+/// A position, stored as JSON.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ObjectPlace {
+    pub(super) object: String,
+    pub(super) tag: String,
+    pub(super) size: u64,
+    /// The number of the next record.
+    pub(super) record: u64,
+    /// The CRC-32 of all records before it. It recognises the same content under another tag.
+    pub(super) sum: u32,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) done: bool,
+    /// Within text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) text: Option<TextPlace>,
+}
+
+/// See [`Place`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct TextPlace {
+    pub(super) offset: u64,
+    line: u64,
+    held: u64,
+    within: bool,
+    unterminated: bool,
+}
+
+impl ObjectPlace {
+    /// The same place in this content.
+    pub(super) fn within(self, entry: &Entry) -> Self {
+        Self {
+            object: entry.name.clone(),
+            tag: entry.tag.clone(),
+            size: entry.size,
+            ..self
+        }
+    }
+
+    pub(super) fn entry(&self) -> Entry {
+        Entry {
+            name: self.object.clone(),
+            tag: self.tag.clone(),
+            size: self.size,
+        }
+    }
+
+    /// The reader of text takes each stream for a compressed file, whose size it does not know.
+    pub(super) fn in_text(&self) -> Place {
+        let TextPlace {
+            offset,
+            line,
+            held,
+            within,
+            unterminated,
+        } = self.text.unwrap_or_default();
+        Place {
+            offset,
+            line,
+            held,
+            within,
+            unterminated,
+            record: self.record,
+            ..Place::beginning(self.object.clone(), 0, None, true)
+        }
+    }
+
+    pub(super) fn follow(
+        &mut self,
+        &Place {
+            offset,
+            line,
+            held,
+            within,
+            unterminated,
+            ..
+        }: &Place,
+    ) {
+        self.text = Some(TextPlace {
+            offset,
+            line,
+            held,
+            within,
+            unterminated,
+        });
+    }
+
+    pub(super) fn encode(&self) -> Position {
+        // A struct of numbers and strings cannot fail to serialize.
+        Position(serde_json::to_vec(self).unwrap_or_default().into())
+    }
+
+    pub(super) fn decode(split: &SplitId, position: &Position) -> Result<Self, SourceError> {
+        serde_json::from_slice(&position.0).map_err(|_| foreign(split))
+    }
+}
+
+fn foreign(split: &SplitId) -> SourceError {
+    stop(
+        codes::BAD_POSITION,
+        format!(
+            "split {split} is not from a bucket, from Parquet, or from a file source with \
+             `metadata`"
+        ),
+    )
+}
+
+/// What a decided position says, in few bytes.
+#[derive(Clone, Copy)]
+pub(super) struct Mark {
+    pub(super) tag: u64,
+    pub(super) size: u64,
+    pub(super) record: u64,
+    pub(super) sum: u32,
+    pub(super) done: bool,
+    /// In text that is not finished.
+    pub(super) offset: u64,
+}
+
+impl Mark {
+    pub(super) fn of(place: &ObjectPlace) -> Self {
+        let ObjectPlace {
+            size,
+            record,
+            sum,
+            done,
+            ..
+        } = *place;
+        Self {
+            tag: hash(&place.tag) as u64,
+            size,
+            record,
+            sum,
+            done,
+            offset: place.text.unwrap_or_default().offset,
+        }
+    }
+}

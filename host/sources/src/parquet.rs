@@ -1,0 +1,14 @@
+//! Turns the rows of a Parquet file into JSON lines.
+//!
+//! The `parquet` crate decodes the `footer` and the `pages`. The `plan` says how the values of the
+//! `columns` nest in JSON, `rows` makes batches of them, and `reader` does that on a blocking
+//! thread.
+
+mod columns;
+mod errors;
+pub(crate) mod footer;
+mod pages;
+mod plan;
+pub(crate) mod reader;
+mod rows;
+mod thrift;

@@ -1,0 +1,137 @@
+//! Reads a file's footer, within limits.
+
+use parquet::file::metadata::{
+    ParquetMetaData, ParquetMetaDataOptions, ParquetMetaDataReader, ParquetStatisticsPolicy,
+};
+use weir_records::source::SourceError;
+
+use super::errors::refusal;
+use super::pages::Window;
+use super::thrift::Thrift;
+use crate::store::Contents;
+
+pub(crate) const MARK_BYTES: u64 = 4;
+/// The footer's length and the mark.
+const TRAILER_BYTES: u64 = 8;
+pub(crate) const SMALLEST_BYTES: u64 = MARK_BYTES + TRAILER_BYTES;
+const MAX_FOOTER_BYTES: u64 = 256 * 1024 * 1024;
+/// Of groups in the schema. A list or a map is two.
+const MAX_DEPTH: usize = 100;
+/// A file of up to so many bytes takes one request.
+const SMALL_FILE_BYTES: u64 = 8 * 1024 * 1024;
+/// Most footers lie within so many last bytes.
+const TAIL_BYTES: u64 = 256 * 1024;
+const ENCRYPTED: &[u8] = b"PARE";
+
+pub(crate) fn is_mark(bytes: &[u8]) -> bool {
+    bytes == b"PAR1" || bytes == ENCRYPTED
+}
+
+/// Also returns the last bytes of the file.
+pub(super) fn read(contents: &Contents) -> Result<(ParquetMetaData, Window), SourceError> {
+    let (size, refused) = (contents.entry.size, |why: &str| {
+        refusal(&contents.entry.name, why)
+    });
+    let tail = Window::read(
+        contents,
+        if size <= SMALL_FILE_BYTES {
+            0
+        } else {
+            size - TAIL_BYTES
+        }..size,
+    )?;
+    let trailer = tail
+        .get(size.saturating_sub(TRAILER_BYTES)..size)
+        .filter(|_| size >= SMALLEST_BYTES)
+        .unwrap_or_default();
+    let length = match trailer.split_first_chunk() {
+        Some((_, ENCRYPTED)) => return Err(refused("it is encrypted")),
+        Some((length, mark)) if is_mark(mark) => u64::from(u32::from_le_bytes(*length)),
+        _ => {
+            return Err(refused(
+                "it does not end with `PAR1`, so it is cut off, still being written, or of \
+                 another kind",
+            ));
+        }
+    };
+    if length > size - SMALLEST_BYTES {
+        return Err(refused("its footer is longer than the file"));
+    }
+    if length > MAX_FOOTER_BYTES {
+        return Err(refused(
+            "its footer has more than 256 MiB; use larger row groups",
+        ));
+    }
+    let range = size - TRAILER_BYTES - length..size - TRAILER_BYTES;
+    let footer = tail
+        .get(range.clone())
+        .map_or_else(|| contents.read(range), Ok)?;
+    let (depth, is_encrypted) = look(&footer).ok_or_else(|| refused("its footer is damaged"))?;
+    if is_encrypted {
+        return Err(refused("its columns are encrypted"));
+    }
+    if depth > MAX_DEPTH {
+        return Err(refused("its schema has more than 100 levels"));
+    }
+    let skip = || ParquetStatisticsPolicy::SkipAll;
+    let options = ParquetMetaDataOptions::new()
+        .with_column_stats_policy(skip())
+        .with_encoding_stats_policy(skip())
+        .with_size_stats_policy(skip());
+    let metadata = ParquetMetaDataReader::decode_metadata_with_options(&footer, Some(&options));
+    Ok((metadata.map_err(|error| refused(&error.to_string()))?, tail))
+}
+
+/// The depth of the schema, and whether columns are encrypted. The crate builds the schema by
+/// recursion, so a deep one would overflow the stack.
+fn look(footer: &[u8]) -> Option<(usize, bool)> {
+    const ENCRYPTION: i64 = 8;
+    const SCHEMA: i64 = 2;
+    const CHILDREN: i64 = 5;
+    let (mut deepest, mut is_encrypted) = (0, false);
+    Thrift(footer).fields(|thrift, id, kind| {
+        is_encrypted |= id == ENCRYPTION;
+        if id != SCHEMA {
+            return thrift.skip(kind, 0);
+        }
+        // How many children each open group still lacks.
+        let mut lacking: Vec<i64> = Vec::new();
+        for _ in 0..thrift.list()?.0 {
+            while lacking.pop_if(|count| *count <= 0).is_some() {}
+            lacking.last_mut().into_iter().for_each(|count| *count -= 1);
+            thrift.fields(|thrift, id, kind| {
+                if id == CHILDREN {
+                    thrift.integer().map(|count| lacking.push(count))
+                } else {
+                    thrift.skip(kind, 0)
+                }
+            })?;
+            deepest = deepest.max(lacking.len());
+        }
+        Some(())
+    })?;
+    Some((deepest, is_encrypted))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_depth_of_a_schema_is_found_without_recursion() {
+        // The field `schema`, with elements that have only `num_children`.
+        let footer = |children: &[u8]| {
+            let length = [children.len() as u8 | 0x80, (children.len() >> 7) as u8];
+            [
+                &[0x29, 0xfc],
+                &length[..],
+                &Vec::from_iter(children.iter().flat_map(|count| [0x55, 2 * count, 0])),
+                &[0],
+            ]
+            .concat()
+        };
+        assert_eq!(look(&footer(&[2, 1, 0, 1, 0])), Some((3, false)));
+        assert_eq!(look(&footer(&[1; 5000])), Some((5000, false)));
+        assert_eq!(look(&[0x29, 0xfc, 0xff, 0xff, 0xff, 0x7f]), None);
+    }
+}

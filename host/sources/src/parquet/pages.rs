@@ -1,0 +1,266 @@
+//! Gives the crate the pages of one column chunk, with few requests and within limits.
+
+use std::io;
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use parquet::basic::Compression;
+use parquet::column::page::{Page, PageMetadata, PageReader};
+use parquet::errors::{ParquetError, Result};
+use parquet::file::metadata::ColumnChunkMetaData;
+use parquet::file::reader::{ChunkReader, Length};
+use parquet::file::serialized_reader::SerializedPageReader;
+use weir_records::source::SourceError;
+
+use super::thrift::Thrift;
+use crate::store::Contents;
+use crate::tasks::lock;
+
+const MAX_PAGE_BYTES: i64 = 512 * 1024 * 1024;
+const MAX_PAGE_VALUES: u32 = 1 << 28;
+/// A page's header begins with its kind and its two sizes, which lie within so many bytes.
+const SIZES_BYTES: u64 = 32;
+
+/// Bytes of a file that are in memory.
+#[derive(Clone, Default)]
+pub(super) struct Window {
+    start: u64,
+    bytes: Bytes,
+}
+
+impl Window {
+    pub(super) fn read(contents: &Contents, range: Range<u64>) -> Result<Self, SourceError> {
+        Ok(Self {
+            start: range.start,
+            bytes: contents.read(range)?,
+        })
+    }
+
+    pub(super) fn get(&self, range: Range<u64>) -> Option<Bytes> {
+        let (start, end) = (
+            range.start.checked_sub(self.start)? as usize,
+            range.end.checked_sub(self.start)? as usize,
+        );
+        (start <= end && end <= self.bytes.len()).then(|| self.bytes.slice(start..end))
+    }
+}
+
+/// What the columns of a row group share.
+pub(super) struct File {
+    pub(super) contents: Contents,
+    /// The error of the store, which the crate would turn into text.
+    pub(super) failure: Mutex<Option<SourceError>>,
+}
+
+impl File {
+    pub(super) fn fail(&self, error: SourceError) -> ParquetError {
+        *lock(&self.failure) = Some(error);
+        refused("the store has failed")
+    }
+}
+
+struct Chunk {
+    file: Arc<File>,
+    end: u64,
+    /// A request reads at least so many bytes.
+    step: u64,
+    window: Mutex<Window>,
+}
+
+impl Chunk {
+    /// It is shorter at the chunk's end.
+    fn get(&self, start: u64, length: u64) -> Result<Bytes> {
+        let until = |length: u64| start..start.saturating_add(length).min(self.end).max(start);
+        let mut window = lock(&self.window);
+        if let Some(bytes) = window
+            .get(until(length))
+            .or_else(|| until(length).is_empty().then(Bytes::new))
+        {
+            return Ok(bytes);
+        }
+        // The next header comes with the page.
+        *window = Window::read(&self.file.contents, until(self.step.max(length + 1024)))
+            .map_err(|error| self.file.fail(error))?;
+        window
+            .get(until(length))
+            .ok_or_else(|| refused("a column lies beyond the end of the file"))
+    }
+}
+
+struct Source(Arc<Chunk>);
+
+impl Length for Source {
+    fn len(&self) -> u64 {
+        self.0.file.contents.entry.size
+    }
+}
+
+impl ChunkReader for Source {
+    type T = Header;
+
+    fn get_read(&self, start: u64) -> Result<Header> {
+        Ok(Header {
+            chunk: self.0.clone(),
+            start,
+            next: start,
+        })
+    }
+
+    fn get_bytes(&self, start: u64, length: usize) -> Result<Bytes> {
+        self.0.get(start, length as u64)
+    }
+}
+
+/// The crate reads only the headers of pages this way.
+struct Header {
+    chunk: Arc<Chunk>,
+    start: u64,
+    next: u64,
+}
+
+impl io::Read for Header {
+    fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
+        if self.next == self.start && is_too_large(&self.chunk.get(self.start, SIZES_BYTES)?) {
+            return Err(io::Error::other("a page has more than 512 MiB"));
+        }
+        let length = self
+            .chunk
+            .get(self.next, space.len() as u64)?
+            .as_ref()
+            .read(space)?;
+        self.next += length as u64;
+        Ok(length)
+    }
+}
+
+fn is_too_large(header: &[u8]) -> bool {
+    let mut largest = 0;
+    Thrift(header).fields(|thrift, id, _| {
+        thrift
+            .integer()
+            .filter(|_| id <= 3)
+            .map(|number| largest = largest.max(number))
+    });
+    largest > MAX_PAGE_BYTES
+}
+
+pub(super) struct Pages(SerializedPageReader<Source>);
+
+impl Pages {
+    /// `window` may have some of the chunk's bytes.
+    pub(super) fn new(
+        file: &Arc<File>,
+        column: &ColumnChunkMetaData,
+        rows: usize,
+        window: &Window,
+        step: u64,
+    ) -> Result<Self> {
+        match column.compression() {
+            Compression::BROTLI(_) => {
+                return Err(refused(
+                    "it is compressed with Brotli; use snappy, gzip, zstd or lz4",
+                ));
+            }
+            Compression::LZO => {
+                return Err(refused(
+                    "it is compressed with LZO; use snappy, gzip, zstd or lz4",
+                ));
+            }
+            _ if column.file_path().is_some_and(|path| !path.is_empty()) => {
+                return Err(refused("its columns lie in other files"));
+            }
+            _ => {}
+        }
+        let column = &column
+            .clone()
+            .into_builder()
+            .set_dictionary_page_offset(dictionary(column))
+            .build()?;
+        let chunk = Chunk {
+            file: file.clone(),
+            end: extent(column).end,
+            step,
+            window: Mutex::new(window.clone()),
+        };
+        SerializedPageReader::new(Arc::new(Source(Arc::new(chunk))), column, rows, None).map(Self)
+    }
+}
+
+impl PageReader for Pages {
+    fn get_next_page(&mut self) -> Result<Option<Page>> {
+        match self.0.get_next_page()? {
+            Some(page) if page.num_values() > MAX_PAGE_VALUES => {
+                Err(refused("a page has more than 268 million values"))
+            }
+            // The crate makes room for all its values at once.
+            Some(page)
+                if page.is_dictionary_page()
+                    && page.num_values() as usize > 8 * page.buffer().len() =>
+            {
+                Err(refused("a dictionary has fewer bytes than its values need"))
+            }
+            page => Ok(page),
+        }
+    }
+
+    fn peek_next_page(&mut self) -> Result<Option<PageMetadata>> {
+        self.0.peek_next_page()
+    }
+
+    fn skip_next_page(&mut self) -> Result<()> {
+        self.0.skip_next_page()
+    }
+
+    fn at_record_boundary(&mut self) -> Result<bool> {
+        self.0.at_record_boundary()
+    }
+}
+
+impl Iterator for Pages {
+    type Item = Result<Page>;
+
+    fn next(&mut self) -> Option<Result<Page>> {
+        self.get_next_page().transpose()
+    }
+}
+
+/// Some writers say 0 for a column without one.
+fn dictionary(column: &ColumnChunkMetaData) -> Option<i64> {
+    column
+        .dictionary_page_offset()
+        .filter(|offset| *offset != 0)
+}
+
+/// The bytes of a column chunk.
+pub(super) fn extent(column: &ColumnChunkMetaData) -> Range<u64> {
+    let start = dictionary(column)
+        .unwrap_or(column.data_page_offset())
+        .unsigned_abs();
+    start..start.saturating_add(column.compressed_size().unsigned_abs())
+}
+
+pub(super) fn refused(why: &str) -> ParquetError {
+    ParquetError::General(why.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_page_is_refused_by_the_size_in_its_header() {
+        let header = |size: &[u8]| {
+            [
+                &[0x15, 0, 0x15],
+                size,
+                &[0x15, 2, 0x15, 0xfe, 0xff, 0xff, 0xff, 0x0f],
+            ]
+            .concat()
+        };
+        assert!(!super::is_too_large(&header(&[
+            0x80, 0x80, 0x80, 0x80, 0x04
+        ])));
+        assert!(super::is_too_large(&header(&[
+            0x82, 0x80, 0x80, 0x80, 0x04
+        ])));
+    }
+}

@@ -1,0 +1,79 @@
+//! Turns the rows of a Parquet file into JSON lines. The `parquet` crate decodes the `footer` and
+//! the `pages`. The `plan` says how the `columns` make up `rows`.
+
+use std::cell::Cell;
+use std::ops::Range;
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::Once;
+
+use tokio::task::JoinHandle;
+use weir_protocol::SplitId;
+use weir_records::source::{BatchLimits, Read, SourceError};
+
+use super::errors::refusal;
+use super::rows::Rows;
+use crate::store::Contents;
+use crate::tasks::cut_off;
+
+pub(crate) struct ParquetReader {
+    rows: Option<Box<Rows>>,
+    /// A running read owns the rows. If its call is cancelled, the next one resumes the wait.
+    reading: Option<JoinHandle<Reading>>,
+}
+
+type Reading = (Box<Rows>, Result<Read, SourceError>);
+
+impl ParquetReader {
+    /// Reads the row groups that begin within `bytes`, from their row `first` on. This call blocks.
+    pub(crate) fn open(
+        contents: Contents,
+        split: SplitId,
+        bytes: Range<u64>,
+        first: u64,
+        max_record: usize,
+        has_schema: bool,
+    ) -> Result<Self, SourceError> {
+        let name = contents.entry.name.clone();
+        let rows = guarded(&name, || {
+            Rows::open(contents, split, &bytes, first, max_record, has_schema)
+        })?;
+        Ok(Self {
+            rows: Some(Box::new(rows)),
+            reading: None,
+        })
+    }
+
+    pub(crate) async fn read(&mut self, limits: BatchLimits) -> Result<Read, SourceError> {
+        if let Some(mut rows) = self.rows.take() {
+            self.reading = Some(tokio::task::spawn_blocking(move || {
+                let name = rows.name().to_owned();
+                let read = guarded(&name, || rows.read(&limits));
+                (rows, read)
+            }));
+        }
+        let Some(reading) = &mut self.reading else {
+            return Ok(Read::End);
+        };
+        let (rows, read) = reading.await.map_err(|error| cut_off(&error))?;
+        (self.rows, self.reading) = (Some(rows), None);
+        read
+    }
+}
+
+/// The crate panics at some damaged files. That becomes an error, and prints nothing.
+fn guarded<T>(name: &str, work: impl FnOnce() -> Result<T, SourceError>) -> Result<T, SourceError> {
+    thread_local!(static IS_GUARDED: Cell<bool> = const { Cell::new(false) });
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let usual = panic::take_hook();
+        panic::set_hook(Box::new(move |info| {
+            if !IS_GUARDED.get() {
+                usual(info);
+            }
+        }));
+    });
+    IS_GUARDED.set(true);
+    let outcome = panic::catch_unwind(AssertUnwindSafe(work));
+    IS_GUARDED.set(false);
+    outcome.unwrap_or_else(|_| Err(refusal(name, "it is damaged")))
+}

@@ -1,0 +1,302 @@
+//! Goes through the row groups of a split, and makes batches. All calls block.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parquet::errors::ParquetError;
+use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
+use weir_formats::cut::batch_buffer;
+use weir_protocol::SplitId;
+use weir_records::schema::Schema;
+use weir_records::source::{BatchLimits, MAX_UNDECODABLE_BYTES, Read, SourceError, Undecodable};
+use weir_records::{Batch, Framing};
+
+use super::columns::{Column, RowWriter};
+use super::errors::refusal;
+use super::footer;
+use super::pages::{self, File, Pages, Window, refused};
+use super::plan::Plan;
+use crate::codes;
+use crate::common::errors::stop;
+use crate::store::Contents;
+use crate::tasks::lock;
+
+/// One request fetches the row groups that lie within so many bytes. The columns of a larger one
+/// share them.
+const READ_BYTES: u64 = 16 * 1024 * 1024;
+const SMALLEST_READ_BYTES: u64 = 64 * 1024;
+/// The columns hold at most so many rows, and fewer if those would give more than so many bytes of
+/// JSON.
+const HELD_ROWS: usize = 1024;
+const HELD_BYTES: usize = 1024 * 1024;
+
+pub(super) struct Rows {
+    file: Arc<File>,
+    metadata: ParquetMetaData,
+    plan: Plan,
+    schema: Option<Arc<Schema>>,
+    split: SplitId,
+    max_record: usize,
+    /// The split's row groups that are not begun, from the last to the next.
+    groups: Vec<usize>,
+    /// The end of the split's last one.
+    end: u64,
+    window: Window,
+    columns: Vec<Column>,
+    /// The rows of the current group that the columns have not loaded, and those that they hold.
+    unloaded: usize,
+    held: usize,
+    /// The rows of the last load, and the JSON that they have given.
+    loaded: (usize, usize),
+    /// The number of the next record.
+    next: u64,
+    /// A row that did not fit the last batch.
+    waiting: Option<(Vec<u8>, Flaw)>,
+}
+
+/// The column of a value that does not fit its type, and why.
+type Flaw = Option<(usize, &'static str)>;
+
+impl Rows {
+    pub(super) fn open(
+        contents: Contents,
+        split: SplitId,
+        bytes: &Range<u64>,
+        first: u64,
+        max_record: usize,
+        has_schema: bool,
+    ) -> Result<Self, SourceError> {
+        let (metadata, window) = footer::read(&contents)?;
+        let plan = Plan::of(metadata.file_metadata().schema())
+            .map_err(|why| refusal(&contents.entry.name, why))?;
+        let own = metadata
+            .row_groups()
+            .iter()
+            .enumerate()
+            .filter(|(_, group)| group.num_rows() != 0 && bytes.contains(&extent(group).start));
+        let end = own
+            .clone()
+            .map(|(_, group)| extent(group).end)
+            .max()
+            .unwrap_or(0);
+        let (groups, schema) = (
+            own.map(|(index, _)| index).rev().collect(),
+            has_schema.then(|| Arc::new(plan.schema.clone())),
+        );
+        let (file, (columns, unloaded, held, loaded, waiting)) = (
+            Arc::new(File {
+                contents,
+                failure: Default::default(),
+            }),
+            Default::default(),
+        );
+        let mut rows = Self {
+            file,
+            metadata,
+            plan,
+            schema,
+            split,
+            max_record,
+            groups,
+            end,
+            window,
+            columns,
+            unloaded,
+            held,
+            loaded,
+            next: first,
+            waiting,
+        };
+        rows.skip(first).map_err(|error| rows.explain(error))?;
+        Ok(rows)
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.file.contents.entry.name
+    }
+
+    pub(super) fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
+        let longest = limits.record_bytes.max(limits.bytes).min(self.max_record);
+        let (mut out, mut ends) = (batch_buffer(&[]), Vec::new());
+        while ends.len() < limits.records.max(1) as usize {
+            let start = out.len();
+            let Some(flaw) = self
+                .write_row(&mut out)
+                .map_err(|error| self.explain(error))?
+            else {
+                break;
+            };
+            let is_undecodable = flaw.is_some() || out.len() - start >= longest;
+            if start > 0 && (is_undecodable || out.len() >= limits.bytes) {
+                self.waiting = Some((out.split_off(start), flaw));
+                break;
+            }
+            if is_undecodable {
+                return Ok(Read::Undecodable(self.undecodable(&out, flaw, longest)));
+            }
+            out.push(b'\n');
+            ends.push(out.len() as u32);
+            if start == 0 {
+                out.reserve(
+                    (2 * out.len())
+                        .saturating_mul(self.held + self.unloaded)
+                        .min(limits.bytes + 2 * out.len()),
+                );
+            }
+        }
+        if ends.is_empty() {
+            return Ok(Read::End);
+        }
+        let batch = Batch::new(
+            self.split.clone(),
+            self.next,
+            ends.len() as u32,
+            Framing::LineFeed,
+            out.into(),
+            Some(ends.into()),
+        );
+        self.next += u64::from(batch.count);
+        Ok(Read::Batch(batch).with_schema(self.schema.as_ref()))
+    }
+
+    /// `None` after the last row.
+    #[inline]
+    fn write_row(&mut self, out: &mut Vec<u8>) -> Result<Option<Flaw>, ParquetError> {
+        if let Some((row, flaw)) = self.waiting.take() {
+            out.extend_from_slice(&row);
+            return Ok(Some(flaw));
+        }
+        if self.held == 0 && !self.load(usize::MAX)? {
+            return Ok(None);
+        }
+        let (start, disagree) = (out.len(), || refused("its columns contradict each other"));
+        let mut writer = RowWriter {
+            columns: &mut self.columns,
+            limit: start + self.max_record,
+            out,
+            bad_value: None,
+        };
+        writer.write(&self.plan.row).ok_or_else(disagree)?;
+        let flaw = writer.bad_value;
+        self.loaded.1 += out.len() - start;
+        self.held -= 1;
+        if self.held == 0 && !self.columns.iter().all(Column::is_used_up) {
+            Err(disagree())
+        } else {
+            Ok(Some(flaw))
+        }
+    }
+
+    /// Loads up to `most` rows. Returns false if none is left. The first loads are short, because
+    /// rows can be large.
+    fn load(&mut self, most: usize) -> Result<bool, ParquetError> {
+        if self.unloaded == 0 && !self.begin_group()? {
+            return Ok(false);
+        }
+        let (rows, bytes) = self.loaded;
+        let fitting = (HELD_BYTES * rows / bytes.max(1))
+            .min(8 * rows)
+            .clamp(1, HELD_ROWS);
+        self.held = fitting.min(self.unloaded).min(most);
+        self.columns
+            .iter_mut()
+            .try_for_each(|column| column.load(self.held))?;
+        (self.unloaded, self.loaded) = (self.unloaded - self.held, (self.held, 0));
+        Ok(true)
+    }
+
+    fn begin_group(&mut self) -> Result<bool, ParquetError> {
+        self.columns.clear();
+        let Some(group) = self
+            .groups
+            .pop()
+            .map(|index| self.metadata.row_group(index))
+        else {
+            return Ok(false);
+        };
+        let bytes = extent(group);
+        self.unloaded = group.num_rows().try_into()?;
+        if self.window.get(bytes.clone()).is_none() {
+            self.window = Window::default();
+            if bytes.end - bytes.start <= READ_BYTES {
+                let window = Window::read(
+                    &self.file.contents,
+                    bytes.start..self.end.min(bytes.start + READ_BYTES),
+                );
+                self.window = window.map_err(|error| self.file.fail(error))?;
+            }
+        }
+        let step = (READ_BYTES / group.num_columns().max(1) as u64).max(SMALLEST_READ_BYTES);
+        for (column, meaning) in group.columns().iter().zip(&self.plan.meanings) {
+            let pages = Pages::new(&self.file, column, self.unloaded, &self.window, step)?;
+            self.columns
+                .push(Column::new(column.column_descr_ptr(), pages, *meaning));
+        }
+        Ok(true)
+    }
+
+    /// Passes whole groups without a read.
+    fn skip(&mut self, mut rows: u64) -> Result<(), ParquetError> {
+        let length = |index: usize| self.metadata.row_group(index).num_rows().unsigned_abs();
+        while let Some(passed) = self.groups.pop_if(|index| length(*index) <= rows) {
+            rows -= length(passed);
+        }
+        while rows > 0 && self.load(rows as usize)? {
+            rows -= std::mem::take(&mut self.held) as u64;
+        }
+        self.loaded = (0, 0);
+        Ok(())
+    }
+
+    fn undecodable(&mut self, row: &[u8], flaw: Flaw, longest: usize) -> Undecodable {
+        let (record, is_cut) = (self.next, row.len() >= longest);
+        self.next += 1;
+        let place = format!("{}, record {record} of split {}", self.name(), self.split);
+        let error = match flaw.filter(|_| !is_cut) {
+            Some((index, why)) => {
+                let column = self.metadata.file_metadata().schema_descr().column(index);
+                stop(
+                    codes::PARQUET_VALUE,
+                    format!(
+                        "{place}, column {}: {why}. The value is shown in base64",
+                        column.path()
+                    ),
+                )
+            }
+            None => stop(
+                codes::RECORD_TOO_LONG,
+                format!("{place}: the row is longer than {longest} bytes of JSON"),
+            ),
+        };
+        let kept = row
+            .get(..MAX_UNDECODABLE_BYTES.min(longest))
+            .filter(|_| is_cut)
+            .unwrap_or(row);
+        Undecodable {
+            split: self.split.clone(),
+            record,
+            bytes: Bytes::copy_from_slice(kept),
+            is_cut,
+            envelope: Default::default(),
+            header: None,
+            error,
+        }
+    }
+
+    fn explain(&self, error: ParquetError) -> SourceError {
+        lock(&self.file.failure)
+            .take()
+            .unwrap_or_else(|| match error {
+                ParquetError::General(why) => refusal(self.name(), why),
+                other => refusal(self.name(), other),
+            })
+    }
+}
+
+/// The bytes of a row group.
+fn extent(group: &RowGroupMetaData) -> Range<u64> {
+    let chunks = group.columns().iter().map(pages::extent);
+    chunks.clone().map(|chunk| chunk.start).min().unwrap_or(0)
+        ..chunks.map(|chunk| chunk.end).max().unwrap_or(0)
+}

@@ -1,0 +1,30 @@
+//! Helpers for work on blocking threads, and for the locks that this work shares.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use weir_records::source::SourceError;
+
+use crate::codes;
+
+/// Runs work that waits for the disk on a thread of its own.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, SourceError> + Send + 'static,
+) -> Result<T, SourceError> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|error| cut_off(&error))?
+}
+
+/// The error for an interrupted blocking task, as at runtime shutdown.
+pub(crate) fn cut_off(error: &tokio::task::JoinError) -> SourceError {
+    SourceError {
+        code: codes::UNREADABLE,
+        message: format!("reading was interrupted: {error}"),
+        retry: true,
+    }
+}
+
+/// Locks a mutex, even if a thread has panicked while it held the lock.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,18 @@
+//! Turns the bytes of one split of a text file or a text object into batches.
+//!
+//! `reader` reads `blocks` of the file into a `buffer`, lets [`weir_formats::cut`] find the
+//! records, and keeps the position, its `marks` and its `checksum` up to date. `resume` prepares a
+//! reader that starts in the middle of a file. `header` handles the first row of a CSV file.
+//! `sniff` and `explain` say what is wrong with bad input.
+
+pub(crate) mod blocks;
+mod buffer;
+pub(crate) mod checksum;
+mod explain;
+pub(crate) mod header;
+pub(crate) mod marks;
+pub(crate) mod progress;
+pub(crate) mod reader;
+pub(crate) mod resume;
+pub(crate) mod settings;
+pub(crate) mod sniff;

@@ -1,0 +1,53 @@
+//! The checksum of all bytes that a split has passed. It proves that a correction has left them
+//! alone.
+
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+
+use super::blocks::{Blocks, Compression, Fetched};
+use super::buffer::BLOCK_BYTES;
+use crate::common::identity::read_at_most;
+
+/// The checksum of the bytes that gave `sum`, and of these. That of no bytes is 0.
+pub(crate) fn add(sum: u32, bytes: &[u8]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new_with_initial(sum);
+    hasher.update(bytes);
+    hasher.finalize()
+}
+
+/// `None` if the file ends too early. In a compressed file, the range must begin at 0.
+pub(crate) fn of(
+    file: &File,
+    compression: Compression,
+    range: Range<u64>,
+) -> io::Result<Option<u32>> {
+    let mut blocks = match compression {
+        Compression::None => None,
+        _ => Some(Blocks::open(file.try_clone()?, compression, None)?),
+    };
+    let (mut sum, mut next) = (0, range.start);
+    while next < range.end {
+        let most = (range.end - next).min(BLOCK_BYTES as u64) as usize;
+        let bytes = match &mut blocks {
+            None => read_at_most(file, next, most)?,
+            Some(blocks) => decompress(blocks, most)?,
+        };
+        if bytes.is_empty() {
+            return Ok(None);
+        }
+        sum = add(sum, &bytes);
+        next += bytes.len() as u64;
+    }
+    Ok(Some(sum))
+}
+
+fn decompress(blocks: &mut Blocks, most: usize) -> io::Result<Vec<u8>> {
+    if let Fetched::Broken(error) = blocks.fetch()? {
+        return Err(error);
+    }
+    let window = blocks.buffer.window();
+    let bytes = window.get(..most).unwrap_or(window).to_vec();
+    blocks.buffer.skip(bytes.len());
+    Ok(bytes)
+}

@@ -1,0 +1,175 @@
+//! Builds error messages that name the file, line, record and byte, and the remedy.
+
+use std::io;
+
+use weir_formats::cut::{Problem, ProblemKind, Quoting};
+use weir_records::source::SourceError;
+
+use super::settings::Settings;
+use super::{header, sniff};
+use crate::codes;
+use crate::common::config::Quote;
+use crate::common::errors::stop;
+use crate::common::position::Place;
+
+/// The error for bytes that cannot be cut into records. `window` begins at `place`.
+pub(super) fn problem(
+    problem: &Problem,
+    place: &Place,
+    window: &[u8],
+    settings: &Settings,
+) -> SourceError {
+    let config = &settings.config;
+    let before = window.get(..problem.at).unwrap_or(window);
+    let line = place.line + memchr::memchr_iter(b'\n', before).count() as u64 + 1;
+    let byte = place.offset + problem.at as u64;
+    let (code, what) = match &problem.kind {
+        ProblemKind::TooLong { limit } => {
+            let by = if *limit < config.max_record() {
+                "the largest record that the pipeline's sinks take"
+            } else {
+                "`max_record_bytes`"
+            };
+            let or = if config.is_csv() && config.quote != Some(Quote::None) {
+                ", or it has a quote that is never closed"
+            } else {
+                ""
+            };
+            (
+                codes::RECORD_TOO_LONG,
+                format!(
+                    "the record that begins here is longer than {limit} bytes, the limit given by \
+                     {by}{or}"
+                ),
+            )
+        }
+        ProblemKind::NotUtf8 => match sniff::no_text(window).filter(|_| place.offset == 0) {
+            Some(kind) => return header::wrong_kind(place.path(), kind),
+            None => (
+                codes::BAD_UTF8,
+                "this byte is not UTF-8, which `format: json` requires".to_owned(),
+            ),
+        },
+        ProblemKind::NotJson { why } => (
+            codes::BAD_JSON,
+            format!("the line is not one JSON value: {why}"),
+        ),
+        ProblemKind::BadList { why } => (codes::BAD_JSON, format!("the JSON is damaged: {why}")),
+        ProblemKind::Fields { found, expected } => {
+            let many = if found < expected {
+                "too few"
+            } else {
+                "too many"
+            };
+            let first = if config.header { "header" } else { "first row" };
+            let hint = header::doubt(&settings.header, config).map_or_else(
+                || {
+                    if settings.header.len() == 1 {
+                        ". If there is a title above the header, set `skip_lines`"
+                    } else {
+                        ""
+                    }
+                    .to_owned()
+                },
+                |doubt| format!(": {doubt}"),
+            );
+            let hint = match config.dialect().quoting {
+                Quoting::Backslashes
+                    if hint.is_empty()
+                        && window
+                            .get(problem.at..)
+                            .is_some_and(first_line_has_backslash) =>
+                {
+                    ". If a backslash in it is ordinary text, write `escape: none`".to_owned()
+                }
+                _ => hint,
+            };
+            let shown = header::show(&settings.header, config);
+            let what = format!(
+                "the row that begins here has {many} fields: {found}, and the {first} `{shown}` \
+                 has {expected}{hint}"
+            );
+            (codes::CSV_FIELDS, what)
+        }
+        ProblemKind::OtherSeparator { said } => (
+            codes::CSV_HEADER,
+            format!("the file says `sep={said}` within its rows"),
+        ),
+        ProblemKind::MisplacedQuote => (
+            codes::CSV_QUOTE,
+            "the row that begins here has a value that continues after its closing quote"
+                .to_owned(),
+        ),
+        ProblemKind::BadEscape => (
+            codes::CSV_ESCAPE,
+            "the row that begins here has a backslash that begins no escape".to_owned(),
+        ),
+        ProblemKind::OpenQuote if config.quote == Some(Quote::None) => (
+            codes::CSV_ESCAPE,
+            "the row that begins here has a backslash where it should end".to_owned(),
+        ),
+        ProblemKind::OpenQuote if !config.multiline => {
+            let what = "the row that begins here has a quote that is not closed before its line \
+                        ends, but `multiline: false` requires every row to be one line";
+            (codes::CSV_QUOTE, what.to_owned())
+        }
+        ProblemKind::OpenQuote => (
+            codes::CSV_QUOTE,
+            "the row that begins here has a quote that is not closed before the file ends"
+                .to_owned(),
+        ),
+    };
+    stop(
+        code,
+        format!(
+            "{}, {}, byte {byte}: {what}",
+            place.path,
+            place.show_line(line)
+        ),
+    )
+}
+
+fn first_line_has_backslash(bytes: &[u8]) -> bool {
+    bytes
+        .iter()
+        .take_while(|byte| **byte != b'\n')
+        .any(|byte| *byte == b'\\')
+}
+
+/// The error for a line that grew after it was read as the last line.
+pub(super) fn line_went_on(
+    Place {
+        path,
+        offset,
+        record,
+        ..
+    }: &Place,
+) -> SourceError {
+    let last = record.saturating_sub(1);
+    stop(
+        codes::CHANGED,
+        format!(
+            "{path} continues at byte {offset} within a line that was already read as its last \
+             line, record {last}"
+        ),
+    )
+}
+
+/// The error for a truncated or corrupt compressed file.
+pub(super) fn broken(
+    Place {
+        path,
+        offset,
+        record,
+        ..
+    }: &Place,
+    error: &io::Error,
+) -> SourceError {
+    stop(
+        codes::COMPRESSED_BROKEN,
+        format!(
+            "{path} cannot be decompressed after byte {offset} of its contents, record {record}: \
+             {error}"
+        ),
+    )
+}

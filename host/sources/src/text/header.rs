@@ -1,0 +1,356 @@
+//! Reads CSV headers, and compares each with that of the first file.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::path::Path;
+use std::sync::Arc;
+
+use weir_formats::cut::{Dialect, Header, HeaderFound, Problem, ProblemKind, find_header};
+use weir_formats::names::{Matcher, plain};
+use weir_records::source::SourceError;
+
+use super::blocks::{Blocks, Compression, Fetched};
+use super::settings::{Headers, Settings};
+use super::sniff;
+use crate::codes;
+use crate::common::config::{FileSourceConfig, Separator};
+use crate::common::errors::{failed, stop, unreadable};
+
+/// Maximum number of header characters in a message.
+const SHOWN: usize = 200;
+
+/// Reads a file's first row. `None`: the row is still incomplete, or the file has no rows.
+pub(crate) fn read(
+    file: &File,
+    path: &Path,
+    compression: Compression,
+    config: &FileSourceConfig,
+    grows: bool,
+) -> Result<Option<Header>, SourceError> {
+    let io = |error| unreadable(path, &error);
+    of(
+        Blocks::open(file.try_clone().map_err(io)?, compression, None).map_err(io)?,
+        path,
+        config,
+        grows,
+    )
+}
+
+/// The same for blocks that stand at their first byte.
+pub(crate) fn of(
+    mut blocks: Blocks,
+    path: &Path,
+    config: &FileSourceConfig,
+    grows: bool,
+) -> Result<Option<Header>, SourceError> {
+    let io = |error| unreadable(path, &error);
+    loop {
+        let ended = match blocks.fetch().map_err(io)? {
+            Fetched::More { .. } => false,
+            Fetched::Nothing { .. } | Fetched::Replaced { .. } => true,
+            Fetched::Broken(error) => return Err(failed(path, &error)),
+        };
+        match find(path, blocks.buffer.window(), ended && !grows, config)? {
+            HeaderFound::Header(header) => return Ok(Some(header)),
+            HeaderFound::Empty => return Ok(None),
+            HeaderFound::Open if ended => return Ok(None),
+            HeaderFound::Open => {}
+        }
+    }
+}
+
+/// The column names for the sinks: the configured names, or else those in the first file's header,
+/// which must be unique.
+pub(crate) fn columns(
+    names: &[String],
+    config: &FileSourceConfig,
+    path: &Path,
+) -> Result<Vec<String>, SourceError> {
+    let refused = |what: String| {
+        Err(stop(
+            codes::CSV_HEADER,
+            format!("{}: {what}", path.display()),
+        ))
+    };
+    if !config.columns.is_empty() {
+        let (given, found) = (config.columns.len(), names.len());
+        if given != found {
+            return refused(format!(
+                "`columns` has {given} names, and the first row has {found} fields: `{}`",
+                show(names, config)
+            ));
+        }
+        return Ok(config.columns.clone());
+    }
+    if !config.header {
+        return Ok(Vec::new());
+    }
+    if config.plain_names {
+        return Ok(plain(names));
+    }
+    let mut seen = BTreeSet::new();
+    // Unnamed columns may repeat. Spreadsheets often leave them at the right.
+    match names
+        .iter()
+        .find(|name| !name.is_empty() && !seen.insert(*name))
+    {
+        Some(twice) => refused(format!("the header names the column `{twice}` twice")),
+        None => Ok(names.to_vec()),
+    }
+}
+
+/// Stands in for the first row and the column names when no file has a row. An export without a
+/// header is empty if its query found nothing, and `columns` says all that the sinks need.
+pub(crate) fn without_rows(
+    config: &FileSourceConfig,
+    patterns: &str,
+) -> Result<(Vec<String>, Vec<String>), SourceError> {
+    let FileSourceConfig {
+        header, columns, ..
+    } = config;
+    let missing = match (header, columns.is_empty()) {
+        (false, false) => return Ok((columns.clone(), columns.clone())),
+        (false, true) => "a row, and `columns` is not set",
+        (true, _) => "a header",
+    };
+    Err(stop(
+        codes::NO_FILES,
+        format!("no file that matches {patterns} has {missing}"),
+    ))
+}
+
+/// Returns a warning if the header suggests a wrong separator, or looks like a title or a record.
+pub(crate) fn doubt(names: &[String], config: &FileSourceConfig) -> Option<String> {
+    let current = config.dialect().separator;
+    if let [name] = names {
+        let others = Separator::ALL.into_iter();
+        let other = others
+            .filter(|other| other.byte() != current)
+            .find(|other| name.contains(char::from(other.byte())))?;
+        return Some(format!(
+            "the first row is one field, `{}`. If it should be several, write `separator: {}`",
+            show(names, config),
+            other.written()
+        ));
+    }
+    // Merged cells above the real header leave names with gaps between them. Empty columns at the
+    // right are common, and mean nothing.
+    let has_gaps = names
+        .iter()
+        .skip_while(|name| !name.is_empty())
+        .any(|name| !name.is_empty());
+    let unnamed = names.iter().filter(|name| name.is_empty()).count();
+    if config.header && names.len() > 2 && unnamed * 2 + usize::from(has_gaps) > names.len() {
+        let shown = show(names, config);
+        return Some(format!(
+            "the header is `{shown}`, and {unnamed} columns have no name. If that is a title, set \
+             `skip_lines`"
+        ));
+    }
+    let is_number = |name: &String| {
+        name.parse::<f64>().is_ok() && name.contains(|letter: char| letter.is_ascii_digit())
+    };
+    (config.header && names.first().is_some_and(is_number)).then(|| {
+        format!(
+            "the header is `{}`. If that is a record, write `header: false`",
+            show(names, config)
+        )
+    })
+}
+
+/// Formats the names as a row, for a message.
+pub(super) fn show(names: &[String], config: &FileSourceConfig) -> String {
+    let row = names.join(&char::from(config.dialect().separator).to_string());
+    if row.chars().count() <= SHOWN {
+        row
+    } else {
+        row.chars().take(SHOWN).chain(['…']).collect()
+    }
+}
+
+/// The settings for a file with this header. It refuses one that the sinks cannot take.
+pub(super) fn adopt(
+    header: &Header,
+    settings: &Arc<Settings>,
+    path: &Path,
+) -> Result<Arc<Settings>, SourceError> {
+    if !settings.config.header || header.names == *settings.header {
+        return Ok(settings.clone());
+    }
+    let for_sinks = |names: &[String]| {
+        if settings.config.plain_names {
+            plain(names)
+        } else {
+            names.to_vec()
+        }
+    };
+    let first_names = for_sinks(&settings.header);
+    let first = Matcher::new(first_names.iter().map(String::as_str));
+    // A file that shares no name with the first has no header, or belongs to another table.
+    let is_related = || {
+        first
+            .pair(&for_sinks(&header.names))
+            .iter()
+            .any(Option::is_some)
+    };
+    if settings.headers == Headers::Any && is_related() {
+        // A column keeps its first spelling. Otherwise Parquet would get it twice.
+        let names = columns(&header.names, &settings.config, path)?;
+        let known = first
+            .pair_header(&names)
+            .into_iter()
+            .map(|place| first_names.get(place?));
+        let header = Vec::from_iter(
+            known
+                .zip(&names)
+                .map(|(known, own)| known.unwrap_or(own).clone()),
+        )
+        .into();
+        return Ok(Arc::new(Settings {
+            config: settings.config.clone(),
+            header,
+            headers: Headers::Own,
+        }));
+    }
+    let (found, first) = (
+        show(&header.names, &settings.config),
+        show(&settings.header, &settings.config),
+    );
+    Err(stop(
+        codes::CSV_HEADER,
+        format!(
+            "{}: the header is `{found}`, but the first file's header is `{first}`",
+            path.display()
+        ),
+    ))
+}
+
+/// Finds the first row in a file's first bytes.
+pub(super) fn find(
+    path: &Path,
+    first: &[u8],
+    last: bool,
+    config: &FileSourceConfig,
+) -> Result<HeaderFound, SourceError> {
+    let with = |separator| {
+        find_header(
+            first,
+            last,
+            Dialect {
+                separator,
+                ..config.dialect()
+            },
+            config.max_record(),
+        )
+    };
+    let is_single = |found: &HeaderFound| matches!(found, HeaderFound::Header(header) if header.names.len() == 1);
+    let found = with(config.dialect().separator);
+    let is_doubtful = found.as_ref().map_or_else(
+        |problem| matches!(problem.kind, ProblemKind::OtherSeparator { .. }),
+        is_single,
+    );
+    if is_doubtful && config.detects_separator() {
+        // Another separator counts only if no third one divides the header, too.
+        let mut others: Vec<_> = Separator::ALL
+            .iter()
+            .filter_map(|other| with(other.byte()).ok())
+            .filter(|one| !is_single(one))
+            .collect();
+        if others.contains(&HeaderFound::Open) {
+            return Ok(HeaderFound::Open);
+        }
+        match others.pop().filter(|_| others.is_empty()) {
+            // A single column can have a separator in its name. Then the next row has only one
+            // field.
+            Some(HeaderFound::Header(header)) if found.is_ok() => {
+                let below = Dialect {
+                    skip_lines: (header.lines as u32).max(config.skip_lines.saturating_add(1)),
+                    ..header.dialect.clone()
+                };
+                match find_header(first, last, below, config.max_record()) {
+                    Ok(HeaderFound::Open) => return Ok(HeaderFound::Open),
+                    Ok(row) if is_single(&row) => {}
+                    Ok(_) | Err(_) => return Ok(HeaderFound::Header(header)),
+                }
+            }
+            Some(only) => return Ok(only),
+            None => {}
+        }
+    }
+    found.map_err(|problem| explain(path, first, &problem))
+}
+
+/// The error for a bad header. `first` holds the file's first bytes.
+fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceError {
+    if let (ProblemKind::NotUtf8 | ProblemKind::TooLong { .. }, Some(kind)) =
+        (&problem.kind, sniff::no_text(first))
+    {
+        return wrong_kind(path, kind);
+    }
+    let (code, what) = match &problem.kind {
+        ProblemKind::NotUtf8 => (codes::BAD_UTF8, "the header is not UTF-8".to_owned()),
+        ProblemKind::BadEscape => (
+            codes::CSV_ESCAPE,
+            "the header has a backslash that begins no escape".to_owned(),
+        ),
+        ProblemKind::OpenQuote | ProblemKind::MisplacedQuote => (
+            codes::CSV_QUOTE,
+            "the header has a quote that is not closed before the file ends".to_owned(),
+        ),
+        ProblemKind::TooLong { limit } => (
+            codes::RECORD_TOO_LONG,
+            format!(
+                "the header is longer than {limit} bytes, the limit given by `max_record_bytes`, \
+                 or a quote is never closed"
+            ),
+        ),
+        ProblemKind::OtherSeparator { said } => (
+            codes::CSV_HEADER,
+            format!(
+                "the file says `sep={said}` in its first line, but the configured `separator` is \
+                 different"
+            ),
+        ),
+        ProblemKind::NotJson { why } | ProblemKind::BadList { why } => {
+            (codes::CSV_HEADER, why.clone())
+        }
+        ProblemKind::Fields { found, expected } => (
+            codes::CSV_HEADER,
+            format!("the header has {found} fields, not {expected}"),
+        ),
+    };
+    stop(
+        code,
+        format!("{}, line 1, byte {}: {what}", path.display(), problem.at),
+    )
+}
+
+/// The error for a file whose type does not match its name or the configured format.
+pub(crate) fn wrong_kind(path: &Path, what: &str) -> SourceError {
+    stop(
+        codes::WRONG_KIND,
+        format!("{} cannot be read as it is: {what}", path.display()),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::config::FileFormat;
+
+    #[test]
+    fn a_title_and_merged_cells_above_the_header_are_doubted() {
+        let config = FileSourceConfig::new("x", FileFormat::Csv);
+        let is_doubted = |row: &str| {
+            doubt(
+                &row.split(',').map(str::to_owned).collect::<Vec<_>>(),
+                &config,
+            )
+            .is_some()
+        };
+        assert_eq!(
+            ["Report,,,", "Details,,Values,", "id,name,,", ",id,name"].map(is_doubted),
+            [true, true, false, false]
+        );
+    }
+}

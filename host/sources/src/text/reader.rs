@@ -1,0 +1,751 @@
+//! Reads one file block by block, cuts each block into records, and returns them without a copy.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use tokio::task::JoinHandle;
+use weir_formats::cut::{
+    Bad, Cut, CutLimits, Cutter, Encoding, Ending, HeaderFound, LateEnd, Problem, ProblemKind,
+    Records, Window,
+};
+use weir_protocol::Position;
+use weir_records::source::{
+    BatchLimits, MAX_UNDECODABLE_BYTES, Read, SourceError, SplitReader, Undecodable,
+};
+use weir_records::{Batch, Framing};
+
+use super::blocks::{Blocks, Fetched, remember};
+use super::buffer::block_bytes;
+use super::marks::Marks;
+use super::progress::Progress;
+use super::resume::resume;
+use super::settings::Settings;
+use super::{checksum, explain, header, sniff};
+use crate::codes;
+use crate::common::config::FileFormat;
+use crate::common::errors::{self, is_broken, is_of_store};
+use crate::common::identity::short_hash;
+use crate::common::losses::unread;
+use crate::common::position::Place;
+use crate::tasks::cut_off;
+
+/// Reads one file in order.
+pub(crate) struct FileReader {
+    tracker: Box<dyn Progress>,
+    settings: Arc<Settings>,
+    blocks: Input,
+    cutter: Cutter,
+    /// The position after the records returned so far.
+    place: Place,
+    /// The last bytes before the position.
+    tail: Vec<u8>,
+    marks: Marks,
+    /// More may come: the file is followed, and not compressed.
+    grows: bool,
+    /// The last line counts as complete, although it has no line feed yet.
+    is_complete: bool,
+    /// Without `follow`, an uncompressed file is read up to this offset, plus the rest of a record
+    /// that crosses it.
+    bound: Option<u64>,
+    /// A CSV file whose header has not been read yet.
+    wants_header: bool,
+    /// Set if the last fetch returned no bytes.
+    exhausted: Option<Exhausted>,
+}
+
+/// The blocks at the read position, their marks, and whether a header comes first.
+pub(crate) type OpenFile = (Blocks, Marks, bool);
+
+/// The file, or the running fetch that owns it.
+enum Input {
+    Here(Box<Blocks>),
+    Fetching(JoinHandle<(Box<Blocks>, std::io::Result<Fetched>)>),
+    /// Reading has ended or cannot continue.
+    Gone,
+}
+
+/// The next item in the window.
+enum Front {
+    Records(Cut),
+    Undecodable(Bad, SourceError),
+}
+
+/// Why a fetch returned no bytes.
+#[derive(Clone, Copy, Debug)]
+enum Exhausted {
+    /// End of file, at least for now. `links` is the number of hard links.
+    End { links: u64 },
+    /// The file was truncated or overwritten.
+    Replaced { size: u64 },
+}
+
+impl FileReader {
+    /// Without `file`, the split was read to its end before, and its file is gone.
+    pub(crate) fn new(
+        settings: Arc<Settings>,
+        tracker: Box<dyn Progress>,
+        cutter: Cutter,
+        place: Place,
+        file: Option<OpenFile>,
+    ) -> Self {
+        let (tail, bound) = file
+            .as_ref()
+            .map(|(blocks, ..)| (blocks.recent().to_vec(), blocks.end))
+            .unwrap_or_default();
+        let (blocks, marks, wants_header) = match file {
+            Some((blocks, marks, wants_header)) => {
+                (Input::Here(Box::new(blocks)), marks, wants_header)
+            }
+            None => (Input::Gone, Marks::default(), false),
+        };
+        let grows = settings.config.follow && !place.compressed;
+        Self {
+            tracker,
+            settings,
+            blocks,
+            cutter,
+            place,
+            tail,
+            marks,
+            grows,
+            is_complete: false,
+            bound,
+            wants_header,
+            exhausted: None,
+        }
+    }
+
+    /// Reads a stream. `beginning` gives it again from its first byte, if `blocks` stand at a later
+    /// one. This call blocks.
+    pub(crate) fn of_stream(
+        mut settings: Arc<Settings>,
+        tracker: Box<dyn Progress>,
+        place: Place,
+        blocks: Blocks,
+        beginning: impl Fn() -> Result<Blocks, SourceError>,
+    ) -> Result<Self, SourceError> {
+        let (config, has_begun) = (&settings.config, place.offset > 0);
+        let header = if has_begun && config.is_csv() {
+            header::of(beginning()?, place.path(), config, false)?
+        } else {
+            None
+        };
+        let head = (has_begun && config.format == FileFormat::Json).then(|| {
+            beginning()?
+                .head()
+                .map_err(|error| errors::failed(place.path(), &error))
+        });
+        let wants_header = !has_begun && config.is_csv();
+        let cutter = resume(&mut settings, header, head.transpose()?, place.path())?;
+        Ok(Self::new(
+            settings,
+            tracker,
+            cutter,
+            place,
+            Some((blocks, Marks::default(), wants_header)),
+        ))
+    }
+
+    pub(crate) fn place(&self) -> &Place {
+        &self.place
+    }
+
+    async fn read_next(&mut self, limits: CutLimits) -> Result<Read, SourceError> {
+        if matches!(self.blocks, Input::Gone) {
+            return Ok(Read::End);
+        }
+        self.exhausted = None;
+        if self.wants_header
+            && let Some(nothing) = self.read_header().await?
+        {
+            return Ok(nothing);
+        }
+        let mut limits = limits;
+        let mut starved = false;
+        loop {
+            if self.bound.is_some_and(|bound| self.place.offset >= bound) {
+                // More rows follow this range, so the held rows are records.
+                let held = if self.tracker.range().to.is_some() {
+                    self.place.held
+                } else {
+                    0
+                };
+                let batch = self.hand_out(self.cutter.held_rows(held, &limits));
+                return Ok(batch.map_or_else(|| self.end(), Read::Batch));
+            }
+            if starved && self.at_bound() {
+                self.cross_bound()?;
+            }
+            if self.crosses_bound() {
+                limits.records = 1;
+            }
+            let block_bytes = block_bytes(&limits, &self.place);
+            let blocks = self.blocks().await?;
+            blocks.block_bytes = block_bytes;
+            let held = blocks.buffer.window().len();
+            if self.exhausted.is_none()
+                && (starved || held < limits.bytes.min(block_bytes))
+                && !self.at_bound()
+            {
+                self.fetch().await?;
+            }
+            if !self.skip_late_line_feed()? {
+                return self.nothing_left();
+            }
+            if self.place.within {
+                starved = !self.skip_rest();
+            } else {
+                match self.cut(&limits)? {
+                    Front::Undecodable(bad, error) => {
+                        return Ok(Read::Undecodable(self.hand_out_undecodable(&bad, error)));
+                    }
+                    Front::Records(cut) => {
+                        starved = cut.taken == 0;
+                        if let Some(batch) = self.hand_out(cut) {
+                            return Ok(Read::Batch(batch));
+                        }
+                    }
+                }
+            }
+            if starved && self.exhausted.is_some() && !self.may_complete() {
+                return self.nothing_left();
+            }
+        }
+    }
+
+    /// Whether the last line of a growing file counts as complete.
+    fn may_complete(&mut self) -> bool {
+        if !self.grows
+            || self.is_complete
+            || !matches!(self.exhausted, Some(Exhausted::End { .. }))
+            || self.window().is_empty()
+            || self.place.within
+        {
+            return false;
+        }
+        self.is_complete = self.tracker.is_complete(self.window(), &self.place);
+        self.is_complete
+    }
+
+    /// Returns the file after any running fetch has finished.
+    async fn blocks(&mut self) -> Result<&mut Blocks, SourceError> {
+        self.finish_fetch().await?;
+        match &mut self.blocks {
+            Input::Here(blocks) => Ok(blocks),
+            Input::Fetching(_) | Input::Gone => Err(SourceError::stop(
+                codes::UNREADABLE,
+                format!("{}: reading has already ended", self.place.path),
+            )),
+        }
+    }
+
+    /// Reads more bytes, directly from the page cache if possible, or else on a blocking thread.
+    async fn fetch(&mut self) -> Result<(), SourceError> {
+        if let Input::Here(blocks) = &mut self.blocks
+            && let Some(fetched) = blocks.fetch_cached()
+        {
+            return self.apply_fetch(Ok(fetched));
+        }
+        if let Input::Here(mut blocks) = std::mem::replace(&mut self.blocks, Input::Gone) {
+            self.blocks = Input::Fetching(tokio::task::spawn_blocking(move || {
+                let fetched = blocks.fetch();
+                (blocks, fetched)
+            }));
+        }
+        self.finish_fetch().await
+    }
+
+    /// Waits for the running fetch. If this call is cancelled, the next call resumes the wait.
+    async fn finish_fetch(&mut self) -> Result<(), SourceError> {
+        let Input::Fetching(job) = &mut self.blocks else {
+            return Ok(());
+        };
+        let (blocks, fetched) = job.await.map_err(|error| cut_off(&error))?;
+        self.blocks = Input::Here(blocks);
+        self.apply_fetch(fetched)
+    }
+
+    /// Applies the result of a fetch.
+    fn apply_fetch(&mut self, fetched: std::io::Result<Fetched>) -> Result<(), SourceError> {
+        let unreadable = |error| {
+            SourceError::io(
+                codes::UNREADABLE,
+                &format!(
+                    "cannot read {} after byte {}",
+                    self.place.path, self.place.offset
+                ),
+                &error,
+            )
+        };
+        match fetched.map_err(unreadable)? {
+            Fetched::More { size } => self.saw(size),
+            Fetched::Nothing { size, links } => {
+                self.saw(size);
+                self.exhausted = Some(Exhausted::End { links });
+            }
+            Fetched::Replaced { size, unread } => {
+                self.saw(unread);
+                self.exhausted = Some(Exhausted::Replaced { size });
+            }
+            Fetched::Broken(error) if is_of_store(&error) => {
+                return Err(errors::unreadable(self.place.path(), &error));
+            }
+            Fetched::Broken(error) if is_broken(&error) => {
+                return Err(explain::broken(&self.place, &error));
+            }
+            Fetched::Broken(error) => return Err(unreadable(error)),
+        }
+        Ok(())
+    }
+
+    /// Records the size on disk. The size of a compressed file is already known.
+    fn saw(&mut self, size: u64) {
+        if !self.place.compressed {
+            let size = self.tracker.range().clamp(size);
+            if self.place.seen < size {
+                self.place.seen = size;
+                self.place.grew = true;
+                self.tracker.saw(size);
+            }
+        }
+    }
+
+    fn here(&self) -> Option<&Blocks> {
+        match &self.blocks {
+            Input::Here(blocks) => Some(blocks),
+            Input::Fetching(_) | Input::Gone => None,
+        }
+    }
+
+    fn window(&self) -> &[u8] {
+        self.here()
+            .map(|blocks| blocks.buffer.window())
+            .unwrap_or_default()
+    }
+
+    /// Whether all bytes before the bound have been fetched.
+    fn at_bound(&self) -> bool {
+        self.here()
+            .is_some_and(|blocks| blocks.end.is_some_and(|end| blocks.next() >= end))
+    }
+
+    /// Lets the reader finish a record that crosses the bound, because the file has grown or its
+    /// last line has no line feed. Fails for a range: ranges end at record boundaries, so the file
+    /// must have changed.
+    fn cross_bound(&mut self) -> Result<(), SourceError> {
+        if let Some(to) = self.tracker.range().to {
+            let what = "no longer has a record boundary at the end of one of its ranges";
+            return Err(unread(
+                codes::CHANGED,
+                what,
+                &self.place,
+                self.place.offset..to,
+            ));
+        }
+        if let Input::Here(blocks) = &mut self.blocks {
+            blocks.end = None;
+        }
+        Ok(())
+    }
+
+    fn crosses_bound(&self) -> bool {
+        self.bound.is_some() && self.here().is_some_and(|blocks| blocks.end.is_none())
+    }
+
+    /// Consumes a line feed that arrived after its record was taken. Returns false if more bytes
+    /// are needed.
+    fn skip_late_line_feed(&mut self) -> Result<bool, SourceError> {
+        if !self.place.unterminated {
+            return Ok(true);
+        }
+        if self.window().is_empty() {
+            return Ok(true);
+        }
+        let length = match self
+            .cutter
+            .late_end(self.window(), self.grows && !self.is_complete)
+        {
+            LateEnd::Here(length) => length,
+            LateEnd::Open => return Ok(false),
+            LateEnd::Other if self.settings.config.abandons(self.tracker.split()) => {
+                tracing::warn!(file = %self.place.path, split = %self.tracker.split(), byte = self.place.offset, "the rest of a line is skipped, as configured in `abandon`");
+                self.place.unterminated = false;
+                self.place.within = true;
+                return Ok(true);
+            }
+            // The line was accepted after an idle time, because of `complete_after` or the JSON
+            // format.
+            LateEnd::Other if self.grows => {
+                let (file, byte, split) =
+                    (&self.place.path, self.place.offset, self.tracker.split());
+                tracing::warn!(%file, byte, %split, "a line grew after Weir had accepted it as complete; the new part is read as a separate line");
+                self.place.unterminated = false;
+                return Ok(true);
+            }
+            LateEnd::Other => return Err(explain::line_went_on(&self.place)),
+        };
+        self.place.unterminated = false;
+        self.take(length, 1, Records::default());
+        self.note_place();
+        Ok(true)
+    }
+
+    /// Whether the window holds the last bytes.
+    fn is_last(&self) -> bool {
+        let bound = self.bound.unwrap_or_default();
+        let whole = self.here().is_some_and(|blocks| blocks.next() >= bound);
+        (!self.grows && whole || self.is_complete)
+            && matches!(self.exhausted, Some(Exhausted::End { .. }))
+    }
+
+    /// Cuts records from the window, up to the first undecodable one.
+    fn cut(&mut self, limits: &CutLimits) -> Result<Front, SourceError> {
+        let (first, last) = (self.place.offset == 0, self.is_last());
+        if first && !self.check_beginning(last)? {
+            return Ok(Front::Records(Cut::default()));
+        }
+        let Input::Here(blocks) = &self.blocks else {
+            return Ok(Front::Records(Cut::default()));
+        };
+        let window = Window {
+            bytes: blocks.buffer.window(),
+            first,
+            last,
+            held: self.place.held,
+        };
+        let explained =
+            |problem| explain::problem(&problem, &self.place, window.bytes, &self.settings);
+        let problem = match self.cutter.cut(window, limits) {
+            Ok(cut) => return Ok(Front::Records(cut)),
+            // A record that exceeds the batch size is sent alone.
+            Err(Problem {
+                kind: ProblemKind::TooLong { .. },
+                ..
+            }) if limits.longest > limits.record_bytes => {
+                return self.cut(&CutLimits {
+                    bytes: limits.longest,
+                    record_bytes: limits.longest,
+                    records: 1,
+                    ..*limits
+                });
+            }
+            Err(problem) if self.cutter.is_list() => return Err(explained(problem)),
+            Err(problem) => problem,
+        };
+        let bad = self.cutter.bad_record(
+            window,
+            &problem,
+            limits
+                .record_bytes
+                .min(limits.bytes)
+                .min(MAX_UNDECODABLE_BYTES),
+        );
+        if bad.start == 0 && self.place.held > 0 {
+            return Ok(Front::Records(
+                self.cutter.held_rows(self.place.held, limits),
+            ));
+        }
+        if bad.start == 0 {
+            return Ok(Front::Undecodable(bad, explained(problem)));
+        }
+        let before = Window {
+            bytes: window.bytes.get(..bad.start).unwrap_or_default(),
+            last: false,
+            ..window
+        };
+        match self.cutter.cut(before, limits) {
+            Ok(cut) if cut.taken > 0 => Ok(Front::Records(cut)),
+            Ok(_) => Err(explained(problem)),
+            Err(other) => Err(explained(other)),
+        }
+    }
+
+    /// Detects the encoding, and refuses a file that does not match the format. Returns false if
+    /// more bytes are needed.
+    fn check_beginning(&mut self, last: bool) -> Result<bool, SourceError> {
+        let window = self.window();
+        let path = self.place.path();
+        match self.settings.config.format {
+            FileFormat::Lines => {
+                if let Some(kind) = sniff::no_text(window)
+                    && self.tracker.first_time(format!("kind {}", path.display()))
+                {
+                    tracing::warn!(file = %path.display(), "{kind}. It is read as lines of any bytes, as `format: lines` says");
+                }
+            }
+            FileFormat::Json => {
+                let Some(encoding) = Encoding::of(window).or(last.then_some(Encoding::Utf8)) else {
+                    return Ok(false);
+                };
+                let Some(is_list) =
+                    sniff::is_list(window, &self.settings.config).or(last.then_some(false))
+                else {
+                    return Ok(false);
+                };
+                if is_list {
+                    self.cutter.set_encoding(encoding);
+                    self.cutter.set_list(self.settings.config.items_path());
+                    return Ok(true);
+                }
+                let text = encoding.to_utf8(window);
+                let is_seen = last || memchr::memchr(b'\n', &text).is_some();
+                if let Some(kind) = sniff::no_json_lines(&text).filter(|_| is_seen) {
+                    return Err(header::wrong_kind(path, kind));
+                }
+                let config = &self.settings.config;
+                if sniff::is_one_list(&text) && self.tracker.first_time("one list".to_owned()) {
+                    tracing::warn!(file = %path.display(), "the first line is a JSON list, which Weir reads as one record. For one record per element, set `detect: true`");
+                }
+                if is_seen
+                    && !config.validate
+                    && !sniff::begins_with_json(&text)
+                    && self.tracker.first_time("no JSON".to_owned())
+                {
+                    tracing::warn!(file = %path.display(), "the first line is not a JSON value. Lines go to the sinks unchanged; set `validate: true` to stop at invalid lines");
+                }
+                self.cutter.set_encoding(encoding);
+            }
+            // Already checked with the header.
+            FileFormat::Csv | FileFormat::Tsv | FileFormat::Parquet => {}
+        }
+        Ok(true)
+    }
+
+    /// Takes an undecodable record. Copies its few bytes, so that they do not keep a large block
+    /// alive.
+    fn hand_out_undecodable(&mut self, bad: &Bad, error: SourceError) -> Undecodable {
+        let lines = memchr::memchr_iter(b'\n', self.window().get(..bad.end).unwrap_or_default())
+            .count() as u64;
+        let bytes =
+            Bytes::copy_from_slice(self.window().get(bad.content.clone()).unwrap_or_default());
+        self.take(bad.end, lines, Records::default());
+        let record = self.place.record;
+        self.place.record += 1;
+        self.place.unterminated = bad.ending == Ending::File;
+        self.place.within = bad.ending == Ending::Later;
+        self.note_place();
+        let header = self.settings.own_header();
+        Undecodable {
+            split: self.tracker.split().clone(),
+            record,
+            bytes,
+            is_cut: bad.is_cut,
+            envelope: Default::default(),
+            header,
+            error,
+        }
+    }
+
+    /// Skips the rest of an oversized record. Returns false if no bytes were available.
+    fn skip_rest(&mut self) -> bool {
+        let (length, ends) = self.cutter.rest_of_line(self.window(), self.is_last());
+        self.take(length, u64::from(ends), Records::default());
+        self.place.within = !ends;
+        self.note_place();
+        length > 0
+    }
+
+    /// Consumes a cut, and returns a batch if the cut has records.
+    fn hand_out(&mut self, cut: Cut) -> Option<Batch> {
+        let bytes = self.take(cut.taken, cut.lines, cut.records);
+        if cut.taken > 0 || cut.count > 0 {
+            self.place.unterminated = cut.unterminated;
+            self.place.held = cut.held;
+        }
+        if cut.count == 0 {
+            return None;
+        }
+        if cut.lines > cut.count.into() {
+            self.warn_of_joined_rows(&bytes, cut.ends.as_deref().unwrap_or_default());
+        }
+        let first = self.place.record;
+        self.place.record += u64::from(cut.count);
+        self.note_place();
+        let batch = Batch::new(
+            self.tracker.split().clone(),
+            first,
+            cut.count,
+            Framing::LineFeed,
+            bytes,
+            cut.ends.map(Arc::from),
+        );
+        Some(Batch {
+            header: self.settings.own_header(),
+            ..batch
+        })
+    }
+
+    /// Warns if quotes in a TSV file enclose both a line feed and a tab. That is valid, but more
+    /// often two stray quotes have joined several rows.
+    fn warn_of_joined_rows(&self, records: &[u8], ends: &[u32]) {
+        if self.settings.config.quote.is_some() || self.cutter.separator() != Some(b'\t') {
+            return;
+        }
+        let starts = [&0].into_iter().chain(ends);
+        let mut rows = starts
+            .zip(ends)
+            .filter_map(|(start, end)| records.get(*start as usize..*end as usize - 1));
+        if let Some(at) = rows.position(|row| row.contains(&b'\t') && row.contains(&b'\n'))
+            && self.tracker.first_time("joined rows".to_owned())
+        {
+            tracing::warn!(
+                file = %self.place.path, record = self.place.record + at as u64,
+                "quotes enclose tabs and line feeds, so several lines are read as one row. \
+                 If quotes are ordinary text in this file, write `quote: none`; if not, write `quote: double`"
+            );
+        }
+    }
+
+    /// Consumes bytes and advances the position.
+    fn take(&mut self, length: usize, lines: u64, records: Records) -> Bytes {
+        let Input::Here(blocks) = &mut self.blocks else {
+            return Bytes::new();
+        };
+        let taken = blocks.buffer.window().get(..length).unwrap_or_default();
+        self.marks.pass(self.place.offset, &self.tail, taken);
+        remember(&mut self.tail, taken);
+        self.place.sum = self.place.sum.map(|sum| checksum::add(sum, taken));
+        self.place.offset += taken.len() as u64;
+        self.place.line += lines;
+        match records {
+            Records::Window(range) => blocks.buffer.take(length, range),
+            Records::Copied(copy) => {
+                blocks.buffer.skip(length);
+                Bytes::from(copy)
+            }
+        }
+    }
+
+    /// Updates the position's hashes after a move, and publishes the position.
+    fn note_place(&mut self) {
+        self.place.tail = short_hash(&self.tail);
+        self.place.mark = self.marks.mark().cloned();
+        self.tracker.advance(&self.place);
+    }
+
+    /// Handles the case that the window has no records and the file has no more bytes.
+    fn nothing_left(&mut self) -> Result<Read, SourceError> {
+        match self.exhausted {
+            Some(Exhausted::Replaced { size }) => self.after_replacement(size),
+            Some(Exhausted::End { links }) if self.grows && self.tracker.has_left(links) => {
+                if self.window().is_empty() {
+                    return Ok(self.end());
+                }
+                let what = "was removed before its last line was complete";
+                Err(unread(
+                    codes::LOST_FILE,
+                    what,
+                    &self.place,
+                    self.place.offset..self.place.seen,
+                ))
+            }
+            Some(Exhausted::End { .. }) | None if self.grows => Ok(self.pause()),
+            Some(Exhausted::End { .. }) | None => match self.bound {
+                Some(bound) if self.place.offset < bound => Err(unread(
+                    codes::TRUNCATED,
+                    "became smaller while it was read",
+                    &self.place,
+                    self.place.offset..bound,
+                )),
+                Some(_) | None => Ok(self.end()),
+            },
+        }
+    }
+
+    /// Handles a truncated or overwritten file. Records already returned are safe. The unread data
+    /// may be in a copy; the next scan finds the copy or reports the loss.
+    fn after_replacement(&mut self, size: u64) -> Result<Read, SourceError> {
+        let seen = self
+            .place
+            .seen
+            .max(self.place.offset + self.window().len() as u64);
+        if self.grows {
+            tracing::debug!(file = %self.place.path, split = %self.tracker.split(), read = self.place.offset, seen, size, "cut short or overwritten");
+            self.blocks = Input::Gone;
+            return Ok(Read::End);
+        }
+        Err(unread(
+            codes::TRUNCATED,
+            "was cut short or overwritten while it was read",
+            &self.place,
+            self.place.offset..seen,
+        ))
+    }
+
+    fn end(&mut self) -> Read {
+        self.place.whole = self.place.compressed;
+        self.note_place();
+        self.blocks = Input::Gone;
+        Read::End
+    }
+
+    fn pause(&mut self) -> Read {
+        self.note_place();
+        self.is_complete = false;
+        self.tracker.paused(self.place.offset);
+        if let Input::Here(blocks) = &mut self.blocks {
+            blocks.buffer.shrink();
+        }
+        Read::Idle
+    }
+
+    /// Consumes the CSV header. Returns the read's result instead if the header is missing or
+    /// incomplete.
+    async fn read_header(&mut self) -> Result<Option<Read>, SourceError> {
+        loop {
+            let ended = self.exhausted.is_some();
+            let last = ended && !self.grows;
+            self.blocks().await?;
+            match header::find(
+                self.place.path(),
+                self.window(),
+                last,
+                &self.settings.config,
+            )? {
+                HeaderFound::Header(found) => {
+                    self.settings = header::adopt(&found, &self.settings, self.place.path())?;
+                    self.cutter = self.settings.config.cutter(self.settings.header.len());
+                    self.cutter.set_dialect(found.dialect);
+                    self.take(found.length, found.lines, Records::default());
+                    self.wants_header = false;
+                    return Ok(None);
+                }
+                // The position stays at the beginning, so that a header written later is found.
+                HeaderFound::Empty => return Ok(Some(self.end())),
+                HeaderFound::Open if ended => return self.nothing_left().map(Some),
+                HeaderFound::Open => self.fetch().await?,
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl SplitReader for FileReader {
+    async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
+        let longest = limits
+            .record_bytes
+            .max(limits.bytes)
+            .min(self.settings.config.max_record());
+        let limits = CutLimits {
+            bytes: limits.bytes,
+            records: limits.records.max(1),
+            record_bytes: limits.bytes.min(longest),
+            longest,
+            ends: limits.ends,
+        };
+        self.read_next(limits).await
+    }
+
+    fn position(&self) -> Position {
+        self.place.encode()
+    }
+
+    fn next_record(&self) -> u64 {
+        self.place.record
+    }
+
+    fn is_costly_to_reopen(&self) -> bool {
+        self.place.compressed
+    }
+}
