@@ -242,8 +242,8 @@ impl Source for FileSource {
             Some(place) => format!(
                 "{}, {}, byte {}",
                 place.path,
-                place.show_line(place.line + 1),
-                place.offset
+                place.show_line(place.cursor.line + 1),
+                place.cursor.offset
             ),
             None => self
                 .scanner

@@ -11,7 +11,8 @@ use crate::codes;
 
 /// The error for bytes that were lost before they were read.
 pub(crate) fn unread(code: Code, what: &str, place: &Place, range: Range<u64>) -> SourceError {
-    let Place { path, record, .. } = place;
+    let path = &place.path;
+    let record = place.cursor.record;
     let Range { start, end } = range;
     let missing = if end > start {
         format!("bytes {start} to {end}, from record {record} on, were there")

@@ -1,10 +1,11 @@
 //! A file position: the read offset, and the evidence that identifies the file.
 
+use std::borrow::Cow;
 use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use weir_protocol::{Position, SplitId};
 use weir_records::source::SourceError;
 
@@ -15,86 +16,98 @@ use crate::codes;
 /// The version of the position format. Version 1 can still be read.
 pub(crate) const VERSION: u32 = 2;
 
-/// A position, stored as JSON to keep the ledger readable. In a compressed file, offsets refer to
-/// the decompressed data.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+/// The position of one split in a text file. In a compressed file, all offsets count decompressed
+/// bytes.
+///
+/// The ledger stores a position as flat JSON, with the short keys of [`StoredPosition`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Place {
-    pub(crate) v: u32,
-    /// The first byte that has not been read.
+    /// The version of the stored format, at most [`VERSION`].
+    pub(crate) version: u32,
+    /// The file's last known path, used in messages and as the first path to try.
+    pub(crate) path: String,
+    pub(crate) cursor: ReadCursor,
+    pub(crate) range: SplitRange,
+    pub(crate) evidence: IdentityEvidence,
+    pub(crate) correction: CorrectionState,
+}
+
+/// The offset at which reading continues, and the state of the record cutter at that offset.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ReadCursor {
+    /// The offset of the first byte that has not been read.
     pub(crate) offset: u64,
     /// The number of the next record.
     pub(crate) record: u64,
-    /// The next line's number, from 0.
+    /// The number of the next line, counted from 0.
     pub(crate) line: u64,
-    /// Hash of the bytes before the offset, at most [`MAX_TAIL_BYTES`] of them.
-    pub(crate) tail: String,
-    /// The largest size seen on disk. In an uncompressed file, the bytes between `offset` and this
-    /// size are unread.
-    pub(crate) seen: u64,
-    /// The last record was taken without a line feed, because the file ended there.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// Whether the last record was accepted without a line feed, because the file ended there.
     pub(crate) unterminated: bool,
-    /// The offset is inside an oversized record. The bytes up to the next line feed are skipped.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) within: bool,
-    /// Separator-only rows held back before the offset. They become records only if a row with
-    /// values follows.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub(crate) held: u64,
-    /// A compressed file has been read to its end.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) whole: bool,
-    /// Whether the offset counts in decompressed data.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) compressed: bool,
+    /// Whether the offset is inside an oversized record. The reader then skips the bytes up to the
+    /// next line feed.
+    pub(crate) in_oversized_record: bool,
+    /// The number of CSV rows just before the offset that consist only of separators. They become
+    /// records only if a row with values follows.
+    pub(crate) held_rows: u64,
+    /// Whether the file is compressed and has been read to its end.
+    pub(crate) decompressed_to_end: bool,
+}
+
+/// The bytes of a file that belong to a split. Reading begins at [`Place::first_byte`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct SplitRange {
     /// The start of the split's byte range. Records and lines are counted from there.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub(crate) begins: u64,
-    /// The creation time in nanoseconds since 1970, if the file system reports it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) born: Option<u64>,
-    /// The modification time at the latest scan, in nanoseconds since 1970. Absent in version 1.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) changed: Option<u64>,
-    /// Hash of the bytes before [`Place::mark_end`], at most [`MAX_TAIL_BYTES`] of them: it
-    /// recognises a file that has become shorter than the offset.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) mark: Option<String>,
-    /// The file has grown since it was found, so it is a log rather than a file written once.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) grew: bool,
-    /// A scan did not find the file.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) gone: bool,
-    /// The number of leading NULs. They appear when a file is truncated and its writer continues at
-    /// the old offset.
-    #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) start: u64,
-    /// The bytes before this offset were read as another split.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub(crate) after: u64,
-    /// The file's inode, if it differs from the one in the split id.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) inode: Option<u64>,
-    /// The file's head, if it differs from the one in the split id.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// The end of the split's byte range after a correction. It is `None` if the range reaches the
+    /// end of the file, and before any correction, when the split id holds the end.
+    pub(crate) end: Option<u64>,
+    /// The number of NUL bytes at the start of the file. They appear when a file is truncated and
+    /// its writer continues at the old offset.
+    pub(crate) leading_nuls: u64,
+    /// The bytes before this offset were already read as another split.
+    pub(crate) already_read_to: u64,
+}
+
+/// The hashes and the metadata by which a scan recognises a split's file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct IdentityEvidence {
+    /// The file's first line, if it differs from the one in the split id.
     pub(crate) head: Option<Head>,
-    /// The CRC-32 of all bytes from [`Place::first_byte`] to the offset. Only a source without
+    /// The hash of up to [`MAX_TAIL_BYTES`] bytes before the read offset.
+    pub(crate) tail_hash: String,
+    /// The hash of up to [`MAX_TAIL_BYTES`] bytes before [`Place::mark_end`]. It recognises a file
+    /// that has become shorter than the read offset.
+    pub(crate) mark_hash: Option<String>,
+    /// The file's inode, if it differs from the one in the split id.
+    pub(crate) inode: Option<u64>,
+    /// The creation time in nanoseconds since 1970, if the file system reports it.
+    pub(crate) created_nanos: Option<u64>,
+    /// The modification time at the latest scan, in nanoseconds since 1970. Absent in version 1.
+    pub(crate) modified_nanos: Option<u64>,
+    /// The largest size seen on disk. In an uncompressed file, the bytes between the read offset
+    /// and this size are unread.
+    pub(crate) largest_size: u64,
+    /// Whether the file is compressed, so that offsets count decompressed bytes.
+    pub(crate) compressed: bool,
+    /// Whether the file has grown since it was found, so it is a log rather than a file written
+    /// once.
+    pub(crate) has_grown: bool,
+    /// Whether a scan has concluded that the file no longer exists.
+    pub(crate) is_gone: bool,
+}
+
+/// What a source without `follow` needs to continue a file after a user has edited its unread part.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct CorrectionState {
+    /// The CRC-32 of all bytes from [`Place::first_byte`] to the read offset. Only a source without
     /// `follow` keeps it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) sum: Option<u32>,
-    /// Rises with each correction of the file. Offsets of different editions cannot be compared.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) checksum: Option<u32>,
+    /// The number of corrections of the file so far. Offsets of different editions cannot be
+    /// compared.
     pub(crate) edition: u64,
-    /// After a correction: the end of the split's byte range, unless that is the end of the file.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) ends: Option<u64>,
-    /// Only a sighting has it, for a file with unread bytes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// How the file ended when it was found with unread bytes. Only the scan state stores this; a
+    /// decided position does not.
     pub(crate) ending: Option<FileEnding>,
-    /// The last known path, used in messages and as the first path to try.
-    pub(crate) path: String,
 }
 
 /// The last bytes that a file had. They tell a file that has grown from one that was edited.
@@ -120,14 +133,22 @@ impl FileEnding {
 
 impl Place {
     /// The beginning of a file.
-    pub(crate) fn beginning(path: String, seen: u64, born: Option<u64>, compressed: bool) -> Self {
+    pub(crate) fn beginning(
+        path: String,
+        size: u64,
+        created_nanos: Option<u64>,
+        compressed: bool,
+    ) -> Self {
         Self {
-            v: VERSION,
-            tail: short_hash(&[]),
-            seen,
-            compressed,
-            born,
+            version: VERSION,
             path,
+            evidence: IdentityEvidence {
+                tail_hash: short_hash(&[]),
+                largest_size: size,
+                compressed,
+                created_nanos,
+                ..IdentityEvidence::default()
+            },
             ..Self::default()
         }
     }
@@ -138,51 +159,44 @@ impl Place {
 
     /// Where reading the split begins.
     pub(crate) fn first_byte(&self) -> u64 {
-        self.begins.max(self.start).max(self.after)
+        self.range
+            .start
+            .max(self.range.leading_nuls)
+            .max(self.range.already_read_to)
     }
 
     /// This position, rewound to the split's first byte.
     pub(crate) fn at_beginning(&self) -> Self {
-        let beginning = Self::beginning(self.path.clone(), self.seen, self.born, self.compressed);
-        let Self {
-            changed,
-            inode,
-            start,
-            after,
-            begins,
-            edition,
-            ends,
-            ..
-        } = *self;
-        Self {
-            offset: self.first_byte(),
-            start,
-            after,
-            begins,
-            changed,
-            inode,
-            head: self.head.clone(),
-            edition,
-            ends,
-            ..beginning
-        }
+        let mut beginning = Self::beginning(
+            self.path.clone(),
+            self.evidence.largest_size,
+            self.evidence.created_nanos,
+            self.evidence.compressed,
+        );
+        beginning.cursor.offset = self.first_byte();
+        beginning.range = self.range;
+        beginning.evidence.modified_nanos = self.evidence.modified_nanos;
+        beginning.evidence.inode = self.evidence.inode;
+        beginning.evidence.head = self.evidence.head.clone();
+        beginning.correction.edition = self.correction.edition;
+        beginning
     }
 
     /// Of two positions in one split, the newer has the greater value.
     pub(crate) fn progress(&self) -> (u64, u64) {
-        (self.edition, self.offset)
+        (self.correction.edition, self.cursor.offset)
     }
 
     /// The name with the range that its split has now. A correction can move that, and the split's
     /// id stays.
     pub(crate) fn locate(&self, name: SplitName) -> SplitName {
-        if self.edition == 0 {
+        if self.correction.edition == 0 {
             name
         } else {
             SplitName {
                 range: ByteRange {
-                    from: self.begins,
-                    to: self.ends,
+                    from: self.range.start,
+                    to: self.range.end,
                 },
                 ..name
             }
@@ -190,12 +204,12 @@ impl Place {
     }
 
     pub(crate) fn is_unread(&self) -> bool {
-        self.offset <= self.first_byte()
+        self.cursor.offset <= self.first_byte()
     }
 
     /// Formats a line number, counted from 1, for a message.
     pub(crate) fn show_line(&self, line: u64) -> String {
-        match self.begins.max(self.after) {
+        match self.range.start.max(self.range.already_read_to) {
             0 => format!("line {line}"),
             byte => format!("line {line} after byte {byte}"),
         }
@@ -203,22 +217,22 @@ impl Place {
 
     /// The number of bytes that the `tail` hash covers.
     pub(crate) fn tail_bytes(&self) -> usize {
-        before(self.start, self.offset)
+        before(self.range.leading_nuls, self.cursor.offset)
     }
 
     /// The end of the bytes that the mark covers: the largest power of two that is at most half the
     /// bytes read.
     pub(crate) fn mark_end(&self) -> Option<u64> {
-        let half = self.offset.saturating_sub(self.start) / 2;
-        Some(self.start + (1 << half.checked_ilog2()?))
+        let half = self.cursor.offset.saturating_sub(self.range.leading_nuls) / 2;
+        Some(self.range.leading_nuls + (1 << half.checked_ilog2()?))
     }
 
     /// Whether all the data ever seen in the file was read.
     pub(crate) fn read_to_the_end(&self) -> bool {
-        if self.compressed {
-            self.whole
+        if self.evidence.compressed {
+            self.cursor.decompressed_to_end
         } else {
-            self.offset >= self.seen
+            self.cursor.offset >= self.evidence.largest_size
         }
     }
 
@@ -237,10 +251,10 @@ impl Place {
         };
         let place: Self =
             serde_json::from_slice(&position.0).map_err(|error| bad(error.to_string()))?;
-        if !(1..=VERSION).contains(&place.v) {
+        if !(1..=VERSION).contains(&place.version) {
             return Err(bad(format!(
                 "it has version {}, and the newest supported version is {VERSION}",
-                place.v
+                place.version
             )));
         }
         Ok(place)
@@ -248,12 +262,15 @@ impl Place {
 
     /// Whether the head is a hash of compressed bytes, as in version 1.
     pub(crate) fn has_old_head(&self) -> bool {
-        self.v == 1 && self.compressed && self.head.is_none()
+        self.version == 1 && self.evidence.compressed && self.evidence.head.is_none()
     }
 
     /// Upgrades the position to the current version.
     pub(crate) fn renewed(self) -> Self {
-        Self { v: VERSION, ..self }
+        Self {
+            version: VERSION,
+            ..self
+        }
     }
 }
 
@@ -264,8 +281,157 @@ pub(crate) fn before(start: u64, end: u64) -> usize {
         .min(MAX_TAIL_BYTES)
 }
 
+/// A [`Place`] as the ledger stores it. It borrows its text, so that encoding copies nothing.
+///
+/// Positions are compared and hashed as bytes. The names and the order of these fields, and the
+/// rules that omit them, must therefore never change.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "struct Place")]
+struct StoredPosition<'a> {
+    v: u32,
+    offset: u64,
+    record: u64,
+    line: u64,
+    tail: Cow<'a, str>,
+    seen: u64,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    unterminated: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    within: bool,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    held: u64,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    whole: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    compressed: bool,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    begins: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    born: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    changed: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    mark: Option<Cow<'a, str>>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    grew: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    gone: bool,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    start: u64,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    after: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    inode: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    head: Option<Cow<'a, Head>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sum: Option<u32>,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    edition: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    ends: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    ending: Option<Cow<'a, FileEnding>>,
+    path: Cow<'a, str>,
+}
+
+impl<'a> From<&'a Place> for StoredPosition<'a> {
+    fn from(position: &'a Place) -> Self {
+        Self {
+            v: position.version,
+            offset: position.cursor.offset,
+            record: position.cursor.record,
+            line: position.cursor.line,
+            tail: Cow::Borrowed(&position.evidence.tail_hash),
+            seen: position.evidence.largest_size,
+            unterminated: position.cursor.unterminated,
+            within: position.cursor.in_oversized_record,
+            held: position.cursor.held_rows,
+            whole: position.cursor.decompressed_to_end,
+            compressed: position.evidence.compressed,
+            begins: position.range.start,
+            born: position.evidence.created_nanos,
+            changed: position.evidence.modified_nanos,
+            mark: position.evidence.mark_hash.as_deref().map(Cow::Borrowed),
+            grew: position.evidence.has_grown,
+            gone: position.evidence.is_gone,
+            start: position.range.leading_nuls,
+            after: position.range.already_read_to,
+            inode: position.evidence.inode,
+            head: position.evidence.head.as_ref().map(Cow::Borrowed),
+            sum: position.correction.checksum,
+            edition: position.correction.edition,
+            ends: position.range.end,
+            ending: position.correction.ending.as_ref().map(Cow::Borrowed),
+            path: Cow::Borrowed(&position.path),
+        }
+    }
+}
+
+impl From<StoredPosition<'_>> for Place {
+    fn from(stored: StoredPosition<'_>) -> Self {
+        Self {
+            version: stored.v,
+            path: stored.path.into_owned(),
+            cursor: ReadCursor {
+                offset: stored.offset,
+                record: stored.record,
+                line: stored.line,
+                unterminated: stored.unterminated,
+                in_oversized_record: stored.within,
+                held_rows: stored.held,
+                decompressed_to_end: stored.whole,
+            },
+            range: SplitRange {
+                start: stored.begins,
+                end: stored.ends,
+                leading_nuls: stored.start,
+                already_read_to: stored.after,
+            },
+            evidence: IdentityEvidence {
+                tail_hash: stored.tail.into_owned(),
+                mark_hash: stored.mark.map(Cow::into_owned),
+                largest_size: stored.seen,
+                compressed: stored.compressed,
+                created_nanos: stored.born,
+                modified_nanos: stored.changed,
+                has_grown: stored.grew,
+                is_gone: stored.gone,
+                inode: stored.inode,
+                head: stored.head.map(Cow::into_owned),
+            },
+            correction: CorrectionState {
+                checksum: stored.sum,
+                edition: stored.edition,
+                ending: stored.ending.map(Cow::into_owned),
+            },
+        }
+    }
+}
+
+impl Serialize for Place {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        StoredPosition::from(self).serialize(to)
+    }
+}
+
+impl<'de> Deserialize<'de> for Place {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        StoredPosition::deserialize(from).map(Self::from)
+    }
+}
+
 fn is_zero(number: &u64) -> bool {
     *number == 0
+}
+
+#[cfg(test)]
+impl Place {
+    /// Returns this position after `edit` has changed it.
+    pub(crate) fn with(mut self, edit: impl FnOnce(&mut Self)) -> Self {
+        edit(&mut self);
+        self
+    }
 }
 
 #[cfg(test)]
@@ -309,27 +475,33 @@ mod tests {
     fn each_stored_value_reaches_its_own_field() {
         let place = decode_text(EVERY_KEY).unwrap();
         let numbers = [
-            place.offset,
-            place.record,
-            place.line,
-            place.seen,
-            place.held,
-            place.begins,
-            place.start,
-            place.after,
-            place.inode.unwrap(),
-            place.edition,
-            place.ends.unwrap(),
+            place.cursor.offset,
+            place.cursor.record,
+            place.cursor.line,
+            place.evidence.largest_size,
+            place.cursor.held_rows,
+            place.range.start,
+            place.range.leading_nuls,
+            place.range.already_read_to,
+            place.evidence.inode.unwrap(),
+            place.correction.edition,
+            place.range.end.unwrap(),
         ];
         assert_eq!(
             numbers,
             [101, 102, 103, 104, 105, 106, 107, 108, 109, 111, 112]
         );
-        assert_eq!(place.born, Some(u64::MAX));
-        assert_eq!(place.changed, Some(1_798_761_600_000_000_001));
-        assert_eq!(place.sum, Some(u32::MAX));
-        assert_eq!(place.tail, "aaaaaaaaaaaaaaaa");
-        assert_eq!(place.mark.as_deref(), Some("bbbbbbbbbbbbbbbb"));
+        assert_eq!(place.evidence.created_nanos, Some(u64::MAX));
+        assert_eq!(
+            place.evidence.modified_nanos,
+            Some(1_798_761_600_000_000_001)
+        );
+        assert_eq!(place.correction.checksum, Some(u32::MAX));
+        assert_eq!(place.evidence.tail_hash, "aaaaaaaaaaaaaaaa");
+        assert_eq!(
+            place.evidence.mark_hash.as_deref(),
+            Some("bbbbbbbbbbbbbbbb")
+        );
         assert_eq!(place.path, "/in/\"ä\".log");
     }
 
@@ -347,12 +519,12 @@ mod tests {
             let stored = stored_with(&format!(r#""{key}":true,"#));
             let place = decode_text(&stored).unwrap();
             let flags = [
-                place.unterminated,
-                place.within,
-                place.whole,
-                place.compressed,
-                place.grew,
-                place.gone,
+                place.cursor.unterminated,
+                place.cursor.in_oversized_record,
+                place.cursor.decompressed_to_end,
+                place.evidence.compressed,
+                place.evidence.has_grown,
+                place.evidence.is_gone,
             ];
             assert_eq!(flags, keys.map(|other| other == key), "{key}");
             assert_eq!(*place.encode().0, *stored.as_bytes(), "{key}");
@@ -377,7 +549,12 @@ mod tests {
         let old = br#"{"v":1,"offset":4,"record":2,"line":2,"tail":"0123456789abcdef","seen":6,"born":5,"path":"/in/a"}"#;
         let place = Place::decode(&split, &Position(old.to_vec().into())).unwrap();
         assert_eq!(
-            (place.offset, place.seen, place.changed, place.mark.clone()),
+            (
+                place.cursor.offset,
+                place.evidence.largest_size,
+                place.evidence.modified_nanos,
+                place.evidence.mark_hash.clone()
+            ),
             (4, 6, None, None)
         );
         let again = Place::decode(&split, &place.clone().renewed().encode()).unwrap();
@@ -387,12 +564,12 @@ mod tests {
     #[test]
     fn the_mark_lies_at_the_largest_power_of_two_within_the_first_half() {
         let end = |offset, start| {
-            Place {
-                offset,
-                start,
-                ..Place::beginning(String::new(), 0, None, false)
-            }
-            .mark_end()
+            Place::beginning(String::new(), 0, None, false)
+                .with(|position| {
+                    position.cursor.offset = offset;
+                    position.range.leading_nuls = start;
+                })
+                .mark_end()
         };
         assert_eq!(
             [0, 1, 2, 3, 4, 7, 8, 1000].map(|offset| end(offset, 0)),

@@ -1,6 +1,7 @@
 //! Opens a split's file at the read position.
 
 use std::fs::File;
+use std::path::Path;
 use std::sync::Arc;
 
 use weir_formats::cut::Cutter;
@@ -10,8 +11,10 @@ use super::scan::tracker::{SplitFile, Start, Tracker};
 use crate::codes;
 use crate::common::config::FileFormat;
 use crate::common::errors::{self, stop, unreadable};
-use crate::common::identity::{MAX_HEAD_BYTES, MAX_TAIL_BYTES, read_at_most, short_hash};
-use crate::common::position::{Place, before};
+use crate::common::identity::{
+    MAX_HEAD_BYTES, MAX_TAIL_BYTES, SplitName, read_at_most, short_hash,
+};
+use crate::common::position::{Place, ReadCursor};
 use crate::text::blocks::{Blocks, Compression};
 use crate::text::marks::Marks;
 use crate::text::reader::{FileReader, OpenFile};
@@ -54,17 +57,7 @@ fn seek(
     from: Option<Place>,
 ) -> Result<Found, SourceError> {
     let config = &settings.config;
-    let mut settings = settings.clone();
-    let (
-        SplitFile {
-            path,
-            file,
-            stamp,
-            compression,
-        },
-        size,
-        farthest,
-    ) = match tracker.locate(from.as_ref())? {
+    let (located, listed_size, farthest) = match tracker.locate(from.as_ref())? {
         Start::File {
             file,
             size,
@@ -72,142 +65,197 @@ fn seek(
         } => (file, size, farthest),
         Start::Ended(place) => {
             return Ok(Found {
+                settings: settings.clone(),
                 cutter: config.cutter(settings.header.len()),
-                settings,
                 place: *place,
                 file: None,
             });
         }
     };
-    let range = tracker.name.range;
-    let compressed = compression != Compression::None;
-    let on_disk = if compressed {
-        stamp.size
+    let name = &tracker.name;
+    let beginning = beginning(&located, name, farthest.as_deref());
+    let from = from.filter(|from| from.cursor.offset > beginning.cursor.offset);
+    let wants_header = config.is_csv()
+        && from.is_none()
+        && name.range.from == 0
+        && beginning.range.already_read_to == 0;
+    let end = if located.compression != Compression::None {
+        None
+    } else if config.follow {
+        // A followed file can grow, but a closed range cannot.
+        name.range.to
     } else {
-        range.clamp(stamp.size)
+        Some(listed_size.unwrap_or(beginning.evidence.largest_size))
     };
-    // A followed file can grow, but a closed range cannot.
-    let end = if config.follow {
-        range.to
-    } else {
-        Some(size.unwrap_or(on_disk))
-    }
-    .filter(|_| !compressed);
-    let io = |error| unreadable(&path, &error);
-    let refresh = |place: Place| {
-        let seen = if place.compressed == compressed {
-            place.seen.max(on_disk)
-        } else {
-            on_disk
-        };
-        let inode = (stamp.inode != tracker.name.file.inode).then_some(stamp.inode);
-        let (born, changed) = (stamp.born, Some(stamp.changed));
-        Place {
-            path: path.display().to_string(),
-            seen,
-            inode,
-            born,
-            changed,
-            compressed,
-            whole: false,
-            gone: false,
-            ..place
-        }
-        .renewed()
-    };
-    let known = farthest.map_or_else(
-        || Place::beginning(String::new(), 0, None, compressed),
-        |place| place.at_beginning(),
-    );
-    let beginning = refresh(Place {
-        begins: range.from,
-        ..known
-    });
-    let beginning = Place {
-        seen: on_disk,
-        offset: beginning.first_byte(),
-        ..beginning
-    };
-    let from = from.filter(|place| place.offset > beginning.offset);
-    let wants_header = config.is_csv() && from.is_none() && range.from == 0 && beginning.after == 0;
+
     let mut place = match from {
-        Some(from) => refresh(from),
-        None if beginning.offset > beginning.start => {
-            let bytes = before(beginning.start, beginning.offset);
-            let tail = read_at_most(&file, beginning.offset - bytes as u64, bytes).map_err(io)?;
-            Place {
-                tail: short_hash(&tail),
-                ..beginning
-            }
-        }
-        None => beginning,
+        Some(from) => refresh(from, &located, name),
+        None => with_tail_hash(beginning, &located)?,
     };
-    let failed = |error| errors::failed(&path, &error);
-    if config.follow {
-        place.sum = None;
-    } else if place.sum.is_none() {
-        place.sum = checksum::of(
-            &file,
-            compression,
-            if compressed { 0 } else { place.first_byte() }..place.offset,
-        )
-        .map_err(failed)?;
-    }
-    let marks = if compressed {
+    update_checksum(&mut place, &located, config.follow)?;
+
+    let SplitFile {
+        path,
+        file,
+        compression,
+        ..
+    } = located;
+    let io = |error| unreadable(&path, &error);
+    let marks = if place.evidence.compressed {
         Marks::noted(&place)
     } else {
-        Marks::read(&file, place.start, place.offset).map_err(io)?
+        Marks::read(&file, place.range.leading_nuls, place.cursor.offset).map_err(io)?
     };
-    // These come before the check of the position, which vouches for them.
-    let header = match config.is_csv() && !wants_header {
-        true => header::read(&file, &path, compression, config, false),
-        false => Ok(None),
-    };
-    let head = (config.format == FileFormat::Json && place.offset > 0)
-        .then(|| head(&file, compression))
-        .transpose()
-        .map_err(io)?;
-    let is_unproven =
-        config.follow && !compressed && place.tail_bytes() == 0 && !place.has_old_head();
-    let mut ahead = if is_unproven {
-        read_at_most(&file, place.offset, MAX_HEAD_BYTES).map_err(io)?
+    // The header and the head are read before the position is verified, so that the check also
+    // proves that they come from the right contents.
+    let header = if config.is_csv() && !wants_header {
+        header::read(&file, &path, compression, config, false)
     } else {
-        Vec::new()
+        Ok(None)
     };
-    let has_other_head = is_unproven
-        && !place
-            .head
-            .as_ref()
-            .unwrap_or(&tracker.name.file.head)
-            .begins(&ahead);
+    let head = if config.format == FileFormat::Json && place.cursor.offset > 0 {
+        Some(head(&file, compression).map_err(io)?)
+    } else {
+        None
+    };
+
+    let ahead = if config.follow && lacks_tail_hash(&place) {
+        Some(read_at_most(&file, place.cursor.offset, MAX_HEAD_BYTES).map_err(io)?)
+    } else {
+        None
+    };
     let mut blocks = Blocks::open(file, compression, end).map_err(io)?;
-    if has_other_head
-        || place.offset > 0
-            && !blocks
-                .go_to(place.offset, &place.tail, place.tail_bytes())
-                .map_err(failed)?
-    {
-        let Place {
-            path,
-            offset,
-            record,
-            ..
-        } = place;
+    verify_and_seek(&mut blocks, &path, &place, name, ahead)?;
+
+    let mut settings = settings.clone();
+    let cutter = resume(&mut settings, header?, head, &path)?;
+    Ok(Found {
+        settings,
+        cutter,
+        place,
+        file: Some(OpenFile {
+            blocks,
+            marks,
+            wants_header,
+        }),
+    })
+}
+
+/// The file's size on disk. For an uncompressed file, it is limited to the end of the split's
+/// range.
+fn size_on_disk(located: &SplitFile, name: &SplitName) -> u64 {
+    match located.compression {
+        Compression::None => name.range.clamp(located.stamp.size),
+        Compression::Gzip | Compression::Zstd => located.stamp.size,
+    }
+}
+
+/// Updates a position with the path and the metadata that its file has now.
+fn refresh(mut place: Place, located: &SplitFile, name: &SplitName) -> Place {
+    let stamp = located.stamp;
+    let compressed = located.compression != Compression::None;
+    let size = size_on_disk(located, name);
+    let evidence = &mut place.evidence;
+    evidence.largest_size = if evidence.compressed == compressed {
+        evidence.largest_size.max(size)
+    } else {
+        size
+    };
+    evidence.inode = (stamp.inode != name.file.inode).then_some(stamp.inode);
+    evidence.created_nanos = stamp.born;
+    evidence.modified_nanos = Some(stamp.changed);
+    evidence.compressed = compressed;
+    evidence.is_gone = false;
+    place.cursor.decompressed_to_end = false;
+    place.path = located.path.display().to_string();
+    place.renewed()
+}
+
+/// The position at a split's first byte. `farthest` is the farthest position ever read in the
+/// split, which knows the bytes to skip at the start of the file.
+fn beginning(located: &SplitFile, name: &SplitName, farthest: Option<&Place>) -> Place {
+    let compressed = located.compression != Compression::None;
+    let known = match farthest {
+        Some(farthest) => farthest.at_beginning(),
+        None => Place::beginning(String::new(), 0, None, compressed),
+    };
+    let mut place = refresh(known, located, name);
+    place.range.start = name.range.from;
+    place.evidence.largest_size = size_on_disk(located, name);
+    place.cursor.offset = place.first_byte();
+    place
+}
+
+/// Hashes the bytes before a split's first byte, if the split begins in the middle of its file.
+fn with_tail_hash(mut place: Place, located: &SplitFile) -> Result<Place, SourceError> {
+    let length = place.tail_bytes();
+    if length > 0 {
+        let tail = read_at_most(&located.file, place.cursor.offset - length as u64, length)
+            .map_err(|error| unreadable(&located.path, &error))?;
+        place.evidence.tail_hash = short_hash(&tail);
+    }
+    Ok(place)
+}
+
+/// Removes the checksum from the position of a followed file. For any other file, computes the
+/// checksum if the position lacks it.
+fn update_checksum(
+    place: &mut Place,
+    located: &SplitFile,
+    follow: bool,
+) -> Result<(), SourceError> {
+    if follow {
+        place.correction.checksum = None;
+    } else if place.correction.checksum.is_none() {
+        let start = if place.evidence.compressed {
+            0
+        } else {
+            place.first_byte()
+        };
+        place.correction.checksum = checksum::of(
+            &located.file,
+            located.compression,
+            start..place.cursor.offset,
+        )
+        .map_err(|error| errors::failed(&located.path, &error))?;
+    }
+    Ok(())
+}
+
+/// Whether no bytes precede the position in an uncompressed file, so that only the first line can
+/// identify the contents.
+fn lacks_tail_hash(place: &Place) -> bool {
+    !place.evidence.compressed && place.tail_bytes() == 0
+}
+
+/// Moves `blocks` to the position, and fails if the file no longer has the data that the position
+/// describes. `ahead` holds the bytes at the offset, if the file's first line must be checked.
+fn verify_and_seek(
+    blocks: &mut Blocks,
+    path: &Path,
+    place: &Place,
+    name: &SplitName,
+    ahead: Option<Vec<u8>>,
+) -> Result<(), SourceError> {
+    let ReadCursor { offset, record, .. } = place.cursor;
+    let head = place.evidence.head.as_ref().unwrap_or(&name.file.head);
+    let mut is_intact = ahead.as_ref().is_none_or(|ahead| head.begins(ahead));
+    if is_intact && offset > 0 {
+        is_intact = blocks
+            .go_to(offset, &place.evidence.tail_hash, place.tail_bytes())
+            .map_err(|error| errors::failed(path, &error))?;
+    }
+    if !is_intact {
+        let path = &place.path;
         let what = format!(
             "{path} no longer contains the data that was read from it before byte {offset}, \
              record {record}"
         );
         return Err(stop(codes::CHANGED, what));
     }
-    ahead.truncate(MAX_TAIL_BYTES);
-    blocks.ahead = ahead;
-    let cutter = resume(&mut settings, header?, head, &path)?;
-    Ok(Found {
-        settings,
-        cutter,
-        place,
-        file: Some((blocks, marks, wants_header)),
-    })
+    blocks.ahead = ahead.unwrap_or_default();
+    blocks.ahead.truncate(MAX_TAIL_BYTES);
+    Ok(())
 }
 
 fn head(file: &File, compression: Compression) -> std::io::Result<Vec<u8>> {

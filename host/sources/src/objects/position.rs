@@ -10,7 +10,7 @@ use weir_records::source::SourceError;
 use crate::codes;
 use crate::common::config::{FileFormat, FileSourceConfig};
 use crate::common::errors::stop;
-use crate::common::position::Place;
+use crate::common::position::{Place, ReadCursor};
 use crate::store::Entry;
 
 /// A Parquet file has a split for each so many bytes, and at most so many. The ids depend on both.
@@ -164,41 +164,29 @@ impl ObjectPlace {
 
     /// The reader of text takes each stream for a compressed file, whose size it does not know.
     pub(super) fn in_text(&self) -> Place {
-        let TextPlace {
-            offset,
-            line,
-            held,
-            within,
-            unterminated,
-        } = self.text.unwrap_or_default();
+        let text = self.text.unwrap_or_default();
         Place {
-            offset,
-            line,
-            held,
-            within,
-            unterminated,
-            record: self.record,
+            cursor: ReadCursor {
+                offset: text.offset,
+                record: self.record,
+                line: text.line,
+                unterminated: text.unterminated,
+                in_oversized_record: text.within,
+                held_rows: text.held,
+                decompressed_to_end: false,
+            },
             ..Place::beginning(self.object.clone(), 0, None, true)
         }
     }
 
-    pub(super) fn follow(
-        &mut self,
-        &Place {
-            offset,
-            line,
-            held,
-            within,
-            unterminated,
-            ..
-        }: &Place,
-    ) {
+    /// Copies the text reader's cursor into this position.
+    pub(super) fn set_cursor(&mut self, cursor: &ReadCursor) {
         self.text = Some(TextPlace {
-            offset,
-            line,
-            held,
-            within,
-            unterminated,
+            offset: cursor.offset,
+            line: cursor.line,
+            held: cursor.held_rows,
+            within: cursor.in_oversized_record,
+            unterminated: cursor.unterminated,
         });
     }
 

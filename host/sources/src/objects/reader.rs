@@ -105,7 +105,7 @@ impl Opener {
                 warned: self.warned.clone(),
             }),
         );
-        let blocks = contents.text_from(place.offset)?;
+        let blocks = contents.text_from(place.cursor.offset)?;
         Ok(Records::Text(Box::new(FileReader::of_stream(
             self.settings.clone(),
             warnings,
@@ -182,7 +182,7 @@ impl ObjectReader {
             Some(Records::Text(reader)) => reader
                 .read(limits)
                 .await
-                .inspect(|_| self.place.follow(reader.place()))?,
+                .inspect(|_| self.place.set_cursor(reader.cursor()))?,
             Some(Records::Parquet(reader)) => reader.read(*limits).await?,
             None => Read::End,
         };

@@ -17,15 +17,19 @@ const LONG_READ_BYTES: u64 = 8 * 1024 * 1024;
 /// The size of the next read. Each batch has a fixed cost, so a long read takes blocks of a whole
 /// batch. That needs records that fill the batch: the rest of a block is counted and moved again.
 pub(super) fn block_bytes(limits: &CutLimits, place: &Place) -> usize {
-    let unread = if place.compressed {
+    let unread = if place.evidence.compressed {
         u64::MAX
     } else {
-        place.seen.saturating_sub(place.offset)
+        place
+            .evidence
+            .largest_size
+            .saturating_sub(place.cursor.offset)
     };
     let record_bytes = place
+        .cursor
         .offset
         .saturating_sub(place.first_byte())
-        .checked_div(place.record)
+        .checked_div(place.cursor.record)
         .unwrap_or(0);
     let is_worth_it = match limits.bytes {
         ..=BLOCK_BYTES => false,
@@ -163,11 +167,12 @@ mod tests {
                 ends: false,
             };
             let (record, offset) = (10, 10 * record_bytes);
-            let place = Place {
-                record,
-                offset,
-                ..Place::beginning(String::new(), offset + unread as u64, None, false)
-            };
+            let place = Place::beginning(String::new(), offset + unread as u64, None, false).with(
+                |position| {
+                    position.cursor.record = record;
+                    position.cursor.offset = offset;
+                },
+            );
             assert_eq!(
                 block_bytes(&limits, &place),
                 expected,

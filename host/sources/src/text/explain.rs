@@ -10,7 +10,7 @@ use super::{header, sniff};
 use crate::codes;
 use crate::common::config::Quote;
 use crate::common::errors::stop;
-use crate::common::position::Place;
+use crate::common::position::{Place, ReadCursor};
 
 /// The error for bytes that cannot be cut into records. `window` begins at `place`.
 pub(super) fn problem(
@@ -21,8 +21,8 @@ pub(super) fn problem(
 ) -> SourceError {
     let config = &settings.config;
     let before = window.get(..problem.at).unwrap_or(window);
-    let line = place.line + memchr::memchr_iter(b'\n', before).count() as u64 + 1;
-    let byte = place.offset + problem.at as u64;
+    let line = place.cursor.line + memchr::memchr_iter(b'\n', before).count() as u64 + 1;
+    let byte = place.cursor.offset + problem.at as u64;
     let (code, what) = match &problem.kind {
         ProblemKind::TooLong { limit } => {
             let by = if *limit < config.max_record() {
@@ -43,7 +43,7 @@ pub(super) fn problem(
                 ),
             )
         }
-        ProblemKind::NotUtf8 => match sniff::no_text(window).filter(|_| place.offset == 0) {
+        ProblemKind::NotUtf8 => match sniff::no_text(window).filter(|_| place.cursor.offset == 0) {
             Some(kind) => return header::wrong_kind(place.path(), kind),
             None => (
                 codes::BAD_UTF8,
@@ -137,14 +137,9 @@ fn first_line_has_backslash(bytes: &[u8]) -> bool {
 }
 
 /// The error for a line that grew after it was read as the last line.
-pub(super) fn line_went_on(
-    Place {
-        path,
-        offset,
-        record,
-        ..
-    }: &Place,
-) -> SourceError {
+pub(super) fn line_went_on(place: &Place) -> SourceError {
+    let path = &place.path;
+    let ReadCursor { offset, record, .. } = place.cursor;
     let last = record.saturating_sub(1);
     stop(
         codes::CHANGED,
@@ -156,15 +151,9 @@ pub(super) fn line_went_on(
 }
 
 /// The error for a truncated or corrupt compressed file.
-pub(super) fn broken(
-    Place {
-        path,
-        offset,
-        record,
-        ..
-    }: &Place,
-    error: &io::Error,
-) -> SourceError {
+pub(super) fn broken(place: &Place, error: &io::Error) -> SourceError {
+    let path = &place.path;
+    let ReadCursor { offset, record, .. } = place.cursor;
     stop(
         codes::COMPRESSED_BROKEN,
         format!(

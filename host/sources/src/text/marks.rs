@@ -42,8 +42,8 @@ impl Marks {
     /// again.
     pub(crate) fn noted(place: &Place) -> Self {
         Self {
-            start: place.start,
-            mark: place.mark.clone(),
+            start: place.range.leading_nuls,
+            mark: place.evidence.mark_hash.clone(),
             next: None,
         }
     }
@@ -105,7 +105,7 @@ mod tests {
                 offset += length as u64;
                 let again = Marks::read(&file, start, offset).unwrap();
                 prop_assert_eq!((marks.mark(), &marks.next), (again.mark(), &again.next));
-                let place = Place { start, offset, ..Place::beginning(String::new(), 0, None, false) };
+                let place = Place::beginning(String::new(), 0, None, false).with(|position| { position.range.leading_nuls = start; position.cursor.offset = offset; });
                 let asked = place.mark_end().map(|end| {
                     let length = before(start, end);
                     short_hash(&bytes[end as usize - length..][..length])

@@ -27,7 +27,7 @@ use crate::common::config::FileFormat;
 use crate::common::errors::{self, is_broken, is_of_store};
 use crate::common::identity::short_hash;
 use crate::common::losses::unread;
-use crate::common::position::Place;
+use crate::common::position::{Place, ReadCursor};
 use crate::tasks::cut_off;
 
 /// Reads one file in order.
@@ -54,8 +54,13 @@ pub(crate) struct FileReader {
     exhausted: Option<Exhausted>,
 }
 
-/// The blocks at the read position, their marks, and whether a header comes first.
-pub(crate) type OpenFile = (Blocks, Marks, bool);
+/// A file that is ready to be read at a split's position.
+pub(crate) struct OpenFile {
+    pub(crate) blocks: Blocks,
+    pub(crate) marks: Marks,
+    /// Whether the next bytes are the header of a CSV file.
+    pub(crate) wants_header: bool,
+}
 
 /// The file, or the running fetch that owns it.
 enum Input {
@@ -91,15 +96,17 @@ impl FileReader {
     ) -> Self {
         let (tail, bound) = file
             .as_ref()
-            .map(|(blocks, ..)| (blocks.recent().to_vec(), blocks.end))
+            .map(|file| (file.blocks.recent().to_vec(), file.blocks.end))
             .unwrap_or_default();
         let (blocks, marks, wants_header) = match file {
-            Some((blocks, marks, wants_header)) => {
-                (Input::Here(Box::new(blocks)), marks, wants_header)
-            }
+            Some(file) => (
+                Input::Here(Box::new(file.blocks)),
+                file.marks,
+                file.wants_header,
+            ),
             None => (Input::Gone, Marks::default(), false),
         };
-        let grows = settings.config.follow && !place.compressed;
+        let grows = settings.config.follow && !place.evidence.compressed;
         Self {
             tracker,
             settings,
@@ -125,7 +132,7 @@ impl FileReader {
         blocks: Blocks,
         beginning: impl Fn() -> Result<Blocks, SourceError>,
     ) -> Result<Self, SourceError> {
-        let (config, has_begun) = (&settings.config, place.offset > 0);
+        let (config, has_begun) = (&settings.config, place.cursor.offset > 0);
         let header = if has_begun && config.is_csv() {
             header::of(beginning()?, place.path(), config, false)?
         } else {
@@ -143,12 +150,17 @@ impl FileReader {
             tracker,
             cutter,
             place,
-            Some((blocks, Marks::default(), wants_header)),
+            Some(OpenFile {
+                blocks,
+                marks: Marks::default(),
+                wants_header,
+            }),
         ))
     }
 
-    pub(crate) fn place(&self) -> &Place {
-        &self.place
+    /// The offset after the records returned so far.
+    pub(crate) fn cursor(&self) -> &ReadCursor {
+        &self.place.cursor
     }
 
     async fn read_next(&mut self, limits: CutLimits) -> Result<Read, SourceError> {
@@ -164,10 +176,13 @@ impl FileReader {
         let mut limits = limits;
         let mut starved = false;
         loop {
-            if self.bound.is_some_and(|bound| self.place.offset >= bound) {
+            if self
+                .bound
+                .is_some_and(|bound| self.place.cursor.offset >= bound)
+            {
                 // More rows follow this range, so the held rows are records.
                 let held = if self.tracker.range().to.is_some() {
-                    self.place.held
+                    self.place.cursor.held_rows
                 } else {
                     0
                 };
@@ -193,7 +208,7 @@ impl FileReader {
             if !self.skip_late_line_feed()? {
                 return self.nothing_left();
             }
-            if self.place.within {
+            if self.place.cursor.in_oversized_record {
                 starved = !self.skip_rest();
             } else {
                 match self.cut(&limits)? {
@@ -220,7 +235,7 @@ impl FileReader {
             || self.is_complete
             || !matches!(self.exhausted, Some(Exhausted::End { .. }))
             || self.window().is_empty()
-            || self.place.within
+            || self.place.cursor.in_oversized_record
         {
             return false;
         }
@@ -273,7 +288,7 @@ impl FileReader {
                 codes::UNREADABLE,
                 &format!(
                     "cannot read {} after byte {}",
-                    self.place.path, self.place.offset
+                    self.place.path, self.place.cursor.offset
                 ),
                 &error,
             )
@@ -301,11 +316,11 @@ impl FileReader {
 
     /// Records the size on disk. The size of a compressed file is already known.
     fn saw(&mut self, size: u64) {
-        if !self.place.compressed {
+        if !self.place.evidence.compressed {
             let size = self.tracker.range().clamp(size);
-            if self.place.seen < size {
-                self.place.seen = size;
-                self.place.grew = true;
+            if self.place.evidence.largest_size < size {
+                self.place.evidence.largest_size = size;
+                self.place.evidence.has_grown = true;
                 self.tracker.saw(size);
             }
         }
@@ -340,7 +355,7 @@ impl FileReader {
                 codes::CHANGED,
                 what,
                 &self.place,
-                self.place.offset..to,
+                self.place.cursor.offset..to,
             ));
         }
         if let Input::Here(blocks) = &mut self.blocks {
@@ -356,7 +371,7 @@ impl FileReader {
     /// Consumes a line feed that arrived after its record was taken. Returns false if more bytes
     /// are needed.
     fn skip_late_line_feed(&mut self) -> Result<bool, SourceError> {
-        if !self.place.unterminated {
+        if !self.place.cursor.unterminated {
             return Ok(true);
         }
         if self.window().is_empty() {
@@ -369,23 +384,26 @@ impl FileReader {
             LateEnd::Here(length) => length,
             LateEnd::Open => return Ok(false),
             LateEnd::Other if self.settings.config.abandons(self.tracker.split()) => {
-                tracing::warn!(file = %self.place.path, split = %self.tracker.split(), byte = self.place.offset, "the rest of a line is skipped, as configured in `abandon`");
-                self.place.unterminated = false;
-                self.place.within = true;
+                tracing::warn!(file = %self.place.path, split = %self.tracker.split(), byte = self.place.cursor.offset, "the rest of a line is skipped, as configured in `abandon`");
+                self.place.cursor.unterminated = false;
+                self.place.cursor.in_oversized_record = true;
                 return Ok(true);
             }
             // The line was accepted after an idle time, because of `complete_after` or the JSON
             // format.
             LateEnd::Other if self.grows => {
-                let (file, byte, split) =
-                    (&self.place.path, self.place.offset, self.tracker.split());
+                let (file, byte, split) = (
+                    &self.place.path,
+                    self.place.cursor.offset,
+                    self.tracker.split(),
+                );
                 tracing::warn!(%file, byte, %split, "a line grew after Weir had accepted it as complete; the new part is read as a separate line");
-                self.place.unterminated = false;
+                self.place.cursor.unterminated = false;
                 return Ok(true);
             }
             LateEnd::Other => return Err(explain::line_went_on(&self.place)),
         };
-        self.place.unterminated = false;
+        self.place.cursor.unterminated = false;
         self.take(length, 1, Records::default());
         self.note_place();
         Ok(true)
@@ -401,7 +419,7 @@ impl FileReader {
 
     /// Cuts records from the window, up to the first undecodable one.
     fn cut(&mut self, limits: &CutLimits) -> Result<Front, SourceError> {
-        let (first, last) = (self.place.offset == 0, self.is_last());
+        let (first, last) = (self.place.cursor.offset == 0, self.is_last());
         if first && !self.check_beginning(last)? {
             return Ok(Front::Records(Cut::default()));
         }
@@ -412,7 +430,7 @@ impl FileReader {
             bytes: blocks.buffer.window(),
             first,
             last,
-            held: self.place.held,
+            held: self.place.cursor.held_rows,
         };
         let explained =
             |problem| explain::problem(&problem, &self.place, window.bytes, &self.settings);
@@ -441,9 +459,9 @@ impl FileReader {
                 .min(limits.bytes)
                 .min(MAX_UNDECODABLE_BYTES),
         );
-        if bad.start == 0 && self.place.held > 0 {
+        if bad.start == 0 && self.place.cursor.held_rows > 0 {
             return Ok(Front::Records(
-                self.cutter.held_rows(self.place.held, limits),
+                self.cutter.held_rows(self.place.cursor.held_rows, limits),
             ));
         }
         if bad.start == 0 {
@@ -520,10 +538,10 @@ impl FileReader {
         let bytes =
             Bytes::copy_from_slice(self.window().get(bad.content.clone()).unwrap_or_default());
         self.take(bad.end, lines, Records::default());
-        let record = self.place.record;
-        self.place.record += 1;
-        self.place.unterminated = bad.ending == Ending::File;
-        self.place.within = bad.ending == Ending::Later;
+        let record = self.place.cursor.record;
+        self.place.cursor.record += 1;
+        self.place.cursor.unterminated = bad.ending == Ending::File;
+        self.place.cursor.in_oversized_record = bad.ending == Ending::Later;
         self.note_place();
         let header = self.settings.own_header();
         Undecodable {
@@ -541,7 +559,7 @@ impl FileReader {
     fn skip_rest(&mut self) -> bool {
         let (length, ends) = self.cutter.rest_of_line(self.window(), self.is_last());
         self.take(length, u64::from(ends), Records::default());
-        self.place.within = !ends;
+        self.place.cursor.in_oversized_record = !ends;
         self.note_place();
         length > 0
     }
@@ -550,8 +568,8 @@ impl FileReader {
     fn hand_out(&mut self, cut: Cut) -> Option<Batch> {
         let bytes = self.take(cut.taken, cut.lines, cut.records);
         if cut.taken > 0 || cut.count > 0 {
-            self.place.unterminated = cut.unterminated;
-            self.place.held = cut.held;
+            self.place.cursor.unterminated = cut.unterminated;
+            self.place.cursor.held_rows = cut.held;
         }
         if cut.count == 0 {
             return None;
@@ -559,8 +577,8 @@ impl FileReader {
         if cut.lines > cut.count.into() {
             self.warn_of_joined_rows(&bytes, cut.ends.as_deref().unwrap_or_default());
         }
-        let first = self.place.record;
-        self.place.record += u64::from(cut.count);
+        let first = self.place.cursor.record;
+        self.place.cursor.record += u64::from(cut.count);
         self.note_place();
         let batch = Batch::new(
             self.tracker.split().clone(),
@@ -590,7 +608,7 @@ impl FileReader {
             && self.tracker.first_time("joined rows".to_owned())
         {
             tracing::warn!(
-                file = %self.place.path, record = self.place.record + at as u64,
+                file = %self.place.path, record = self.place.cursor.record + at as u64,
                 "quotes enclose tabs and line feeds, so several lines are read as one row. \
                  If quotes are ordinary text in this file, write `quote: none`; if not, write `quote: double`"
             );
@@ -603,11 +621,15 @@ impl FileReader {
             return Bytes::new();
         };
         let taken = blocks.buffer.window().get(..length).unwrap_or_default();
-        self.marks.pass(self.place.offset, &self.tail, taken);
+        self.marks.pass(self.place.cursor.offset, &self.tail, taken);
         remember(&mut self.tail, taken);
-        self.place.sum = self.place.sum.map(|sum| checksum::add(sum, taken));
-        self.place.offset += taken.len() as u64;
-        self.place.line += lines;
+        self.place.correction.checksum = self
+            .place
+            .correction
+            .checksum
+            .map(|sum| checksum::add(sum, taken));
+        self.place.cursor.offset += taken.len() as u64;
+        self.place.cursor.line += lines;
         match records {
             Records::Window(range) => blocks.buffer.take(length, range),
             Records::Copied(copy) => {
@@ -619,8 +641,8 @@ impl FileReader {
 
     /// Updates the position's hashes after a move, and publishes the position.
     fn note_place(&mut self) {
-        self.place.tail = short_hash(&self.tail);
-        self.place.mark = self.marks.mark().cloned();
+        self.place.evidence.tail_hash = short_hash(&self.tail);
+        self.place.evidence.mark_hash = self.marks.mark().cloned();
         self.tracker.advance(&self.place);
     }
 
@@ -637,16 +659,16 @@ impl FileReader {
                     codes::LOST_FILE,
                     what,
                     &self.place,
-                    self.place.offset..self.place.seen,
+                    self.place.cursor.offset..self.place.evidence.largest_size,
                 ))
             }
             Some(Exhausted::End { .. }) | None if self.grows => Ok(self.pause()),
             Some(Exhausted::End { .. }) | None => match self.bound {
-                Some(bound) if self.place.offset < bound => Err(unread(
+                Some(bound) if self.place.cursor.offset < bound => Err(unread(
                     codes::TRUNCATED,
                     "became smaller while it was read",
                     &self.place,
-                    self.place.offset..bound,
+                    self.place.cursor.offset..bound,
                 )),
                 Some(_) | None => Ok(self.end()),
             },
@@ -658,10 +680,11 @@ impl FileReader {
     fn after_replacement(&mut self, size: u64) -> Result<Read, SourceError> {
         let seen = self
             .place
-            .seen
-            .max(self.place.offset + self.window().len() as u64);
+            .evidence
+            .largest_size
+            .max(self.place.cursor.offset + self.window().len() as u64);
         if self.grows {
-            tracing::debug!(file = %self.place.path, split = %self.tracker.split(), read = self.place.offset, seen, size, "cut short or overwritten");
+            tracing::debug!(file = %self.place.path, split = %self.tracker.split(), read = self.place.cursor.offset, seen, size, "cut short or overwritten");
             self.blocks = Input::Gone;
             return Ok(Read::End);
         }
@@ -669,12 +692,12 @@ impl FileReader {
             codes::TRUNCATED,
             "was cut short or overwritten while it was read",
             &self.place,
-            self.place.offset..seen,
+            self.place.cursor.offset..seen,
         ))
     }
 
     fn end(&mut self) -> Read {
-        self.place.whole = self.place.compressed;
+        self.place.cursor.decompressed_to_end = self.place.evidence.compressed;
         self.note_place();
         self.blocks = Input::Gone;
         Read::End
@@ -683,7 +706,7 @@ impl FileReader {
     fn pause(&mut self) -> Read {
         self.note_place();
         self.is_complete = false;
-        self.tracker.paused(self.place.offset);
+        self.tracker.paused(self.place.cursor.offset);
         if let Input::Here(blocks) = &mut self.blocks {
             blocks.buffer.shrink();
         }
@@ -742,10 +765,10 @@ impl SplitReader for FileReader {
     }
 
     fn next_record(&self) -> u64 {
-        self.place.record
+        self.place.cursor.record
     }
 
     fn is_costly_to_reopen(&self) -> bool {
-        self.place.compressed
+        self.place.evidence.compressed
     }
 }

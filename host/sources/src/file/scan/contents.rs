@@ -133,20 +133,21 @@ impl Contents {
                 .begins(&read_at_most(&self.file, 0, MAX_HEAD_BYTES)?)
         } else {
             place
+                .evidence
                 .head
                 .as_ref()
                 .unwrap_or(&id.head)
-                .begins(&self.first(place.start)?)
+                .begins(&self.first(place.range.leading_nuls)?)
         };
         if !begins {
             return Ok(Proof::default());
         }
         let tail = self
-            .before(place.offset, place.tail_bytes())?
-            .is_some_and(|bytes| short_hash(&bytes) == place.tail);
-        let mark = match (place.mark_end(), &place.mark) {
+            .before(place.cursor.offset, place.tail_bytes())?
+            .is_some_and(|bytes| short_hash(&bytes) == place.evidence.tail_hash);
+        let mark = match (place.mark_end(), &place.evidence.mark_hash) {
             (Some(end), Some(mark)) => self
-                .before(end, before(place.start, end))?
+                .before(end, before(place.range.leading_nuls, end))?
                 .is_some_and(|bytes| short_hash(&bytes) == *mark),
             _ => false,
         };
@@ -174,7 +175,9 @@ impl Contents {
 
 /// The offsets that a proof checks.
 pub(super) fn asked(place: &Place) -> impl Iterator<Item = u64> {
-    [Some(place.offset), place.mark_end()].into_iter().flatten()
+    [Some(place.cursor.offset), place.mark_end()]
+        .into_iter()
+        .flatten()
 }
 
 /// The head of a compressed file's contents, even if the file is incomplete.

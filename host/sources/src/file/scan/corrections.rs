@@ -60,10 +60,15 @@ impl Reconciler<'_> {
         let size = found.stamp.size;
         let is_noted = part
             .place
+            .correction
             .ending
             .as_ref()
             .is_some_and(|ending| ending.size == size);
-        if scanner.config.follow || found.is_compressed() || part.place.offset >= size || is_noted {
+        if scanner.config.follow
+            || found.is_compressed()
+            || part.place.cursor.offset >= size
+            || is_noted
+        {
             return;
         }
         let ending = match &found.contents {
@@ -73,7 +78,7 @@ impl Reconciler<'_> {
                 .and_then(|(file, _)| FileEnding::of(&file, size)),
         };
         if let Some(state) = scanner.history().files.get_mut(&part.split) {
-            Arc::make_mut(&mut state.place).ending = ending.ok();
+            Arc::make_mut(&mut state.place).correction.ending = ending.ok();
         }
     }
 
@@ -88,14 +93,14 @@ impl Reconciler<'_> {
         };
         let is_touched = match group.matched.and_then(|(at, _)| self.scan.found.get(at)) {
             Some(found) => {
-                last.place.changed != Some(found.stamp.changed)
-                    || last.place.seen != found.stamp.size
+                last.place.evidence.modified_nanos != Some(found.stamp.changed)
+                    || last.place.evidence.largest_size != found.stamp.size
             }
             None => !group.is_hidden,
         };
         let is_plain = |part: &Part| {
-            part.place.start == 0
-                && part.place.after == 0
+            part.place.range.leading_nuls == 0
+                && part.place.range.already_read_to == 0
                 && !self.scan.scanner.config.abandons(&part.split)
         };
         (self.lacks_decision(group) || is_touched && self.has_unread(number))
@@ -108,8 +113,9 @@ impl Reconciler<'_> {
             let decided = self
                 .decided
                 .get(&part.split)
-                .map_or(0, |decided| decided.place.edition);
-            decided != part.place.edition && !self.catalog.corrections.contains_key(&part.split)
+                .map_or(0, |decided| decided.place.correction.edition);
+            decided != part.place.correction.edition
+                && !self.catalog.corrections.contains_key(&part.split)
         })
     }
 
@@ -124,7 +130,7 @@ impl Reconciler<'_> {
             self.scan
                 .found
                 .get(*at)
-                .filter(|found| found.is_compressed() == place.compressed)
+                .filter(|found| found.is_compressed() == place.evidence.compressed)
         };
         match group.matched {
             Some((at, _)) => found(&at)
@@ -166,14 +172,16 @@ impl Reconciler<'_> {
         let can_be_cut =
             group.parts.len() == 1 || ranges::has_lines(&first, &self.scan.scanner.config);
         if !can_be_cut
-            || delivered.iter().any(|place| place.sum.is_none())
+            || delivered
+                .iter()
+                .any(|place| place.correction.checksum.is_none())
             || is_cut_off(&last.place, found).map_err(io)?
         {
             return Ok(false);
         }
         let (has_not_moved, records) = (
             has_not_moved(group, found).map_err(io)?,
-            delivered.iter().map(|place| place.record).sum(),
+            delivered.iter().map(|place| place.cursor.record).sum(),
         );
         let Some(places) = relocate(contents, found.compression, &delivered).map_err(io)? else {
             if has_not_moved {
@@ -191,7 +199,7 @@ impl Reconciler<'_> {
         let (file, split, had, has) = (
             found.path.display(),
             &last.split,
-            last.place.seen,
+            last.place.evidence.largest_size,
             found.stamp.size,
         );
         if records == 0 {
@@ -206,21 +214,14 @@ impl Reconciler<'_> {
     /// The decided position of a part. One before its first record counts as the beginning, so that
     /// a header may change.
     fn delivered(&self, part: &Part) -> Place {
-        match self.decided.get(&part.split).map(|decided| &*decided.place) {
-            Some(place) if place.record > 0 => place.clone(),
-            Some(place) if place.is_unread() => Place {
-                sum: Some(0),
-                ..place.clone()
-            },
-            Some(place) => Place {
-                sum: Some(0),
-                ..place.at_beginning()
-            },
-            None => Place {
-                sum: Some(0),
-                ..part.place.at_beginning()
-            },
-        }
+        let mut beginning = match self.decided.get(&part.split).map(|decided| &*decided.place) {
+            Some(place) if place.cursor.record > 0 => return place.clone(),
+            Some(place) if place.is_unread() => place.clone(),
+            Some(place) => place.at_beginning(),
+            None => part.place.at_beginning(),
+        };
+        beginning.correction.checksum = Some(0);
+        beginning
     }
 
     /// Gives the splits their places in the corrected file.
@@ -236,22 +237,20 @@ impl Reconciler<'_> {
             .iter()
             .map(|part| &*part.place)
             .chain(&places)
-            .map(|place| place.edition)
+            .map(|place| place.correction.edition)
             .max()
             .unwrap_or(0);
-        for (part, place) in group.parts.iter_mut().zip(places) {
-            let place = Place {
-                edition,
-                seen: place.ends.unwrap_or(found.stamp.size),
-                path: found.path.display().to_string(),
-                inode: (found.stamp.inode != group.id.inode).then_some(found.stamp.inode),
-                head: (*head != group.id.head).then(|| head.clone()),
-                born: found.stamp.born,
-                changed: Some(found.stamp.changed),
-                whole: false,
-                gone: false,
-                ..place
-            };
+        for (part, mut place) in group.parts.iter_mut().zip(places) {
+            place.path = found.path.display().to_string();
+            place.correction.edition = edition;
+            place.cursor.decompressed_to_end = false;
+            let evidence = &mut place.evidence;
+            evidence.largest_size = place.range.end.unwrap_or(found.stamp.size);
+            evidence.inode = (found.stamp.inode != group.id.inode).then_some(found.stamp.inode);
+            evidence.head = (*head != group.id.head).then(|| head.clone());
+            evidence.created_nanos = found.stamp.born;
+            evidence.modified_nanos = Some(found.stamp.changed);
+            evidence.is_gone = false;
             self.catalog
                 .corrections
                 .insert(part.split.clone(), place.encode());
@@ -298,14 +297,17 @@ impl Reconciler<'_> {
 /// Whether the file has become shorter, and ends within a line. An edit does not do that, but a
 /// full disk does.
 fn is_cut_off(known: &Place, found: &FoundFile) -> io::Result<bool> {
-    let Some(contents) = found
-        .contents
-        .as_ref()
-        .filter(|contents| !known.compressed && contents.length < known.seen)
-    else {
+    let Some(contents) = found.contents.as_ref().filter(|contents| {
+        !known.evidence.compressed && contents.length < known.evidence.largest_size
+    }) else {
         return Ok(false);
     };
-    let was_open = known.unterminated || known.ending.as_ref().is_some_and(|ending| ending.open);
+    let was_open = known.cursor.unterminated
+        || known
+            .correction
+            .ending
+            .as_ref()
+            .is_some_and(|ending| ending.open);
     Ok(contents.length == 0 || !was_open && FileEnding::of(&contents.file, contents.length)?.open)
 }
 
@@ -316,11 +318,15 @@ fn has_not_moved(group: &KnownFile, found: &FoundFile) -> io::Result<bool> {
         return Ok(false);
     };
     if group.matched.is_none_or(|(_, rank)| rank < Rank::Successor)
-        || found.stamp.size < last.place.seen
+        || found.stamp.size < last.place.evidence.largest_size
     {
         return Ok(false);
     }
-    last.place.ending.as_ref().map_or(Ok(true), |ending| {
-        Ok(FileEnding::of(&contents.file, ending.size)? == *ending)
-    })
+    last.place
+        .correction
+        .ending
+        .as_ref()
+        .map_or(Ok(true), |ending| {
+            Ok(FileEnding::of(&contents.file, ending.size)? == *ending)
+        })
 }

@@ -86,20 +86,20 @@ impl Scanner {
                         .map_or(0, |place| place.first_byte());
         };
         let is_read = |place: &Place| {
-            place.compressed
-                && place.whole
-                && place.seen >= listing.size
-                && place.offset <= current.offset
+            place.evidence.compressed
+                && place.cursor.decompressed_to_end
+                && place.evidence.largest_size >= listing.size
+                && place.cursor.offset <= current.cursor.offset
         };
         match (listing.compressed, listing.length) {
-            (true, Some(length)) => length > current.offset,
+            (true, Some(length)) => length > current.cursor.offset,
             (true, None) => {
                 !is_read(&current)
                     && !self
                         .farthest_ever(split)
                         .is_some_and(|place| is_read(&place))
             }
-            (false, _) => listing.size > current.offset,
+            (false, _) => listing.size > current.cursor.offset,
         }
     }
 

@@ -58,10 +58,11 @@ impl Scanner {
                 .and_then(|position| Place::decode(split, position).ok());
             let all_read = |place: Place| {
                 place.read_to_the_end()
-                    && place.offset >= state.place.offset
-                    && (place.compressed || place.offset >= state.place.seen)
+                    && place.cursor.offset >= state.place.cursor.offset
+                    && (place.evidence.compressed
+                        || place.cursor.offset >= state.place.evidence.largest_size)
             };
-            state.place.gone && place.is_some_and(all_read)
+            state.place.evidence.is_gone && place.is_some_and(all_read)
         };
         let gone = files
             .into_iter()
@@ -69,7 +70,7 @@ impl Scanner {
         let changed = |parts: &[(&SplitId, &SplitState)]| {
             parts
                 .iter()
-                .filter_map(|(_, state)| state.place.changed)
+                .filter_map(|(_, state)| state.place.evidence.modified_nanos)
                 .max()
                 .unwrap_or_default()
         };

@@ -75,9 +75,13 @@ impl SplitState {
 
     /// Records a size of the uncompressed file.
     pub(super) fn saw(&mut self, size: u64, now: Instant) {
-        if self.place.seen < size {
+        if self.place.evidence.largest_size < size {
             let place = Arc::make_mut(&mut self.place);
-            (place.seen, place.grew, self.idle_since) = (size, true, now);
+            (
+                place.evidence.largest_size,
+                place.evidence.has_grown,
+                self.idle_since,
+            ) = (size, true, now);
         }
     }
 
@@ -85,16 +89,22 @@ impl SplitState {
     /// is read to its end.
     pub(super) fn bytes_after(&self, read: Option<&Place>) -> u64 {
         let (file, range) = (&self.place, self.name.range);
-        let offset = read.map_or(range.from.max(file.start).max(file.after), |read| {
-            read.offset
-        });
-        if file.whole && offset >= file.offset {
+        let offset = read.map_or(
+            range
+                .from
+                .max(file.range.leading_nuls)
+                .max(file.range.already_read_to),
+            |read| read.cursor.offset,
+        );
+        if file.cursor.decompressed_to_end && offset >= file.cursor.offset {
             return 0;
         }
-        if file.compressed {
-            file.seen
+        if file.evidence.compressed {
+            file.evidence.largest_size
         } else {
-            range.clamp(file.seen).saturating_sub(offset)
+            range
+                .clamp(file.evidence.largest_size)
+                .saturating_sub(offset)
         }
     }
 }
@@ -159,11 +169,11 @@ impl History {
             match decided.get(split).map(|decided| &*decided.place) {
                 Some(place)
                     if place.progress() >= state.place.progress()
-                        && place.seen >= state.place.seen =>
+                        && place.evidence.largest_size >= state.place.evidence.largest_size =>
                 {
-                    if state.place.gone && !place.gone {
+                    if state.place.evidence.is_gone && !place.evidence.is_gone {
                         sighting.gone.insert(split.clone());
-                    } else if *state.place != *place && !state.place.gone {
+                    } else if *state.place != *place && !state.place.evidence.is_gone {
                         lesser.push((split, &state.place));
                     }
                 }
@@ -225,46 +235,54 @@ impl History {
             return;
         };
         let is_same = |place: &Place| {
-            place.changed == Some(stamp.changed)
+            place.evidence.modified_nanos == Some(stamp.changed)
                 && place.path == path
-                && place.seen == size
-                && !place.gone
-                && place.v > 1
+                && place.evidence.largest_size == size
+                && !place.evidence.is_gone
+                && place.version > 1
         };
         if is_same(&state.place) && listing.length.is_none() {
             return;
         }
         let place = Arc::make_mut(&mut state.place);
-        place.v = VERSION;
+        place.version = VERSION;
         place.path = path.into_owned();
-        place.inode = (stamp.inode != name.file.inode).then_some(stamp.inode);
-        place.born = stamp.born;
-        place.changed = Some(stamp.changed);
-        place.gone = false;
+        place.evidence.inode = (stamp.inode != name.file.inode).then_some(stamp.inode);
+        place.evidence.created_nanos = stamp.born;
+        place.evidence.modified_nanos = Some(stamp.changed);
+        place.evidence.is_gone = false;
         state.length = listing.length.or(state
             .length
-            .filter(|_| listing.compressed && place.seen == size));
+            .filter(|_| listing.compressed && place.evidence.largest_size == size));
         if listing.compressed {
-            place.whole = match listing.length {
-                Some(length) => place.offset >= length,
-                None => place.compressed && place.whole && place.seen == size,
+            place.cursor.decompressed_to_end = match listing.length {
+                Some(length) => place.cursor.offset >= length,
+                None => {
+                    place.evidence.compressed
+                        && place.cursor.decompressed_to_end
+                        && place.evidence.largest_size == size
+                }
             };
-            place.seen = size;
-        } else if place.compressed {
-            place.whole = false;
-            place.seen = size;
-        } else if place.seen < size {
-            place.seen = size;
-            place.grew = true;
+            place.evidence.largest_size = size;
+        } else if place.evidence.compressed {
+            place.cursor.decompressed_to_end = false;
+            place.evidence.largest_size = size;
+        } else if place.evidence.largest_size < size {
+            place.evidence.largest_size = size;
+            place.evidence.has_grown = true;
             state.idle_since = now;
         }
-        place.compressed = listing.compressed;
+        place.evidence.compressed = listing.compressed;
     }
 
     /// Records that a split's file is gone.
     pub(super) fn mark_gone(&mut self, split: &SplitId) {
-        if let Some(state) = self.files.get_mut(split).filter(|state| !state.place.gone) {
-            Arc::make_mut(&mut state.place).gone = true;
+        if let Some(state) = self
+            .files
+            .get_mut(split)
+            .filter(|state| !state.place.evidence.is_gone)
+        {
+            Arc::make_mut(&mut state.place).evidence.is_gone = true;
         }
     }
 

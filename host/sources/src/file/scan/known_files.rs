@@ -69,7 +69,7 @@ impl Reconciler<'_> {
             .last()
             .filter(|part| scanner.first_time(format!("shorter {}", part.split)))
         {
-            tracing::warn!(%file, split = %part.split, read = part.place.offset, "the file is shorter than the part that was read before its rotation; it is not read again");
+            tracing::warn!(%file, split = %part.split, read = part.place.cursor.offset, "the file is shorter than the part that was read before its rotation; it is not read again");
         }
     }
 
@@ -88,7 +88,7 @@ impl Reconciler<'_> {
                 listing.vanished = true;
                 self.order.push((
                     ReadOrder::Rotated {
-                        changed: part.place.changed.unwrap_or_default(),
+                        changed: part.place.evidence.modified_nanos.unwrap_or_default(),
                     },
                     vec![part.split.clone()],
                 ));
@@ -169,25 +169,26 @@ impl Reconciler<'_> {
 
     /// The position at which reading of a part continues.
     fn current(&self, part: &Part) -> Place {
-        let current = self
+        let mut current = self
             .scan
             .scanner
             .current(&part.split, self.decided)
             .unwrap_or_else(|| part.place.at_beginning());
-        Place {
-            path: part.place.path.clone(),
-            ..current
-        }
+        current.path.clone_from(&part.place.path);
+        current
     }
 
     /// The bytes of a part that were seen but not read.
     fn unread(&self, part: &Part) -> Option<Range<u64>> {
         let (place, current) = (&part.place, self.current(part));
-        if place.compressed {
-            let is_whole = current.offset >= place.offset && (place.whole || current.whole);
-            return (!is_whole).then_some(current.offset..place.offset.max(current.offset));
+        if place.evidence.compressed {
+            let is_whole = current.cursor.offset >= place.cursor.offset
+                && (place.cursor.decompressed_to_end || current.cursor.decompressed_to_end);
+            return (!is_whole)
+                .then_some(current.cursor.offset..place.cursor.offset.max(current.cursor.offset));
         }
-        (current.offset < place.seen).then_some(current.offset..place.seen)
+        (current.cursor.offset < place.evidence.largest_size)
+            .then_some(current.cursor.offset..place.evidence.largest_size)
     }
 
     pub(super) fn has_unread(&self, number: usize) -> bool {
@@ -284,7 +285,7 @@ impl Reconciler<'_> {
         let Some(group) = self.scan.known.get(number) else {
             return Ok(());
         };
-        let grew = group.parts.iter().any(|part| part.place.grew);
+        let grew = group.parts.iter().any(|part| part.place.evidence.has_grown);
         if has_unread && self.is_mended(number) {
             // No decision names the split, so it can be forgotten.
             scanner
@@ -325,7 +326,7 @@ impl Reconciler<'_> {
             return Err(named(&part.split, error));
         }
         if let Some(part) = group.last() {
-            let (file, split, read) = (&part.place.path, &part.split, part.place.offset);
+            let (file, split, read) = (&part.place.path, &part.split, part.place.cursor.offset);
             if was_cut && (scanner.config.follow || grew) {
                 tracing::warn!(
                     %file, %split, read,
@@ -355,7 +356,8 @@ impl Reconciler<'_> {
             return Ok(());
         };
         for part in &group.parts {
-            let lost = part.name.range.clamp(size).max(part.name.range.from)..part.place.seen;
+            let lost = part.name.range.clamp(size).max(part.name.range.from)
+                ..part.place.evidence.largest_size;
             let is_decided = follow || self.decided.contains_key(&part.split);
             let is_open = lost.start < lost.end && is_decided && self.unread(part).is_some();
             if !is_open || self.is_abandoned(part) {
@@ -385,9 +387,9 @@ impl Reconciler<'_> {
         let Some(part) = group.last() else {
             return Ok(());
         };
-        let start = part.place.start;
+        let start = part.place.range.leading_nuls;
         tracing::warn!(
-            file = %found.path.display(), split = %part.split, read = part.place.offset, size,
+            file = %found.path.display(), split = %part.split, read = part.place.cursor.offset, size,
             "the file has lost its end, for example in a power cut, including data that was already read; reading continues at its current end"
         );
         if self.goes_back(number, at)? {
@@ -413,7 +415,7 @@ impl Reconciler<'_> {
         };
         let Some(part) = group
             .last()
-            .filter(|part| group.parts.len() == 1 && part.place.after == 0)
+            .filter(|part| group.parts.len() == 1 && part.place.range.already_read_to == 0)
         else {
             return Ok(false);
         };
@@ -423,7 +425,7 @@ impl Reconciler<'_> {
                 file,
                 found.stamp.size,
                 found.compression,
-                &[current.offset].into(),
+                &[current.cursor.offset].into(),
             )
         };
         let Ok(contents) = found.reopen().and_then(sample) else {
@@ -432,17 +434,15 @@ impl Reconciler<'_> {
         let proof = contents
             .proof(&group.id, &current)
             .map_err(|error| unreadable(&found.path, &error))?;
-        if !proof.begins || !proof.tail || current.offset > contents.length {
+        if !proof.begins || !proof.tail || current.cursor.offset > contents.length {
             return Ok(false);
         }
-        let place = Place {
-            seen: contents.length,
-            grew: true,
-            gone: false,
-            ..current
-        };
+        let mut place = current;
+        place.evidence.largest_size = contents.length;
+        place.evidence.has_grown = true;
+        place.evidence.is_gone = false;
         tracing::warn!(
-            file = %found.path.display(), split = %part.split, read = part.place.offset, size = contents.length,
+            file = %found.path.display(), split = %part.split, read = part.place.cursor.offset, size = contents.length,
             "the file has lost data that was read but not yet delivered; reading restarts after the delivered data"
         );
         if let Some(state) = self.scan.scanner.history().files.get_mut(&part.split) {
@@ -467,7 +467,7 @@ impl Reconciler<'_> {
         let decided = self
             .decided
             .get(&part.split)
-            .map_or(0, |decided| decided.place.offset);
+            .map_or(0, |decided| decided.place.cursor.offset);
         // The remaining bytes may be a last line that will never be completed.
         let partial_line = history
             .files
@@ -487,7 +487,12 @@ impl Reconciler<'_> {
             file.and_then(|contents| contents.proof(&group.id, &part.place))
                 .is_ok_and(|proof| proof.begins && proof.tail)
         };
-        if group.was_cut || size < part.place.offset || size < there || !is_busy || !is_intact() {
+        if group.was_cut
+            || size < part.place.cursor.offset
+            || size < there
+            || !is_busy
+            || !is_intact()
+        {
             history.held.remove(&group.id);
             return false;
         }
@@ -519,7 +524,7 @@ impl Reconciler<'_> {
         }
         self.order.push((
             ReadOrder::Rotated {
-                changed: part.place.changed.unwrap_or_default(),
+                changed: part.place.evidence.modified_nanos.unwrap_or_default(),
             },
             vec![part.split.clone()],
         ));

@@ -62,12 +62,12 @@ impl KnownFile {
 
     pub(super) fn inode(&self) -> u64 {
         self.last()
-            .and_then(|part| part.place.inode)
+            .and_then(|part| part.place.evidence.inode)
             .unwrap_or(self.id.inode)
     }
 
     pub(super) fn is_gone(&self) -> bool {
-        self.parts.iter().all(|part| part.place.gone)
+        self.parts.iter().all(|part| part.place.evidence.is_gone)
     }
 }
 
@@ -374,7 +374,9 @@ impl<'a> Scan<'a> {
             .iter_mut()
             .filter(|group| group.matched.is_none())
         {
-            let born = group.last().and_then(|part| part.place.born);
+            let born = group
+                .last()
+                .and_then(|part| part.place.evidence.created_nanos);
             let Some(found) = there.get(&group.inode()) else {
                 continue;
             };
@@ -398,7 +400,7 @@ impl<'a> Scan<'a> {
                 .zip(found)
                 .is_some_and(|(place, found)| place.path() == found.path);
             let apart = place
-                .and_then(|place| place.changed)
+                .and_then(|place| place.evidence.modified_nanos)
                 .zip(found)
                 .map_or(u64::MAX, |(then, found)| then.abs_diff(found.stamp.changed));
             (
@@ -439,7 +441,7 @@ impl<'a> Scan<'a> {
         self.known
             .get(number)
             .and_then(KnownFile::last)
-            .map_or(0, |part| part.place.offset)
+            .map_or(0, |part| part.place.cursor.offset)
     }
 
     /// Compares a found file with each of its candidates.
@@ -468,9 +470,11 @@ impl<'a> Scan<'a> {
             .entry(device)
             .or_insert_with(|| knows_birth(&found.path));
         if !found.is_compressed()
-            && known
-                .iter()
-                .any(|(_, group)| group.last().is_some_and(|part| part.place.compressed))
+            && known.iter().any(|(_, group)| {
+                group
+                    .last()
+                    .is_some_and(|part| part.place.evidence.compressed)
+            })
         {
             // It may have been renamed.
             let first = found
@@ -634,10 +638,10 @@ fn unchanged_compressed(found: &FoundFile, known: &[(usize, &KnownFile)]) -> Opt
     let is_it = |group: &KnownFile| {
         let place = group.last().map(|part| &part.place);
         let same = |place: &&Arc<Place>| {
-            place.compressed
-                && place.seen == size
-                && place.changed == Some(changed)
-                && place.born == born
+            place.evidence.compressed
+                && place.evidence.largest_size == size
+                && place.evidence.modified_nanos == Some(changed)
+                && place.evidence.created_nanos == born
         };
         group.inode() == inode && place.filter(same).is_some()
     };
@@ -693,7 +697,7 @@ impl Index {
             {
                 namesakes.push(number);
             }
-            if let Some(changed) = place.changed {
+            if let Some(changed) = place.evidence.modified_nanos {
                 index
                     .seconds
                     .entry(changed / 1_000_000_000)
@@ -731,7 +735,7 @@ impl Index {
                 let changed = known
                     .get(*number)
                     .and_then(KnownFile::last)
-                    .and_then(|part| part.place.changed);
+                    .and_then(|part| part.place.evidence.modified_nanos);
                 changed.map_or(u64::MAX, |changed| changed.abs_diff(found.stamp.changed))
             };
             let mut nearest = some.clone();

@@ -26,7 +26,7 @@ use crate::common::errors::unreadable;
 use crate::common::identity::{
     ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, read_at_most, short_hash,
 };
-use crate::common::position::{Place, before};
+use crate::common::position::{Place, SplitRange, before};
 use crate::text::blocks::Compression;
 
 /// With more equal-sized files per lane than this, files are not split. The lanes then finish at
@@ -255,7 +255,7 @@ impl Reconciler<'_> {
                 tracing::warn!(%file, %split, "an older state of the file is back; it is read again as a new file. {content}");
             }
             Doubt::Edited => tracing::warn!(
-                %file, %split, read = part.place.offset,
+                %file, %split, read = part.place.cursor.offset,
                 "the file begins like one that was read, but differs from it before the read position; it is read from its beginning, \
                  so the sinks get its unchanged records twice"
             ),
@@ -358,28 +358,28 @@ impl Reconciler<'_> {
             } else {
                 range.clamp(found.stamp.size)
             };
-            let beginning = Place::beginning(
+            let mut place = Place::beginning(
                 found.path.display().to_string(),
                 size,
                 found.stamp.born,
                 found.is_compressed(),
             );
-            let mut place = Place {
-                changed: Some(found.stamp.changed),
-                start,
-                after,
-                begins: range.from,
-                ..beginning
+            place.evidence.modified_nanos = Some(found.stamp.changed);
+            place.range = SplitRange {
+                start: range.from,
+                end: None,
+                leading_nuls: start,
+                already_read_to: after,
             };
-            place.offset = place.first_byte();
+            place.cursor.offset = place.first_byte();
             if let Some(contents) = found
                 .contents
                 .as_ref()
-                .filter(|_| place.offset > start && !place.compressed)
+                .filter(|_| place.cursor.offset > start && !place.evidence.compressed)
             {
-                let bytes = before(start, place.offset);
-                place.tail = short_hash(
-                    &read_at_most(&contents.file, place.offset - bytes as u64, bytes)
+                let bytes = before(start, place.cursor.offset);
+                place.evidence.tail_hash = short_hash(
+                    &read_at_most(&contents.file, place.cursor.offset - bytes as u64, bytes)
                         .map_err(io)?,
                 );
             }

@@ -85,18 +85,16 @@ pub(super) fn beginning(path: &Path, range: ByteRange) -> io::Result<Place> {
         range.from - tail_bytes as u64,
         tail_bytes,
     )?);
-    let begins = Place::beginning(
+    let mut place = Place::beginning(
         path.display().to_string(),
         range.clamp(stamp.size),
         stamp.born,
         false,
     );
-    Ok(Place {
-        offset: range.from,
-        begins: range.from,
-        tail,
-        ..begins
-    })
+    place.cursor.offset = range.from;
+    place.range.start = range.from;
+    place.evidence.tail_hash = tail;
+    Ok(place)
 }
 
 /// Whether the ranges, given in ascending order, cover the whole file without gaps or overlaps. A

@@ -161,22 +161,24 @@ pub(super) fn rank(
         context,
     };
     // For an unread file, the only evidence is that it has not become shorter.
-    let known = if place.is_unread() && !place.compressed {
-        place.seen
+    let known = if place.is_unread() && !place.evidence.compressed {
+        place.evidence.largest_size
     } else {
-        place.offset
+        place.cursor.offset
     };
     if proof.begins && proof.tail && seen.length >= known {
         return pair.holds();
     }
-    let begins_alike = proof.begins && (proof.mark || place.grew) && !place.is_unread();
-    let is_shorter = proof.begins && proof.mark && seen.length < place.offset && seen.length > 0;
+    let begins_alike =
+        proof.begins && (proof.mark || place.evidence.has_grown) && !place.is_unread();
+    let is_shorter =
+        proof.begins && proof.mark && seen.length < place.cursor.offset && seen.length > 0;
     if let Some(verdict) = is_shorter.then(|| pair.is_shorter()).flatten() {
         return verdict;
     }
     let is_alike = begins_alike
         && (pair.is_namesake() || pair.is_related() && is_derived(seen.path))
-        && !place.gone;
+        && !place.evidence.is_gone;
     let doubt = is_alike.then_some(Doubt::Edited);
     Verdict {
         is: None,
@@ -201,24 +203,34 @@ impl Pair<'_> {
             context,
             ..
         } = self;
-        let equal = seen.length == place.offset;
-        let newer = place.changed.is_some_and(|then| seen.changed > then);
+        let equal = seen.length == place.cursor.offset;
+        let newer = place
+            .evidence
+            .modified_nanos
+            .is_some_and(|then| seen.changed > then);
         if self.is_own() {
             let rank = match seen.location {
-                _ if seen.length < place.seen && !place.compressed => Rank::Shrunk,
+                _ if seen.length < place.evidence.largest_size && !place.evidence.compressed => {
+                    Rank::Shrunk
+                }
                 Location::Named => Rank::Itself,
                 Location::Beside => Rank::Beside,
                 Location::Beyond => Rank::Beyond,
             };
-            let rewritten =
-                equal && newer && !place.grew && !place.is_unread() && !place.compressed;
+            let rewritten = equal
+                && newer
+                && !place.evidence.has_grown
+                && !place.is_unread()
+                && !place.evidence.compressed;
             return Verdict {
                 doubt: rewritten.then_some(Doubt::Rewritten),
                 ..Verdict::is(rank)
             };
         }
         let (namesake, same_times) = (self.is_namesake(), self.has_same_times());
-        let is_enough = place.offset.saturating_sub(place.start) >= ENOUGH_BYTES || place.grew;
+        let is_enough = place.cursor.offset.saturating_sub(place.range.leading_nuls)
+            >= ENOUGH_BYTES
+            || place.evidence.has_grown;
         let copies_count = context.identity != Identity::File || seen.compressed;
         if copies_count && namesake && same_times {
             return Verdict::is(Rank::Restored);
@@ -229,8 +241,11 @@ impl Pair<'_> {
         {
             return Verdict::is(Rank::Kept);
         }
-        let older = place.changed.is_some_and(|then| seen.changed < then);
-        if older || place.gone {
+        let older = place
+            .evidence
+            .modified_nanos
+            .is_some_and(|then| seen.changed < then);
+        if older || place.evidence.is_gone {
             return Verdict::default();
         }
         if self.is_related() && is_derived(seen.path) {
@@ -240,7 +255,9 @@ impl Pair<'_> {
             return Verdict::default();
         }
         let doubt = match equal {
-            true if place.grew || place.is_unread() => return Verdict::is(Rank::Successor),
+            true if place.evidence.has_grown || place.is_unread() => {
+                return Verdict::is(Rank::Successor);
+            }
             true => Doubt::SameWords,
             false if is_enough || seen.inode != self.inode() => {
                 return Verdict::is(Rank::Successor);
@@ -265,15 +282,18 @@ impl Pair<'_> {
             return context.first_scan.then_some(Verdict::is(Rank::EndLost));
         }
         let was_cut = seen.compressed || context.cut_short;
-        if self.is_related() && is_derived(seen.path) && was_cut && !place.gone {
+        if self.is_related() && is_derived(seen.path) && was_cut && !place.evidence.is_gone {
             return Some(Verdict::is(Rank::ReadAlready));
         }
-        let older = place.changed.is_some_and(|then| seen.changed < then);
+        let older = place
+            .evidence
+            .modified_nanos
+            .is_some_and(|then| seen.changed < then);
         (self.is_namesake() && older).then_some(Verdict::doubt(Doubt::OlderState))
     }
 
     fn inode(&self) -> u64 {
-        self.place.inode.unwrap_or(self.id.inode)
+        self.place.evidence.inode.unwrap_or(self.id.inode)
     }
 
     /// Whether this is the original inode, rather than a reuse of its number.
@@ -284,22 +304,22 @@ impl Pair<'_> {
             context,
             ..
         } = self;
-        if seen.inode != self.inode() || seen.compressed != place.compressed {
+        if seen.inode != self.inode() || seen.compressed != place.evidence.compressed {
             return false;
         }
-        match (place.born, seen.born) {
+        match (place.evidence.created_nanos, seen.born) {
             (Some(then), Some(now)) if context.knows_birth => then == now,
             _ => {
                 same_end(seen.path, place.path(), seen.names)
                     || self.has_same_times()
-                    || seen.length > place.offset
+                    || seen.length > place.cursor.offset
             }
         }
     }
 
     fn has_same_times(&self) -> bool {
         let now = self.seen.changed;
-        match self.place.changed {
+        match self.place.evidence.modified_nanos {
             Some(then) => {
                 now == then
                     || now.is_multiple_of(1_000_000_000)
@@ -354,12 +374,11 @@ mod tests {
     fn place() -> Place {
         let beginning =
             Place::beginning("/in/app.log".to_owned(), 1000, Some(10_000_000_001), false);
-        Place {
-            offset: 1000,
-            record: 9,
-            changed: Some(10_000_000_005),
-            ..beginning
-        }
+        beginning.with(|position| {
+            position.cursor.offset = 1000;
+            position.cursor.record = 9;
+            position.evidence.modified_nanos = Some(10_000_000_005);
+        })
     }
 
     fn seen(path: &str) -> Seen<'_> {
@@ -512,7 +531,7 @@ mod tests {
     #[test]
     fn a_copy_with_the_same_name_and_times_is_the_file_also_in_a_folder_that_moved() {
         for gone in [false, true] {
-            let place = Place { gone, ..place() };
+            let place = place().with(|position| position.evidence.is_gone = gone);
             is(&place, &copy("/in/app.log"), HOLDS, Some(Rank::Restored));
             is(
                 &place,
@@ -558,10 +577,7 @@ mod tests {
             Some(Rank::Kept),
         );
         is(
-            &Place {
-                changed: None,
-                ..place()
-            },
+            &place().with(|position| position.evidence.modified_nanos = None),
             &Seen {
                 changed: NEWER,
                 ..copy("/in/app.log")
@@ -581,10 +597,7 @@ mod tests {
             };
             is(&place(), &found, HOLDS, Some(Rank::Kept));
             is(
-                &Place {
-                    gone: true,
-                    ..place()
-                },
+                &place().with(|position| position.evidence.is_gone = true),
                 &found,
                 HOLDS,
                 Some(Rank::Kept),
@@ -609,10 +622,7 @@ mod tests {
                 None,
             );
             is(
-                &Place {
-                    gone: true,
-                    ..place()
-                },
+                &place().with(|position| position.evidence.is_gone = true),
                 &Seen {
                     changed: NEWER,
                     ..found
@@ -633,17 +643,13 @@ mod tests {
             HOLDS,
             None,
         );
-        let little = Place {
-            offset: 100,
-            seen: 100,
-            ..place()
-        };
+        let little = place().with(|position| {
+            position.cursor.offset = 100;
+            position.evidence.largest_size = 100;
+        });
         is(&little, &copy("/in/other.log"), HOLDS, None);
         is(
-            &Place {
-                grew: true,
-                ..little
-            },
+            &little.with(|position| position.evidence.has_grown = true),
             &copy("/in/other.log"),
             HOLDS,
             Some(Rank::Kept),
@@ -677,19 +683,13 @@ mod tests {
         };
         is(&place(), &newer, HOLDS, Some(Rank::Successor));
         is(
-            &Place {
-                gone: true,
-                ..place()
-            },
+            &place().with(|position| position.evidence.is_gone = true),
             &newer,
             HOLDS,
             None,
         );
         is(
-            &Place {
-                grew: true,
-                ..place()
-            },
+            &place().with(|position| position.evidence.has_grown = true),
             &Seen {
                 length: 1000,
                 ..newer
@@ -697,11 +697,10 @@ mod tests {
             HOLDS,
             Some(Rank::Successor),
         );
-        let little = Place {
-            offset: 100,
-            seen: 100,
-            ..place()
-        };
+        let little = place().with(|position| {
+            position.cursor.offset = 100;
+            position.evidence.largest_size = 100;
+        });
         is(&little, &newer, HOLDS, Some(Rank::Successor));
         is(&little, &Seen { inode: 7, ..newer }, HOLDS, None);
     }
@@ -763,10 +762,7 @@ mod tests {
 
     #[test]
     fn a_copy_that_holds_all_is_surer_than_a_file_that_lost_what_was_not_read() {
-        let place = Place {
-            seen: 2000,
-            ..place()
-        };
+        let place = place().with(|position| position.evidence.largest_size = 2000);
         is(&place, &seen("/in/app.log"), HOLDS, Some(Rank::Shrunk));
         is(
             &place,
@@ -787,11 +783,10 @@ mod tests {
             changed: NEWER,
             ..copy("/in/app.log")
         };
-        let little = Place {
-            offset: 100,
-            seen: 100,
-            ..place()
-        };
+        let little = place().with(|position| {
+            position.cursor.offset = 100;
+            position.evidence.largest_size = 100;
+        });
         let banner = Seen {
             length: 200,
             inode: 7,
@@ -834,10 +829,7 @@ mod tests {
         );
         assert_eq!(
             ask(
-                &Place {
-                    grew: true,
-                    ..place()
-                },
+                &place().with(|position| position.evidence.has_grown = true),
                 &again,
                 HOLDS,
                 &context()
@@ -899,11 +891,10 @@ mod tests {
 
     #[test]
     fn a_file_of_which_nothing_was_read_is_known_by_its_first_line_and_size() {
-        let unread = Place {
-            offset: 0,
-            record: 0,
-            ..place()
-        };
+        let unread = place().with(|position| {
+            position.cursor.offset = 0;
+            position.cursor.record = 0;
+        });
         is(&unread, &copy("/in/app.log"), HOLDS, Some(Rank::Restored));
         is(
             &unread,

@@ -24,19 +24,22 @@ pub(super) fn relocate(
     compression: Compression,
     delivered: &[Place],
 ) -> io::Result<Option<Vec<Place>>> {
-    let growth = contents.length as i64 - delivered.last().map_or(0, |last| last.seen) as i64;
+    let growth = contents.length as i64
+        - delivered
+            .last()
+            .map_or(0, |last| last.evidence.largest_size) as i64;
     let mut moved: Vec<Place> = Vec::new();
     let mut shift = 0;
     for (index, old) in delivered.iter().enumerate() {
         let begins = match moved.last() {
-            None => {
-                (checksum::of(&contents.file, compression, 0..old.offset)? == old.sum).then_some(0)
-            }
+            None => (checksum::of(&contents.file, compression, 0..old.cursor.offset)?
+                == old.correction.checksum)
+                .then_some(0),
             Some(earlier) => {
                 let search = Search {
                     file: &contents.file,
                     old,
-                    lowest: earlier.offset,
+                    lowest: earlier.cursor.offset,
                 };
                 let is_free = delivered.iter().skip(index).all(Place::is_unread);
                 match search.find(shift, growth)? {
@@ -48,24 +51,25 @@ pub(super) fn relocate(
         let Some(begins) = begins else {
             return Ok(None);
         };
-        shift = begins as i64 - old.begins as i64;
+        shift = begins as i64 - old.range.start as i64;
         if let Some(earlier) = moved.last_mut() {
-            earlier.ends = Some(begins);
+            earlier.range.end = Some(begins);
         }
-        let offset = begins + (old.offset - old.begins);
+        let offset = begins + (old.cursor.offset - old.range.start);
         let tail = if begins == 0 && !old.is_unread() {
-            old.tail.clone()
+            old.evidence.tail_hash.clone()
         } else {
             tail(&contents.file, offset)?
         };
-        moved.push(Place {
-            begins,
-            offset,
-            tail,
-            ends: None,
-            mark: old.mark.clone().filter(|_| begins == 0),
-            ..old.clone()
-        });
+        let mut place = old.clone();
+        place.cursor.offset = offset;
+        place.range.start = begins;
+        place.range.end = None;
+        place.evidence.tail_hash = tail;
+        if begins != 0 {
+            place.evidence.mark_hash = None;
+        }
+        moved.push(place);
     }
     Ok(Some(moved))
 }
@@ -84,16 +88,17 @@ impl Search<'_> {
     fn find(&self, shift: i64, growth: i64) -> io::Result<Option<u64>> {
         for begins in [shift, growth]
             .into_iter()
-            .filter_map(|shift| self.old.begins.checked_add_signed(shift))
+            .filter_map(|shift| self.old.range.start.checked_add_signed(shift))
         {
             if self.begins_at(begins)? {
                 return Ok(Some(begins));
             }
         }
-        let length = self.old.offset - self.old.begins;
+        let length = self.old.cursor.offset - self.old.range.start;
         let highest = 2 * self
             .old
-            .begins
+            .range
+            .start
             .saturating_add_signed(shift)
             .saturating_sub(self.lowest)
             + self.lowest
@@ -109,7 +114,7 @@ impl Search<'_> {
                 Some(end)
             } else {
                 end.checked_sub(length)
-                    .filter(|_| short_hash(&recent) == self.old.tail)
+                    .filter(|_| short_hash(&recent) == self.old.evidence.tail_hash)
             };
             if let Some(begins) = candidate {
                 if self.begins_at(begins)? {
@@ -132,13 +137,13 @@ impl Search<'_> {
             return Ok(false);
         }
         if self.old.is_unread() {
-            return Ok(tail(self.file, begins)? == self.old.tail);
+            return Ok(tail(self.file, begins)? == self.old.evidence.tail_hash);
         }
         Ok(checksum::of(
             self.file,
             Compression::None,
-            begins..begins + (self.old.offset - self.old.begins),
-        )? == self.old.sum)
+            begins..begins + (self.old.cursor.offset - self.old.range.start),
+        )? == self.old.correction.checksum)
     }
 
     /// A range without a delivered record can begin at any line. It stays near its place if no
@@ -147,7 +152,7 @@ impl Search<'_> {
         if is_free
             && let Some(begins) = ranges::record_end(
                 self.file,
-                self.old.begins.max(self.lowest),
+                self.old.range.start.max(self.lowest),
                 MAX_RECORD_BYTES,
             )?
         {

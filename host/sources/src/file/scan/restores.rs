@@ -63,10 +63,10 @@ fn may_become(found: &FoundFile, contents: &Contents, group: &KnownFile) -> io::
     let Some(place) = group.last().map(|part| &part.place) else {
         return Ok(false);
     };
-    let length = if place.compressed {
-        place.offset
+    let length = if place.evidence.compressed {
+        place.cursor.offset
     } else {
-        place.offset.max(place.seen)
+        place.cursor.offset.max(place.evidence.largest_size)
     };
     if contents.length > length {
         return Ok(false);
@@ -76,15 +76,17 @@ fn may_become(found: &FoundFile, contents: &Contents, group: &KnownFile) -> io::
         // A scan opens a compressed file only when it is complete.
         return Ok(proof.begins && contents.length == length);
     }
-    if contents.length >= place.offset && !place.is_unread() {
+    if contents.length >= place.cursor.offset && !place.is_unread() {
         return Ok(proof.tail);
     }
-    if place.mark.is_some() && place.mark_end().is_some_and(|end| contents.length >= end) {
+    if place.evidence.mark_hash.is_some()
+        && place.mark_end().is_some_and(|end| contents.length >= end)
+    {
         return Ok(proof.mark);
     }
     // The first line may be a banner or a header, so the name must not be that of a live log.
     let is_rotated = live_log(&found.path).is_some();
-    let was_live = place.grew && !is_derived(&found.path);
+    let was_live = place.evidence.has_grown && !is_derived(&found.path);
     Ok(proof.begins && (is_rotated || found.path == place.path() && !was_live))
 }
 

@@ -183,7 +183,10 @@ impl Scanner {
             read.get(split)
                 .or_else(|| decided.get(split).map(|decided| &*decided.place))
         };
-        let present = history.files.iter().filter(|(_, state)| !state.place.gone);
+        let present = history
+            .files
+            .iter()
+            .filter(|(_, state)| !state.place.evidence.is_gone);
         history.has_scanned.then(|| {
             present
                 .map(|(split, state)| state.bytes_after(position(split)))

@@ -97,20 +97,15 @@ impl Tracker {
             let path = listing
                 .map(|listing| listing.path.display().to_string())
                 .or_else(|| Some(farthest.as_ref()?.path.clone()));
-            Place {
-                offset: self.name.range.from,
-                ..Place::beginning(
-                    path.unwrap_or_else(|| self.split.to_string()),
-                    0,
-                    None,
-                    false,
-                )
-            }
+            let path = path.unwrap_or_else(|| self.split.to_string());
+            let mut beginning = Place::beginning(path, 0, None, false);
+            beginning.cursor.offset = self.name.range.from;
+            beginning
         });
         let largest = farthest
-            .filter(|place| !place.compressed)
-            .map_or(0, |place| place.seen)
-            .max(from.seen);
+            .filter(|place| !place.evidence.compressed)
+            .map_or(0, |place| place.evidence.largest_size)
+            .max(from.evidence.largest_size);
         let (code, what) = match std::fs::metadata(&from.path)
             .is_ok_and(|meta| Stamp::of(&meta).inode == self.name.file.inode)
         {
@@ -123,7 +118,7 @@ impl Tracker {
                 "is missing, and was not found under another name in its folder",
             ),
         };
-        Err(unread(code, what, &from, from.offset..largest))
+        Err(unread(code, what, &from, from.cursor.offset..largest))
     }
 
     /// Tries the listed path, then the held open file, then a new scan.
@@ -192,13 +187,14 @@ impl Tracker {
     ) -> io::Result<Option<SplitFile>> {
         let meta = file.metadata()?;
         let stamp = Stamp::of(&meta);
-        let is_own = stamp.inode == known.inode.unwrap_or(self.name.file.inode)
-            && (known.born.is_none() || known.born == stamp.born);
+        let is_own = stamp.inode == known.evidence.inode.unwrap_or(self.name.file.inode)
+            && (known.evidence.created_nanos.is_none()
+                || known.evidence.created_nanos == stamp.born);
         if !meta.is_file() || !is_own {
             return Ok(None);
         }
         let compression = match by_name {
-            Compression::None if known.compressed => {
+            Compression::None if known.evidence.compressed => {
                 Compression::by_content(&read_at_most(&file, 0, 4)?)
             }
             compression => compression,
@@ -211,7 +207,7 @@ impl Tracker {
                     return Ok(None);
                 }
             }
-        } else if known.seen > stamp.size {
+        } else if known.evidence.largest_size > stamp.size {
             return Ok(None);
         }
         Ok(Some(SplitFile {
@@ -250,21 +246,33 @@ impl Progress for Tracker {
             return;
         };
         let known = Arc::make_mut(&mut state.place);
-        known.offset = place.offset;
-        known.record = place.record;
-        known.line = place.line;
-        known.tail.clone_from(&place.tail);
-        known.mark.clone_from(&place.mark);
-        known.sum = place.sum;
-        known.ending.take_if(|ending| ending.size <= place.offset);
-        known.unterminated = place.unterminated;
-        known.within = place.within;
-        if known.compressed == place.compressed {
-            known.whole = place.whole;
-            known.seen = known.seen.max(place.seen);
-        } else if known.compressed {
+        known.cursor.offset = place.cursor.offset;
+        known.cursor.record = place.cursor.record;
+        known.cursor.line = place.cursor.line;
+        known
+            .evidence
+            .tail_hash
+            .clone_from(&place.evidence.tail_hash);
+        known
+            .evidence
+            .mark_hash
+            .clone_from(&place.evidence.mark_hash);
+        known.correction.checksum = place.correction.checksum;
+        known
+            .correction
+            .ending
+            .take_if(|ending| ending.size <= place.cursor.offset);
+        known.cursor.unterminated = place.cursor.unterminated;
+        known.cursor.in_oversized_record = place.cursor.in_oversized_record;
+        if known.evidence.compressed == place.evidence.compressed {
+            known.cursor.decompressed_to_end = place.cursor.decompressed_to_end;
+            known.evidence.largest_size =
+                known.evidence.largest_size.max(place.evidence.largest_size);
+        } else if known.evidence.compressed {
             // The reader still has the plain file open.
-            known.whole = state.length.is_some_and(|length| place.offset >= length);
+            known.cursor.decompressed_to_end = state
+                .length
+                .is_some_and(|length| place.cursor.offset >= length);
         }
     }
 
@@ -275,7 +283,7 @@ impl Progress for Tracker {
             .history()
             .files
             .get_mut(&self.split)
-            .filter(|state| !state.place.compressed)
+            .filter(|state| !state.place.evidence.compressed)
         {
             state.saw(size, self.scanner.state.timeouts.now());
         }
@@ -296,9 +304,9 @@ impl Progress for Tracker {
             .history()
             .files
             .get(&self.split)
-            .map(|state| (state.place.offset, state.idle_since));
+            .map(|state| (state.place.cursor.offset, state.idle_since));
         let was_taken =
-            state.is_some_and(|(farthest, _)| farthest >= place.offset + line.len() as u64);
+            state.is_some_and(|(farthest, _)| farthest >= place.cursor.offset + line.len() as u64);
         let idle = state.map_or(Duration::ZERO, |(_, since)| {
             self.scanner
                 .state
@@ -316,7 +324,7 @@ impl Progress for Tracker {
                 || self
                     .scanner
                     .farthest_ever(&self.split)
-                    .is_some_and(|place| place.gone))
+                    .is_some_and(|place| place.evidence.is_gone))
     }
 
     /// Returns true only the first time for each key, so that a warning is logged once.
@@ -328,13 +336,17 @@ impl Progress for Tracker {
 /// Whether `from` is past all the data ever seen in the file.
 fn is_done(from: &Place, farthest: Option<&Place>) -> bool {
     let is_at_end = match farthest {
-        Some(farthest) if farthest.compressed => {
-            farthest.offset <= from.offset && (farthest.whole || from.whole)
+        Some(farthest) if farthest.evidence.compressed => {
+            farthest.cursor.offset <= from.cursor.offset
+                && (farthest.cursor.decompressed_to_end || from.cursor.decompressed_to_end)
         }
-        Some(farthest) => farthest.offset <= from.offset && farthest.seen <= from.offset,
+        Some(farthest) => {
+            farthest.cursor.offset <= from.cursor.offset
+                && farthest.evidence.largest_size <= from.cursor.offset
+        }
         None => from.read_to_the_end(),
     };
-    from.offset > 0 && is_at_end
+    from.cursor.offset > 0 && is_at_end
 }
 
 /// What a reader starts with.
