@@ -22,6 +22,66 @@ use crate::common::losses;
 use crate::common::position::{FileEnding, Place};
 use crate::tasks::lock;
 
+/// What a scan has found out about a half-read file that may have been edited.
+#[derive(Clone, Copy, Debug, Default)]
+struct CorrectionFacts {
+    /// The file has one split, or its new contents can still be divided at line feeds.
+    has_valid_ranges: bool,
+    /// Each delivered position has a checksum of the bytes before it.
+    has_checksums: bool,
+    /// The file has become shorter and ends within a line, as after a full disk.
+    is_cut_off: bool,
+    /// All sampled bytes are at their old offsets, as after an append or an edit that keeps the
+    /// length.
+    has_not_moved: bool,
+    /// The checksums prove that the file still has all delivered bytes, possibly at other offsets.
+    has_delivered_bytes: bool,
+    /// The ledger's positions are older than a correction that this process knows.
+    lacks_decision: bool,
+    /// The file has another inode than before, as after `sed -i`.
+    has_new_inode: bool,
+}
+
+impl CorrectionFacts {
+    /// Whether checksums can tell what an edit has done to the delivered bytes.
+    fn is_provable(self) -> bool {
+        self.has_valid_ranges && self.has_checksums && !self.is_cut_off
+    }
+}
+
+/// What to do with a half-read file that may have been edited.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Correction {
+    /// Nothing can be proved, so the later steps of the scan handle the file as any other.
+    Unprovable,
+    /// The file is surely the old one, and its delivered bytes have changed. The source stops.
+    Refuse,
+    /// The delivered bytes are not in the file, which may be a new one. If the later steps do not
+    /// find the old file either, their error mentions the edit.
+    DeliveredBytesLost,
+    /// The positions are still valid, and the file has its old inode.
+    Unchanged,
+    /// The positions are still valid, but the file was written again under a new inode.
+    Rewritten,
+    /// The delivered bytes are intact, and the splits get new positions in a new edition.
+    Relocate,
+}
+
+/// Decides what to do with a half-read file that may have been edited. This is a pure function.
+fn decide(facts: CorrectionFacts) -> Correction {
+    if !facts.is_provable() {
+        return Correction::Unprovable;
+    }
+    match (facts.has_delivered_bytes, facts.has_not_moved) {
+        (false, true) => Correction::Refuse,
+        (false, false) => Correction::DeliveredBytesLost,
+        (true, false) => Correction::Relocate,
+        (true, true) if facts.lacks_decision => Correction::Relocate,
+        (true, true) if facts.has_new_inode => Correction::Rewritten,
+        (true, true) => Correction::Unchanged,
+    }
+}
+
 impl Reconciler<'_> {
     /// Matches each corrected file with its splits. The later steps then find it unchanged.
     pub(super) fn corrected_files(&mut self) -> Result<(), SourceError> {
@@ -150,8 +210,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Returns whether the file was edited, and goes on. Without a proof, the later steps handle
-    /// it.
+    /// Examines a file that may have been edited, and acts on the answer of [`decide`]. Returns
+    /// true if the file was edited or written again, and reading can continue.
     fn correct(&mut self, number: usize, at: usize) -> Result<bool, SourceError> {
         let Some(found) = self.scan.found.get_mut(at) else {
             return Ok(false);
@@ -169,46 +229,51 @@ impl Reconciler<'_> {
         let io = |error| unreadable(&found.path, &error);
         let delivered = Vec::from_iter(group.parts.iter().map(|part| self.delivered(part)));
         let first = contents.first(0).map_err(io)?;
-        let can_be_cut =
-            group.parts.len() == 1 || ranges::has_lines(&first, &self.scan.scanner.config);
-        if !can_be_cut
-            || delivered
+
+        let mut facts = CorrectionFacts {
+            has_valid_ranges: group.parts.len() == 1
+                || ranges::has_lines(&first, &self.scan.scanner.config),
+            has_checksums: delivered
                 .iter()
-                .any(|place| place.correction.checksum.is_none())
-            || is_cut_off(&last.place, found).map_err(io)?
-        {
-            return Ok(false);
-        }
-        let (has_not_moved, records) = (
-            has_not_moved(group, found).map_err(io)?,
-            delivered.iter().map(|place| place.cursor.record).sum(),
-        );
-        let Some(places) = relocate(contents, found.compression, &delivered).map_err(io)? else {
-            if has_not_moved {
-                return Err(named(
-                    &last.split,
-                    losses::edited_in_place(&last.place, records),
-                ));
-            }
-            self.catalog.edited.insert(group.id.clone(), records);
-            return Ok(false);
+                .all(|place| place.correction.checksum.is_some()),
+            lacks_decision: self.lacks_decision(group),
+            has_new_inode: found.stamp.inode != group.inode(),
+            ..CorrectionFacts::default()
         };
-        if has_not_moved && !self.lacks_decision(group) {
-            return Ok(found.stamp.inode != group.inode());
+        // The other facts need reads of the file, so they are gathered only while they can matter.
+        if facts.is_provable() {
+            facts.is_cut_off = is_cut_off(&last.place, found).map_err(io)?;
         }
-        let (file, split, had, has) = (
-            found.path.display(),
-            &last.split,
-            last.place.evidence.largest_size,
-            found.stamp.size,
-        );
-        if records == 0 {
-            tracing::warn!(%file, %split, "the file was changed before any of its records were delivered; it is read from its beginning");
-        } else {
-            tracing::warn!(%file, %split, had, has, "the file was changed behind its {records} delivered records; reading goes on after them");
+        let mut relocated = None;
+        if facts.is_provable() {
+            facts.has_not_moved = has_not_moved(group, found).map_err(io)?;
+            relocated = relocate(contents, found.compression, &delivered).map_err(io)?;
+            facts.has_delivered_bytes = relocated.is_some();
         }
-        self.adopt(number, at, places, &Head::of_whole(&first));
-        Ok(true)
+
+        let records = delivered.iter().map(|place| place.cursor.record).sum();
+        match decide(facts) {
+            Correction::Unprovable | Correction::Unchanged => Ok(false),
+            Correction::Rewritten => Ok(true),
+            Correction::Refuse => Err(named(
+                &last.split,
+                losses::edited_in_place(&last.place, records),
+            )),
+            Correction::DeliveredBytesLost => {
+                self.catalog.edited.insert(group.id.clone(), records);
+                Ok(false)
+            }
+            Correction::Relocate => {
+                warn_of_correction(found, last, records);
+                self.adopt(
+                    number,
+                    at,
+                    relocated.unwrap_or_default(),
+                    &Head::of_whole(&first),
+                );
+                Ok(true)
+            }
+        }
     }
 
     /// The decided position of a part. One before its first record counts as the beginning, so that
@@ -329,4 +394,75 @@ fn has_not_moved(group: &KnownFile, found: &FoundFile) -> io::Result<bool> {
         .map_or(Ok(true), |ending| {
             Ok(FileEnding::of(&contents.file, ending.size)? == *ending)
         })
+}
+
+/// Warns that reading continues in an edited file, of which `records` records were delivered.
+fn warn_of_correction(found: &FoundFile, last: &Part, records: u64) {
+    let file = found.path.display();
+    let split = &last.split;
+    if records == 0 {
+        tracing::warn!(%file, %split, "the file was changed before any of its records were delivered; it is read from its beginning");
+    } else {
+        let had = last.place.evidence.largest_size;
+        let has = found.stamp.size;
+        tracing::warn!(%file, %split, had, has, "the file was changed behind its {records} delivered records; reading goes on after them");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_facts_decide_a_correction() {
+        use Correction::{DeliveredBytesLost, Refuse, Relocate, Rewritten, Unchanged, Unprovable};
+
+        // has_delivered_bytes, has_not_moved, lacks_decision, has_new_inode
+        let table = [
+            (false, false, false, false, DeliveredBytesLost),
+            (false, false, false, true, DeliveredBytesLost),
+            (false, false, true, false, DeliveredBytesLost),
+            (false, false, true, true, DeliveredBytesLost),
+            (false, true, false, false, Refuse),
+            (false, true, false, true, Refuse),
+            (false, true, true, false, Refuse),
+            (false, true, true, true, Refuse),
+            (true, false, false, false, Relocate),
+            (true, false, false, true, Relocate),
+            (true, false, true, false, Relocate),
+            (true, false, true, true, Relocate),
+            (true, true, false, false, Unchanged),
+            (true, true, false, true, Rewritten),
+            (true, true, true, false, Relocate),
+            (true, true, true, true, Relocate),
+        ];
+        for (has_delivered_bytes, has_not_moved, lacks_decision, has_new_inode, expected) in table {
+            let facts = CorrectionFacts {
+                has_valid_ranges: true,
+                has_checksums: true,
+                is_cut_off: false,
+                has_not_moved,
+                has_delivered_bytes,
+                lacks_decision,
+                has_new_inode,
+            };
+            assert_eq!(decide(facts), expected, "{facts:?}");
+            for unprovable in [
+                CorrectionFacts {
+                    has_valid_ranges: false,
+                    ..facts
+                },
+                CorrectionFacts {
+                    has_checksums: false,
+                    ..facts
+                },
+                CorrectionFacts {
+                    is_cut_off: true,
+                    ..facts
+                },
+            ] {
+                assert_eq!(decide(unprovable), Unprovable, "{unprovable:?}");
+            }
+        }
+    }
 }
