@@ -86,7 +86,8 @@ impl FileSource {
 
     /// Returns the first row of the first file that has one, and the column names for the sinks.
     async fn first_header(&self) -> Result<Option<(Vec<String>, Vec<String>)>, SourceError> {
-        let (settings, scanner) = (self.settings.clone(), self.scanner.clone());
+        let settings = self.settings.clone();
+        let scanner = self.scanner.clone();
         blocking(move || {
             let config = &settings.config;
             for path in scanner.paths()?.into_iter().filter(|path| path.is_file()) {
@@ -96,7 +97,7 @@ impl FileSource {
                 }) {
                     Ok(Some(header)) => {
                         if let Some(doubt) = header::doubt(&header.names, config)
-                            .filter(|doubt| scanner.first_time(doubt.clone()))
+                            && scanner.first_time(doubt.clone())
                         {
                             tracing::warn!(file = %path.display(), "{doubt}");
                         }
@@ -184,13 +185,14 @@ impl Source for FileSource {
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
         update(Arc::make_mut(&mut self.decided), known)?;
         loop {
-            let (scanner, decided) = (self.scanner.clone(), self.decided.clone());
+            let scanner = self.scanner.clone();
+            let decided = self.decided.clone();
             let Discovery { splits, wait } = blocking(move || scanner.discover(&decided)).await?;
             // With `follow`, another scan comes anyway. Without it, this is the only chance to see
             // how a rotation ends.
-            match wait.filter(|_| self.bounded()) {
-                Some(wait) => tokio::time::sleep(wait.max(SHORTEST_WAIT)).await,
-                None => return Ok(splits),
+            match wait {
+                Some(wait) if self.bounded() => tokio::time::sleep(wait.max(SHORTEST_WAIT)).await,
+                _ => return Ok(splits),
             }
         }
     }
@@ -222,10 +224,8 @@ impl Source for FileSource {
         let from = from
             .map(|position| Place::decode(split, position))
             .transpose()?;
-        let (settings, tracker) = (
-            self.settings.clone(),
-            Tracker::new(self.scanner.clone(), split.clone())?,
-        );
+        let settings = self.settings.clone();
+        let tracker = Tracker::new(self.scanner.clone(), split.clone())?;
         blocking(|| open::open(settings, tracker, from)).await
     }
 
@@ -275,16 +275,14 @@ impl SourceKind for FileSourceConfig {
             longest: MAX_RECORD_BYTES,
             ends: false,
         };
+        let window = Window {
+            bytes: &line,
+            first: false,
+            last: true,
+            held: 0,
+        };
         let cut = cutter
-            .cut(
-                Window {
-                    bytes: &line,
-                    first: false,
-                    last: true,
-                    held: 0,
-                },
-                &limits,
-            )
+            .cut(window, &limits)
             .ok()
             .filter(|cut| cut.count == 1)?;
         let record = match &cut.records {

@@ -141,10 +141,8 @@ fn has_mostly_objects(text: &[u8]) -> bool {
 }
 
 fn beginning(contents: &Contents) -> Result<Vec<u8>, SourceError> {
-    let (io, mut blocks) = (
-        |error| failed(contents.name(), &error),
-        contents.beginning()?,
-    );
+    let io = |error| failed(contents.name(), &error);
+    let mut blocks = contents.beginning()?;
     while blocks.buffer.window().len() < BEGINNING_BYTES {
         match blocks.fetch().map_err(io)? {
             Fetched::More { .. } => {}
@@ -167,38 +165,58 @@ struct Row {
     fields: Vec<String>,
 }
 
+/// The first rows of a file, divided at one of the possible separators.
+struct SeparatorTrial {
+    separator: Separator,
+    rows: Vec<Row>,
+    /// The most common number of fields in a row.
+    width: usize,
+    /// The number of rows with `width` fields, or 0 if those rows have only one field.
+    score: usize,
+}
+
+impl SeparatorTrial {
+    fn new(text: &[u8], is_whole: bool, separator: Separator) -> Self {
+        let rows = rows(text, is_whole, separator.byte());
+        let count = |width: usize| rows.iter().filter(|row| row.fields.len() == width).count();
+        let width = rows
+            .iter()
+            .map(|row| row.fields.len())
+            .max_by_key(|width| (count(*width), *width))
+            .unwrap_or_default();
+        let score = if width > 1 { count(width) } else { 0 };
+        Self {
+            separator,
+            rows,
+            width,
+            score,
+        }
+    }
+}
+
 impl Table {
     /// The separator that gives most rows the same number of fields wins. `1;2,5` has as many with
     /// a comma, so that comes last.
     fn of(text: &[u8], is_whole: bool) -> Option<Self> {
         // Bytes that are not UTF-8 are reported with their record.
         let text = String::from_utf8_lossy(text);
-        let tables = [
+        let candidates = [
             Separator::Tab,
             Separator::Semicolon,
             Separator::Pipe,
             Separator::Comma,
         ]
-        .map(|separator| {
-            let rows = rows(text.as_bytes(), is_whole, separator.byte());
-            let count = |width: usize| rows.iter().filter(|row| row.fields.len() == width).count();
-            let width = rows
-                .iter()
-                .map(|row| row.fields.len())
-                .max_by_key(|width| (count(*width), *width))
-                .unwrap_or_default();
-            (
-                if width > 1 { count(width) } else { 0 },
-                separator,
-                width,
-                rows,
-            )
-        });
-        let is_single = tables.iter().all(|(count, ..)| *count == 0);
-        let candidates = tables
+        .map(|separator| SeparatorTrial::new(text.as_bytes(), is_whole, separator));
+        let is_single = candidates.iter().all(|trial| trial.score == 0);
+        let SeparatorTrial {
+            separator,
+            width,
+            rows,
+            ..
+        } = candidates
             .into_iter()
-            .filter(|(_, separator, ..)| !is_single || *separator == Separator::Comma);
-        let (_, separator, width, rows) = candidates.min_by_key(|(count, ..)| Reverse(*count))?;
+            .filter(|trial| !is_single || trial.separator == Separator::Comma)
+            .min_by_key(|trial| Reverse(trial.score))?;
         let title_rows = rows
             .iter()
             .position(|row| !is_title(row, width))
@@ -220,7 +238,9 @@ impl Table {
 /// The first rows. A file that declares another separator has none.
 fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<Row> {
     let line_end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
-    let (mut rows, mut rest, mut lines_before) = (Vec::new(), text, 0);
+    let mut rows = Vec::new();
+    let mut rest = text;
+    let mut lines_before = 0;
     while rows.len() < ROWS && !rest.is_empty() {
         let (fields, length) = match find_header(
             rest,

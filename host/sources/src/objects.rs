@@ -84,7 +84,8 @@ impl ObjectSource {
     }
 
     async fn take_listing(&self) -> Result<Vec<Entry>, SourceError> {
-        let (store, ready) = (self.opener.store.clone(), lock(&self.listing).take());
+        let store = self.opener.store.clone();
+        let ready = lock(&self.listing).take();
         match ready {
             Some(listing) => Ok(listing),
             None => blocking(move || store.list()).await,
@@ -92,7 +93,8 @@ impl ObjectSource {
     }
 
     async fn first_header(&self) -> Result<Option<FirstRow>, SourceError> {
-        let (opener, listing) = (self.opener.clone(), self.take_listing().await?);
+        let opener = self.opener.clone();
+        let listing = self.take_listing().await?;
         let (listing, found) =
             blocking(move || opener.first_header(&listing).map(|found| (listing, found))).await?;
         *lock(&self.listing) = Some(listing);
@@ -213,7 +215,8 @@ impl Source for ObjectSource {
         if self.catalog().has_compared() && lock(&self.listing).is_none() {
             return Ok(Vec::new());
         }
-        let (listing, opener) = (self.take_listing().await?, &self.opener);
+        let listing = self.take_listing().await?;
+        let opener = &self.opener;
         let catalog = self
             .catalog
             .get_mut()
@@ -257,32 +260,23 @@ impl Source for ObjectSource {
     /// It reads today's content, which may have been uploaded again. The slice's hash tells whether
     /// that is the same.
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
-        let (store, name) = (
-            self.opener.store.clone(),
-            ObjectPlace::decode(&slice.split, &slice.to)?.object,
-        );
+        let store = self.opener.store.clone();
+        let name = ObjectPlace::decode(&slice.split, &slice.to)?.object;
         let entry = blocking(move || store.find(&name)?.ok_or_else(|| store::gone(&name))).await?;
         let from = slice
             .from
             .as_ref()
             .map(|position| ObjectPlace::decode(&slice.split, position))
             .transpose()?;
-        Ok(Box::new(
-            self.opener
-                .open(
-                    Part::of(&slice.split)?,
-                    from.unwrap_or_default().within(&entry),
-                )
-                .await?,
-        ))
+        let part = Part::of(&slice.split)?;
+        let place = from.unwrap_or_default().within(&entry);
+        Ok(Box::new(self.opener.open(part, place).await?))
     }
 
     async fn changed(&self) -> Result<(), SourceError> {
         let mut poll = self.poll.lock().await;
-        let (store, pause) = (
-            self.opener.store.clone(),
-            self.opener.settings.config.poll(),
-        );
+        let store = self.opener.store.clone();
+        let pause = self.opener.settings.config.poll();
         let listing = poll.get_or_insert_with(|| {
             tokio::spawn(async move {
                 tokio::time::sleep(pause).await;
@@ -306,7 +300,9 @@ impl Source for ObjectSource {
 
 impl Drop for ObjectSource {
     fn drop(&mut self) {
-        self.poll.get_mut().iter().for_each(JoinHandle::abort);
+        if let Some(poll) = self.poll.get_mut() {
+            poll.abort();
+        }
     }
 }
 

@@ -74,7 +74,7 @@ impl Selection {
     pub(crate) fn takes(&self, path: &Path) -> bool {
         let is_marker = |name: &str| {
             name.starts_with('.')
-                || name.starts_with('_') && !name.contains('=')
+                || (name.starts_with('_') && !name.contains('='))
                 || MARKER_ENDINGS.iter().any(|end| name.ends_with(end))
         };
         let is_data = |pattern: &FilePattern| {

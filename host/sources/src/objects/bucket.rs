@@ -40,7 +40,8 @@ impl Bucket {
         pattern: &str,
         selection: Selection,
     ) -> Self {
-        let (root, pattern) = (format!("{bucket}/"), pattern.to_owned());
+        let root = format!("{bucket}/");
+        let pattern = pattern.to_owned();
         Self {
             client: Client::new(bucket),
             transport,
@@ -81,7 +82,8 @@ impl Bucket {
 
     /// A login may lack the right to list the folders above its own.
     fn find_outer_tables(&self) -> Result<Tables, SourceError> {
-        let (prefix, mut found) = (self.prefix(), Tables::new());
+        let prefix = self.prefix();
+        let mut found = Tables::new();
         let folders = prefix
             .match_indices('/')
             .filter_map(|(at, _)| prefix.get(..=at));
@@ -91,9 +93,11 @@ impl Bucket {
             .flat_map(|folder| tables::LOGS.map(|log| (folder, log)))
         {
             match self.first_page(&format!("{folder}{log}/")) {
-                Ok(page) => page
-                    .iter()
-                    .for_each(|object| note_table(&object.name, &mut found)),
+                Ok(page) => {
+                    for object in &page {
+                        note_table(&object.name, &mut found);
+                    }
+                }
                 Err(error) if error.kind == ErrorKind::Refused => {}
                 Err(error) => return Err(failed(error)),
             }
@@ -112,14 +116,17 @@ impl Store for Bucket {
     }
 
     fn list(&self) -> Result<Vec<Entry>, SourceError> {
-        let (mut entries, mut tables) = (Vec::new(), Tables::new());
+        let mut entries = Vec::new();
+        let mut tables = Tables::new();
         let listed = self.client.each_page(self.prefix(), |token| {
             let page = self
                 .client
                 .run(&self.transport, Call::list_details(self.prefix(), token))?;
             for object in page.objects {
                 note_table(&object.name, &mut tables);
-                entries.extend(self.takes(&object.name).then(|| self.entry(object)));
+                if self.takes(&object.name) {
+                    entries.push(self.entry(object));
+                }
             }
             Ok(page.next)
         });
@@ -164,11 +171,10 @@ impl Store for Bucket {
         Entry { name, tag, .. }: &Entry,
         range: Range<u64>,
     ) -> Result<Bytes, SourceError> {
-        let (key, length) = (
-            name.strip_prefix(&self.root)
-                .ok_or_else(|| store::gone(name))?,
-            range.end - range.start,
-        );
+        let key = name
+            .strip_prefix(&self.root)
+            .ok_or_else(|| store::gone(name))?;
+        let length = range.end - range.start;
         let get = || {
             self.client
                 .run(&self.transport, Call::get_range(key, tag, range.clone()))
@@ -224,9 +230,10 @@ impl S3SourceConfig {
         let (Ok(own), Ok(key)) = (self.client.check(), other.key(name)) else {
             return false;
         };
-        let (server, others) = (own.server(), other.server());
+        let server = own.server();
+        let others = other.server();
         let is_same_server = server == others
-            || server.port == others.port && server.is_loopback() && others.is_loopback();
+            || (server.port == others.port && server.is_loopback() && others.is_loopback());
         own.name() == other.name()
             && is_same_server
             && self

@@ -45,14 +45,13 @@ pub(super) struct Catalog {
 
 impl Catalog {
     pub(super) fn new(config: FileSourceConfig) -> Self {
-        let (marks, unfinished, renewed, ignored, open_ended) = Default::default();
         Self {
             config,
-            marks,
-            unfinished,
-            renewed,
-            ignored,
-            open_ended,
+            marks: BTreeMap::new(),
+            unfinished: BTreeMap::new(),
+            renewed: BTreeMap::new(),
+            ignored: BTreeSet::new(),
+            open_ended: BTreeMap::new(),
             sighted: Some(Vec::new()),
             unread_bytes: 0,
         }
@@ -101,15 +100,16 @@ impl Catalog {
 
     /// An earlier one stays until all its names are accounted for.
     pub(super) fn sighting(&self) -> Option<Vec<u8>> {
+        if !self.has_compared() {
+            return None;
+        }
         let names = Vec::from_iter(
             self.unfinished
                 .values()
                 .map(|object| &object.entry.name)
                 .take(MAX_SIGHTED),
         );
-        serde_json::to_vec(&names)
-            .ok()
-            .filter(|_| self.has_compared())
+        serde_json::to_vec(&names).ok()
     }
 
     pub(super) fn unread_bytes(&self) -> u64 {
@@ -274,35 +274,21 @@ impl Catalog {
         name: u128,
         opener: &Opener,
     ) -> Result<Option<u32>, SourceError> {
-        let (marks, tag) = (self.newest(name), hash(&entry.tag));
+        let marks = self.newest(name);
+        let tag = hash(&entry.tag);
         let is_current = |mark: &Mark| mark.tag == tag as u64 && mark.size == entry.size;
-        let (edition, replaced) = (
-            marks.first().map_or(0, |(part, _)| part.edition),
-            self.config.replaced.unwrap_or_default(),
-        );
+        let edition = marks.first().map_or(0, |(part, _)| part.edition);
+        let replaced = self.config.replaced.unwrap_or_default();
         if !marks.is_empty() && marks.iter().all(|(_, mark)| is_current(mark)) {
             return Ok((!is_finished(&marks)).then_some(edition));
         }
-        let (store, asked) = (opener.store.clone(), entry.clone());
+        let store = opener.store.clone();
+        let asked = entry.clone();
         if self.ignored.contains(&(name, tag)) {
             return Ok(None);
         }
         if !blocking(move || Ok(store.is_whole(&asked))).await? {
-            // A file that is being written gets a new tag all the time.
-            if self
-                .open_ended
-                .entry((name, tag))
-                .or_insert_with(Instant::now)
-                .elapsed()
-                > WRITER_SILENCE
-            {
-                opener.warn_once(format!(
-                    "{} lacks the end of a Parquet file, and no longer grows; Weir waits for it",
-                    entry.name
-                ));
-            }
-            self.open_ended
-                .retain(|(other, of), _| *other != name || *of == tag);
+            self.await_writer(entry, name, tag, opener);
             return Ok(None);
         }
         let can_be_same = match is_finished(&marks) {
@@ -319,9 +305,9 @@ impl Catalog {
             if !places.is_empty() && !is_finished(&marks) {
                 tracing::warn!(object = %entry.name, "it was replaced, and its delivered records are the same; reading goes on after them");
             }
-            places
-                .into_iter()
-                .for_each(|(part, place)| self.renew(part, place));
+            for (part, place) in places {
+                self.renew(part, place);
+            }
             return Ok((!is_finished(&marks)).then_some(edition));
         }
         let records: u64 = marks.iter().map(|(_, mark)| mark.record).sum();
@@ -343,6 +329,25 @@ impl Catalog {
         }
     }
 
+    /// Notes a Parquet file that lacks its end, and warns if it has not changed for
+    /// [`WRITER_SILENCE`].
+    fn await_writer(&mut self, entry: &Entry, name: u128, tag: u128, opener: &Opener) {
+        // Each write gives the file a new tag, so the time restarts while the file grows.
+        let unchanged_since = self
+            .open_ended
+            .entry((name, tag))
+            .or_insert_with(Instant::now);
+        if unchanged_since.elapsed() > WRITER_SILENCE {
+            opener.warn_once(format!(
+                "{} lacks the end of a Parquet file, and no longer grows; Weir waits for it",
+                entry.name
+            ));
+        }
+        self.open_ended
+            .retain(|(other_name, other_tag), _| *other_name != name || *other_tag == tag);
+    }
+
+    /// Replaces the decided position of a split.
     fn renew(&mut self, part: Part, place: ObjectPlace) {
         self.marks.insert(part, Mark::of(&place));
         self.renewed.insert(part, place);

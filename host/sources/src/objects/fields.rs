@@ -81,10 +81,8 @@ impl Fields {
             .map(|name| (name, of_folder(name)))
             .chain(file.iter().map(|name| (name, Some(object.to_owned()))));
         let field = |(name, value): (&String, Option<String>)| {
-            let (value, mut written) = (
-                value.map_or(Value::Null, |text| Value::Text(text.into())),
-                Vec::new(),
-            );
+            let value = value.map_or(Value::Null, |text| Value::Text(text.into()));
+            let mut written = Vec::new();
             if config.is_csv() {
                 written.push(b',');
                 csv::write(&value, &mut written);
@@ -156,15 +154,14 @@ impl Fields {
                 .is_some_and(|own| !own.contains(&field.name))
         });
         let row_end = Vec::from_iter(lacked.flat_map(|field| &field.written).copied());
-        let (mut bytes, mut ends) = (
-            Vec::with_capacity(2 * batch.bytes.len()),
-            Vec::with_capacity(batch.count as usize),
-        );
+        let mut bytes = Vec::with_capacity(2 * batch.bytes.len());
+        let mut ends = Vec::with_capacity(batch.count as usize);
         for record in batch.values().flatten() {
             match own_columns {
-                Some(_) => [record, &row_end]
-                    .iter()
-                    .for_each(|piece| bytes.extend_from_slice(piece)),
+                Some(_) => {
+                    bytes.extend_from_slice(record);
+                    bytes.extend_from_slice(&row_end);
+                }
                 None => self.add_to_json(record, &mut bytes),
             }
             bytes.push(b'\n');

@@ -84,7 +84,8 @@ impl Store for Folder {
         if let Some((path, error)) = listed.problems.first() {
             return Err(unreadable(path, error));
         }
-        let (mut entries, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut entries = Vec::new();
+        let mut seen = BTreeSet::new();
         for path in listed
             .paths
             .keys()
@@ -134,10 +135,8 @@ impl Store for Folder {
                 unreadable(Path::new(name), &error)
             }
         };
-        let (file, mut bytes) = (
-            disk::open(&self.base.join(name)).map_err(failed)?,
-            vec![0; (range.end - range.start) as usize],
-        );
+        let file = disk::open(&self.base.join(name)).map_err(failed)?;
+        let mut bytes = vec![0; (range.end - range.start) as usize];
         let read = file.read_exact_at(&mut bytes, range.start);
         // The tag comes after the read, so that it vouches for the bytes.
         if entry(name.clone(), &file.metadata().map_err(failed)?) != *wanted {
@@ -149,10 +148,16 @@ impl Store for Folder {
     /// Only Parquet is followed, and its writer ends it with a mark. A reader reports a lasting
     /// error.
     fn is_whole(&self, entry: &Entry) -> bool {
-        let ending = || self.read(entry, entry.size - footer::MARK_BYTES..entry.size);
-        !self.follows
-            || entry.size >= footer::SMALLEST_BYTES
-                && ending().map_or_else(|error| !error.retry, |end| footer::is_mark(&end))
+        if !self.follows {
+            return true;
+        }
+        if entry.size < footer::SMALLEST_BYTES {
+            return false;
+        }
+        match self.read(entry, entry.size - footer::MARK_BYTES..entry.size) {
+            Ok(end) => footer::is_mark(&end),
+            Err(error) => !error.retry,
+        }
     }
 }
 

@@ -75,7 +75,8 @@ impl Part {
             let (name, rest) = split.as_str().strip_prefix("object:")?.split_once(':')?;
             let (edition, share) = rest.split_once('@').unwrap_or((rest, "0/1"));
             let (number, count) = share.split_once('/')?;
-            let (name, edition) = (u128::from_str_radix(name, 16).ok()?, edition.parse().ok()?);
+            let name = u128::from_str_radix(name, 16).ok()?;
+            let edition = edition.parse().ok()?;
             Some(Self {
                 name,
                 edition,

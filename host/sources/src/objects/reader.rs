@@ -61,7 +61,9 @@ impl Opener {
         part: Part,
         place: ObjectPlace,
     ) -> Result<ObjectReader, SourceError> {
-        let (opener, split, from) = (self.clone(), part.id()?, place.clone());
+        let opener = self.clone();
+        let split = part.id()?;
+        let from = place.clone();
         let records = if place.done {
             None
         } else {
@@ -80,13 +82,11 @@ impl Opener {
         split: SplitId,
         from: &ObjectPlace,
     ) -> Result<Records, SourceError> {
-        let (contents, config) = (
-            Contents {
-                store: self.store.clone(),
-                entry: from.entry(),
-            },
-            &self.settings.config,
-        );
+        let contents = Contents {
+            store: self.store.clone(),
+            entry: from.entry(),
+        };
+        let config = &self.settings.config;
         if config.format == FileFormat::Parquet {
             let has_schema = self.has_schemas.load(Ordering::Relaxed);
             return Ok(Records::Parquet(ParquetReader::open(
@@ -98,13 +98,11 @@ impl Opener {
                 has_schema,
             )?));
         }
-        let (place, warnings) = (
-            from.in_text(),
-            Box::new(Warnings {
-                split,
-                warned: self.warned.clone(),
-            }),
-        );
+        let place = from.in_text();
+        let warnings = Box::new(Warnings {
+            split,
+            warned: self.warned.clone(),
+        });
         let blocks = contents.text_from(place.cursor.offset)?;
         Ok(Records::Text(Box::new(FileReader::of_stream(
             self.settings.clone(),
@@ -191,7 +189,11 @@ impl ObjectReader {
             // Its bytes depend on the limits, if it is too long.
             Read::Undecodable(bad) => self.pass(1, if bad.is_cut { &[] } else { &bad.bytes }),
             Read::Skipped | Read::Idle => {}
-            Read::End => (self.records, self.place.text, self.place.done) = (None, None, true),
+            Read::End => {
+                self.records = None;
+                self.place.text = None;
+                self.place.done = true;
+            }
         }
         Ok(read)
     }
@@ -205,14 +207,11 @@ impl ObjectReader {
 #[async_trait]
 impl SplitReader for ObjectReader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
-        let read = self
-            .read_plain(
-                &self
-                    .fields
-                    .as_ref()
-                    .map_or(*limits, |fields| fields.leave_room(limits)),
-            )
-            .await?;
+        let limits = match &self.fields {
+            Some(fields) => fields.leave_room(limits),
+            None => *limits,
+        };
+        let read = self.read_plain(&limits).await?;
         Ok(match &mut self.fields {
             Some(fields) => fields.add(read),
             None => read,

@@ -98,7 +98,9 @@ impl Column {
             typed.values.clear();
             typed.reader.read_records(rows, Some(&mut self.definitions), Some(&mut self.repetitions), &mut typed.values)?
         });
-        (self.entries, self.next_entry, self.next_value) = (entries, 0, 0);
+        self.entries = entries;
+        self.next_entry = 0;
+        self.next_value = 0;
         if self.repetitions.first().is_some_and(|first| *first != 0) {
             return Err(refused("a row begins within a list"));
         }
@@ -118,7 +120,8 @@ impl Column {
     /// `None` if it has no value left.
     #[inline]
     fn write(&mut self, out: &mut Vec<u8>) -> Option<Result<(), &'static str>> {
-        let (at, meaning) = (self.next_value, self.meaning);
+        let at = self.next_value;
+        let meaning = self.meaning;
         self.next_value += 1;
         self.next_entry += 1;
         match &self.values {
@@ -250,10 +253,9 @@ impl RowWriter<'_> {
     }
 
     fn write_absent(&mut self, node: &Node, text: &[u8]) -> Option<()> {
-        self.columns
-            .get_mut(node.columns.clone())?
-            .iter_mut()
-            .for_each(|column| column.next_entry += 1);
+        for column in self.columns.get_mut(node.columns.clone())? {
+            column.next_entry += 1;
+        }
         self.out.extend_from_slice(text);
         Some(())
     }

@@ -1,5 +1,6 @@
 //! Reads a file's footer, within limits.
 
+use bytes::Bytes;
 use parquet::file::metadata::{
     ParquetMetaData, ParquetMetaDataOptions, ParquetMetaDataReader, ParquetStatisticsPolicy,
 };
@@ -29,21 +30,19 @@ pub(crate) fn is_mark(bytes: &[u8]) -> bool {
 
 /// Also returns the last bytes of the file.
 pub(super) fn read(contents: &Contents) -> Result<(ParquetMetaData, Window), SourceError> {
-    let (size, refused) = (contents.entry.size, |why: &str| {
-        refusal(&contents.entry.name, why)
-    });
-    let tail = Window::read(
-        contents,
-        if size <= SMALL_FILE_BYTES {
-            0
-        } else {
-            size - TAIL_BYTES
-        }..size,
-    )?;
-    let trailer = tail
-        .get(size.saturating_sub(TRAILER_BYTES)..size)
-        .filter(|_| size >= SMALLEST_BYTES)
-        .unwrap_or_default();
+    let size = contents.entry.size;
+    let refused = |why: &str| refusal(&contents.entry.name, why);
+    let tail_start = if size <= SMALL_FILE_BYTES {
+        0
+    } else {
+        size - TAIL_BYTES
+    };
+    let tail = Window::read(contents, tail_start..size)?;
+    let trailer = if size >= SMALLEST_BYTES {
+        tail.get(size - TRAILER_BYTES..size).unwrap_or_default()
+    } else {
+        Bytes::new()
+    };
     let length = match trailer.split_first_chunk() {
         Some((_, ENCRYPTED)) => return Err(refused("it is encrypted")),
         Some((length, mark)) if is_mark(mark) => u64::from(u32::from_le_bytes(*length)),
@@ -88,7 +87,8 @@ fn look(footer: &[u8]) -> Option<(usize, bool)> {
     const ENCRYPTION: i64 = 8;
     const SCHEMA: i64 = 2;
     const CHILDREN: i64 = 5;
-    let (mut deepest, mut is_encrypted) = (0, false);
+    let mut deepest = 0;
+    let mut is_encrypted = false;
     Thrift(footer).fields(|thrift, id, kind| {
         is_encrypted |= id == ENCRYPTION;
         if id != SCHEMA {
@@ -98,7 +98,9 @@ fn look(footer: &[u8]) -> Option<(usize, bool)> {
         let mut lacking: Vec<i64> = Vec::new();
         for _ in 0..thrift.list()?.0 {
             while lacking.pop_if(|count| *count <= 0).is_some() {}
-            lacking.last_mut().into_iter().for_each(|count| *count -= 1);
+            if let Some(count) = lacking.last_mut() {
+                *count -= 1;
+            }
             thrift.fields(|thrift, id, kind| {
                 if id == CHILDREN {
                     thrift.integer().map(|count| lacking.push(count))

@@ -38,10 +38,8 @@ impl Window {
     }
 
     pub(super) fn get(&self, range: Range<u64>) -> Option<Bytes> {
-        let (start, end) = (
-            range.start.checked_sub(self.start)? as usize,
-            range.end.checked_sub(self.start)? as usize,
-        );
+        let start = range.start.checked_sub(self.start)? as usize;
+        let end = range.end.checked_sub(self.start)? as usize;
         (start <= end && end <= self.bytes.len()).then(|| self.bytes.slice(start..end))
     }
 }
@@ -137,10 +135,13 @@ impl io::Read for Header {
 fn is_too_large(header: &[u8]) -> bool {
     let mut largest = 0;
     Thrift(header).fields(|thrift, id, _| {
-        thrift
-            .integer()
-            .filter(|_| id <= 3)
-            .map(|number| largest = largest.max(number))
+        let number = thrift.integer()?;
+        // The first three fields are the kind and the two sizes.
+        if id > 3 {
+            return None;
+        }
+        largest = largest.max(number);
+        Some(())
     });
     largest > MAX_PAGE_BYTES
 }

@@ -89,7 +89,8 @@ fn field(element: &Element, around: Levels, meanings: &mut Vec<Meaning>) -> Resu
 
 /// Ignores the element's own repetition.
 fn content(element: &Element, around: Levels, meanings: &mut Vec<Meaning>) -> Result<Node, String> {
-    let (info, first) = (element.get_basic_info(), meanings.len());
+    let info = element.get_basic_info();
+    let first = meanings.len();
     if element.is_primitive() {
         let meaning = meaning(element);
         meanings.push(meaning);
@@ -153,7 +154,8 @@ fn content(element: &Element, around: Levels, meanings: &mut Vec<Meaning>) -> Re
 }
 
 fn list(around: Levels, item: Node) -> Node {
-    let (inside, columns) = (around.repeated(), item.columns.clone());
+    let inside = around.repeated();
+    let columns = item.columns.clone();
     Node {
         kind: inside.nest(Type::List(item.kind.clone().into())),
         shape: Shape::List(inside, item.into()),
@@ -163,20 +165,20 @@ fn list(around: Levels, item: Node) -> Node {
 }
 
 fn fields(group: &Element, inside: Levels, meanings: &mut Vec<Meaning>) -> Result<Node, String> {
-    let (first, mut names, mut nodes, mut kinds) =
-        (meanings.len(), BTreeSet::new(), Vec::new(), Vec::new());
+    let first = meanings.len();
+    let mut names = BTreeSet::new();
+    let mut nodes = Vec::new();
+    let mut kinds = Vec::new();
     for element in group.get_fields() {
         if !names.insert(element.name()) {
             return Err(format!("two columns have the name `{}`", element.name()));
         }
-        let (mut before, node) = (
-            if nodes.is_empty() {
-                b"{".to_vec()
-            } else {
-                Vec::new()
-            },
-            field(element, inside, meanings)?,
-        );
+        let mut before = if nodes.is_empty() {
+            b"{".to_vec()
+        } else {
+            Vec::new()
+        };
+        let node = field(element, inside, meanings)?;
         json::write_name(element.name(), &mut before);
         kinds.push((element.name().to_owned(), node.kind.clone()));
         nodes.push((before, node));

@@ -55,7 +55,8 @@ impl ParquetReader {
             return Ok(Read::End);
         };
         let (rows, read) = reading.await.map_err(|error| cut_off(&error))?;
-        (self.rows, self.reading) = (Some(rows), None);
+        self.rows = Some(rows);
+        self.reading = None;
         read
     }
 }

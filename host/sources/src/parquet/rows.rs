@@ -48,7 +48,7 @@ pub(super) struct Rows {
     unloaded: usize,
     held: usize,
     /// The rows of the last load, and the JSON that they have given.
-    loaded: (usize, usize),
+    loaded: LastLoad,
     /// The number of the next record.
     next: u64,
     /// A row that did not fit the last batch.
@@ -57,6 +57,13 @@ pub(super) struct Rows {
 
 /// The column of a value that does not fit its type, and why.
 type Flaw = Option<(usize, &'static str)>;
+
+/// The number of rows that the columns loaded last, and the JSON that those rows have given so far.
+#[derive(Clone, Copy, Default)]
+struct LastLoad {
+    rows: usize,
+    json_bytes: usize,
+}
 
 impl Rows {
     pub(super) fn open(
@@ -80,17 +87,12 @@ impl Rows {
             .map(|(_, group)| extent(group).end)
             .max()
             .unwrap_or(0);
-        let (groups, schema) = (
-            own.map(|(index, _)| index).rev().collect(),
-            has_schema.then(|| Arc::new(plan.schema.clone())),
-        );
-        let (file, (columns, unloaded, held, loaded, waiting)) = (
-            Arc::new(File {
-                contents,
-                failure: Default::default(),
-            }),
-            Default::default(),
-        );
+        let groups = own.map(|(index, _)| index).rev().collect();
+        let schema = has_schema.then(|| Arc::new(plan.schema.clone()));
+        let file = Arc::new(File {
+            contents,
+            failure: Default::default(),
+        });
         let mut rows = Self {
             file,
             metadata,
@@ -101,12 +103,12 @@ impl Rows {
             groups,
             end,
             window,
-            columns,
-            unloaded,
-            held,
-            loaded,
+            columns: Vec::new(),
+            unloaded: 0,
+            held: 0,
+            loaded: LastLoad::default(),
             next: first,
-            waiting,
+            waiting: None,
         };
         rows.skip(first).map_err(|error| rows.explain(error))?;
         Ok(rows)
@@ -118,7 +120,8 @@ impl Rows {
 
     pub(super) fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let longest = limits.record_bytes.max(limits.bytes).min(self.max_record);
-        let (mut out, mut ends) = (batch_buffer(&[]), Vec::new());
+        let mut out = batch_buffer(&[]);
+        let mut ends = Vec::new();
         while ends.len() < limits.records.max(1) as usize {
             let start = out.len();
             let Some(flaw) = self
@@ -170,7 +173,8 @@ impl Rows {
         if self.held == 0 && !self.load(usize::MAX)? {
             return Ok(None);
         }
-        let (start, disagree) = (out.len(), || refused("its columns contradict each other"));
+        let start = out.len();
+        let disagree = || refused("its columns contradict each other");
         let mut writer = RowWriter {
             columns: &mut self.columns,
             limit: start + self.max_record,
@@ -179,7 +183,7 @@ impl Rows {
         };
         writer.write(&self.plan.row).ok_or_else(disagree)?;
         let flaw = writer.bad_value;
-        self.loaded.1 += out.len() - start;
+        self.loaded.json_bytes += out.len() - start;
         self.held -= 1;
         if self.held == 0 && !self.columns.iter().all(Column::is_used_up) {
             Err(disagree())
@@ -194,15 +198,19 @@ impl Rows {
         if self.unloaded == 0 && !self.begin_group()? {
             return Ok(false);
         }
-        let (rows, bytes) = self.loaded;
-        let fitting = (HELD_BYTES * rows / bytes.max(1))
+        let LastLoad { rows, json_bytes } = self.loaded;
+        let fitting = (HELD_BYTES * rows / json_bytes.max(1))
             .min(8 * rows)
             .clamp(1, HELD_ROWS);
         self.held = fitting.min(self.unloaded).min(most);
-        self.columns
-            .iter_mut()
-            .try_for_each(|column| column.load(self.held))?;
-        (self.unloaded, self.loaded) = (self.unloaded - self.held, (self.held, 0));
+        for column in &mut self.columns {
+            column.load(self.held)?;
+        }
+        self.unloaded -= self.held;
+        self.loaded = LastLoad {
+            rows: self.held,
+            json_bytes: 0,
+        };
         Ok(true)
     }
 
@@ -245,16 +253,17 @@ impl Rows {
         while rows > 0 && self.load(rows as usize)? {
             rows -= std::mem::take(&mut self.held) as u64;
         }
-        self.loaded = (0, 0);
+        self.loaded = LastLoad::default();
         Ok(())
     }
 
     fn undecodable(&mut self, row: &[u8], flaw: Flaw, longest: usize) -> Undecodable {
-        let (record, is_cut) = (self.next, row.len() >= longest);
+        let record = self.next;
+        let is_cut = row.len() >= longest;
         self.next += 1;
         let place = format!("{}, record {record} of split {}", self.name(), self.split);
-        let error = match flaw.filter(|_| !is_cut) {
-            Some((index, why)) => {
+        let error = match flaw {
+            Some((index, why)) if !is_cut => {
                 let column = self.metadata.file_metadata().schema_descr().column(index);
                 stop(
                     codes::PARQUET_VALUE,
@@ -264,15 +273,16 @@ impl Rows {
                     ),
                 )
             }
-            None => stop(
+            _ => stop(
                 codes::RECORD_TOO_LONG,
                 format!("{place}: the row is longer than {longest} bytes of JSON"),
             ),
         };
-        let kept = row
-            .get(..MAX_UNDECODABLE_BYTES.min(longest))
-            .filter(|_| is_cut)
-            .unwrap_or(row);
+        let kept = if is_cut {
+            row.get(..MAX_UNDECODABLE_BYTES.min(longest)).unwrap_or(row)
+        } else {
+            row
+        };
         Undecodable {
             split: self.split.clone(),
             record,
@@ -297,6 +307,7 @@ impl Rows {
 /// The bytes of a row group.
 fn extent(group: &RowGroupMetaData) -> Range<u64> {
     let chunks = group.columns().iter().map(pages::extent);
-    chunks.clone().map(|chunk| chunk.start).min().unwrap_or(0)
-        ..chunks.map(|chunk| chunk.end).max().unwrap_or(0)
+    let start = chunks.clone().map(|chunk| chunk.start).min().unwrap_or(0);
+    let end = chunks.map(|chunk| chunk.end).max().unwrap_or(0);
+    start..end
 }

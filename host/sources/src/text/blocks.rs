@@ -204,7 +204,8 @@ impl Blocks {
         let Input::Plain(file) = &self.input else {
             return None;
         };
-        let (next, room) = (self.next, self.room());
+        let next = self.next;
+        let room = self.room();
         if self.end?.saturating_sub(next) <= room as u64 {
             return None;
         }

@@ -166,7 +166,8 @@ mod tests {
                 longest: bytes,
                 ends: false,
             };
-            let (record, offset) = (10, 10 * record_bytes);
+            let record = 10;
+            let offset = 10 * record_bytes;
             let place = Place::beginning(String::new(), offset + unread as u64, None, false).with(
                 |position| {
                     position.cursor.record = record;
@@ -184,7 +185,9 @@ mod tests {
     #[test]
     fn no_read_lands_1_to_31_bytes_behind_its_place_in_the_page_and_no_byte_changes() {
         let byte = |offset: usize| (offset % 251) as u8;
-        let (mut buffer, mut read, mut taken) = (Buffer::default(), 0, 0);
+        let mut buffer = Buffer::default();
+        let mut read = 0;
+        let mut taken = 0;
         let mut batch = None;
         for round in 0..5000 {
             let filled = buffer.fill(read as u64, 97, |space| {
@@ -192,17 +195,17 @@ mod tests {
                     !(1..32).contains(&(space.as_ptr().addr().wrapping_sub(read) % 4096)),
                     "round {round}"
                 );
-                space
-                    .iter_mut()
-                    .zip(read..)
-                    .for_each(|(place, offset)| *place = byte(offset));
+                for (slot, offset) in space.iter_mut().zip(read..) {
+                    *slot = byte(offset);
+                }
                 Ok::<_, ()>(space.len())
             });
             read += filled.unwrap_or_default();
             assert_eq!(buffer.window(), (taken..read).map(byte).collect::<Vec<_>>());
             let length = buffer.window().len() - round % 50;
             // A batch that is still held forces a new block.
-            batch = Some(buffer.take(length, 0..length)).filter(|_| batch.is_none());
+            let bytes = buffer.take(length, 0..length);
+            batch = batch.is_none().then_some(bytes);
             taken += length;
         }
     }

@@ -26,7 +26,8 @@ pub(crate) fn of(
         Compression::None => None,
         _ => Some(Blocks::open(file.try_clone()?, compression, None)?),
     };
-    let (mut sum, mut next) = (0, range.start);
+    let mut sum = 0;
+    let mut next = range.start;
     while next < range.end {
         let most = (range.end - next).min(BLOCK_BYTES as u64) as usize;
         let bytes = match &mut blocks {

@@ -43,9 +43,11 @@ pub(super) fn problem(
                 ),
             )
         }
-        ProblemKind::NotUtf8 => match sniff::no_text(window).filter(|_| place.cursor.offset == 0) {
-            Some(kind) => return header::wrong_kind(place.path(), kind),
-            None => (
+        ProblemKind::NotUtf8 => match sniff::no_text(window) {
+            Some(kind) if place.cursor.offset == 0 => {
+                return header::wrong_kind(place.path(), kind);
+            }
+            _ => (
                 codes::BAD_UTF8,
                 "this byte is not UTF-8, which `format: json` requires".to_owned(),
             ),
@@ -56,40 +58,11 @@ pub(super) fn problem(
         ),
         ProblemKind::BadList { why } => (codes::BAD_JSON, format!("the JSON is damaged: {why}")),
         ProblemKind::Fields { found, expected } => {
-            let many = if found < expected {
-                "too few"
-            } else {
-                "too many"
-            };
-            let first = if config.header { "header" } else { "first row" };
-            let hint = header::doubt(&settings.header, config).map_or_else(
-                || {
-                    if settings.header.len() == 1 {
-                        ". If there is a title above the header, set `skip_lines`"
-                    } else {
-                        ""
-                    }
-                    .to_owned()
-                },
-                |doubt| format!(": {doubt}"),
-            );
-            let hint = match config.dialect().quoting {
-                Quoting::Backslashes
-                    if hint.is_empty()
-                        && window
-                            .get(problem.at..)
-                            .is_some_and(first_line_has_backslash) =>
-                {
-                    ". If a backslash in it is ordinary text, write `escape: none`".to_owned()
-                }
-                _ => hint,
-            };
-            let shown = header::show(&settings.header, config);
-            let what = format!(
-                "the row that begins here has {many} fields: {found}, and the {first} `{shown}` \
-                 has {expected}{hint}"
-            );
-            (codes::CSV_FIELDS, what)
+            let row = window.get(problem.at..).unwrap_or_default();
+            (
+                codes::CSV_FIELDS,
+                wrong_field_count(*found, *expected, row, settings),
+            )
         }
         ProblemKind::OtherSeparator { said } => (
             codes::CSV_HEADER,
@@ -126,6 +99,34 @@ pub(super) fn problem(
             place.path,
             place.show_line(line)
         ),
+    )
+}
+
+/// Describes a CSV row with `found` fields instead of `expected`, and suggests the likely cause.
+/// `row` holds the bytes from the start of that row on.
+fn wrong_field_count(found: usize, expected: usize, row: &[u8], settings: &Settings) -> String {
+    let config = &settings.config;
+    let many = if found < expected {
+        "too few"
+    } else {
+        "too many"
+    };
+    let first = if config.header { "header" } else { "first row" };
+    let hint = if let Some(doubt) = header::doubt(&settings.header, config) {
+        format!(": {doubt}")
+    } else if settings.header.len() == 1 {
+        ". If there is a title above the header, set `skip_lines`".to_owned()
+    } else if matches!(config.dialect().quoting, Quoting::Backslashes)
+        && first_line_has_backslash(row)
+    {
+        ". If a backslash in it is ordinary text, write `escape: none`".to_owned()
+    } else {
+        String::new()
+    };
+    let shown = header::show(&settings.header, config);
+    format!(
+        "the row that begins here has {many} fields: {found}, and the {first} `{shown}` has \
+         {expected}{hint}"
     )
 }
 

@@ -73,7 +73,8 @@ pub(crate) fn columns(
         ))
     };
     if !config.columns.is_empty() {
-        let (given, found) = (config.columns.len(), names.len());
+        let given = config.columns.len();
+        let found = names.len();
         if given != found {
             return refused(format!(
                 "`columns` has {given} names, and the first row has {found} fields: `{}`",
@@ -212,10 +213,8 @@ pub(super) fn adopt(
             headers: Headers::Own,
         }));
     }
-    let (found, first) = (
-        show(&header.names, &settings.config),
-        show(&settings.header, &settings.config),
-    );
+    let found = show(&header.names, &settings.config);
+    let first = show(&settings.header, &settings.config);
     Err(stop(
         codes::CSV_HEADER,
         format!(
@@ -259,7 +258,12 @@ pub(super) fn find(
         if others.contains(&HeaderFound::Open) {
             return Ok(HeaderFound::Open);
         }
-        match others.pop().filter(|_| others.is_empty()) {
+        let only = if others.len() == 1 {
+            others.pop()
+        } else {
+            None
+        };
+        match only {
             // A single column can have a separator in its name. Then the next row has only one
             // field.
             Some(HeaderFound::Header(header)) if found.is_ok() => {

@@ -97,7 +97,7 @@ mod tests {
             let bytes: Vec<u8> = (0..start as usize + total).map(|at| (at * 7 % 251) as u8).collect();
             file.write_all(&bytes).unwrap();
             let mut marks = Marks { start, ..Marks::default() };
-            let (mut offset, mut recent) = (start, Vec::new());
+            let mut offset = start; let mut recent = Vec::new();
             for length in pieces {
                 let piece = &bytes[offset as usize..][..length];
                 marks.pass(offset, &recent, piece);

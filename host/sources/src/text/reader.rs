@@ -132,7 +132,8 @@ impl FileReader {
         blocks: Blocks,
         beginning: impl Fn() -> Result<Blocks, SourceError>,
     ) -> Result<Self, SourceError> {
-        let (config, has_begun) = (&settings.config, place.cursor.offset > 0);
+        let config = &settings.config;
+        let has_begun = place.cursor.offset > 0;
         let header = if has_begun && config.is_csv() {
             header::of(beginning()?, place.path(), config, false)?
         } else {
@@ -392,11 +393,9 @@ impl FileReader {
             // The line was accepted after an idle time, because of `complete_after` or the JSON
             // format.
             LateEnd::Other if self.grows => {
-                let (file, byte, split) = (
-                    &self.place.path,
-                    self.place.cursor.offset,
-                    self.tracker.split(),
-                );
+                let file = &self.place.path;
+                let byte = self.place.cursor.offset;
+                let split = self.tracker.split();
                 tracing::warn!(%file, byte, %split, "a line grew after Weir had accepted it as complete; the new part is read as a separate line");
                 self.place.cursor.unterminated = false;
                 return Ok(true);
@@ -413,13 +412,14 @@ impl FileReader {
     fn is_last(&self) -> bool {
         let bound = self.bound.unwrap_or_default();
         let whole = self.here().is_some_and(|blocks| blocks.next() >= bound);
-        (!self.grows && whole || self.is_complete)
+        ((!self.grows && whole) || self.is_complete)
             && matches!(self.exhausted, Some(Exhausted::End { .. }))
     }
 
     /// Cuts records from the window, up to the first undecodable one.
     fn cut(&mut self, limits: &CutLimits) -> Result<Front, SourceError> {
-        let (first, last) = (self.place.cursor.offset == 0, self.is_last());
+        let first = self.place.cursor.offset == 0;
+        let last = self.is_last();
         if first && !self.check_beginning(last)? {
             return Ok(Front::Records(Cut::default()));
         }
@@ -508,7 +508,9 @@ impl FileReader {
                 }
                 let text = encoding.to_utf8(window);
                 let is_seen = last || memchr::memchr(b'\n', &text).is_some();
-                if let Some(kind) = sniff::no_json_lines(&text).filter(|_| is_seen) {
+                if let Some(kind) = sniff::no_json_lines(&text)
+                    && is_seen
+                {
                     return Err(header::wrong_kind(path, kind));
                 }
                 let config = &self.settings.config;

@@ -52,7 +52,7 @@ pub(crate) fn no_json_lines(beginning: &[u8]) -> Option<&'static str> {
         .map(<[u8]>::trim_ascii)
         .find(|line| !line.is_empty())?;
     let is_cut = || serde_json::from_slice::<IgnoredAny>(line).is_err_and(|error| error.is_eof());
-    if matches!(line, b"[" | b"{") || line.first() == Some(&b'[') && is_cut() {
+    if matches!(line, b"[" | b"{") || (line.first() == Some(&b'[') && is_cut()) {
         return Some(
             "it holds JSON that spans several lines, but a record must be one line. For objects \
              or a list of them, set `detect: true`. Or write each value on a line: `jq -c '.[]' \

@@ -143,12 +143,10 @@ impl Reconciler<'_> {
     /// Whether the file's compressed copy has a split. A scan can have found only the copy, while
     /// the file was being renamed.
     pub(super) fn has_packed_split(&self, at: usize) -> bool {
-        let Some(found) = self
-            .scan
-            .found
-            .get(at)
-            .filter(|_| self.scan.scanner.config.follow)
-        else {
+        if !self.scan.scanner.config.follow {
+            return false;
+        }
+        let Some(found) = self.scan.found.get(at) else {
             return false;
         };
         let group = self
@@ -215,7 +213,8 @@ impl Reconciler<'_> {
             let was_emptied = original.is_postponed || !self.scan.has_only_grown(number);
             return Ok(was_emptied.then_some(Treatment::Rotating));
         }
-        let (file, has_birth) = (found.path.display().to_string(), found.stamp.born.is_some());
+        let file = found.path.display().to_string();
+        let has_birth = found.stamp.born.is_some();
         let from = original.path.display().to_string();
         let is_copy = match scanner.config.identity {
             Identity::File => return Ok(None),

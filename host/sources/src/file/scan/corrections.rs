@@ -163,7 +163,7 @@ impl Reconciler<'_> {
                 && part.place.range.already_read_to == 0
                 && !self.scan.scanner.config.abandons(&part.split)
         };
-        (self.lacks_decision(group) || is_touched && self.has_unread(number))
+        (self.lacks_decision(group) || (is_touched && self.has_unread(number)))
             && group.parts.iter().all(is_plain)
     }
 
@@ -373,7 +373,10 @@ fn is_cut_off(known: &Place, found: &FoundFile) -> io::Result<bool> {
             .ending
             .as_ref()
             .is_some_and(|ending| ending.open);
-    Ok(contents.length == 0 || !was_open && FileEnding::of(&contents.file, contents.length)?.open)
+    Ok(
+        contents.length == 0
+            || (!was_open && FileEnding::of(&contents.file, contents.length)?.open),
+    )
 }
 
 /// Whether all the samples of a file are where they were, as after an append or an edit that keeps

@@ -12,7 +12,7 @@ use weir_records::source::SourceError;
 use super::cache::{DiskId, Listing};
 use super::contents::Contents;
 use super::names::family;
-use super::rank::{Doubt, Location};
+use super::rank::{Doubt, Location, Seen};
 use super::scanner::Scanner;
 use crate::codes;
 use crate::common::disk;
@@ -56,8 +56,9 @@ pub(super) struct FoundFile {
 impl FoundFile {
     fn new(path: PathBuf, meta: &Metadata, location: Location, names: usize) -> Self {
         let compression = Compression::of(&path);
-        let (stamp, device) = (Stamp::of(meta), meta.dev());
-        let (candidates, contents, doubt) = (Vec::new(), None, None);
+        let stamp = Stamp::of(meta);
+        let device = meta.dev();
+
         Self {
             path,
             stamp,
@@ -66,9 +67,9 @@ impl FoundFile {
             names,
             compression,
             owner: None,
-            candidates,
-            doubt,
-            contents,
+            candidates: Vec::new(),
+            doubt: None,
+            contents: None,
             closed_length: None,
             waits: false,
             is_postponed: false,
@@ -112,6 +113,20 @@ impl FoundFile {
             ends,
         )?);
         Ok(())
+    }
+
+    /// The metadata that the ranking compares with a position. `length` is the decompressed size.
+    pub(super) fn facts(&self, length: u64) -> Seen<'_> {
+        Seen {
+            path: &self.path,
+            inode: self.stamp.inode,
+            born: self.stamp.born,
+            changed: self.stamp.changed,
+            length,
+            compressed: self.is_compressed(),
+            location: self.location,
+            names: self.names,
+        }
     }
 
     /// Describes where the split `name` is, given that this is its file.
@@ -158,7 +173,8 @@ pub(super) struct Collected {
 pub(super) fn named(scanner: &Scanner, listed: &Listed) -> Result<Collected, SourceError> {
     let follow = scanner.config.follow;
     let mut files = HashSet::new();
-    let (mut found, mut saw_rotation) = (Vec::new(), false);
+    let mut found = Vec::new();
+    let mut saw_rotation = false;
     for (path, names) in &listed.paths {
         match disk::metadata(path) {
             Ok(meta) if meta.is_file() => {
@@ -259,9 +275,11 @@ pub(super) fn beside(wanted: &Wanted, named: &[FoundFile]) -> Collected {
         .iter()
         .map(|file| (file.device, file.stamp.inode))
         .collect();
-    let (mut found, mut saw_rotation) = (Vec::new(), false);
+    let mut found = Vec::new();
+    let mut saw_rotation = false;
     for (folder, location) in &wanted.folders {
-        let (entries, mut is_doubted) = (wanted.entries(folder), false);
+        let entries = wanted.entries(folder);
+        let mut is_doubted = false;
         for (path, inode) in &entries {
             // Opening a pipe would block until it has a writer.
             let meta = disk::metadata(path);

@@ -77,18 +77,17 @@ impl SplitState {
     pub(super) fn saw(&mut self, size: u64, now: Instant) {
         if self.place.evidence.largest_size < size {
             let place = Arc::make_mut(&mut self.place);
-            (
-                place.evidence.largest_size,
-                place.evidence.has_grown,
-                self.idle_since,
-            ) = (size, true, now);
+            place.evidence.largest_size = size;
+            place.evidence.has_grown = true;
+            self.idle_since = now;
         }
     }
 
     /// The bytes after the position `read`. A compressed file counts with its size on disk until it
     /// is read to its end.
     pub(super) fn bytes_after(&self, read: Option<&Place>) -> u64 {
-        let (file, range) = (&self.place, self.name.range);
+        let file = &self.place;
+        let range = self.name.range;
         let offset = read.map_or(
             range
                 .from
@@ -123,7 +122,8 @@ impl HeldFile {
     pub(super) fn refresh(&mut self, now: Instant) -> u64 {
         let size = self.file.metadata().map_or(self.size, |meta| meta.len());
         if size != self.size {
-            (self.size, self.grew) = (size, now);
+            self.size = size;
+            self.grew = now;
         }
         size
     }
@@ -204,14 +204,16 @@ impl History {
             };
             let known = self.files.get(&split).map(|state| state.place.progress());
             if known.is_none_or(|known| {
-                known < place.progress() || known == place.progress() && is_newer
+                known < place.progress() || (known == place.progress() && is_newer)
             }) {
                 self.files
                     .insert(split, SplitState::new(name, place.into(), now));
             }
         }
         if is_newer {
-            sighting.gone.iter().for_each(|split| self.mark_gone(split));
+            for split in &sighting.gone {
+                self.mark_gone(split);
+            }
             self.looked = sighting.looked;
             self.partial = sighting
                 .partial
@@ -230,7 +232,8 @@ impl History {
         stamp: Stamp,
         now: Instant,
     ) {
-        let (size, path) = (listing.size, listing.path.to_string_lossy());
+        let size = listing.size;
+        let path = listing.path.to_string_lossy();
         let Some(state) = self.files.get_mut(split) else {
             return;
         };
@@ -251,9 +254,10 @@ impl History {
         place.evidence.created_nanos = stamp.born;
         place.evidence.modified_nanos = Some(stamp.changed);
         place.evidence.is_gone = false;
-        state.length = listing.length.or(state
-            .length
-            .filter(|_| listing.compressed && place.evidence.largest_size == size));
+        let keeps_length = listing.compressed && place.evidence.largest_size == size;
+        if listing.length.is_some() || !keeps_length {
+            state.length = listing.length;
+        }
         if listing.compressed {
             place.cursor.decompressed_to_end = match listing.length {
                 Some(length) => place.cursor.offset >= length,

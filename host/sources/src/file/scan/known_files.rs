@@ -9,7 +9,7 @@ use weir_records::source::SourceError;
 use super::cache::Listing;
 use super::contents::Contents;
 use super::history::HeldFile;
-use super::matching::Part;
+use super::matching::{KnownFile, Part};
 use super::names::live_log;
 use super::ranges;
 use super::rank::{Doubt, Location, Rank};
@@ -64,7 +64,8 @@ impl Reconciler<'_> {
         else {
             return;
         };
-        let (file, scanner) = (found.path.display(), self.scan.scanner);
+        let file = found.path.display();
+        let scanner = self.scan.scanner;
         if let Some(part) = group
             .last()
             .filter(|part| scanner.first_time(format!("shorter {}", part.split)))
@@ -122,7 +123,7 @@ impl Reconciler<'_> {
         // `app.log.1` sorts after `app.log`, but is older.
         let has_successor =
             || live_log(&found.path).is_some_and(|log| self.scan.listed.paths.contains_key(&log));
-        let is_rotated = was_renamed || scanner.config.ordered && has_successor();
+        let is_rotated = was_renamed || (scanner.config.ordered && has_successor());
         let order = match found.location {
             Location::Named if !is_rotated => ReadOrder::InOrder { found: at },
             _ => ReadOrder::Rotated {
@@ -180,7 +181,8 @@ impl Reconciler<'_> {
 
     /// The bytes of a part that were seen but not read.
     fn unread(&self, part: &Part) -> Option<Range<u64>> {
-        let (place, current) = (&part.place, self.current(part));
+        let place = &part.place;
+        let current = self.current(part);
         if place.evidence.compressed {
             let is_whole = current.cursor.offset >= place.cursor.offset
                 && (place.cursor.decompressed_to_end || current.cursor.decompressed_to_end);
@@ -260,8 +262,8 @@ impl Reconciler<'_> {
             return false;
         }
         if let Some(part) = group.last() {
-            self.withheld.0.insert(part.place.path().to_owned());
-            self.withheld.1.insert(group.inode());
+            self.withheld_paths.insert(part.place.path().to_owned());
+            self.withheld_inodes.insert(group.inode());
         }
         self.wait_for(left);
         true
@@ -273,7 +275,9 @@ impl Reconciler<'_> {
         let Some(group) = self.scan.known.get(number) else {
             return Ok(());
         };
-        let (was_gone, was_cut, id) = (group.is_gone(), group.was_cut, group.id.clone());
+        let was_gone = group.is_gone();
+        let was_cut = group.was_cut;
+        let id = group.id.clone();
         let has_unread = self.has_unread(number);
         let was_held = scanner.holds(&id);
         if was_gone && !has_unread && !was_held {
@@ -294,12 +298,40 @@ impl Reconciler<'_> {
                 .retain(|_, state| state.name.file != id);
             return Ok(());
         }
-        if (self.scan.saw_rotation || (has_unread || grew) && !was_held) && self.waits_for(number) {
+        let may_lose_data = (has_unread || grew) && !was_held;
+        if (self.scan.saw_rotation || may_lose_data) && self.waits_for(number) {
             return Ok(());
         }
         let Some(group) = self.scan.known.get(number) else {
             return Ok(());
         };
+        self.refuse_lost_data(group)?;
+        if let Some(part) = group.last() {
+            let file = &part.place.path;
+            let split = &part.split;
+            let read = part.place.cursor.offset;
+            if was_cut && (scanner.config.follow || grew) {
+                tracing::warn!(
+                    %file, %split, read,
+                    "the file was cut short or overwritten after Weir had read all the data that it saw; it is read from its beginning. \
+                     Data appended just before that may be lost unnoticed; rotate by rename instead"
+                );
+            } else if grew && self.scan.is_first && !has_unread {
+                tracing::warn!(%file, %split, read, "the file was growing and is now gone; it may have had more data after this byte");
+            }
+        }
+        for part in &group.parts {
+            scanner.history().mark_gone(&part.split);
+        }
+        self.catalog.missing.remove(&id);
+        if scanner.config.follow {
+            self.let_go(number);
+        }
+        Ok(())
+    }
+
+    /// Fails if a missing file had unread data, unless `abandon` lists the splits with that data.
+    fn refuse_lost_data(&self, group: &KnownFile) -> Result<(), SourceError> {
         for part in &group.parts {
             let Some(unread) = self.unread(part) else {
                 continue;
@@ -307,7 +339,7 @@ impl Reconciler<'_> {
             if self.is_abandoned(part) {
                 continue;
             }
-            let (code, what) = match was_cut {
+            let (code, what) = match group.was_cut {
                 true => (codes::TRUNCATED, "was cut short or overwritten in place"),
                 false if group.parts.len() > 1 => (
                     codes::LOST_FILE,
@@ -319,31 +351,11 @@ impl Reconciler<'_> {
                     "is missing, and was not found under another name in its folder",
                 ),
             };
-            let error = match self.catalog.edited.get(&id) {
+            let error = match self.catalog.edited.get(&group.id) {
                 Some(records) => losses::edited(code, &part.place, *records),
                 None => losses::unread(code, what, &self.current(part), unread),
             };
             return Err(named(&part.split, error));
-        }
-        if let Some(part) = group.last() {
-            let (file, split, read) = (&part.place.path, &part.split, part.place.cursor.offset);
-            if was_cut && (scanner.config.follow || grew) {
-                tracing::warn!(
-                    %file, %split, read,
-                    "the file was cut short or overwritten after Weir had read all the data that it saw; it is read from its beginning. \
-                     Data appended just before that may be lost unnoticed; rotate by rename instead"
-                );
-            } else if grew && self.scan.is_first && !has_unread {
-                tracing::warn!(%file, %split, read, "the file was growing and is now gone; it may have had more data after this byte");
-            }
-        }
-        group
-            .parts
-            .iter()
-            .for_each(|part| scanner.history().mark_gone(&part.split));
-        self.catalog.missing.remove(&id);
-        if scanner.config.follow {
-            self.let_go(number);
         }
         Ok(())
     }
@@ -477,8 +489,9 @@ impl Reconciler<'_> {
             return false;
         };
         let size = held.refresh(now);
-        let is_busy = decided < size && partial_line != Some(decided)
-            || now.duration_since(held.grew) < scanner.state.timeouts.quiet;
+        let has_undecided_data = decided < size && partial_line != Some(decided);
+        let is_busy =
+            has_undecided_data || now.duration_since(held.grew) < scanner.state.timeouts.quiet;
         let is_intact = || {
             let file = held
                 .file
@@ -504,14 +517,15 @@ impl Reconciler<'_> {
                 >= scanner.state.timeouts.missing
         {
             // From now on, a file with the same name or beginning is a different file.
-            group
-                .parts
-                .iter()
-                .for_each(|part| history.mark_gone(&part.split));
+            for part in &group.parts {
+                history.mark_gone(&part.split);
+            }
         }
         drop(history);
         if let Some(listing) = self.catalog.listings.get_mut(&part.split) {
-            (listing.size, listing.vanished, listing.compressed) = (size, false, false);
+            listing.size = size;
+            listing.vanished = false;
+            listing.compressed = false;
         } else {
             let listing = Listing {
                 path: part.place.path().to_owned(),

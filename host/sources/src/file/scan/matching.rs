@@ -254,9 +254,14 @@ impl<'a> Scan<'a> {
         let follow = self.scanner.config.follow;
         let mut wanted = Wanted::default();
         for group in self.known.iter().filter(|group| group.matched.is_none()) {
-            let Some(part) = group.last().filter(|_| !group.is_gone()) else {
-                wanted.inodes.extend(follow.then(|| group.inode()));
-                continue;
+            let part = match group.last() {
+                Some(part) if !group.is_gone() => part,
+                _ => {
+                    if follow {
+                        wanted.inodes.insert(group.inode());
+                    }
+                    continue;
+                }
             };
             wanted.inodes.insert(group.inode());
             for path in links(part.place.path()) {
@@ -520,6 +525,7 @@ impl<'a> Scan<'a> {
         let Some(contents) = &found.contents else {
             return Ok(Vec::new());
         };
+        let seen = found.facts(contents.length);
         let mut verdicts = Vec::new();
         for (number, group) in known {
             let leads_to: Vec<PathBuf> = group
@@ -534,16 +540,7 @@ impl<'a> Scan<'a> {
                 knows_birth,
                 leads_to: &leads_to,
             };
-            let seen = Seen {
-                path: &found.path,
-                inode: found.stamp.inode,
-                born: found.stamp.born,
-                changed: found.stamp.changed,
-                length: contents.length,
-                compressed: found.is_compressed(),
-                location: found.location,
-                names: found.names,
-            };
+
             let verdict = of_all_parts(group, &seen, contents, &context)
                 .map_err(|error| unreadable(&found.path, &error))?;
             verdicts.push((number, verdict));
@@ -584,12 +581,11 @@ fn of_all_parts(
     // A compressed file can only be read from its beginning, so it matches a file with several
     // ranges only if all of them are fully read.
     if seen.compressed && group.parts.len() > 1 {
-        let last = group
-            .last()
-            .filter(|_| group.parts.iter().all(|part| part.place.read_to_the_end()));
-        return last.map_or(Ok(Verdict::default()), |part| {
-            of_part(part, seen, contents, context)
-        });
+        let is_read = group.parts.iter().all(|part| part.place.read_to_the_end());
+        return match group.last() {
+            Some(last) if is_read => of_part(last, seen, contents, context),
+            _ => Ok(Verdict::default()),
+        };
     }
     let mut parts = group.parts.iter();
     let Some(first) = parts.next() else {

@@ -2,7 +2,7 @@
 //! ones.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
 use super::contents::{leading_nuls, packed_head};
-use super::found::warn_unreadable;
+use super::found::{FoundFile, warn_unreadable};
 use super::history::SplitState;
 use super::lookup::Tables;
 use super::matching::{KnownFile, Part};
@@ -54,8 +54,9 @@ impl Reconciler<'_> {
             let file = found.disk_id();
             let treatment = self.classify(at)?;
             if let Some(found) = self.scan.found.get(at) {
-                let (file, changed, size) =
-                    (found.path.display(), found.stamp.changed, found.stamp.size);
+                let file = found.path.display();
+                let changed = found.stamp.changed;
+                let size = found.stamp.size;
                 tracing::debug!(%file, changed, size, judged = ?treatment, "found a file that belongs to no known split");
             }
             match treatment {
@@ -65,11 +66,9 @@ impl Reconciler<'_> {
                         continue;
                     };
                     self.oldest_open = self.oldest_open.min(found.stamp.changed);
-                    let (inode, size, path) = (
-                        found.stamp.inode,
-                        found.stamp.size,
-                        found.path.display().to_string(),
-                    );
+                    let inode = found.stamp.inode;
+                    let size = found.stamp.size;
+                    let path = found.path.display().to_string();
                     if !found.is_twin {
                         self.scan
                             .scanner
@@ -130,7 +129,7 @@ impl Reconciler<'_> {
                 && found.location == Location::Beside
                 && is_derived(&found.path)
                 && !scanner.excludes(&found.path);
-            if !is_rotated || was_passed || !is_recent && !was_partial {
+            if !is_rotated || was_passed || (!is_recent && !was_partial) {
                 let came_after_listing = follow && scanner.includes(&found.path);
                 return Ok(if came_after_listing {
                     Treatment::Rotating
@@ -139,7 +138,9 @@ impl Reconciler<'_> {
                 });
             }
         }
-        if self.withheld.0.contains(&found.path) || self.withheld.1.contains(&found.stamp.inode) {
+        if self.withheld_paths.contains(&found.path)
+            || self.withheld_inodes.contains(&found.stamp.inode)
+        {
             return Ok(Treatment::Later);
         }
         if found.is_compressed() {
@@ -150,12 +151,24 @@ impl Reconciler<'_> {
                     .iter()
                     .any(|pattern| pattern.wants_compressed() && pattern.names(&found.path))
             };
-            if follow && (was_passed || !is_recent && !is_wanted()) {
+            if follow && (was_passed || (!is_recent && !is_wanted())) {
                 return Ok(Treatment::Old);
             }
             return self.classify_compressed(at);
         }
-        if found.stamp.size == 0 {
+        self.classify_plain(at)
+    }
+
+    /// Decides how to handle a new uncompressed file that the source is meant to read.
+    fn classify_plain(&mut self, at: usize) -> Result<Treatment, SourceError> {
+        let scanner = self.scan.scanner;
+        let follow = scanner.config.follow;
+        if self
+            .scan
+            .found
+            .get(at)
+            .is_some_and(|found| found.stamp.size == 0)
+        {
             self.note_partial(at, 0);
             return Ok(Treatment::Later);
         }
@@ -239,7 +252,8 @@ impl Reconciler<'_> {
         else {
             return;
         };
-        let (file, split) = (found.path.display(), &part.split);
+        let file = found.path.display();
+        let split = &part.split;
         let content = "If it is the old one, set `identity: content`";
         match doubt {
             Doubt::SameWords => {
@@ -297,44 +311,9 @@ impl Reconciler<'_> {
             return Ok(());
         }
         let inode = found.stamp.inode;
-        let namesakes = self
-            .tables
-            .inodes
-            .get(&inode)
-            .into_iter()
-            .flatten()
-            .filter_map(|number| self.scan.known.get(*number));
-        let namesakes = namesakes.filter(|group| group.id.head == head);
-        let free = namesakes
-            .map(|group| group.id.incarnation.saturating_add(1))
-            .max()
-            .unwrap_or(0);
-        let seconds = found.stamp.born.unwrap_or(found.stamp.changed) / 1_000_000_000;
-        let id = FileId {
-            inode,
-            head,
-            incarnation: free.max(u32::try_from(seconds).unwrap_or(u32::MAX)),
-        };
-        let mut ranges = vec![ByteRange::WHOLE];
+        let id = self.new_file_id(found, head);
         let io = |error| unreadable(&found.path, &error);
-        if let Some(contents) = found
-            .contents
-            .as_ref()
-            .filter(|_| scanner.may_cut() && !found.is_compressed() && after == 0)
-        {
-            let cut_from = self.tables.bytes / (u64::from(scanner.lanes) * FILES_A_LANE);
-            if found.stamp.size >= cut_from
-                && ranges::has_lines(&contents.first(0).map_err(io)?, &scanner.config)
-            {
-                ranges = ranges::cut(
-                    &contents.file,
-                    found.stamp.size,
-                    scanner.lanes,
-                    scanner.config.max_record(),
-                )
-                .map_err(io)?;
-            }
-        }
+        let ranges = self.divide(found, after).map_err(io)?;
         let waited = self
             .catalog
             .waiting
@@ -353,36 +332,7 @@ impl Reconciler<'_> {
                     format!("{}: {error}", found.path.display()),
                 )
             })?;
-            let size = if found.is_compressed() {
-                found.stamp.size
-            } else {
-                range.clamp(found.stamp.size)
-            };
-            let mut place = Place::beginning(
-                found.path.display().to_string(),
-                size,
-                found.stamp.born,
-                found.is_compressed(),
-            );
-            place.evidence.modified_nanos = Some(found.stamp.changed);
-            place.range = SplitRange {
-                start: range.from,
-                end: None,
-                leading_nuls: start,
-                already_read_to: after,
-            };
-            place.cursor.offset = place.first_byte();
-            if let Some(contents) = found
-                .contents
-                .as_ref()
-                .filter(|_| place.cursor.offset > start && !place.evidence.compressed)
-            {
-                let bytes = before(start, place.cursor.offset);
-                place.evidence.tail_hash = short_hash(
-                    &read_at_most(&contents.file, place.cursor.offset - bytes as u64, bytes)
-                        .map_err(io)?,
-                );
-            }
+            let place = first_position(found, range, after, start).map_err(io)?;
             let state = SplitState::new(name.clone(), place.clone().into(), idle_since);
             scanner.history().files.insert(split.clone(), state);
             parts.push(Part {
@@ -405,6 +355,53 @@ impl Reconciler<'_> {
             found.doubt = None;
         }
         self.found(number, at)
+    }
+
+    /// Builds an id for a new file that no known file has.
+    fn new_file_id(&self, found: &FoundFile, head: Head) -> FileId {
+        let inode = found.stamp.inode;
+        let namesakes = self
+            .tables
+            .inodes
+            .get(&inode)
+            .into_iter()
+            .flatten()
+            .filter_map(|number| self.scan.known.get(*number));
+        let namesakes = namesakes.filter(|group| group.id.head == head);
+        let free = namesakes
+            .map(|group| group.id.incarnation.saturating_add(1))
+            .max()
+            .unwrap_or(0);
+        let seconds = found.stamp.born.unwrap_or(found.stamp.changed) / 1_000_000_000;
+        FileId {
+            inode,
+            head,
+            incarnation: free.max(u32::try_from(seconds).unwrap_or(u32::MAX)),
+        }
+    }
+
+    /// Divides a new file into ranges, if it is large enough and may be read by several lanes.
+    /// `after` is the offset at which its reading begins.
+    fn divide(&self, found: &FoundFile, after: u64) -> io::Result<Vec<ByteRange>> {
+        let scanner = self.scan.scanner;
+        if let Some(contents) = &found.contents
+            && scanner.may_cut()
+            && !found.is_compressed()
+            && after == 0
+        {
+            let smallest_divided = self.tables.bytes / (u64::from(scanner.lanes) * FILES_A_LANE);
+            if found.stamp.size >= smallest_divided
+                && ranges::has_lines(&contents.first(0)?, &scanner.config)
+            {
+                return ranges::cut(
+                    &contents.file,
+                    found.stamp.size,
+                    scanner.lanes,
+                    scanner.config.max_record(),
+                );
+            }
+        }
+        Ok(vec![ByteRange::WHOLE])
     }
 
     /// The head of a new file. `None`: a followed file has no complete line yet.
@@ -529,4 +526,45 @@ impl Scanner {
         }
         false
     }
+}
+
+/// The position at which a range of a new file begins. The bytes before `after` were read as
+/// another split, and `start` is the number of leading NULs.
+fn first_position(
+    found: &FoundFile,
+    range: ByteRange,
+    after: u64,
+    start: u64,
+) -> io::Result<Place> {
+    let size = if found.is_compressed() {
+        found.stamp.size
+    } else {
+        range.clamp(found.stamp.size)
+    };
+    let mut place = Place::beginning(
+        found.path.display().to_string(),
+        size,
+        found.stamp.born,
+        found.is_compressed(),
+    );
+    place.evidence.modified_nanos = Some(found.stamp.changed);
+    place.range = SplitRange {
+        start: range.from,
+        end: None,
+        leading_nuls: start,
+        already_read_to: after,
+    };
+    place.cursor.offset = place.first_byte();
+    if let Some(contents) = &found.contents
+        && place.cursor.offset > start
+        && !place.evidence.compressed
+    {
+        let bytes = before(start, place.cursor.offset);
+        place.evidence.tail_hash = short_hash(&read_at_most(
+            &contents.file,
+            place.cursor.offset - bytes as u64,
+            bytes,
+        )?);
+    }
+    Ok(place)
 }

@@ -177,7 +177,7 @@ pub(super) fn rank(
         return verdict;
     }
     let is_alike = begins_alike
-        && (pair.is_namesake() || pair.is_related() && is_derived(seen.path))
+        && (pair.is_namesake() || (pair.is_related() && is_derived(seen.path)))
         && !place.evidence.is_gone;
     let doubt = is_alike.then_some(Doubt::Edited);
     Verdict {
@@ -227,7 +227,8 @@ impl Pair<'_> {
                 ..Verdict::is(rank)
             };
         }
-        let (namesake, same_times) = (self.is_namesake(), self.has_same_times());
+        let namesake = self.is_namesake();
+        let same_times = self.has_same_times();
         let is_enough = place.cursor.offset.saturating_sub(place.range.leading_nuls)
             >= ENOUGH_BYTES
             || place.evidence.has_grown;
@@ -237,7 +238,7 @@ impl Pair<'_> {
         }
         if copies_count
             && same_times
-            && (self.is_related() || seen.location == Location::Named && is_enough)
+            && (self.is_related() || (seen.location == Location::Named && is_enough))
         {
             return Verdict::is(Rank::Kept);
         }
@@ -321,10 +322,10 @@ impl Pair<'_> {
         let now = self.seen.changed;
         match self.place.evidence.modified_nanos {
             Some(then) => {
-                now == then
-                    || now.is_multiple_of(1_000_000_000)
-                        && then >= now
-                        && then - now < TIMES_KEPT_WITHIN_NANOS
+                let was_rounded_down = now.is_multiple_of(1_000_000_000)
+                    && then >= now
+                    && then - now < TIMES_KEPT_WITHIN_NANOS;
+                now == then || was_rounded_down
             }
             // Version 1 did not store the time.
             None => same_end(self.seen.path, self.place.path(), self.seen.names),
@@ -382,7 +383,8 @@ mod tests {
     }
 
     fn seen(path: &str) -> Seen<'_> {
-        let (born, changed) = (Some(10_000_000_001), 10_000_000_005);
+        let born = Some(10_000_000_001);
+        let changed = 10_000_000_005;
         Seen {
             path: Path::new(path),
             inode: 7,
@@ -932,7 +934,8 @@ mod tests {
 
     #[test]
     fn the_least_sure_range_speaks_for_the_file() {
-        let (sure, unsure) = (Verdict::is(Rank::Itself), Verdict::is(Rank::Rotated));
+        let sure = Verdict::is(Rank::Itself);
+        let unsure = Verdict::is(Rank::Rotated);
         assert_eq!(sure.worse(unsure).is, Some(Rank::Rotated));
         assert_eq!(sure.worse(Verdict::default()).is, None);
     }

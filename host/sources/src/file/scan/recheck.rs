@@ -50,7 +50,8 @@ impl Scan<'_> {
                     if let Some(found) =
                         self.found.get_mut(at).filter(|found| found.owner.is_none())
                     {
-                        (found.stamp, found.contents) = (now, None);
+                        found.stamp = now;
+                        found.contents = None;
                     }
                 }
                 Ok(_) | Err(_) => self.postpone(at),
@@ -66,10 +67,10 @@ impl Scan<'_> {
         let Ok((file, stamp)) = found.reopen() else {
             return false;
         };
-        let group = found
-            .owner
-            .and_then(|number| self.known.get(number))
-            .filter(|_| !found.is_compressed());
+        let group = match found.owner {
+            Some(number) if !found.is_compressed() => self.known.get(number),
+            _ => None,
+        };
         let contents = Contents::plain(file, stamp.size);
         stamp.size >= found.stamp.size
             && group.is_none_or(|group| {
@@ -90,7 +91,9 @@ impl Scan<'_> {
         let Some(found) = self.found.get_mut(at) else {
             return;
         };
-        (found.is_postponed, found.waits, self.saw_rotation) = (true, true, true);
+        found.is_postponed = true;
+        found.waits = true;
+        self.saw_rotation = true;
         if let Some(group) = found
             .owner
             .take()
@@ -123,9 +126,12 @@ impl Scan<'_> {
             .iter_mut()
             .filter(|group| inodes.contains(&group.inode()))
         {
-            (group.is_hidden, group.was_cut) = (true, false);
+            group.is_hidden = true;
+            group.was_cut = false;
             copies.extend(group.matched.map(|(at, _)| at));
         }
-        copies.into_iter().for_each(|at| self.postpone(at));
+        for at in copies {
+            self.postpone(at);
+        }
     }
 }

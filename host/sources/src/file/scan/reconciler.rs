@@ -24,7 +24,10 @@ pub(super) struct Reconciler<'a> {
     wait: Option<Duration>,
     /// Paths and inodes of awaited files. A file that now has one of them is not read until the
     /// wait ends.
-    pub(super) withheld: (BTreeSet<PathBuf>, BTreeSet<u64>),
+    pub(super) withheld_paths: BTreeSet<PathBuf>,
+    /// The inodes of awaited files. A file that now has one of them is not read until the wait
+    /// ends.
+    pub(super) withheld_inodes: BTreeSet<u64>,
     pub(super) tables: Tables,
     /// The oldest modification time among the files left for a later scan.
     pub(super) oldest_open: u64,
@@ -67,7 +70,8 @@ impl<'a> Reconciler<'a> {
             catalog,
             order: Vec::new(),
             wait: None,
-            withheld: Default::default(),
+            withheld_paths: BTreeSet::new(),
+            withheld_inodes: BTreeSet::new(),
             tables: Tables::default(),
             oldest_open: u64::MAX,
         }

@@ -106,15 +106,18 @@ impl Search<'_> {
         let mut recent = last_bytes(self.file, self.lowest)?;
         let mut lines = BufReader::new(self.file);
         lines.seek(SeekFrom::Start(self.lowest))?;
-        let (mut line, mut end, mut tries) = (Vec::new(), self.lowest, 0);
+        let mut line = Vec::new();
+        let mut end = self.lowest;
+        let mut tries = 0;
         while end <= highest + length && tries < MAX_TRIES {
             // The hash before a short part also covers other bytes, which may have changed.
             let is_short = (1..MAX_TAIL_BYTES as u64).contains(&length);
             let candidate = if is_short {
                 Some(end)
+            } else if end >= length && short_hash(&recent) == self.old.evidence.tail_hash {
+                Some(end - length)
             } else {
-                end.checked_sub(length)
-                    .filter(|_| short_hash(&recent) == self.old.evidence.tail_hash)
+                None
             };
             if let Some(begins) = candidate {
                 if self.begins_at(begins)? {

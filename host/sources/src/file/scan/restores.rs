@@ -87,7 +87,7 @@ fn may_become(found: &FoundFile, contents: &Contents, group: &KnownFile) -> io::
     // The first line may be a banner or a header, so the name must not be that of a live log.
     let is_rotated = live_log(&found.path).is_some();
     let was_live = place.evidence.has_grown && !is_derived(&found.path);
-    Ok(proof.begins && (is_rotated || found.path == place.path() && !was_live))
+    Ok(proof.begins && (is_rotated || (found.path == place.path() && !was_live)))
 }
 
 fn is_at_rest(stamp: Stamp) -> bool {

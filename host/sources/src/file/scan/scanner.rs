@@ -56,13 +56,13 @@ impl Scanner {
     /// folder be unreadable.
     pub(super) fn list(&self) -> Result<Listed, SourceError> {
         let listed = self.selection.list();
-        match listed.problems.first().filter(|_| !self.config.follow) {
-            Some((path, error)) => Err(SourceError::io(
+        match listed.problems.first() {
+            Some((path, error)) if !self.config.follow => Err(SourceError::io(
                 codes::UNREADABLE,
                 &format!("cannot list {}", path.display()),
                 error,
             )),
-            None => Ok(listed),
+            _ => Ok(listed),
         }
     }
 
@@ -139,7 +139,7 @@ impl Scanner {
     pub(super) fn may_cut(&self) -> bool {
         let stays_whole = self.config.follow
             || self.config.ordered
-            || self.config.is_csv() && self.config.multiline;
+            || (self.config.is_csv() && self.config.multiline);
         self.lanes > 1 && !stays_whole
     }
 
@@ -157,7 +157,8 @@ impl Scanner {
 impl Scanner {
     /// Restores the decided positions, and the sighting of an earlier generation.
     pub(crate) fn recall(&self, decided: &Decided, sighting: Option<&[u8]>) {
-        let (mut history, now) = (self.history(), self.state.timeouts.now());
+        let mut history = self.history();
+        let now = self.state.timeouts.now();
         history.learn(decided, now);
         match sighting.map(Sighting::decode) {
             Some(Some(sighting)) => history.recall(sighting, now),
@@ -178,7 +179,8 @@ impl Scanner {
 
     /// The bytes that this generation still has to read. Unknown before the first scan.
     pub(crate) fn unread_bytes(&self, decided: &Decided) -> Option<u64> {
-        let (history, read) = (self.history(), lock(&self.progress));
+        let history = self.history();
+        let read = lock(&self.progress);
         let position = |split| {
             read.get(split)
                 .or_else(|| decided.get(split).map(|decided| &*decided.place))

@@ -53,12 +53,12 @@ impl Tracker {
         attempt: impl Fn() -> Result<T, SourceError>,
     ) -> Result<T, SourceError> {
         let timeouts = &self.scanner.state.timeouts;
-        let until = timeouts.now()
-            + if self.scanner.config.follow {
-                timeouts.missing
-            } else {
-                Duration::ZERO
-            };
+        let patience = if self.scanner.config.follow {
+            timeouts.missing
+        } else {
+            Duration::ZERO
+        };
+        let until = timeouts.now() + patience;
         loop {
             let is_last = timeouts.now() >= until;
             match attempt() {

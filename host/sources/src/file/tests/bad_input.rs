@@ -24,7 +24,8 @@ async fn a_line_over_the_limit_names_file_line_and_byte() {
 #[tokio::test]
 async fn a_line_over_the_sinks_batch_says_that_the_sink_is_the_narrower_limit() {
     let mut folder = Folder::new(FileFormat::Lines);
-    (folder.limits.bytes, folder.limits.record_bytes) = (100, 100);
+    folder.limits.bytes = 100;
+    folder.limits.record_bytes = 100;
     folder.write("in", format!("1\n{}\n", "x".repeat(100)));
     assert_error(
         &folder.refused().await,

@@ -26,7 +26,8 @@ async fn half_read(counts: [u32; 4]) -> (Folder, Vec<String>, Records) {
     let lines = Vec::from_iter(
         (0..=LANES * MIN_RANGE_BYTES / LINE_BYTES).map(|number| format!("{filler} {number:08}")),
     );
-    let (mut folder, mut delivered) = (Folder::new(FileFormat::Lines), Records::new());
+    let mut folder = Folder::new(FileFormat::Lines);
+    let mut delivered = Records::new();
     folder.write("in.txt", lines.join("\n") + "\n");
     let run = &mut start(&folder).await;
     let splits = run.source.discover(&folder.known).await.unwrap();
@@ -63,7 +64,8 @@ async fn finish(mut folder: Folder, lines: &[String], mut records: Records) {
     for (id, record) in run.read(&folder.known).await.unwrap() {
         assert!(records.insert(id, record).is_none(), "an id was used twice");
     }
-    let (mut found, mut lines) = (texts(&records), lines.to_vec());
+    let mut found = texts(&records);
+    let mut lines = lines.to_vec();
     found.sort();
     lines.sort();
     assert!(

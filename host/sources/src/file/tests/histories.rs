@@ -64,7 +64,8 @@ impl History {
         folder.limits.records = records;
         folder.write("in", "");
         let run = folder.start().await.unwrap();
-        let (undecided, decided) = (Records::new(), Records::new());
+        let undecided = Records::new();
+        let decided = Records::new();
         Self {
             folder,
             run,

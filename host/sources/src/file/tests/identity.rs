@@ -112,7 +112,8 @@ async fn a_project_that_is_copied_elsewhere_goes_on_there() {
         let copy = tempfile::tempdir().unwrap();
         fs::create_dir(copy.path().join("data")).unwrap();
         for name in ["data/a.log", "data/b.log"] {
-            let (from, to) = (folder.path(name), copy.path().join(name));
+            let from = folder.path(name);
+            let to = copy.path().join(name);
             fs::copy(&from, &to).unwrap();
             let times =
                 FileTimes::new().set_modified(fs::metadata(&from).unwrap().modified().unwrap());
@@ -371,11 +372,13 @@ async fn only_twenty_thousand_removed_files_are_remembered() {
     let mut folder = Folder::new(FileFormat::Csv);
     folder.write("in-stays", "id\n0\n");
     let names: Vec<_> = (0..20_005).map(|number| format!("in-{number}")).collect();
-    names
-        .iter()
-        .for_each(|name| folder.write(name, format!("id\n{name}\n")));
+    for name in &names {
+        folder.write(name, format!("id\n{name}\n"));
+    }
     folder.day().await;
-    names.iter().for_each(|name| folder.remove(name));
+    for name in &names {
+        folder.remove(name);
+    }
     let mut run = folder.start().await.unwrap();
     run.read(&folder.known).await.unwrap();
     assert_eq!(run.source.forgettable(&folder.known).len(), 5);

@@ -26,7 +26,8 @@ async fn each_header_tells_its_separator_also_when_reading_resumes() {
 
 #[tokio::test]
 async fn a_doubtful_header_and_a_configured_layout_stay_as_they_are() {
-    let (mut named, mut separated) = (detecting(FileFormat::Csv), detecting(FileFormat::Csv));
+    let mut named = detecting(FileFormat::Csv);
+    let mut separated = detecting(FileFormat::Csv);
     named.config.columns = vec!["line".to_owned()];
     separated.config.separator = Some(serde_json::from_str("\",\"").unwrap());
     for (mut folder, header) in [

@@ -77,7 +77,8 @@ async fn an_ordered_source_lists_rotated_files_oldest_first_and_others_by_name_a
         (named, true),
     ] {
         let mut folder = Folder::new(FileFormat::Lines);
-        (folder.config.ordered, folder.config.follow) = (true, follow);
+        folder.config.ordered = true;
+        folder.config.follow = follow;
         for (name, hours) in files {
             folder.write(name, format!("{name}\n"));
             fs::File::open(folder.path(name))

@@ -202,15 +202,14 @@ async fn live(
 
 /// Plays one life. The error says what went wrong.
 fn play(seed: u64) -> Result<(), String> {
-    let (mut folder, mut chance) = (Folder::patient(FileFormat::Json), Chance(seed));
+    let mut folder = Folder::patient(FileFormat::Json);
+    let mut chance = Chance(seed);
     let pattern = ["in", "in*"][chance.below(2)];
     folder.config = FileSourceConfig::new(pattern, FileFormat::Json).followed();
     fs::create_dir(folder.path("old")).unwrap();
-    let (script, rarity, log) = (
-        script(&mut chance),
-        2 + chance.below(40),
-        create(&folder.path("in")).unwrap(),
-    );
+    let script = script(&mut chance);
+    let rarity = 2 + chance.below(40);
+    let log = create(&folder.path("in")).unwrap();
     let mut logs = Logs {
         folder: folder.path(""),
         log,
@@ -244,9 +243,9 @@ fn play(seed: u64) -> Result<(), String> {
         .iter()
         .map(|line| (line.clone(), -1))
         .collect();
-    read.map_err(|error| wrong(error.to_string()))?
-        .into_iter()
-        .for_each(|line| *balance.entry(line).or_default() += 1);
+    for line in read.map_err(|error| wrong(error.to_string()))? {
+        *balance.entry(line).or_default() += 1;
+    }
     balance.retain(|_, surplus| *surplus != 0);
     if balance.is_empty() {
         Ok(())

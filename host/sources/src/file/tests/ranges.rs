@@ -178,7 +178,8 @@ async fn a_file_that_is_written_anew_in_place_before_anything_of_it_is_decided_i
         format!("{}\n", "another sort of line".repeat(100)).repeat(text.len() / 1000)
     );
     folder.write("in.txt", &text);
-    let (mut run, mut records) = (start(&folder, 2).await, Records::new());
+    let mut run = start(&folder, 2).await;
+    let mut records = Records::new();
     let splits = run.source.discover(&folder.known).await.unwrap();
     for split in &splits {
         run.read_split(split, &mut records).await.unwrap();

@@ -215,7 +215,8 @@ async fn batches_are_large_only_in_a_long_file_or_if_the_sinks_ask_for_it() {
         let mut run = folder.start().await.unwrap();
         let splits = run.source.discover(&folder.known).await.unwrap();
         let mut reader = run.source.open(&splits[0], None).await.unwrap();
-        let (mut records, mut largest) = (Records::new(), 0);
+        let mut records = Records::new();
+        let mut largest = 0;
         while let Read::Batch(batch) = reader
             .read(&BatchLimits {
                 bytes,

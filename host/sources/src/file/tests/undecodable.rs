@@ -208,7 +208,8 @@ async fn rewriting_a_row_does_not_hide_a_misplaced_quote() {
 #[tokio::test]
 async fn without_quoting_a_quote_is_text_and_an_unknown_escape_costs_its_row() {
     let data = "id\ttitle\n1\t\"Blue\n2\tC:\\Users\n3\t12\"\n4\ta\\tb\n";
-    let (blue, inches) = (r#"1,"""Blue""#, r#"3,"12""""#);
+    let blue = r#"1,"""Blue""#;
+    let inches = r#"3,"12""""#;
     let escaped = read_with(json!({ "format": "tsv", "quote": "none" }), data).await;
     assert_eq!(
         escaped,
@@ -247,10 +248,8 @@ async fn a_quote_that_is_never_closed_costs_its_own_line_alone() {
 async fn a_record_of_many_blocks_is_passed_over_and_its_beginning_kept() {
     for format in [FileFormat::Lines, FileFormat::Json, FileFormat::Csv] {
         let mut folder = Folder::new(format);
-        let (head, long) = (
-            if format == FileFormat::Csv { "a\n" } else { "" },
-            "1".repeat(5_000_000),
-        );
+        let head = if format == FileFormat::Csv { "a\n" } else { "" };
+        let long = "1".repeat(5_000_000);
         folder.write("in", format!("{head}0\n{long}\n2\n{long}"));
         let (found, positions) = read_all(&folder).await;
         let kept = long.as_bytes()[..MAX_UNDECODABLE_BYTES].to_vec();

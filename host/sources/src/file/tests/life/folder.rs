@@ -323,7 +323,9 @@ impl LogFolder {
             }
             Step::DeleteOldest => {
                 let rotated = self.rotated();
-                if let Some((_, oldest)) = rotated.last().filter(|_| rotated.len() > 2) {
+                if let Some((_, oldest)) = rotated.last()
+                    && rotated.len() > 2
+                {
                     // The host cannot miss lines that it never saw, or failed to record before it
                     // was killed.
                     let unknown: BTreeSet<&String> =

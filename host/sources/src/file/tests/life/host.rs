@@ -43,7 +43,10 @@ impl Host {
             .enable_all()
             .build()
             .unwrap();
-        let (decided, sighting, running, delivered) = (Positions::new(), None, None, Vec::new());
+        let decided = Positions::new();
+        let sighting = None;
+        let running = None;
+        let delivered = Vec::new();
         let mut host = Self {
             runtime,
             warnings: warnings.clone(),
@@ -152,7 +155,9 @@ impl Host {
 
     fn try_look(&mut self) -> Option<SourceError> {
         let running = self.running.as_mut()?;
-        let (warnings, runtime, decided) = (self.warnings.clone(), &self.runtime, &self.decided);
+        let warnings = self.warnings.clone();
+        let runtime = &self.runtime;
+        let decided = &self.decided;
         tracing::subscriber::with_default(warnings, || {
             scan::decided::update(
                 std::sync::Arc::make_mut(&mut running.source.decided),
