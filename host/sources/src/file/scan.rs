@@ -10,10 +10,12 @@
 //! | `forget` | finds the splits whose positions the ledger no longer needs |
 //! | `corrections`, `relocate` | continue a half-read file after a user has edited it |
 //! | `known_files` | continues, awaits or reports each known file |
+//! | `held_files` | keeps followed files open, in case they are unlinked |
 //! | `new_files`, `copies`, `restores` | create splits for the found files that are really new |
 //! | `reconciler`, `lookup` | hold the state that those steps share |
 //! | `recheck` | postpones the files that were rotated during the scan |
-//! | `matching`, `found` | collect the found files, and pair them with the known ones |
+//! | `matching`, `candidates`, `compare` | pair the found files with the known ones |
+//! | `known`, `found` | describe the known files, and collect the found ones |
 //! | `scanner` | holds what the scans and the readers of one generation share |
 //! | `history`, `state` | remember files across generations, and in the ledger |
 //! | `cache`, `decided` | remember the previous scan, and the ledger's positions |
@@ -22,6 +24,8 @@
 //! | `watch`, `timeouts` | say when to scan again, and how long to wait |
 
 mod cache;
+mod candidates;
+mod compare;
 mod contents;
 mod copies;
 mod corrections;
@@ -29,7 +33,9 @@ pub(super) mod decided;
 mod discover;
 mod forget;
 mod found;
+mod held_files;
 pub(super) mod history;
+mod known;
 mod known_files;
 mod lookup;
 mod matching;

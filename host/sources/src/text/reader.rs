@@ -1,13 +1,16 @@
 //! Reads one file block by block, cuts each block into records, and returns them without a copy.
 
+mod checks;
+mod fetching;
+
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::task::JoinHandle;
 use weir_formats::cut::{
-    Bad, Cut, CutLimits, Cutter, Encoding, Ending, HeaderFound, LateEnd, Problem, ProblemKind,
-    Records, Window,
+    Bad, Cut, CutLimits, Cutter, Ending, HeaderFound, LateEnd, Problem, ProblemKind, Records,
+    Window,
 };
 use weir_protocol::Position;
 use weir_records::source::{
@@ -21,14 +24,13 @@ use super::marks::Marks;
 use super::progress::Progress;
 use super::resume::resume;
 use super::settings::Settings;
-use super::{checksum, explain, header, sniff};
+use super::{checksum, explain, header};
 use crate::codes;
 use crate::common::config::FileFormat;
-use crate::common::errors::{self, is_broken, is_of_store};
+use crate::common::errors;
 use crate::common::identity::short_hash;
 use crate::common::losses::unread;
 use crate::common::position::{Place, ReadCursor};
-use crate::tasks::cut_off;
 
 /// Reads one file in order.
 pub(crate) struct FileReader {
@@ -244,89 +246,6 @@ impl FileReader {
         self.is_complete
     }
 
-    /// Returns the file after any running fetch has finished.
-    async fn blocks(&mut self) -> Result<&mut Blocks, SourceError> {
-        self.finish_fetch().await?;
-        match &mut self.blocks {
-            Input::Here(blocks) => Ok(blocks),
-            Input::Fetching(_) | Input::Gone => Err(SourceError::stop(
-                codes::UNREADABLE,
-                format!("{}: reading has already ended", self.place.path),
-            )),
-        }
-    }
-
-    /// Reads more bytes, directly from the page cache if possible, or else on a blocking thread.
-    async fn fetch(&mut self) -> Result<(), SourceError> {
-        if let Input::Here(blocks) = &mut self.blocks
-            && let Some(fetched) = blocks.fetch_cached()
-        {
-            return self.apply_fetch(Ok(fetched));
-        }
-        if let Input::Here(mut blocks) = std::mem::replace(&mut self.blocks, Input::Gone) {
-            self.blocks = Input::Fetching(tokio::task::spawn_blocking(move || {
-                let fetched = blocks.fetch();
-                (blocks, fetched)
-            }));
-        }
-        self.finish_fetch().await
-    }
-
-    /// Waits for the running fetch. If this call is cancelled, the next call resumes the wait.
-    async fn finish_fetch(&mut self) -> Result<(), SourceError> {
-        let Input::Fetching(job) = &mut self.blocks else {
-            return Ok(());
-        };
-        let (blocks, fetched) = job.await.map_err(|error| cut_off(&error))?;
-        self.blocks = Input::Here(blocks);
-        self.apply_fetch(fetched)
-    }
-
-    /// Applies the result of a fetch.
-    fn apply_fetch(&mut self, fetched: std::io::Result<Fetched>) -> Result<(), SourceError> {
-        let unreadable = |error| {
-            SourceError::io(
-                codes::UNREADABLE,
-                &format!(
-                    "cannot read {} after byte {}",
-                    self.place.path, self.place.cursor.offset
-                ),
-                &error,
-            )
-        };
-        match fetched.map_err(unreadable)? {
-            Fetched::More { size } => self.saw(size),
-            Fetched::Nothing { size, links } => {
-                self.saw(size);
-                self.exhausted = Some(Exhausted::End { links });
-            }
-            Fetched::Replaced { size, unread } => {
-                self.saw(unread);
-                self.exhausted = Some(Exhausted::Replaced { size });
-            }
-            Fetched::Broken(error) if is_of_store(&error) => {
-                return Err(errors::unreadable(self.place.path(), &error));
-            }
-            Fetched::Broken(error) if is_broken(&error) => {
-                return Err(explain::broken(&self.place, &error));
-            }
-            Fetched::Broken(error) => return Err(unreadable(error)),
-        }
-        Ok(())
-    }
-
-    /// Records the size on disk. The size of a compressed file is already known.
-    fn saw(&mut self, size: u64) {
-        if !self.place.evidence.compressed {
-            let size = self.tracker.range().clamp(size);
-            if self.place.evidence.largest_size < size {
-                self.place.evidence.largest_size = size;
-                self.place.evidence.has_grown = true;
-                self.tracker.saw(size);
-            }
-        }
-    }
-
     fn here(&self) -> Option<&Blocks> {
         match &self.blocks {
             Input::Here(blocks) => Some(blocks),
@@ -479,59 +398,6 @@ impl FileReader {
         }
     }
 
-    /// Detects the encoding, and refuses a file that does not match the format. Returns false if
-    /// more bytes are needed.
-    fn check_beginning(&mut self, last: bool) -> Result<bool, SourceError> {
-        let window = self.window();
-        let path = self.place.path();
-        match self.settings.config.format {
-            FileFormat::Lines => {
-                if let Some(kind) = sniff::no_text(window)
-                    && self.tracker.first_time(format!("kind {}", path.display()))
-                {
-                    tracing::warn!(file = %path.display(), "{kind}. It is read as lines of any bytes, as `format: lines` says");
-                }
-            }
-            FileFormat::Json => {
-                let Some(encoding) = Encoding::of(window).or(last.then_some(Encoding::Utf8)) else {
-                    return Ok(false);
-                };
-                let Some(is_list) =
-                    sniff::is_list(window, &self.settings.config).or(last.then_some(false))
-                else {
-                    return Ok(false);
-                };
-                if is_list {
-                    self.cutter.set_encoding(encoding);
-                    self.cutter.set_list(self.settings.config.items_path());
-                    return Ok(true);
-                }
-                let text = encoding.to_utf8(window);
-                let is_seen = last || memchr::memchr(b'\n', &text).is_some();
-                if let Some(kind) = sniff::no_json_lines(&text)
-                    && is_seen
-                {
-                    return Err(header::wrong_kind(path, kind));
-                }
-                let config = &self.settings.config;
-                if sniff::is_one_list(&text) && self.tracker.first_time("one list".to_owned()) {
-                    tracing::warn!(file = %path.display(), "the first line is a JSON list, which Weir reads as one record. For one record per element, set `detect: true`");
-                }
-                if is_seen
-                    && !config.validate
-                    && !sniff::begins_with_json(&text)
-                    && self.tracker.first_time("no JSON".to_owned())
-                {
-                    tracing::warn!(file = %path.display(), "the first line is not a JSON value. Lines go to the sinks unchanged; set `validate: true` to stop at invalid lines");
-                }
-                self.cutter.set_encoding(encoding);
-            }
-            // Already checked with the header.
-            FileFormat::Csv | FileFormat::Tsv | FileFormat::Parquet => {}
-        }
-        Ok(true)
-    }
-
     /// Takes an undecodable record. Copies its few bytes, so that they do not keep a large block
     /// alive.
     fn hand_out_undecodable(&mut self, bad: &Bad, error: SourceError) -> Undecodable {
@@ -594,27 +460,6 @@ impl FileReader {
             header: self.settings.own_header(),
             ..batch
         })
-    }
-
-    /// Warns if quotes in a TSV file enclose both a line feed and a tab. That is valid, but more
-    /// often two stray quotes have joined several rows.
-    fn warn_of_joined_rows(&self, records: &[u8], ends: &[u32]) {
-        if self.settings.config.quote.is_some() || self.cutter.separator() != Some(b'\t') {
-            return;
-        }
-        let starts = [&0].into_iter().chain(ends);
-        let mut rows = starts
-            .zip(ends)
-            .filter_map(|(start, end)| records.get(*start as usize..*end as usize - 1));
-        if let Some(at) = rows.position(|row| row.contains(&b'\t') && row.contains(&b'\n'))
-            && self.tracker.first_time("joined rows".to_owned())
-        {
-            tracing::warn!(
-                file = %self.place.path, record = self.place.cursor.record + at as u64,
-                "quotes enclose tabs and line feeds, so several lines are read as one row. \
-                 If quotes are ordinary text in this file, write `quote: none`; if not, write `quote: double`"
-            );
-        }
     }
 
     /// Consumes bytes and advances the position.

@@ -9,7 +9,7 @@ use weir_records::source::SourceError;
 
 use super::contents::Contents;
 use super::found::{FoundFile, warn_unreadable};
-use super::matching::KnownFile;
+use super::known::KnownFile;
 use super::names::{family, is_derived};
 use super::reconciler::{Reconciler, Treatment};
 use crate::common::config::Identity;

@@ -9,8 +9,8 @@ use weir_records::source::SourceError;
 
 use super::found::FoundFile;
 use super::history::SplitState;
+use super::known::{KnownFile, Part};
 use super::lookup::Tables;
-use super::matching::{KnownFile, Part};
 use super::names::same_end;
 use super::ranges;
 use super::rank::{Doubt, Location, Rank};

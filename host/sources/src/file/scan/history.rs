@@ -20,7 +20,6 @@ use super::state::{self, Partial, Sighting};
 use super::timeouts::Timeouts;
 use crate::common::identity::{FileId, SplitName, Stamp};
 use crate::common::position::{Place, VERSION};
-use crate::tasks::lock;
 
 /// The part of a file source that outlives its generations. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -312,6 +311,6 @@ impl FileState {
     }
 
     pub(crate) fn held_files(&self) -> usize {
-        lock(&self.history).held.len()
+        crate::tasks::lock(&self.history).held.len()
     }
 }

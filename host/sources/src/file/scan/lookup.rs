@@ -4,7 +4,8 @@ use std::collections::HashMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use super::matching::{KnownFile, Scan};
+use super::known::KnownFile;
+use super::matching::Scan;
 use super::names::before_rotation;
 use super::rank::Location;
 

@@ -2,74 +2,30 @@
 //! takes the most certain matches first. Each split gets one file.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
-use std::ffi::OsString;
-use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::io::ErrorKind;
+use std::path::PathBuf;
 
 use tokio::time::Instant;
-use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
 use super::cache::Stamps;
-use super::contents::{Contents, asked};
+use super::candidates::Index;
+use super::compare::{knows_birth, of_all_parts, unchanged_compressed};
+use super::contents::asked;
 use super::found::{self, FoundFile, Wanted, links, warn_unreadable};
+use super::known::{KnownFile, Part};
 use super::names::family;
 use super::ranges;
-use super::rank::{Context, Location, Rank, Seen, Verdict, rank};
+use super::rank::{Context, Location, Rank, Verdict};
 use super::scanner::Scanner;
 use crate::codes;
 use crate::common::errors::{is_broken, stop, unreadable};
-use crate::common::identity::{FileId, SplitName, Stamp, read_at_most};
+use crate::common::identity::{FileId, read_at_most};
 use crate::common::pattern::Listed;
-use crate::common::position::Place;
 use crate::text::blocks::Compression;
 
-/// Maximum number of known files to compare with a found file, per index key. Those with the
-/// closest modification time are chosen.
-const MAX_CANDIDATES: usize = 32;
 /// Maximum number of files that a scan keeps open for its later steps.
 const MAX_OPEN_FILES: usize = 64;
-
-/// A file that was read or found before, with all its ranges.
-#[derive(Debug)]
-pub(super) struct KnownFile {
-    pub(super) id: FileId,
-    /// In ascending order.
-    pub(super) parts: Vec<Part>,
-    /// The index and rank of the matching found file.
-    pub(super) matched: Option<(usize, Rank)>,
-    /// The file's inode now has different contents.
-    pub(super) was_cut: bool,
-    /// The file's inode exists, but this scan cannot examine it.
-    pub(super) is_hidden: bool,
-}
-
-/// One range of a file, or all of it.
-#[derive(Debug)]
-pub(super) struct Part {
-    pub(super) split: SplitId,
-    pub(super) name: SplitName,
-    /// The farthest position ever read, decided or not.
-    pub(super) place: Arc<Place>,
-}
-
-impl KnownFile {
-    /// The part that reaches to the file's end.
-    pub(super) fn last(&self) -> Option<&Part> {
-        self.parts.last()
-    }
-
-    pub(super) fn inode(&self) -> u64 {
-        self.last()
-            .and_then(|part| part.place.evidence.inode)
-            .unwrap_or(self.id.inode)
-    }
-
-    pub(super) fn is_gone(&self) -> bool {
-        self.parts.iter().all(|part| part.place.evidence.is_gone)
-    }
-}
 
 /// The state of one scan.
 pub(super) struct Scan<'a> {
@@ -568,176 +524,5 @@ impl<'a> Scan<'a> {
         {
             oldest.close();
         }
-    }
-}
-
-/// Compares a found file with all ranges of a known file.
-fn of_all_parts(
-    group: &KnownFile,
-    seen: &Seen<'_>,
-    contents: &Contents,
-    context: &Context<'_>,
-) -> io::Result<Verdict> {
-    // A compressed file can only be read from its beginning, so it matches a file with several
-    // ranges only if all of them are fully read.
-    if seen.compressed && group.parts.len() > 1 {
-        let is_read = group.parts.iter().all(|part| part.place.read_to_the_end());
-        return match group.last() {
-            Some(last) if is_read => of_part(last, seen, contents, context),
-            _ => Ok(Verdict::default()),
-        };
-    }
-    let mut parts = group.parts.iter();
-    let Some(first) = parts.next() else {
-        return Ok(Verdict::default());
-    };
-    let mut verdict = of_part(first, seen, contents, context)?;
-    for part in parts {
-        verdict = verdict.worse(of_part(part, seen, contents, context)?);
-    }
-    Ok(verdict)
-}
-
-fn of_part(
-    part: &Part,
-    seen: &Seen<'_>,
-    contents: &Contents,
-    context: &Context<'_>,
-) -> io::Result<Verdict> {
-    let Part { name, place, .. } = part;
-    if place.is_unread()
-        && name.range.from > 0
-        && !ranges::begins_a_record(&contents.file, name.range.from)?
-    {
-        return Ok(Verdict {
-            was: seen.inode == name.file.inode,
-            ..Verdict::default()
-        });
-    }
-    Ok(rank(
-        &name.file,
-        place,
-        seen,
-        contents.proof(&name.file, place)?,
-        context,
-    ))
-}
-
-/// Recognizes an unchanged compressed file without decompressing it.
-fn unchanged_compressed(found: &FoundFile, known: &[(usize, &KnownFile)]) -> Option<usize> {
-    let Stamp {
-        inode,
-        size,
-        changed,
-        born,
-    } = found.stamp;
-    let is_it = |group: &KnownFile| {
-        let place = group.last().map(|part| &part.place);
-        let same = |place: &&Arc<Place>| {
-            place.evidence.compressed
-                && place.evidence.largest_size == size
-                && place.evidence.modified_nanos == Some(changed)
-                && place.evidence.created_nanos == born
-        };
-        group.inode() == inode && place.filter(same).is_some()
-    };
-    known
-        .iter()
-        .find(|(_, group)| is_it(group))
-        .map(|(number, _)| *number)
-}
-
-/// Overlayfs copies a file up on the first write, which changes its creation time.
-#[cfg(target_os = "linux")]
-fn knows_birth(path: &Path) -> bool {
-    const OVERLAYFS: u32 = 0x794c_7630;
-    rustix::fs::statfs(path).map_or(true, |found| found.f_type as u32 != OVERLAYFS)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn knows_birth(_: &Path) -> bool {
-    true
-}
-
-/// An index of the unmatched known files, which avoids comparing all pairs.
-#[derive(Default)]
-struct Index {
-    names: HashMap<OsString, Vec<usize>>,
-    seconds: HashMap<u64, Vec<usize>>,
-    families: HashMap<String, Vec<usize>>,
-}
-
-impl Index {
-    fn of(known: &[KnownFile], found: &[FoundFile]) -> Self {
-        // Most known files can be long gone, so only the names that are there get an entry.
-        let names = found
-            .iter()
-            .filter(|found| found.owner.is_none())
-            .filter_map(|found| found.path.file_name());
-        let mut index = Self {
-            names: names.map(|name| (name.to_owned(), Vec::new())).collect(),
-            ..Self::default()
-        };
-        for (number, group) in known
-            .iter()
-            .enumerate()
-            .filter(|(_, group)| group.matched.is_none())
-        {
-            let Some(place) = group.last().map(|part| &part.place) else {
-                continue;
-            };
-            if let Some(namesakes) = place
-                .path()
-                .file_name()
-                .and_then(|name| index.names.get_mut(name))
-            {
-                namesakes.push(number);
-            }
-            if let Some(changed) = place.evidence.modified_nanos {
-                index
-                    .seconds
-                    .entry(changed / 1_000_000_000)
-                    .or_default()
-                    .push(number);
-            }
-            if !group.is_gone() {
-                for path in links(place.path()) {
-                    index
-                        .families
-                        .entry(family(&path))
-                        .or_default()
-                        .push(number);
-                }
-            }
-        }
-        index
-    }
-
-    fn candidates(&self, found: &FoundFile, known: &[KnownFile]) -> Vec<usize> {
-        let second = found.stamp.changed / 1_000_000_000;
-        let name = found.path.file_name().and_then(|name| self.names.get(name));
-        let seconds = (second..=second + 2).filter_map(|second| self.seconds.get(&second));
-        let mut all = Vec::new();
-        for some in name
-            .into_iter()
-            .chain(self.families.get(&family(&found.path)))
-            .chain(seconds)
-        {
-            if some.len() <= MAX_CANDIDATES {
-                all.extend(some);
-                continue;
-            }
-            let apart = |number: &usize| {
-                let changed = known
-                    .get(*number)
-                    .and_then(KnownFile::last)
-                    .and_then(|part| part.place.evidence.modified_nanos);
-                changed.map_or(u64::MAX, |changed| changed.abs_diff(found.stamp.changed))
-            };
-            let mut nearest = some.clone();
-            nearest.sort_by_cached_key(apart);
-            all.extend(nearest.into_iter().take(MAX_CANDIDATES));
-        }
-        all
     }
 }

@@ -10,7 +10,7 @@ use weir_records::source::SourceError;
 
 use super::contents::Contents;
 use super::found::FoundFile;
-use super::matching::KnownFile;
+use super::known::KnownFile;
 use super::names::{before_rotation, is_derived, live_log};
 use super::reconciler::Reconciler;
 use crate::common::errors::unreadable;

@@ -1,0 +1,95 @@
+//! Chooses the few known files that a found file must be compared with.
+
+use std::collections::HashMap;
+use std::ffi::OsString;
+
+use super::found::{FoundFile, links};
+use super::known::KnownFile;
+use super::names::family;
+
+/// Maximum number of known files to compare with a found file, per index key. Those with the
+/// closest modification time are chosen.
+const MAX_CANDIDATES: usize = 32;
+
+/// An index of the unmatched known files, which avoids comparing all pairs.
+#[derive(Default)]
+pub(super) struct Index {
+    names: HashMap<OsString, Vec<usize>>,
+    seconds: HashMap<u64, Vec<usize>>,
+    families: HashMap<String, Vec<usize>>,
+}
+
+impl Index {
+    pub(super) fn of(known: &[KnownFile], found: &[FoundFile]) -> Self {
+        // Most known files can be long gone, so only the names that are there get an entry.
+        let names = found
+            .iter()
+            .filter(|found| found.owner.is_none())
+            .filter_map(|found| found.path.file_name());
+        let mut index = Self {
+            names: names.map(|name| (name.to_owned(), Vec::new())).collect(),
+            ..Self::default()
+        };
+        for (number, group) in known
+            .iter()
+            .enumerate()
+            .filter(|(_, group)| group.matched.is_none())
+        {
+            let Some(place) = group.last().map(|part| &part.place) else {
+                continue;
+            };
+            if let Some(namesakes) = place
+                .path()
+                .file_name()
+                .and_then(|name| index.names.get_mut(name))
+            {
+                namesakes.push(number);
+            }
+            if let Some(changed) = place.evidence.modified_nanos {
+                index
+                    .seconds
+                    .entry(changed / 1_000_000_000)
+                    .or_default()
+                    .push(number);
+            }
+            if !group.is_gone() {
+                for path in links(place.path()) {
+                    index
+                        .families
+                        .entry(family(&path))
+                        .or_default()
+                        .push(number);
+                }
+            }
+        }
+        index
+    }
+
+    pub(super) fn candidates(&self, found: &FoundFile, known: &[KnownFile]) -> Vec<usize> {
+        let second = found.stamp.changed / 1_000_000_000;
+        let name = found.path.file_name().and_then(|name| self.names.get(name));
+        let seconds = (second..=second + 2).filter_map(|second| self.seconds.get(&second));
+        let mut all = Vec::new();
+        for some in name
+            .into_iter()
+            .chain(self.families.get(&family(&found.path)))
+            .chain(seconds)
+        {
+            if some.len() <= MAX_CANDIDATES {
+                all.extend(some);
+                continue;
+            }
+            let apart = |number: &usize| {
+                let changed = known
+                    .get(*number)
+                    .and_then(KnownFile::last)
+                    .and_then(|part| part.place.evidence.modified_nanos);
+                changed.map_or(u64::MAX, |changed| changed.abs_diff(found.stamp.changed))
+            };
+            let mut nearest = some.clone();
+            nearest.sort_by_cached_key(apart);
+            all.extend(nearest.into_iter().take(MAX_CANDIDATES));
+        }
+        all
+    }
+}

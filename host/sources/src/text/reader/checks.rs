@@ -1,0 +1,84 @@
+//! Checks that a file looks like its configured format, and warns of likely mistakes.
+
+use weir_formats::cut::Encoding;
+use weir_records::source::SourceError;
+
+use super::FileReader;
+use crate::common::config::FileFormat;
+use crate::text::{header, sniff};
+
+impl FileReader {
+    /// Detects the encoding, and refuses a file that does not match the format. Returns false if
+    /// more bytes are needed.
+    pub(super) fn check_beginning(&mut self, last: bool) -> Result<bool, SourceError> {
+        let window = self.window();
+        let path = self.place.path();
+        match self.settings.config.format {
+            FileFormat::Lines => {
+                if let Some(kind) = sniff::no_text(window)
+                    && self.tracker.first_time(format!("kind {}", path.display()))
+                {
+                    tracing::warn!(file = %path.display(), "{kind}. It is read as lines of any bytes, as `format: lines` says");
+                }
+            }
+            FileFormat::Json => {
+                let Some(encoding) = Encoding::of(window).or(last.then_some(Encoding::Utf8)) else {
+                    return Ok(false);
+                };
+                let Some(is_list) =
+                    sniff::is_list(window, &self.settings.config).or(last.then_some(false))
+                else {
+                    return Ok(false);
+                };
+                if is_list {
+                    self.cutter.set_encoding(encoding);
+                    self.cutter.set_list(self.settings.config.items_path());
+                    return Ok(true);
+                }
+                let text = encoding.to_utf8(window);
+                let is_seen = last || memchr::memchr(b'\n', &text).is_some();
+                if let Some(kind) = sniff::no_json_lines(&text)
+                    && is_seen
+                {
+                    return Err(header::wrong_kind(path, kind));
+                }
+                let config = &self.settings.config;
+                if sniff::is_one_list(&text) && self.tracker.first_time("one list".to_owned()) {
+                    tracing::warn!(file = %path.display(), "the first line is a JSON list, which Weir reads as one record. For one record per element, set `detect: true`");
+                }
+                if is_seen
+                    && !config.validate
+                    && !sniff::begins_with_json(&text)
+                    && self.tracker.first_time("no JSON".to_owned())
+                {
+                    tracing::warn!(file = %path.display(), "the first line is not a JSON value. Lines go to the sinks unchanged; set `validate: true` to stop at invalid lines");
+                }
+                self.cutter.set_encoding(encoding);
+            }
+            // Already checked with the header.
+            FileFormat::Csv | FileFormat::Tsv | FileFormat::Parquet => {}
+        }
+        Ok(true)
+    }
+
+    /// Warns if quotes in a TSV file enclose both a line feed and a tab. That is valid, but more
+    /// often two stray quotes have joined several rows.
+    pub(super) fn warn_of_joined_rows(&self, records: &[u8], ends: &[u32]) {
+        if self.settings.config.quote.is_some() || self.cutter.separator() != Some(b'\t') {
+            return;
+        }
+        let starts = [&0].into_iter().chain(ends);
+        let mut rows = starts
+            .zip(ends)
+            .filter_map(|(start, end)| records.get(*start as usize..*end as usize - 1));
+        if let Some(at) = rows.position(|row| row.contains(&b'\t') && row.contains(&b'\n'))
+            && self.tracker.first_time("joined rows".to_owned())
+        {
+            tracing::warn!(
+                file = %self.place.path, record = self.place.cursor.record + at as u64,
+                "quotes enclose tabs and line feeds, so several lines are read as one row. \
+                 If quotes are ordinary text in this file, write `quote: none`; if not, write `quote: double`"
+            );
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Fills the reader's buffer without blocking the async runtime.
+
+use weir_records::source::SourceError;
+
+use super::{Exhausted, FileReader, Input};
+use crate::codes;
+use crate::common::errors::{self, is_broken, is_of_store};
+use crate::tasks::cut_off;
+use crate::text::blocks::{Blocks, Fetched};
+use crate::text::explain;
+
+impl FileReader {
+    /// Returns the file after any running fetch has finished.
+    pub(super) async fn blocks(&mut self) -> Result<&mut Blocks, SourceError> {
+        self.finish_fetch().await?;
+        match &mut self.blocks {
+            Input::Here(blocks) => Ok(blocks),
+            Input::Fetching(_) | Input::Gone => Err(SourceError::stop(
+                codes::UNREADABLE,
+                format!("{}: reading has already ended", self.place.path),
+            )),
+        }
+    }
+
+    /// Reads more bytes, directly from the page cache if possible, or else on a blocking thread.
+    pub(super) async fn fetch(&mut self) -> Result<(), SourceError> {
+        if let Input::Here(blocks) = &mut self.blocks
+            && let Some(fetched) = blocks.fetch_cached()
+        {
+            return self.apply_fetch(Ok(fetched));
+        }
+        if let Input::Here(mut blocks) = std::mem::replace(&mut self.blocks, Input::Gone) {
+            self.blocks = Input::Fetching(tokio::task::spawn_blocking(move || {
+                let fetched = blocks.fetch();
+                (blocks, fetched)
+            }));
+        }
+        self.finish_fetch().await
+    }
+
+    /// Waits for the running fetch. If this call is cancelled, the next call resumes the wait.
+    async fn finish_fetch(&mut self) -> Result<(), SourceError> {
+        let Input::Fetching(job) = &mut self.blocks else {
+            return Ok(());
+        };
+        let (blocks, fetched) = job.await.map_err(|error| cut_off(&error))?;
+        self.blocks = Input::Here(blocks);
+        self.apply_fetch(fetched)
+    }
+
+    /// Applies the result of a fetch.
+    fn apply_fetch(&mut self, fetched: std::io::Result<Fetched>) -> Result<(), SourceError> {
+        let unreadable = |error| {
+            SourceError::io(
+                codes::UNREADABLE,
+                &format!(
+                    "cannot read {} after byte {}",
+                    self.place.path, self.place.cursor.offset
+                ),
+                &error,
+            )
+        };
+        match fetched.map_err(unreadable)? {
+            Fetched::More { size } => self.saw(size),
+            Fetched::Nothing { size, links } => {
+                self.saw(size);
+                self.exhausted = Some(Exhausted::End { links });
+            }
+            Fetched::Replaced { size, unread } => {
+                self.saw(unread);
+                self.exhausted = Some(Exhausted::Replaced { size });
+            }
+            Fetched::Broken(error) if is_of_store(&error) => {
+                return Err(errors::unreadable(self.place.path(), &error));
+            }
+            Fetched::Broken(error) if is_broken(&error) => {
+                return Err(explain::broken(&self.place, &error));
+            }
+            Fetched::Broken(error) => return Err(unreadable(error)),
+        }
+        Ok(())
+    }
+
+    /// Records the size on disk. The size of a compressed file is already known.
+    fn saw(&mut self, size: u64) {
+        if !self.place.evidence.compressed {
+            let size = self.tracker.range().clamp(size);
+            if self.place.evidence.largest_size < size {
+                self.place.evidence.largest_size = size;
+                self.place.evidence.has_grown = true;
+                self.tracker.saw(size);
+            }
+        }
+    }
+}
