@@ -28,18 +28,18 @@ use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError, SplitOrder, Sp
 use weir_records::{Format, Input};
 
 use crate::codes;
-use crate::common::position::Place;
-use crate::common::selection::Selection;
+use crate::common::position::FilePosition;
+use crate::common::selection::FileSelection;
 use crate::common::{disk, errors, pattern};
 use crate::kind::{Contradiction, SourceKind, SourceState};
 use crate::objects::ObjectSource;
-use crate::objects::folder::Folder;
+use crate::objects::folder::FolderStore;
 use crate::tasks::blocking;
 use crate::text::blocks::Compression;
 use crate::text::header;
-use crate::text::settings::{Headers, Settings};
+use crate::text::settings::{HeaderPolicy, ReadSettings};
 use crate::values::Size;
-use scan::decided::{Decided, update};
+use scan::decided::{DecidedPositions, update};
 use scan::reconciler::Discovery;
 use scan::scanner::Scanner;
 use scan::tracker::Tracker;
@@ -55,10 +55,10 @@ const SHORTEST_WAIT: Duration = Duration::from_millis(100);
 
 /// Reads the files that match a pattern.
 pub struct FileSource {
-    settings: Arc<Settings>,
+    settings: Arc<ReadSettings>,
     scanner: Arc<Scanner>,
     /// The decided positions that the last discovery received.
-    decided: Arc<Decided>,
+    decided: Arc<DecidedPositions>,
     watch: Option<FileWatch>,
 }
 
@@ -73,10 +73,10 @@ impl FileSource {
     ) -> Result<Self, SourceError> {
         let scanner = Arc::new(Scanner::new(config.clone(), folder, lanes, state)?);
         Ok(Self {
-            settings: Arc::new(Settings {
+            settings: Arc::new(ReadSettings {
                 config,
                 header: Arc::default(),
-                headers: Headers::Equal,
+                headers: HeaderPolicy::Equal,
             }),
             scanner,
             decided: Arc::default(),
@@ -96,10 +96,10 @@ impl FileSource {
                     header::read(&file, &path, Compression::of(&path), config, config.follow)
                 }) {
                     Ok(Some(header)) => {
-                        if let Some(doubt) = header::doubt(&header.names, config)
-                            && scanner.first_time(doubt.clone())
+                        if let Some(warning) = header::warning(&header.names, config)
+                            && scanner.first_time(warning.clone())
                         {
-                            tracing::warn!(file = %path.display(), "{doubt}");
+                            tracing::warn!(file = %path.display(), "{warning}");
                         }
                         let columns = header::columns(&header.names, config, &path)?;
                         return Ok(Some((header.names, columns)));
@@ -148,7 +148,7 @@ impl Source for FileSource {
     }
 
     fn sighting(&self) -> Option<Vec<u8>> {
-        self.scanner.sighting(&self.decided)
+        self.scanner.scan_state(&self.decided)
     }
 
     fn unread_bytes(&self) -> Option<u64> {
@@ -200,7 +200,7 @@ impl Source for FileSource {
     /// The key `columns` names the fields by their places.
     fn allow_other_headers(&mut self) {
         if self.settings.config.columns.is_empty() {
-            Arc::make_mut(&mut self.settings).headers = Headers::Any;
+            Arc::make_mut(&mut self.settings).headers = HeaderPolicy::Any;
         }
     }
 
@@ -222,7 +222,7 @@ impl Source for FileSource {
         from: Option<&Position>,
     ) -> Result<Box<dyn SplitReader>, SourceError> {
         let from = from
-            .map(|position| Place::decode(split, position))
+            .map(|position| FilePosition::decode(split, position))
             .transpose()?;
         let settings = self.settings.clone();
         let tracker = Tracker::new(self.scanner.clone(), split.clone())?;
@@ -238,12 +238,12 @@ impl Source for FileSource {
     }
 
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String {
-        match position.and_then(|position| Place::decode(split, position).ok()) {
-            Some(place) => format!(
+        match position.and_then(|position| FilePosition::decode(split, position).ok()) {
+            Some(position) => format!(
                 "{}, {}, byte {}",
-                place.path,
-                place.show_line(place.cursor.line + 1),
-                place.cursor.offset
+                position.path,
+                position.show_line(position.cursor.line + 1),
+                position.cursor.offset
             ),
             None => self
                 .scanner
@@ -301,7 +301,7 @@ impl SourceKind for FileSourceConfig {
         if self.reads_objects() {
             return Ok(Box::new(ObjectSource::new(
                 self.clone(),
-                Folder::new(self, folder)?,
+                FolderStore::new(self, folder)?,
             )));
         }
         Ok(Box::new(FileSource::new(
@@ -324,7 +324,7 @@ impl SourceKind for FileSourceConfig {
         if let Some(found) = self.wrong_key().or_else(|| self.wrong_key_for_files()) {
             return Some(found);
         }
-        let no_pattern = Selection::new(self, folder).err()?;
+        let no_pattern = FileSelection::new(self, folder).err()?;
         Some(Contradiction {
             key: "path",
             code: Some(no_pattern.code),
@@ -355,7 +355,7 @@ impl SourceKind for FileSourceConfig {
     }
 
     fn warnings(&self) -> Vec<String> {
-        let warning = |text: &String| Some(format!("in `{text}`, {}", pattern::doubt(text)?));
+        let warning = |text: &String| Some(format!("in `{text}`, {}", pattern::warning(text)?));
         self.path.0.iter().filter_map(warning).collect()
     }
 }

@@ -41,7 +41,7 @@ pub use handover::{Handover, Reached, Subscription};
 pub use network::{Socket, Sockets};
 use partitions::state::HELD_AFTER;
 use partitions::{Shared, group, refresh};
-use position::Place;
+use position::KafkaPosition;
 use read::Readers;
 use read::reader::{KafkaReader, Purpose};
 pub use weir_kafka::is_topic_name;
@@ -133,14 +133,23 @@ impl KafkaSource {
         })
     }
 
-    fn place(&self, split: &SplitId, from: Option<&Position>) -> Result<Place, SourceError> {
+    fn place(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<KafkaPosition, SourceError> {
         from.map_or_else(
             || self.shared.state().place(split),
-            |position| Place::decode(split, position),
+            |position| KafkaPosition::decode(split, position),
         )
     }
 
-    fn reader(&self, split: &SplitId, place: Place, purpose: Purpose) -> Box<dyn SplitReader> {
+    fn reader(
+        &self,
+        split: &SplitId,
+        place: KafkaPosition,
+        purpose: Purpose,
+    ) -> Box<dyn SplitReader> {
         Box::new(KafkaReader::new(
             self.shared.clone(),
             self.readers.clone(),
@@ -232,14 +241,14 @@ impl Source for KafkaSource {
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
         let (from, to) = (
             self.place(&slice.split, slice.from.as_ref())?,
-            Place::decode(&slice.split, &slice.to)?,
+            KafkaPosition::decode(&slice.split, &slice.to)?,
         );
         let began = self
             .shared
             .state()
             .watched
             .get(&slice.split)
-            .and_then(|watch| watch.began.as_ref().map(Place::number));
+            .and_then(|watch| watch.began.as_ref().map(KafkaPosition::number));
         // In this generation, the settings are those of the first read.
         let passes_all = began.is_none_or(|began| from.number() < began)
             && to.refused.is_none_or(|refused| refused < from.number());
@@ -300,7 +309,7 @@ impl Source for KafkaSource {
 
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String {
         let described = match position {
-            Some(position) => Place::decode(split, position).map(|place| place.to_string()),
+            Some(position) => KafkaPosition::decode(split, position).map(|place| place.to_string()),
             None => self
                 .shared
                 .state()

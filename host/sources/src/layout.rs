@@ -15,7 +15,7 @@ use crate::codes;
 use crate::common::config::Separator;
 use crate::common::errors::{failed, stop};
 use crate::objects::fields::folders;
-use crate::store::{Contents, Store};
+use crate::store::{ObjectStore, StoredObject};
 use crate::text::blocks::Fetched;
 use crate::text::{header, sniff};
 
@@ -76,16 +76,16 @@ pub struct FirstFile {
 
 impl FirstFile {
     /// Examines the first file of a store that is not empty. This call blocks.
-    pub(crate) fn in_store(store: Arc<dyn Store>) -> Result<Self, SourceError> {
-        for contents in store.list()?.into_iter().map(|entry| Contents {
+    pub(crate) fn in_store(store: Arc<dyn ObjectStore>) -> Result<Self, SourceError> {
+        for stored in store.list()?.into_iter().map(|entry| StoredObject {
             store: store.clone(),
             entry,
         }) {
-            let bytes = beginning(&contents)?;
+            let bytes = beginning(&stored)?;
             let text = Encoding::of(&bytes).unwrap_or_default().to_utf8(&bytes);
             let layout = match sniff::no_text(&bytes) {
                 _ if bytes.starts_with(b"PAR1") => Some(Layout::Parquet),
-                Some(kind) => return Err(header::wrong_kind(contents.name(), kind)),
+                Some(kind) => return Err(header::wrong_kind(stored.name(), kind)),
                 None => Layout::of_text(
                     text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&text),
                     bytes.len() < BEGINNING_BYTES,
@@ -94,7 +94,7 @@ impl FirstFile {
             if let Some(layout) = layout {
                 return Ok(Self {
                     layout,
-                    folders: folders(&contents.name().to_string_lossy())
+                    folders: folders(&stored.name().to_string_lossy())
                         .map(|(name, _)| name)
                         .collect(),
                 });
@@ -140,9 +140,9 @@ fn has_mostly_objects(text: &[u8]) -> bool {
     2 * objects.count() >= lines.len()
 }
 
-fn beginning(contents: &Contents) -> Result<Vec<u8>, SourceError> {
-    let io = |error| failed(contents.name(), &error);
-    let mut blocks = contents.beginning()?;
+fn beginning(stored: &StoredObject) -> Result<Vec<u8>, SourceError> {
+    let io = |error| failed(stored.name(), &error);
+    let mut blocks = stored.beginning()?;
     while blocks.buffer.window().len() < BEGINNING_BYTES {
         match blocks.fetch().map_err(io)? {
             Fetched::More { .. } => {}
@@ -159,7 +159,7 @@ fn beginning(contents: &Contents) -> Result<Vec<u8>, SourceError> {
         .collect())
 }
 
-struct Row {
+struct SampleRow {
     /// The lines before it.
     lines_before: usize,
     fields: Vec<String>,
@@ -168,7 +168,7 @@ struct Row {
 /// The first rows of a file, divided at one of the possible separators.
 struct SeparatorTrial {
     separator: Separator,
-    rows: Vec<Row>,
+    rows: Vec<SampleRow>,
     /// The most common number of fields in a row.
     width: usize,
     /// The number of rows with `width` fields, or 0 if those rows have only one field.
@@ -236,7 +236,7 @@ impl Table {
 }
 
 /// The first rows. A file that declares another separator has none.
-fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<Row> {
+fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<SampleRow> {
     let line_end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
     let mut rows = Vec::new();
     let mut rest = text;
@@ -270,7 +270,7 @@ fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<Row> {
             }
         };
         let (row, below) = rest.split_at(length.min(rest.len()));
-        rows.push(Row {
+        rows.push(SampleRow {
             lines_before,
             fields,
         });
@@ -281,7 +281,7 @@ fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<Row> {
 }
 
 /// A title or a comment fills few of the table's columns. A spreadsheet pads it with separators.
-fn is_title(row: &Row, width: usize) -> bool {
+fn is_title(row: &SampleRow, width: usize) -> bool {
     let filled = row
         .fields
         .iter()
@@ -300,16 +300,16 @@ fn is_title(row: &Row, width: usize) -> bool {
 
 /// A record has a number or a time wherever the next rows have one, but a header may have years. In
 /// a table of only text, a record has a value that other rows have, too.
-fn header_in(first: &[String], below: &[Row]) -> Header {
+fn header_in(first: &[String], below: &[SampleRow]) -> Header {
     let is_value = |field: &String| {
         let text = field.trim().replace(',', ".");
         Number::parse(text.as_bytes()).is_some()
             || time::Parts::parse_in(text.as_bytes(), Some(time::Order::DayFirst)).is_some()
     };
-    let is_typed = |place: usize| {
+    let is_typed = |column: usize| {
         let mut filled = below
             .iter()
-            .filter_map(|row| row.fields.get(place))
+            .filter_map(|row| row.fields.get(column))
             .filter(|field| !field.is_empty())
             .peekable();
         filled.peek().is_some() && filled.all(is_value)
@@ -318,7 +318,7 @@ fn header_in(first: &[String], below: &[Row]) -> Header {
         first
             .iter()
             .enumerate()
-            .filter(|(place, _)| is_typed(*place))
+            .filter(|(column, _)| is_typed(*column))
             .map(|(_, field)| field),
     );
     let numbers =
@@ -329,7 +329,7 @@ fn header_in(first: &[String], below: &[Row]) -> Header {
     let are_years = numbers.len() > 1
         && numbers.iter().all(is_year)
         && numbers.is_sorted_by(|one, next| one < next);
-    let is_repeated = |row: &&Row| {
+    let is_repeated = |row: &&SampleRow| {
         row.fields != first
             && row
                 .fields

@@ -29,62 +29,62 @@ use weir_records::{Format, Input};
 
 use crate::codes;
 use crate::common::config::FileSourceConfig;
-use crate::common::contradictions::wrong;
+use crate::common::contradictions::contradiction_at;
 use crate::common::errors::stop;
-use crate::common::selection::Selection;
+use crate::common::selection::FileSelection;
 use crate::kind::{Contradiction, SourceKind, SourceState};
-use crate::store::{self, Entry, Store};
-use crate::tasks::{blocking, cut_off, lock};
+use crate::store::{self, ObjectEntry, ObjectStore};
+use crate::tasks::{blocking, interrupted, lock};
 use crate::text::header;
-use crate::text::settings::{Headers, Settings};
-use catalog::Catalog;
+use crate::text::settings::{HeaderPolicy, ReadSettings};
+use catalog::ObjectCatalog;
 use config::S3SourceConfig;
-use context::Opener;
-use position::{ObjectPlace, Part};
+use context::ReaderContext;
+use position::{ObjectPosition, ObjectSplit};
 use reader::FirstRow;
 
 pub(crate) struct ObjectSource {
-    opener: Opener,
-    catalog: Mutex<Catalog>,
+    context: ReaderContext,
+    catalog: Mutex<ObjectCatalog>,
     /// A listing that no discovery has used yet.
-    listing: Mutex<Option<Vec<Entry>>>,
+    listing: Mutex<Option<Vec<ObjectEntry>>>,
     /// The wait for the next poll, and its listing. It outlives a cancelled call, because a listing
     /// can take minutes.
-    poll: tokio::sync::Mutex<Option<Poll>>,
+    poll: tokio::sync::Mutex<Option<PollTask>>,
 }
 
-type Poll = JoinHandle<Result<Vec<Entry>, SourceError>>;
+type PollTask = JoinHandle<Result<Vec<ObjectEntry>, SourceError>>;
 
 impl ObjectSource {
-    pub(crate) fn new(config: FileSourceConfig, store: impl Store + 'static) -> Self {
-        let settings = Arc::new(Settings {
+    pub(crate) fn new(config: FileSourceConfig, store: impl ObjectStore + 'static) -> Self {
+        let settings = Arc::new(ReadSettings {
             config: FileSourceConfig {
                 follow: false,
                 ..config.clone()
             },
             header: Arc::default(),
-            headers: Headers::Equal,
+            headers: HeaderPolicy::Equal,
         });
-        let opener = Opener {
+        let context = ReaderContext {
             store: Arc::new(store),
             settings,
             has_schemas: Arc::default(),
             warned: Arc::default(),
         };
         Self {
-            opener,
-            catalog: Mutex::new(Catalog::new(config)),
+            context,
+            catalog: Mutex::new(ObjectCatalog::new(config)),
             listing: Mutex::default(),
             poll: Default::default(),
         }
     }
 
-    fn catalog(&self) -> MutexGuard<'_, Catalog> {
+    fn catalog(&self) -> MutexGuard<'_, ObjectCatalog> {
         lock(&self.catalog)
     }
 
-    async fn take_listing(&self) -> Result<Vec<Entry>, SourceError> {
-        let store = self.opener.store.clone();
+    async fn take_listing(&self) -> Result<Vec<ObjectEntry>, SourceError> {
+        let store = self.context.store.clone();
         let ready = lock(&self.listing).take();
         match ready {
             Some(listing) => Ok(listing),
@@ -93,10 +93,10 @@ impl ObjectSource {
     }
 
     async fn first_header(&self) -> Result<Option<FirstRow>, SourceError> {
-        let opener = self.opener.clone();
+        let context = self.context.clone();
         let listing = self.take_listing().await?;
         let (listing, found) =
-            blocking(move || opener.first_header(&listing).map(|found| (listing, found))).await?;
+            blocking(move || context.first_header(&listing).map(|found| (listing, found))).await?;
         *lock(&self.listing) = Some(listing);
         Ok(found)
     }
@@ -105,7 +105,7 @@ impl ObjectSource {
 #[async_trait]
 impl Source for ObjectSource {
     fn identity(&self) -> String {
-        self.opener.store.identity()
+        self.context.store.identity()
     }
 
     fn bounded(&self) -> bool {
@@ -117,7 +117,7 @@ impl Source for ObjectSource {
     }
 
     fn order(&self) -> SplitOrder {
-        if self.opener.settings.config.ordered {
+        if self.context.settings.config.ordered {
             SplitOrder::Total
         } else {
             SplitOrder::PerLane
@@ -129,8 +129,9 @@ impl Source for ObjectSource {
     }
 
     fn finished(&self, positions: &Positions) -> BTreeSet<SplitId> {
-        let is_done =
-            |split, position| ObjectPlace::decode(split, position).is_ok_and(|place| place.done);
+        let is_done = |split, position| {
+            ObjectPosition::decode(split, position).is_ok_and(|position| position.done)
+        };
         positions
             .iter()
             .filter(|(split, position)| is_done(split, position))
@@ -139,7 +140,7 @@ impl Source for ObjectSource {
     }
 
     fn recall_finished(&mut self, positions: &Positions) -> Result<(), SourceError> {
-        self.catalog().learn(positions)
+        self.catalog().merge_decided(positions)
     }
 
     fn recall(&mut self, _decided: &Positions, sighting: Option<&[u8]>) {
@@ -162,7 +163,7 @@ impl Source for ObjectSource {
 
     fn decided(&self, positions: &Positions) {
         // The next discovery reports a position that cannot be decoded.
-        let _ = self.catalog().learn(positions);
+        let _ = self.catalog().merge_decided(positions);
     }
 
     fn unread_bytes(&self) -> Option<u64> {
@@ -170,7 +171,7 @@ impl Source for ObjectSource {
     }
 
     fn describe_records(&self, wanted: Wanted) {
-        self.opener.has_schemas.store(
+        self.context.has_schemas.store(
             wanted != Wanted::Nothing,
             std::sync::atomic::Ordering::Relaxed,
         );
@@ -178,14 +179,14 @@ impl Source for ObjectSource {
 
     /// The key `columns` names the fields by their places.
     fn allow_other_headers(&mut self) {
-        if self.opener.settings.config.columns.is_empty() {
-            Arc::make_mut(&mut self.opener.settings).headers = Headers::Any;
+        if self.context.settings.config.columns.is_empty() {
+            Arc::make_mut(&mut self.context.settings).headers = HeaderPolicy::Any;
         }
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {
-        let format = self.opener.settings.config.format.into();
-        if !self.opener.settings.config.is_csv() {
+        let format = self.context.settings.config.format.into();
+        if !self.context.settings.config.is_csv() {
             return Ok(Input {
                 format,
                 columns: Vec::new(),
@@ -196,17 +197,17 @@ impl Source for ObjectSource {
                 Some(found) => break found,
                 None if self.bounded() => {
                     break header::without_rows(
-                        &self.opener.settings.config,
-                        &self.opener.store.pattern(),
+                        &self.context.settings.config,
+                        &self.context.store.pattern(),
                     )?;
                 }
                 None => self.changed().await?,
             }
         };
-        Arc::make_mut(&mut self.opener.settings).header = first_row.into();
+        Arc::make_mut(&mut self.context.settings).header = first_row.into();
         Ok(Input {
             format,
-            columns: fields::columns(&self.opener.settings.config, &columns),
+            columns: fields::columns(&self.context.settings.config, &columns),
         })
     }
 
@@ -216,24 +217,24 @@ impl Source for ObjectSource {
             return Ok(Vec::new());
         }
         let listing = self.take_listing().await?;
-        let opener = &self.opener;
+        let context = &self.context;
         let catalog = self
             .catalog
             .get_mut()
             .unwrap_or_else(PoisonError::into_inner);
-        catalog.learn(known)?;
+        catalog.merge_decided(known)?;
         if listing.is_empty() && catalog.is_new() {
-            let what = format!("no file matches {}", opener.store.pattern());
+            let what = format!("no file matches {}", context.store.pattern());
             if !catalog.config.follow {
                 return Err(stop(codes::NO_FILES, what));
             }
-            opener.warn_once(format!("{what} yet; waiting for files"));
+            context.warn_once(format!("{what} yet; waiting for files"));
         }
-        catalog.compare(listing, known, opener).await
+        catalog.compare(listing, known, context).await
     }
 
     fn beginnings(&self) -> Positions {
-        self.catalog().renewed(|_, place| place.done)
+        self.catalog().renewed(|_, position| position.done)
     }
 
     fn is_correctable(&self) -> bool {
@@ -251,32 +252,34 @@ impl Source for ObjectSource {
         from: Option<&Position>,
     ) -> Result<Box<dyn SplitReader>, SourceError> {
         let from = from
-            .map(|position| ObjectPlace::decode(split, position))
+            .map(|position| ObjectPosition::decode(split, position))
             .transpose()?;
-        let place = self.catalog().start(split, from)?;
-        Ok(Box::new(self.opener.open(Part::of(split)?, place).await?))
+        let position = self.catalog().start(split, from)?;
+        Ok(Box::new(
+            self.context.open(ObjectSplit::of(split)?, position).await?,
+        ))
     }
 
     /// It reads today's content, which may have been uploaded again. The slice's hash tells whether
     /// that is the same.
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
-        let store = self.opener.store.clone();
-        let name = ObjectPlace::decode(&slice.split, &slice.to)?.object;
+        let store = self.context.store.clone();
+        let name = ObjectPosition::decode(&slice.split, &slice.to)?.object;
         let entry = blocking(move || store.find(&name)?.ok_or_else(|| store::gone(&name))).await?;
         let from = slice
             .from
             .as_ref()
-            .map(|position| ObjectPlace::decode(&slice.split, position))
+            .map(|position| ObjectPosition::decode(&slice.split, position))
             .transpose()?;
-        let part = Part::of(&slice.split)?;
-        let place = from.unwrap_or_default().within(&entry);
-        Ok(Box::new(self.opener.open(part, place).await?))
+        let object_split = ObjectSplit::of(&slice.split)?;
+        let position = from.unwrap_or_default().within(&entry);
+        Ok(Box::new(self.context.open(object_split, position).await?))
     }
 
     async fn changed(&self) -> Result<(), SourceError> {
         let mut poll = self.poll.lock().await;
-        let store = self.opener.store.clone();
-        let pause = self.opener.settings.config.poll();
+        let store = self.context.store.clone();
+        let pause = self.context.settings.config.poll();
         let listing = poll.get_or_insert_with(|| {
             tokio::spawn(async move {
                 tokio::time::sleep(pause).await;
@@ -285,14 +288,14 @@ impl Source for ObjectSource {
         });
         let listing = listing.await;
         *poll = None;
-        *lock(&self.listing) = Some(listing.map_err(|error| cut_off(&error))??);
+        *lock(&self.listing) = Some(listing.map_err(|error| interrupted(&error))??);
         Ok(())
     }
 
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String {
-        let place = position.and_then(|position| ObjectPlace::decode(split, position).ok());
-        let name = place
-            .map(|place| place.object)
+        let position = position.and_then(|position| ObjectPosition::decode(split, position).ok());
+        let name = position
+            .map(|position| position.object)
             .or_else(|| self.catalog().name_of(split));
         name.unwrap_or_else(|| split.to_string())
     }
@@ -325,17 +328,17 @@ impl SourceKind for S3SourceConfig {
 
     fn contradiction(&self, folder: &Path) -> Option<Contradiction> {
         if let Err(bad) = self.client.check() {
-            return wrong(bad.key, bad.problem, bad.remedy);
+            return contradiction_at(bad.key, bad.problem, bad.remedy);
         }
         if let Some(Err(why)) = self.ca_file.is_some().then(|| self.transport(folder)) {
-            return wrong(
+            return contradiction_at(
                 "ca_file",
                 why,
                 "name a PEM file with the authorities to trust",
             );
         }
-        match Selection::new(&self.files, Path::new("/")) {
-            Err(error) => wrong(
+        match FileSelection::new(&self.files, Path::new("/")) {
+            Err(error) => contradiction_at(
                 "url",
                 "`url` or `exclude` has an invalid pattern".to_owned(),
                 error.code.remedy,

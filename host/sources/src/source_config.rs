@@ -13,8 +13,8 @@ use crate::kafka::KafkaSourceConfig;
 use crate::kind::SourceKind;
 use crate::layout::FirstFile;
 use crate::objects::config::S3SourceConfig;
-use crate::objects::folder::Folder;
-use crate::store::Store;
+use crate::objects::folder::FolderStore;
+use crate::store::ObjectStore;
 
 /// Defines `SourceConfig` from entries of the form `"key" Variant(Config) "Description.";`.
 macro_rules! sources {
@@ -98,9 +98,9 @@ impl FirstFile {
     /// Examines the first file of a `file` or `s3` source that is not empty. Only the keys that
     /// select the files are used. A relative path starts at `folder`. This call blocks.
     pub fn of(source: &SourceConfig, folder: &Path) -> Result<Self, SourceError> {
-        let store: Arc<dyn Store> = match source {
+        let store: Arc<dyn ObjectStore> = match source {
             SourceConfig::S3(bucket) => Arc::new(bucket.store(folder)?),
-            SourceConfig::File(files) => Arc::new(Folder::new(files, folder)?),
+            SourceConfig::File(files) => Arc::new(FolderStore::new(files, folder)?),
             _ => return Err(stop(codes::NO_FILES, "the source has no files".to_owned())),
         };
         Self::in_store(store)

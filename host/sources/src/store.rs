@@ -10,7 +10,7 @@ use weir_records::source::SourceError;
 
 use crate::codes;
 use crate::common::errors::{failed, stop};
-use crate::text::blocks::{Blocks, Compression};
+use crate::text::blocks::{BlockReader, Compression};
 
 /// The most bytes that one request for text fetches.
 const READ_BYTES: u64 = 8 * 1024 * 1024;
@@ -19,7 +19,7 @@ const PEEK_BYTES: u64 = 256 * 1024;
 
 /// One content of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
+pub(crate) struct ObjectEntry {
     /// As users write it: a URL, or a path.
     pub(crate) name: String,
     /// It changes with the content.
@@ -27,7 +27,7 @@ pub(crate) struct Entry {
     pub(crate) size: u64,
 }
 
-pub(crate) trait Store: Send + Sync {
+pub(crate) trait ObjectStore: Send + Sync {
     /// See [`Source::identity`](weir_records::source::Source::identity).
     fn identity(&self) -> String;
 
@@ -35,18 +35,18 @@ pub(crate) trait Store: Send + Sync {
     fn pattern(&self) -> String;
 
     /// All that the source selects, in the order of their names. It is whole, or an error.
-    fn list(&self) -> Result<Vec<Entry>, SourceError>;
+    fn list(&self) -> Result<Vec<ObjectEntry>, SourceError>;
 
     /// Whether a listing would have an object of this name.
     fn selects(&self, name: &str) -> bool;
 
-    fn find(&self, name: &str) -> Result<Option<Entry>, SourceError>;
+    fn find(&self, name: &str) -> Result<Option<ObjectEntry>, SourceError>;
 
     /// Fails unless it has the whole range, from just this content.
-    fn read(&self, entry: &Entry, range: Range<u64>) -> Result<Bytes, SourceError>;
+    fn read(&self, entry: &ObjectEntry, range: Range<u64>) -> Result<Bytes, SourceError>;
 
     /// False if a program may still be writing it.
-    fn is_whole(&self, _entry: &Entry) -> bool {
+    fn is_whole(&self, _entry: &ObjectEntry) -> bool {
         true
     }
 }
@@ -68,12 +68,12 @@ pub(crate) fn changed(name: &str) -> SourceError {
 }
 
 #[derive(Clone)]
-pub(crate) struct Contents {
-    pub(crate) store: Arc<dyn Store>,
-    pub(crate) entry: Entry,
+pub(crate) struct StoredObject {
+    pub(crate) store: Arc<dyn ObjectStore>,
+    pub(crate) entry: ObjectEntry,
 }
 
-impl Contents {
+impl StoredObject {
     pub(crate) fn name(&self) -> &Path {
         Path::new(&self.entry.name)
     }
@@ -89,46 +89,46 @@ impl Contents {
     }
 
     /// Its decompressed bytes from an offset on.
-    pub(crate) fn text_from(&self, offset: u64) -> Result<Blocks, SourceError> {
+    pub(crate) fn text_from(&self, offset: u64) -> Result<BlockReader, SourceError> {
         self.text(offset, READ_BYTES)
     }
 
     /// The same from the first byte, for a caller that needs only a few.
-    pub(crate) fn beginning(&self) -> Result<Blocks, SourceError> {
+    pub(crate) fn beginning(&self) -> Result<BlockReader, SourceError> {
         self.text(0, PEEK_BYTES)
     }
 
-    fn text(&self, offset: u64, step: u64) -> Result<Blocks, SourceError> {
+    fn text(&self, offset: u64, request_bytes: u64) -> Result<BlockReader, SourceError> {
         let compression = Compression::of(self.name());
         let next = if compression == Compression::None {
             offset
         } else {
             0
         };
-        let stream = Stream {
-            contents: self.clone(),
+        let stream = ObjectStream {
+            stored: self.clone(),
             next,
-            step,
+            request_bytes,
             held: Bytes::new(),
         };
-        Blocks::of_stream(stream, compression, offset - next)
+        BlockReader::of_stream(stream, compression, offset - next)
             .map_err(|error| failed(self.name(), &error))
     }
 }
 
-struct Stream {
-    contents: Contents,
+struct ObjectStream {
+    stored: StoredObject,
     next: u64,
-    step: u64,
+    request_bytes: u64,
     held: Bytes,
 }
 
-impl io::Read for Stream {
+impl io::Read for ObjectStream {
     fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
         if self.held.is_empty() {
             self.held = self
-                .contents
-                .read(self.next..self.next + self.step)
+                .stored
+                .read(self.next..self.next + self.request_bytes)
                 .map_err(io::Error::other)?;
             self.next += self.held.len() as u64;
         }

@@ -12,11 +12,11 @@ pub(crate) async fn blocking<T: Send + 'static>(
 ) -> Result<T, SourceError> {
     tokio::task::spawn_blocking(work)
         .await
-        .map_err(|error| cut_off(&error))?
+        .map_err(|error| interrupted(&error))?
 }
 
 /// The error for an interrupted blocking task, as at runtime shutdown.
-pub(crate) fn cut_off(error: &tokio::task::JoinError) -> SourceError {
+pub(crate) fn interrupted(error: &tokio::task::JoinError) -> SourceError {
     SourceError {
         code: codes::UNREADABLE,
         message: format!("reading was interrupted: {error}"),

@@ -29,12 +29,12 @@ pub struct Share(pub u32);
 pub struct Attempts(pub Option<u32>);
 
 /// A number or a string. Values from variables are strings.
-enum Written {
+enum NumberOrText {
     Number(u64),
     Text(String),
 }
 
-impl<'de> Deserialize<'de> for Written {
+impl<'de> Deserialize<'de> for NumberOrText {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         match serde_json::Value::deserialize(from)? {
             serde_json::Value::String(text) => Ok(Self::Text(text)),
@@ -50,7 +50,7 @@ impl<'de> Deserialize<'de> for Written {
     }
 }
 
-impl Written {
+impl NumberOrText {
     /// As a whole number, underscores between digits allowed.
     fn number(&self) -> Option<u64> {
         match self {
@@ -71,13 +71,13 @@ impl<'de> Deserialize<'de> for Time {
 
 impl<'de> Deserialize<'de> for Size {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let written = Written::deserialize(from)?;
+        let written = NumberOrText::deserialize(from)?;
         let bytes = written.number().or_else(|| match &written {
-            Written::Text(text) => text
+            NumberOrText::Text(text) => text
                 .parse::<bytesize::ByteSize>()
                 .ok()
                 .map(|size| size.as_u64()),
-            Written::Number(_) => None,
+            NumberOrText::Number(_) => None,
         });
         bytes
             .map(Self)
@@ -87,7 +87,7 @@ impl<'de> Deserialize<'de> for Size {
 
 impl<'de> Deserialize<'de> for Count {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        Written::deserialize(from)?
+        NumberOrText::deserialize(from)?
             .number()
             .map(Self)
             .ok_or_else(|| D::Error::custom("not a whole number"))
@@ -119,8 +119,8 @@ impl<'de> Deserialize<'de> for Share {
 
 impl<'de> Deserialize<'de> for Attempts {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let written = Written::deserialize(from)?;
-        if matches!(&written, Written::Text(text) if text == "unlimited") {
+        let written = NumberOrText::deserialize(from)?;
+        if matches!(&written, NumberOrText::Text(text) if text == "unlimited") {
             return Ok(Self(None));
         }
         let number = written

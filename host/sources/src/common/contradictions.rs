@@ -3,7 +3,11 @@
 use super::config::{FileFormat, FileSourceConfig, Identity, Metadata, Quote, Separator};
 use crate::kind::Contradiction;
 
-pub(crate) fn wrong(key: &'static str, message: String, help: &str) -> Option<Contradiction> {
+pub(crate) fn contradiction_at(
+    key: &'static str,
+    message: String,
+    help: &str,
+) -> Option<Contradiction> {
     Some(Contradiction {
         key,
         code: None,
@@ -26,14 +30,14 @@ impl FileSourceConfig {
             ("null", self.null.is_some()),
         ];
         if self.items.is_some() && self.format != FileFormat::Json {
-            return wrong(
+            return contradiction_at(
                 "items",
                 "`items` applies only to JSON".to_owned(),
                 "write `format: json`, or remove it",
             );
         }
         if self.plain_names && !(self.header && self.columns.is_empty()) {
-            return wrong(
+            return contradiction_at(
                 "plain_names",
                 "`plain_names` applies only to the names of a header".to_owned(),
                 "remove it",
@@ -43,7 +47,7 @@ impl FileSourceConfig {
             .into_iter()
             .find(|(_, is_set)| *is_set && !self.is_csv())
         {
-            return wrong(
+            return contradiction_at(
                 key,
                 format!("`{key}` applies only to CSV, but `format` is not `csv` or `tsv`"),
                 "write `format: csv`, or remove it",
@@ -54,14 +58,14 @@ impl FileSourceConfig {
                 .separator
                 .is_some_and(|separator| separator != Separator::Tab)
         {
-            return wrong(
+            return contradiction_at(
                 "separator",
                 "`format: tsv` allows only tabs as the separator".to_owned(),
                 "write `format: csv`",
             );
         }
         if self.escape.is_some() && self.quote != Some(Quote::None) {
-            return wrong(
+            return contradiction_at(
                 "escape",
                 "`escape` applies only to files without quoting".to_owned(),
                 "write `quote: none`, or remove it",
@@ -73,7 +77,7 @@ impl FileSourceConfig {
             .enumerate()
             .find(|(at, name)| self.columns.iter().take(*at).any(|other| other == *name));
         if let Some((_, name)) = twice {
-            return wrong(
+            return contradiction_at(
                 "columns",
                 format!("`{name}` appears twice"),
                 "give each column a unique name",
@@ -85,7 +89,7 @@ impl FileSourceConfig {
             .as_ref()
             .is_some_and(|null| null.contains([separator, '"', '\r', '\n']))
         {
-            return wrong(
+            return contradiction_at(
                 "null",
                 "`null` cannot contain the separator, a quote or a line break".to_owned(),
                 "write the text as it appears between two separators",
@@ -93,7 +97,7 @@ impl FileSourceConfig {
         }
         let Metadata { folders, file } = self.metadata.as_ref()?;
         if self.format == FileFormat::Lines {
-            return wrong(
+            return contradiction_at(
                 "metadata",
                 "lines have no fields".to_owned(),
                 "write `format: json`, `csv` or `parquet`, or remove it",
@@ -104,7 +108,7 @@ impl FileSourceConfig {
             .iter()
             .enumerate()
             .find(|(at, name)| names.iter().take(*at).any(|other| other == *name))?;
-        wrong(
+        contradiction_at(
             "metadata",
             format!("`{twice}` appears twice"),
             "give each field a unique name",
@@ -113,7 +117,7 @@ impl FileSourceConfig {
 
     pub(crate) fn wrong_key_for_files(&self) -> Option<Contradiction> {
         if !self.reads_objects() {
-            return self.replaced.and(wrong(
+            return self.replaced.and(contradiction_at(
                 "replaced",
                 "`replaced` applies only to Parquet, or beside `metadata`".to_owned(),
                 "remove it",
@@ -122,7 +126,7 @@ impl FileSourceConfig {
         if self.follow && self.format != FileFormat::Parquet {
             let message = "a followed text file can grow and change its name, so its path gives \
                            no lasting fields";
-            return wrong(
+            return contradiction_at(
                 "metadata",
                 message.to_owned(),
                 "remove `follow` or `metadata`",
@@ -133,7 +137,7 @@ impl FileSourceConfig {
             ("complete_after", self.complete_after.is_some()),
         ];
         let (key, _) = of_logs.into_iter().find(|(_, is_set)| *is_set)?;
-        wrong(
+        contradiction_at(
             key,
             format!("`{key}` applies neither to Parquet nor beside `metadata`"),
             "remove it",

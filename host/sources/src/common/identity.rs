@@ -129,39 +129,39 @@ pub(crate) fn read_cached_at(_: &File, _: u64, _: &mut [u8]) -> io::Result<usize
 }
 
 /// The creation time in nanoseconds since 1970, if the file system reports it.
-pub(crate) fn born(meta: &Metadata) -> Option<u64> {
+pub(crate) fn created_nanos(meta: &Metadata) -> Option<u64> {
     let time = meta.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
     u64::try_from(time.as_nanos()).ok()
 }
 
 /// Metadata for a cheap check that a file has not changed since the last scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stamp {
+pub(crate) struct FileStamp {
     pub(crate) inode: u64,
     pub(crate) size: u64,
     /// The modification time in nanoseconds since 1970.
-    pub(crate) changed: u64,
-    pub(crate) born: Option<u64>,
+    pub(crate) modified_nanos: u64,
+    pub(crate) created_nanos: Option<u64>,
 }
 
-impl Stamp {
+impl FileStamp {
     pub(crate) fn of(meta: &Metadata) -> Self {
         Self {
             inode: meta.ino(),
             size: meta.len(),
-            changed: changed(meta),
-            born: born(meta),
+            modified_nanos: modified_nanos(meta),
+            created_nanos: created_nanos(meta),
         }
     }
 
     /// A file system gives the inode of a deleted file to the next one.
     pub(crate) fn is_same_file(&self, other: &Self) -> bool {
-        (self.inode, self.born) == (other.inode, other.born)
+        (self.inode, self.created_nanos) == (other.inode, other.created_nanos)
     }
 }
 
 /// The modification time in nanoseconds since 1970.
-pub(crate) fn changed(meta: &Metadata) -> u64 {
+pub(crate) fn modified_nanos(meta: &Metadata) -> u64 {
     let nanos = i128::from(meta.mtime()) * 1_000_000_000 + i128::from(meta.mtime_nsec());
     u64::try_from(nanos).unwrap_or_default()
 }

@@ -6,13 +6,18 @@ use weir_protocol::Code;
 use weir_records::source::SourceError;
 
 use super::errors::stop;
-use super::position::Place;
+use super::position::FilePosition;
 use crate::codes;
 
 /// The error for bytes that were lost before they were read.
-pub(crate) fn unread(code: Code, what: &str, place: &Place, range: Range<u64>) -> SourceError {
-    let path = &place.path;
-    let record = place.cursor.record;
+pub(crate) fn unread(
+    code: Code,
+    what: &str,
+    position: &FilePosition,
+    range: Range<u64>,
+) -> SourceError {
+    let path = &position.path;
+    let record = position.cursor.record;
     let Range { start, end } = range;
     let missing = if end > start {
         format!("bytes {start} to {end}, from record {record} on, were there")
@@ -26,24 +31,24 @@ pub(crate) fn unread(code: Code, what: &str, place: &Place, range: Range<u64>) -
 }
 
 /// The error for a half-read file whose delivered part has changed.
-pub(crate) fn edited(code: Code, place: &Place, records: u64) -> SourceError {
+pub(crate) fn edited(code: Code, position: &FilePosition, records: u64) -> SourceError {
     let message = format!(
         "{} was overwritten, and has changed within the records that Weir has delivered \
          ({records}). Undo that change, and correct only later records. Or start over with `weir \
          reset`. If it is a new file, name the split under `abandon`: Weir then gives up the rest \
          of the old one, and reads the new one from its beginning",
-        place.path
+        position.path
     );
     SourceError::stop(code, message)
 }
 
 /// The same if the file is surely the old one.
-pub(crate) fn edited_in_place(place: &Place, records: u64) -> SourceError {
+pub(crate) fn edited_in_place(position: &FilePosition, records: u64) -> SourceError {
     let message = format!(
         "{} has changed within the records that Weir has delivered ({records}), and the sinks \
          keep their old values. Undo that change, and correct only later records. Or start over \
          with `weir reset`. To go on all the same, name the split under `abandon`",
-        place.path
+        position.path
     );
     SourceError::stop(codes::CHANGED, message)
 }

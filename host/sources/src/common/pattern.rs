@@ -22,7 +22,7 @@ const MATCHING: MatchOptions = MatchOptions {
 };
 
 /// Returns a warning about characters that the user probably did not mean literally.
-pub(crate) fn doubt(text: &str) -> Option<&'static str> {
+pub(crate) fn warning(text: &str) -> Option<&'static str> {
     if text.contains(['“', '”', '„', '‘', '’', '«', '»']) {
         return Some(
             "typographic quotes are part of the name; write straight ones around the pattern",
@@ -41,7 +41,7 @@ pub(crate) struct FilePattern {
 
 /// The current matches of the patterns.
 #[derive(Debug, Default)]
-pub(crate) struct Listed {
+pub(crate) struct PatternMatches {
     /// Matching paths of any file type, in name order. The value is the number of trailing
     /// components that the pattern leaves open.
     pub(crate) paths: BTreeMap<PathBuf, usize>,
@@ -106,7 +106,7 @@ impl FilePattern {
     }
 
     /// Adds the current matches to `listed`.
-    pub(crate) fn list(&self, listed: &mut Listed) {
+    pub(crate) fn list(&self, listed: &mut PatternMatches) {
         // `**` visits each folder once, even if several paths lead to it.
         let mut walked = HashSet::new();
         let mut left = vec![(PathBuf::from("/"), &*self.parts)];
@@ -188,7 +188,7 @@ fn is_folder(entry: &DirEntry) -> bool {
 
 /// Returns `None` if the path is missing or cannot be listed. The second case is recorded in
 /// `listed`.
-fn there<T>(found: io::Result<T>, path: &Path, listed: &mut Listed) -> Option<T> {
+fn there<T>(found: io::Result<T>, path: &Path, listed: &mut PatternMatches) -> Option<T> {
     match found {
         Ok(found) => Some(found),
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {

@@ -21,7 +21,7 @@ pub(crate) const VERSION: u32 = 2;
 ///
 /// The ledger stores a position as flat JSON, with the short keys of [`StoredPosition`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct FilePosition {
     /// The version of the stored format, at most [`VERSION`].
     pub(crate) version: u32,
     /// The file's last known path, used in messages and as the first path to try.
@@ -53,7 +53,7 @@ pub(crate) struct ReadCursor {
     pub(crate) decompressed_to_end: bool,
 }
 
-/// The bytes of a file that belong to a split. Reading begins at [`Place::first_byte`].
+/// The bytes of a file that belong to a split. Reading begins at [`FilePosition::first_byte`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SplitRange {
     /// The start of the split's byte range. Records and lines are counted from there.
@@ -75,8 +75,8 @@ pub(crate) struct IdentityEvidence {
     pub(crate) head: Option<Head>,
     /// The hash of up to [`MAX_TAIL_BYTES`] bytes before the read offset.
     pub(crate) tail_hash: String,
-    /// The hash of up to [`MAX_TAIL_BYTES`] bytes before [`Place::mark_end`]. It recognises a file
-    /// that has become shorter than the read offset.
+    /// The hash of up to [`MAX_TAIL_BYTES`] bytes before [`FilePosition::mark_end`]. It recognises
+    /// a file that has become shorter than the read offset.
     pub(crate) mark_hash: Option<String>,
     /// The file's inode, if it differs from the one in the split id.
     pub(crate) inode: Option<u64>,
@@ -99,8 +99,8 @@ pub(crate) struct IdentityEvidence {
 /// What a source without `follow` needs to continue a file after a user has edited its unread part.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CorrectionState {
-    /// The CRC-32 of all bytes from [`Place::first_byte`] to the read offset. Only a source without
-    /// `follow` keeps it.
+    /// The CRC-32 of all bytes from [`FilePosition::first_byte`] to the read offset. Only a source
+    /// without `follow` keeps it.
     pub(crate) checksum: Option<u32>,
     /// The number of corrections of the file so far. Offsets of different editions cannot be
     /// compared.
@@ -121,7 +121,7 @@ pub(crate) struct FileEnding {
 
 impl FileEnding {
     pub(crate) fn of(file: &File, size: u64) -> io::Result<Self> {
-        let bytes = before(0, size);
+        let bytes = hashed_length(0, size);
         let last = read_at_most(file, size - bytes as u64, bytes)?;
         Ok(Self {
             size,
@@ -131,7 +131,7 @@ impl FileEnding {
     }
 }
 
-impl Place {
+impl FilePosition {
     /// The beginning of a file.
     pub(crate) fn beginning(
         path: String,
@@ -217,7 +217,7 @@ impl Place {
 
     /// The number of bytes that the `tail` hash covers.
     pub(crate) fn tail_bytes(&self) -> usize {
-        before(self.range.leading_nuls, self.cursor.offset)
+        hashed_length(self.range.leading_nuls, self.cursor.offset)
     }
 
     /// The end of the bytes that the mark covers: the largest power of two that is at most half the
@@ -249,15 +249,15 @@ impl Place {
                 format!("the position of split {split} {what}: {why}"),
             )
         };
-        let place: Self =
+        let position: Self =
             serde_json::from_slice(&position.0).map_err(|error| bad(error.to_string()))?;
-        if !(1..=VERSION).contains(&place.version) {
+        if !(1..=VERSION).contains(&position.version) {
             return Err(bad(format!(
                 "it has version {}, and the newest supported version is {VERSION}",
-                place.version
+                position.version
             )));
         }
-        Ok(place)
+        Ok(position)
     }
 
     /// Whether the head is a hash of compressed bytes, as in version 1.
@@ -275,13 +275,14 @@ impl Place {
 }
 
 /// The number of bytes in a hash that ends at `end`, if the file's contents begin at `start`.
-pub(crate) fn before(start: u64, end: u64) -> usize {
+pub(crate) fn hashed_length(start: u64, end: u64) -> usize {
     usize::try_from(end.saturating_sub(start))
         .unwrap_or(usize::MAX)
         .min(MAX_TAIL_BYTES)
 }
 
-/// A [`Place`] as the ledger stores it. It borrows its text, so that encoding copies nothing.
+/// A [`FilePosition`] as the ledger stores it. It borrows its text, so that encoding copies
+/// nothing.
 ///
 /// Positions are compared and hashed as bytes. The names and the order of these fields, and the
 /// rules that omit them, must therefore never change.
@@ -335,8 +336,8 @@ struct StoredPosition<'a> {
     path: Cow<'a, str>,
 }
 
-impl<'a> From<&'a Place> for StoredPosition<'a> {
-    fn from(position: &'a Place) -> Self {
+impl<'a> From<&'a FilePosition> for StoredPosition<'a> {
+    fn from(position: &'a FilePosition) -> Self {
         Self {
             v: position.version,
             offset: position.cursor.offset,
@@ -368,7 +369,7 @@ impl<'a> From<&'a Place> for StoredPosition<'a> {
     }
 }
 
-impl From<StoredPosition<'_>> for Place {
+impl From<StoredPosition<'_>> for FilePosition {
     fn from(stored: StoredPosition<'_>) -> Self {
         Self {
             version: stored.v,
@@ -409,13 +410,13 @@ impl From<StoredPosition<'_>> for Place {
     }
 }
 
-impl Serialize for Place {
+impl Serialize for FilePosition {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         StoredPosition::from(self).serialize(to)
     }
 }
 
-impl<'de> Deserialize<'de> for Place {
+impl<'de> Deserialize<'de> for FilePosition {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         StoredPosition::deserialize(from).map(Self::from)
     }
@@ -426,7 +427,7 @@ fn is_zero(number: &u64) -> bool {
 }
 
 #[cfg(test)]
-impl Place {
+impl FilePosition {
     /// Returns this position after `edit` has changed it.
     pub(crate) fn with(mut self, edit: impl FnOnce(&mut Self)) -> Self {
         edit(&mut self);
@@ -450,9 +451,9 @@ mod tests {
         r#""path":"/in/\"ä\".log"}"#,
     );
 
-    fn decode_text(stored: &str) -> Result<Place, SourceError> {
+    fn decode_text(stored: &str) -> Result<FilePosition, SourceError> {
         let split = SplitId::try_from("file:7:2:0123456789abcdef".to_owned()).unwrap();
-        Place::decode(&split, &Position(stored.as_bytes().to_vec().into()))
+        FilePosition::decode(&split, &Position(stored.as_bytes().to_vec().into()))
     }
 
     /// A stored position with the required keys, and with `optional` in the middle.
@@ -473,36 +474,36 @@ mod tests {
 
     #[test]
     fn each_stored_value_reaches_its_own_field() {
-        let place = decode_text(EVERY_KEY).unwrap();
+        let position = decode_text(EVERY_KEY).unwrap();
         let numbers = [
-            place.cursor.offset,
-            place.cursor.record,
-            place.cursor.line,
-            place.evidence.largest_size,
-            place.cursor.held_rows,
-            place.range.start,
-            place.range.leading_nuls,
-            place.range.already_read_to,
-            place.evidence.inode.unwrap(),
-            place.correction.edition,
-            place.range.end.unwrap(),
+            position.cursor.offset,
+            position.cursor.record,
+            position.cursor.line,
+            position.evidence.largest_size,
+            position.cursor.held_rows,
+            position.range.start,
+            position.range.leading_nuls,
+            position.range.already_read_to,
+            position.evidence.inode.unwrap(),
+            position.correction.edition,
+            position.range.end.unwrap(),
         ];
         assert_eq!(
             numbers,
             [101, 102, 103, 104, 105, 106, 107, 108, 109, 111, 112]
         );
-        assert_eq!(place.evidence.created_nanos, Some(u64::MAX));
+        assert_eq!(position.evidence.created_nanos, Some(u64::MAX));
         assert_eq!(
-            place.evidence.modified_nanos,
+            position.evidence.modified_nanos,
             Some(1_798_761_600_000_000_001)
         );
-        assert_eq!(place.correction.checksum, Some(u32::MAX));
-        assert_eq!(place.evidence.tail_hash, "aaaaaaaaaaaaaaaa");
+        assert_eq!(position.correction.checksum, Some(u32::MAX));
+        assert_eq!(position.evidence.tail_hash, "aaaaaaaaaaaaaaaa");
         assert_eq!(
-            place.evidence.mark_hash.as_deref(),
+            position.evidence.mark_hash.as_deref(),
             Some("bbbbbbbbbbbbbbbb")
         );
-        assert_eq!(place.path, "/in/\"ä\".log");
+        assert_eq!(position.path, "/in/\"ä\".log");
     }
 
     #[test]
@@ -517,17 +518,17 @@ mod tests {
         ];
         for key in keys {
             let stored = stored_with(&format!(r#""{key}":true,"#));
-            let place = decode_text(&stored).unwrap();
+            let position = decode_text(&stored).unwrap();
             let flags = [
-                place.cursor.unterminated,
-                place.cursor.in_oversized_record,
-                place.cursor.decompressed_to_end,
-                place.evidence.compressed,
-                place.evidence.has_grown,
-                place.evidence.is_gone,
+                position.cursor.unterminated,
+                position.cursor.in_oversized_record,
+                position.cursor.decompressed_to_end,
+                position.evidence.compressed,
+                position.evidence.has_grown,
+                position.evidence.is_gone,
             ];
             assert_eq!(flags, keys.map(|other| other == key), "{key}");
-            assert_eq!(*place.encode().0, *stored.as_bytes(), "{key}");
+            assert_eq!(*position.encode().0, *stored.as_bytes(), "{key}");
         }
     }
 
@@ -547,24 +548,24 @@ mod tests {
     fn a_position_of_version_1_is_read() {
         let split = SplitId::try_from("file:7:2:0123456789abcdef".to_owned()).unwrap();
         let old = br#"{"v":1,"offset":4,"record":2,"line":2,"tail":"0123456789abcdef","seen":6,"born":5,"path":"/in/a"}"#;
-        let place = Place::decode(&split, &Position(old.to_vec().into())).unwrap();
+        let position = FilePosition::decode(&split, &Position(old.to_vec().into())).unwrap();
         assert_eq!(
             (
-                place.cursor.offset,
-                place.evidence.largest_size,
-                place.evidence.modified_nanos,
-                place.evidence.mark_hash.clone()
+                position.cursor.offset,
+                position.evidence.largest_size,
+                position.evidence.modified_nanos,
+                position.evidence.mark_hash.clone()
             ),
             (4, 6, None, None)
         );
-        let again = Place::decode(&split, &place.clone().renewed().encode()).unwrap();
-        assert_eq!(again, place.renewed());
+        let again = FilePosition::decode(&split, &position.clone().renewed().encode()).unwrap();
+        assert_eq!(again, position.renewed());
     }
 
     #[test]
     fn the_mark_lies_at_the_largest_power_of_two_within_the_first_half() {
         let end = |offset, start| {
-            Place::beginning(String::new(), 0, None, false)
+            FilePosition::beginning(String::new(), 0, None, false)
                 .with(|position| {
                     position.cursor.offset = offset;
                     position.range.leading_nuls = start;

@@ -7,19 +7,19 @@ use weir_records::source::SourceError;
 
 use super::config::FileSourceConfig;
 use super::errors::stop;
-use super::pattern::{FilePattern, Listed};
+use super::pattern::{FilePattern, PatternMatches};
 use crate::codes;
 
 /// The endings of files that Hadoop has not finished, and of its stand-ins for folders.
 const MARKER_ENDINGS: [&str; 2] = ["._COPYING_", "_$folder$"];
 
 #[derive(Debug)]
-pub(crate) struct Selection {
+pub(crate) struct FileSelection {
     pub(crate) patterns: Vec<FilePattern>,
     pub(crate) excluded: Vec<FilePattern>,
 }
 
-impl Selection {
+impl FileSelection {
     /// Relative patterns start at `folder`.
     pub(crate) fn new(config: &FileSourceConfig, folder: &Path) -> Result<Self, SourceError> {
         let bad = |text: &str, why: String| {
@@ -55,8 +55,8 @@ impl Selection {
         Ok(Self { patterns, excluded })
     }
 
-    pub(crate) fn list(&self) -> Listed {
-        let mut listed = Listed::default();
+    pub(crate) fn list(&self) -> PatternMatches {
+        let mut listed = PatternMatches::default();
         for pattern in &self.patterns {
             pattern.list(&mut listed);
         }
@@ -99,7 +99,7 @@ impl Selection {
 impl FileSourceConfig {
     /// Whether it would read a file at this absolute path. It reads nothing.
     pub fn would_read(&self, folder: &Path, path: &Path) -> bool {
-        Selection::new(self, folder).is_ok_and(|selection| selection.takes(path))
+        FileSelection::new(self, folder).is_ok_and(|selection| selection.takes(path))
     }
 }
 
@@ -114,7 +114,7 @@ mod tests {
             exclude: "./_in/old*".into(),
             ..FileSourceConfig::new("./_in/**/*", FileFormat::Lines)
         };
-        let selection = Selection::new(&config, Path::new("/job"))?;
+        let selection = FileSelection::new(&config, Path::new("/job"))?;
         let takes = ["a", "_n=1/a", "old", "_SUCCESS", "_temporary/a"]
             .map(|name| selection.takes(&Path::new("/job/_in").join(name)));
         assert_eq!(takes, [true, true, false, false, false]);

@@ -7,67 +7,67 @@ use std::sync::Arc;
 use weir_formats::cut::Cutter;
 use weir_records::source::{SourceError, SplitReader};
 
-use super::scan::tracker::{SplitFile, Start, Tracker};
+use super::scan::tracker::{SplitFile, SplitLocation, Tracker};
 use crate::codes;
 use crate::common::config::FileFormat;
 use crate::common::errors::{self, stop, unreadable};
 use crate::common::identity::{
     MAX_HEAD_BYTES, MAX_TAIL_BYTES, SplitName, read_at_most, short_hash,
 };
-use crate::common::position::{Place, ReadCursor};
-use crate::text::blocks::{Blocks, Compression};
-use crate::text::marks::Marks;
+use crate::common::position::{FilePosition, ReadCursor};
+use crate::text::blocks::{BlockReader, Compression};
+use crate::text::marks::MarkHashes;
 use crate::text::reader::{FileReader, OpenFile};
 use crate::text::resume::resume;
-use crate::text::settings::Settings;
+use crate::text::settings::ReadSettings;
 use crate::text::{checksum, header};
 
 /// Opens a split at `from`, or at its beginning for `None`. This call blocks.
 pub(crate) fn open(
-    settings: Arc<Settings>,
+    settings: Arc<ReadSettings>,
     tracker: Tracker,
-    from: Option<Place>,
+    from: Option<FilePosition>,
 ) -> Result<Box<dyn SplitReader>, SourceError> {
-    let Found {
+    let PositionedSplit {
         settings,
         cutter,
-        place,
+        position,
         file,
-    } = tracker.patiently(|| seek(&settings, &tracker, from.clone()))?;
+    } = tracker.retry_during_rotation(|| seek(&settings, &tracker, from.clone()))?;
     Ok(Box::new(FileReader::new(
         settings,
         Box::new(tracker),
         cutter,
-        place,
+        position,
         file,
     )))
 }
 
-struct Found {
-    settings: Arc<Settings>,
+struct PositionedSplit {
+    settings: Arc<ReadSettings>,
     cutter: Cutter,
-    place: Place,
+    position: FilePosition,
     file: Option<OpenFile>,
 }
 
 /// Finds the file, and the position in it. Its name is used only once, because it can change.
 fn seek(
-    settings: &Arc<Settings>,
+    settings: &Arc<ReadSettings>,
     tracker: &Tracker,
-    from: Option<Place>,
-) -> Result<Found, SourceError> {
+    from: Option<FilePosition>,
+) -> Result<PositionedSplit, SourceError> {
     let config = &settings.config;
     let (located, listed_size, farthest) = match tracker.locate(from.as_ref())? {
-        Start::File {
+        SplitLocation::File {
             file,
             size,
             farthest,
         } => (file, size, farthest),
-        Start::Ended(place) => {
-            return Ok(Found {
+        SplitLocation::Ended(position) => {
+            return Ok(PositionedSplit {
                 settings: settings.clone(),
                 cutter: config.cutter(settings.header.len()),
-                place: *place,
+                position: *position,
                 file: None,
             });
         }
@@ -88,11 +88,11 @@ fn seek(
         Some(listed_size.unwrap_or(beginning.evidence.largest_size))
     };
 
-    let mut place = match from {
+    let mut position = match from {
         Some(from) => refresh(from, &located, name),
         None => with_tail_hash(beginning, &located)?,
     };
-    update_checksum(&mut place, &located, config.follow)?;
+    update_checksum(&mut position, &located, config.follow)?;
 
     let SplitFile {
         path,
@@ -101,10 +101,10 @@ fn seek(
         ..
     } = located;
     let io = |error| unreadable(&path, &error);
-    let marks = if place.evidence.compressed {
-        Marks::noted(&place)
+    let marks = if position.evidence.compressed {
+        MarkHashes::noted(&position)
     } else {
-        Marks::read(&file, place.range.leading_nuls, place.cursor.offset).map_err(io)?
+        MarkHashes::read(&file, position.range.leading_nuls, position.cursor.offset).map_err(io)?
     };
     // The header and the head are read before the position is verified, so that the check also
     // proves that they come from the right contents.
@@ -113,26 +113,26 @@ fn seek(
     } else {
         Ok(None)
     };
-    let head = if config.format == FileFormat::Json && place.cursor.offset > 0 {
+    let head = if config.format == FileFormat::Json && position.cursor.offset > 0 {
         Some(head(&file, compression).map_err(io)?)
     } else {
         None
     };
 
-    let ahead = if config.follow && lacks_tail_hash(&place) {
-        Some(read_at_most(&file, place.cursor.offset, MAX_HEAD_BYTES).map_err(io)?)
+    let ahead = if config.follow && lacks_tail_hash(&position) {
+        Some(read_at_most(&file, position.cursor.offset, MAX_HEAD_BYTES).map_err(io)?)
     } else {
         None
     };
-    let mut blocks = Blocks::open(file, compression, end).map_err(io)?;
-    verify_and_seek(&mut blocks, &path, &place, name, ahead)?;
+    let mut blocks = BlockReader::open(file, compression, end).map_err(io)?;
+    verify_and_seek(&mut blocks, &path, &position, name, ahead)?;
 
     let mut settings = settings.clone();
     let cutter = resume(&mut settings, header?, head, &path)?;
-    Ok(Found {
+    Ok(PositionedSplit {
         settings,
         cutter,
-        place,
+        position,
         file: Some(OpenFile {
             blocks,
             marks,
@@ -151,71 +151,82 @@ fn size_on_disk(located: &SplitFile, name: &SplitName) -> u64 {
 }
 
 /// Updates a position with the path and the metadata that its file has now.
-fn refresh(mut place: Place, located: &SplitFile, name: &SplitName) -> Place {
+fn refresh(mut position: FilePosition, located: &SplitFile, name: &SplitName) -> FilePosition {
     let stamp = located.stamp;
     let compressed = located.compression != Compression::None;
     let size = size_on_disk(located, name);
-    let evidence = &mut place.evidence;
+    let evidence = &mut position.evidence;
     evidence.largest_size = if evidence.compressed == compressed {
         evidence.largest_size.max(size)
     } else {
         size
     };
     evidence.inode = (stamp.inode != name.file.inode).then_some(stamp.inode);
-    evidence.created_nanos = stamp.born;
-    evidence.modified_nanos = Some(stamp.changed);
+    evidence.created_nanos = stamp.created_nanos;
+    evidence.modified_nanos = Some(stamp.modified_nanos);
     evidence.compressed = compressed;
     evidence.is_gone = false;
-    place.cursor.decompressed_to_end = false;
-    place.path = located.path.display().to_string();
-    place.renewed()
+    position.cursor.decompressed_to_end = false;
+    position.path = located.path.display().to_string();
+    position.renewed()
 }
 
 /// The position at a split's first byte. `farthest` is the farthest position ever read in the
 /// split, which knows the bytes to skip at the start of the file.
-fn beginning(located: &SplitFile, name: &SplitName, farthest: Option<&Place>) -> Place {
+fn beginning(
+    located: &SplitFile,
+    name: &SplitName,
+    farthest: Option<&FilePosition>,
+) -> FilePosition {
     let compressed = located.compression != Compression::None;
     let known = match farthest {
         Some(farthest) => farthest.at_beginning(),
-        None => Place::beginning(String::new(), 0, None, compressed),
+        None => FilePosition::beginning(String::new(), 0, None, compressed),
     };
-    let mut place = refresh(known, located, name);
-    place.range.start = name.range.from;
-    place.evidence.largest_size = size_on_disk(located, name);
-    place.cursor.offset = place.first_byte();
-    place
+    let mut position = refresh(known, located, name);
+    position.range.start = name.range.from;
+    position.evidence.largest_size = size_on_disk(located, name);
+    position.cursor.offset = position.first_byte();
+    position
 }
 
 /// Hashes the bytes before a split's first byte, if the split begins in the middle of its file.
-fn with_tail_hash(mut place: Place, located: &SplitFile) -> Result<Place, SourceError> {
-    let length = place.tail_bytes();
+fn with_tail_hash(
+    mut position: FilePosition,
+    located: &SplitFile,
+) -> Result<FilePosition, SourceError> {
+    let length = position.tail_bytes();
     if length > 0 {
-        let tail = read_at_most(&located.file, place.cursor.offset - length as u64, length)
-            .map_err(|error| unreadable(&located.path, &error))?;
-        place.evidence.tail_hash = short_hash(&tail);
+        let tail = read_at_most(
+            &located.file,
+            position.cursor.offset - length as u64,
+            length,
+        )
+        .map_err(|error| unreadable(&located.path, &error))?;
+        position.evidence.tail_hash = short_hash(&tail);
     }
-    Ok(place)
+    Ok(position)
 }
 
 /// Removes the checksum from the position of a followed file. For any other file, computes the
 /// checksum if the position lacks it.
 fn update_checksum(
-    place: &mut Place,
+    position: &mut FilePosition,
     located: &SplitFile,
     follow: bool,
 ) -> Result<(), SourceError> {
     if follow {
-        place.correction.checksum = None;
-    } else if place.correction.checksum.is_none() {
-        let start = if place.evidence.compressed {
+        position.correction.checksum = None;
+    } else if position.correction.checksum.is_none() {
+        let start = if position.evidence.compressed {
             0
         } else {
-            place.first_byte()
+            position.first_byte()
         };
-        place.correction.checksum = checksum::of(
+        position.correction.checksum = checksum::of(
             &located.file,
             located.compression,
-            start..place.cursor.offset,
+            start..position.cursor.offset,
         )
         .map_err(|error| errors::failed(&located.path, &error))?;
     }
@@ -224,29 +235,29 @@ fn update_checksum(
 
 /// Whether no bytes precede the position in an uncompressed file, so that only the first line can
 /// identify the contents.
-fn lacks_tail_hash(place: &Place) -> bool {
-    !place.evidence.compressed && place.tail_bytes() == 0
+fn lacks_tail_hash(position: &FilePosition) -> bool {
+    !position.evidence.compressed && position.tail_bytes() == 0
 }
 
 /// Moves `blocks` to the position, and fails if the file no longer has the data that the position
 /// describes. `ahead` holds the bytes at the offset, if the file's first line must be checked.
 fn verify_and_seek(
-    blocks: &mut Blocks,
+    blocks: &mut BlockReader,
     path: &Path,
-    place: &Place,
+    position: &FilePosition,
     name: &SplitName,
     ahead: Option<Vec<u8>>,
 ) -> Result<(), SourceError> {
-    let ReadCursor { offset, record, .. } = place.cursor;
-    let head = place.evidence.head.as_ref().unwrap_or(&name.file.head);
+    let ReadCursor { offset, record, .. } = position.cursor;
+    let head = position.evidence.head.as_ref().unwrap_or(&name.file.head);
     let mut is_intact = ahead.as_ref().is_none_or(|ahead| head.begins(ahead));
     if is_intact && offset > 0 {
         is_intact = blocks
-            .go_to(offset, &place.evidence.tail_hash, place.tail_bytes())
+            .seek_to(offset, &position.evidence.tail_hash, position.tail_bytes())
             .map_err(|error| errors::failed(path, &error))?;
     }
     if !is_intact {
-        let path = &place.path;
+        let path = &position.path;
         let what = format!(
             "{path} no longer contains the data that was read from it before byte {offset}, \
              record {record}"
@@ -261,6 +272,6 @@ fn verify_and_seek(
 fn head(file: &File, compression: Compression) -> std::io::Result<Vec<u8>> {
     match compression {
         Compression::None => read_at_most(file, 0, MAX_HEAD_BYTES),
-        _ => Blocks::open(file.try_clone()?, compression, None)?.head(),
+        _ => BlockReader::open(file.try_clone()?, compression, None)?.head(),
     }
 }

@@ -36,7 +36,7 @@ use tokio::time::timeout;
 use weir_protocol::{Position, Positions, SplitId};
 use weir_records::Batch;
 
-use super::scan::timeouts::Timeouts;
+use super::scan::timeouts::ScanTimeouts;
 use super::{FileFormat, FileSource, FileSourceConfig, FileState, Identity};
 use crate::codes;
 use weir_protocol::Code;
@@ -77,7 +77,7 @@ impl Folder {
     fn new(format: FileFormat) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let mut state = FileState::default();
-        state.timeouts = Timeouts::none();
+        state.timeouts = ScanTimeouts::none();
         Self {
             dir,
             config: FileSourceConfig::new("in*", format),
@@ -96,7 +96,7 @@ impl Folder {
     /// Uses a host's real waiting times.
     fn patient(format: FileFormat) -> Self {
         let mut folder = Self::followed(format);
-        folder.state.timeouts = Timeouts::default();
+        folder.state.timeouts = ScanTimeouts::default();
         folder
     }
 

@@ -10,7 +10,7 @@ use weir_records::source::SourceError;
 use super::codes::{self, coded};
 use super::config::{KafkaSourceConfig, unchecked};
 use super::network::Sockets;
-use crate::tasks::cut_off;
+use crate::tasks::interrupted;
 
 pub(super) type Client = Cluster<Sockets>;
 
@@ -57,7 +57,7 @@ impl Brokers {
         };
         Ok(tokio::task::spawn_blocking(get)
             .await
-            .map_err(|error| cut_off(&error))?
+            .map_err(|error| interrupted(&error))?
             .map_err(coded)?
             .unwrap_or_default())
     }
@@ -100,6 +100,10 @@ impl Brokers {
             idle().push(client);
             answer
         });
-        async { job.await.map_err(|error| cut_off(&error))?.map_err(coded) }
+        async {
+            job.await
+                .map_err(|error| interrupted(&error))?
+                .map_err(coded)
+        }
     }
 }

@@ -26,7 +26,7 @@ use weir_records::Format;
 
 use self::metadata::{Fields, Origin};
 use super::config::{KafkaSourceConfig, SchemaPrefix, Tombstones};
-use super::position::Place;
+use super::position::KafkaPosition;
 use crate::codes;
 
 /// A schema registry's serializers write a zero byte and a four-byte schema id before each value.
@@ -77,7 +77,7 @@ impl Decoder {
     }
 
     /// The version of the record at `place`, if the source counts versions.
-    pub(super) fn version(&self, record: &Record<'_>, place: &Place) -> Option<i64> {
+    pub(super) fn version(&self, record: &Record<'_>, place: &KafkaPosition) -> Option<i64> {
         self.has_versions
             .then(|| next_version(place.version, record.timestamp))
     }

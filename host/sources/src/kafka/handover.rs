@@ -10,13 +10,13 @@ use weir_records::source::{Source as _, SourceError};
 use super::brokers::Brokers;
 use super::config::KafkaSourceConfig;
 use super::partitions::losses;
-use super::position::{Place, UNKNOWN_EPOCH, entry_for_place, foreign};
+use super::position::{KafkaPosition, UNKNOWN_EPOCH, entry_for_place, foreign};
 use super::{KafkaSource, Schemas};
 
 /// Where a source would go on.
 #[derive(Debug)]
 pub struct Handover {
-    places: BTreeMap<SplitId, Place>,
+    places: BTreeMap<SplitId, KafkaPosition>,
     /// The topics' ids at the brokers, if they have such.
     pub live_ids: BTreeMap<String, TopicId>,
     /// The positions that no decision names yet.
@@ -49,7 +49,7 @@ impl Handover {
                 reached.get(&(place.partition.topic.clone(), place.partition.index))?,
             );
             if self.beginnings.contains_key(split) {
-                place = Place::at(place.partition, offset);
+                place = KafkaPosition::at(place.partition, offset);
             } else if offset > place.offset {
                 place.skip_to(offset, UNKNOWN_EPOCH);
             } else if offset < place.offset {

@@ -14,7 +14,7 @@ pub(super) const UNKNOWN_EPOCH: i32 = -1;
 /// A position, as the ledger keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Place {
+pub(crate) struct KafkaPosition {
     pub(super) partition: Partition,
     /// The first offset that has not been read.
     pub(super) offset: i64,
@@ -36,7 +36,7 @@ pub(crate) struct Place {
     pub(super) second_rules: bool,
 }
 
-impl Place {
+impl KafkaPosition {
     pub(super) fn at(partition: Partition, offset: i64) -> Self {
         Self {
             partition,
@@ -103,7 +103,7 @@ pub(super) fn foreign(split: impl fmt::Display) -> SourceError {
     )
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for KafkaPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, offset {}", self.partition, self.offset)
     }
@@ -115,7 +115,7 @@ pub(super) fn json(value: &impl Serialize) -> Position {
 }
 
 /// The entry of `abandon` that accepts a loss at this place.
-pub(super) fn entry_for_place(place: &Place) -> String {
+pub(super) fn entry_for_place(place: &KafkaPosition) -> String {
     format!(
         "{}/{}@{}",
         place.partition.topic,

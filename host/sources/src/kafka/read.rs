@@ -13,7 +13,7 @@ use weir_protocol::SplitId;
 
 use super::decode::Decoder;
 use super::decode::registry::Registry;
-use super::position::Place;
+use super::position::KafkaPosition;
 use reader::Fetching;
 
 /// What only the readers share.
@@ -21,7 +21,7 @@ pub(crate) struct Readers {
     pub(crate) decoder: Decoder,
     pub(super) registry: Option<Registry>,
     /// Fetches that their lanes no longer wait for, each with its position.
-    slow_fetches: Mutex<BTreeMap<SplitId, (Place, Fetching)>>,
+    slow_fetches: Mutex<BTreeMap<SplitId, (KafkaPosition, Fetching)>>,
 }
 
 impl Readers {
@@ -33,7 +33,7 @@ impl Readers {
         }
     }
 
-    fn slow_fetches(&self) -> MutexGuard<'_, BTreeMap<SplitId, (Place, Fetching)>> {
+    fn slow_fetches(&self) -> MutexGuard<'_, BTreeMap<SplitId, (KafkaPosition, Fetching)>> {
         self.slow_fetches
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

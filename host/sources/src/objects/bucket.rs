@@ -14,31 +14,31 @@ use super::config::S3SourceConfig;
 use super::tables;
 use crate::codes;
 use crate::common::errors::stop;
-use crate::common::selection::Selection;
-use crate::store::{self, Entry, Store};
+use crate::common::selection::FileSelection;
+use crate::store::{self, ObjectEntry, ObjectStore};
 
-pub(super) struct Bucket {
+pub(super) struct BucketStore {
     client: Client,
     transport: S3Transport,
     /// `s3://BUCKET/`
     root: String,
     pattern: String,
     /// It takes a key behind a slash.
-    selection: Selection,
+    selection: FileSelection,
     /// The tables that lie around the pattern, which no listing shows.
-    outer_tables: OnceLock<Tables>,
+    outer_tables: OnceLock<TableFormats>,
 }
 
 /// The format of each table's folder.
-type Tables = BTreeMap<String, &'static str>;
+type TableFormats = BTreeMap<String, &'static str>;
 
-impl Bucket {
+impl BucketStore {
     /// `bucket` has no path.
     pub(super) fn new(
         bucket: weir_s3::Bucket,
         transport: S3Transport,
         pattern: &str,
-        selection: Selection,
+        selection: FileSelection,
     ) -> Self {
         let root = format!("{bucket}/");
         let pattern = pattern.to_owned();
@@ -65,8 +65,8 @@ impl Bucket {
         !key.ends_with('/') && self.selection.takes(Path::new(&format!("/{key}")))
     }
 
-    fn entry(&self, Listed { name, etag, size }: Listed) -> Entry {
-        Entry {
+    fn entry(&self, Listed { name, etag, size }: Listed) -> ObjectEntry {
+        ObjectEntry {
             name: format!("{}{name}", self.root),
             tag: etag,
             size,
@@ -81,9 +81,9 @@ impl Bucket {
     }
 
     /// A login may lack the right to list the folders above its own.
-    fn find_outer_tables(&self) -> Result<Tables, SourceError> {
+    fn find_outer_tables(&self) -> Result<TableFormats, SourceError> {
         let prefix = self.prefix();
-        let mut found = Tables::new();
+        let mut found = TableFormats::new();
         let folders = prefix
             .match_indices('/')
             .filter_map(|(at, _)| prefix.get(..=at));
@@ -106,7 +106,7 @@ impl Bucket {
     }
 }
 
-impl Store for Bucket {
+impl ObjectStore for BucketStore {
     fn identity(&self) -> String {
         format!("s3 {}", self.pattern())
     }
@@ -115,9 +115,9 @@ impl Store for Bucket {
         format!("{}{}", self.root, self.pattern)
     }
 
-    fn list(&self) -> Result<Vec<Entry>, SourceError> {
+    fn list(&self) -> Result<Vec<ObjectEntry>, SourceError> {
         let mut entries = Vec::new();
-        let mut tables = Tables::new();
+        let mut tables = TableFormats::new();
         let listed = self.client.each_page(self.prefix(), |token| {
             let page = self
                 .client
@@ -154,7 +154,7 @@ impl Store for Bucket {
             .is_some_and(|key| self.takes(key))
     }
 
-    fn find(&self, name: &str) -> Result<Option<Entry>, SourceError> {
+    fn find(&self, name: &str) -> Result<Option<ObjectEntry>, SourceError> {
         let Some(key) = name.strip_prefix(&self.root) else {
             return Ok(None);
         };
@@ -168,7 +168,7 @@ impl Store for Bucket {
 
     fn read(
         &self,
-        Entry { name, tag, .. }: &Entry,
+        ObjectEntry { name, tag, .. }: &ObjectEntry,
         range: Range<u64>,
     ) -> Result<Bytes, SourceError> {
         let key = name
@@ -207,7 +207,7 @@ impl Store for Bucket {
     }
 }
 
-fn note_table(key: &str, tables: &mut Tables) {
+fn note_table(key: &str, tables: &mut TableFormats) {
     tables.extend(tables::of_log_file(key).map(|(table, format)| (table.to_owned(), format)));
 }
 
@@ -241,7 +241,7 @@ impl S3SourceConfig {
                 .would_read(Path::new("/"), &Path::new("/").join(key))
     }
 
-    pub(crate) fn store(&self, folder: &Path) -> Result<impl Store + use<>, SourceError> {
+    pub(crate) fn store(&self, folder: &Path) -> Result<impl ObjectStore + use<>, SourceError> {
         let refused = |message: String| SourceError::stop(codes::STORE_REFUSED, message);
         let bucket = self
             .client
@@ -249,11 +249,11 @@ impl S3SourceConfig {
             .map_err(|bad| refused(bad.to_string()))?
             .in_folder(folder);
         let transport = self.transport(folder).map_err(refused)?;
-        Ok(Bucket::new(
+        Ok(BucketStore::new(
             bucket,
             transport,
             &self.files.path.to_string(),
-            Selection::new(&self.files, Path::new("/"))?,
+            FileSelection::new(&self.files, Path::new("/"))?,
         ))
     }
 

@@ -7,83 +7,87 @@ use std::time::{Duration, Instant};
 use weir_protocol::{Positions, SplitId};
 use weir_records::source::SourceError;
 
-use super::context::Opener;
-use super::position::{Mark, ObjectPlace, Part, hash};
+use super::context::ReaderContext;
+use super::position::{ObjectPosition, ObjectSplit, PositionSummary, hash};
 use crate::codes;
 use crate::common::config::{FileSourceConfig, Replaced};
 use crate::common::errors::stop;
-use crate::store::{Entry, gone};
+use crate::store::{ObjectEntry, gone};
 use crate::tasks::blocking;
 
 /// A sighting names so many unread objects.
-const MAX_SIGHTED: usize = 10_000;
+const MAX_STORED_NAMES: usize = 10_000;
 /// Weir warns of a file without an end that has not changed for so long.
 const WRITER_SILENCE: Duration = Duration::from_secs(60);
 
 /// An object that this generation has listed, and that is not finished.
-struct Unfinished {
-    entry: Entry,
-    parts: Vec<Part>,
+struct UnfinishedObject {
+    entry: ObjectEntry,
+    object_splits: Vec<ObjectSplit>,
 }
 
-pub(super) struct Catalog {
+pub(super) struct ObjectCatalog {
     pub(super) config: FileSourceConfig,
-    marks: BTreeMap<Part, Mark>,
-    unfinished: BTreeMap<u128, Unfinished>,
+    summaries: BTreeMap<ObjectSplit, PositionSummary>,
+    unfinished: BTreeMap<u128, UnfinishedObject>,
     /// The places that replace decided ones, until a decision has them: in a new content, or at an
     /// abandoned end.
-    renewed: BTreeMap<Part, ObjectPlace>,
+    renewed: BTreeMap<ObjectSplit, ObjectPosition>,
     /// The names and tags of contents that `replaced: ignore` passes over.
     ignored: BTreeSet<(u128, u128)>,
     /// Those of files that lack their end, and since when.
-    open_ended: BTreeMap<(u128, u128), Instant>,
+    awaiting_footer: BTreeMap<(u128, u128), Instant>,
     /// The unread objects that an earlier generation has seen, until a listing has been compared
     /// with them.
-    sighted: Option<Vec<String>>,
+    seen_earlier: Option<Vec<String>>,
     unread_bytes: u64,
 }
 
-impl Catalog {
+impl ObjectCatalog {
     pub(super) fn new(config: FileSourceConfig) -> Self {
         Self {
             config,
-            marks: BTreeMap::new(),
+            summaries: BTreeMap::new(),
             unfinished: BTreeMap::new(),
             renewed: BTreeMap::new(),
             ignored: BTreeSet::new(),
-            open_ended: BTreeMap::new(),
-            sighted: Some(Vec::new()),
+            awaiting_footer: BTreeMap::new(),
+            seen_earlier: Some(Vec::new()),
             unread_bytes: 0,
         }
     }
 
     /// Whether it has neither read nor seen an object.
     pub(super) fn is_new(&self) -> bool {
-        self.marks.is_empty()
+        self.summaries.is_empty()
             && self.unfinished.is_empty()
-            && self.sighted.as_ref().is_none_or(Vec::is_empty)
+            && self.seen_earlier.as_ref().is_none_or(Vec::is_empty)
     }
 
     pub(super) fn has_compared(&self) -> bool {
-        self.sighted.is_none()
+        self.seen_earlier.is_none()
     }
 
-    pub(super) fn learn(&mut self, decided: &Positions) -> Result<(), SourceError> {
+    pub(super) fn merge_decided(&mut self, decided: &Positions) -> Result<(), SourceError> {
         for (split, position) in decided {
-            let part = Part::of(split)?;
-            if self.marks.get(&part).is_some_and(|mark| mark.done)
-                && !self.renewed.contains_key(&part)
+            let object_split = ObjectSplit::of(split)?;
+            if self
+                .summaries
+                .get(&object_split)
+                .is_some_and(|summary| summary.done)
+                && !self.renewed.contains_key(&object_split)
             {
                 continue;
             }
-            let place = ObjectPlace::decode(split, position)?;
+            let position = ObjectPosition::decode(split, position)?;
             if self
                 .renewed
-                .get(&part)
-                .is_none_or(|new| new.tag == place.tag && (place.done || !new.done))
+                .get(&object_split)
+                .is_none_or(|new| new.tag == position.tag && (position.done || !new.done))
             {
-                self.renewed.remove(&part);
-                self.marks.insert(part, Mark::of(&place));
+                self.renewed.remove(&object_split);
+                self.summaries
+                    .insert(object_split, PositionSummary::of(&position));
             }
         }
         self.count_unread();
@@ -91,7 +95,7 @@ impl Catalog {
     }
 
     pub(super) fn recall(&mut self, sighting: Option<&[u8]>) {
-        self.sighted = Some(
+        self.seen_earlier = Some(
             sighting
                 .and_then(|bytes| serde_json::from_slice(bytes).ok())
                 .unwrap_or_default(),
@@ -107,7 +111,7 @@ impl Catalog {
             self.unfinished
                 .values()
                 .map(|object| &object.entry.name)
-                .take(MAX_SIGHTED),
+                .take(MAX_STORED_NAMES),
         );
         serde_json::to_vec(&names).ok()
     }
@@ -116,29 +120,32 @@ impl Catalog {
         self.unread_bytes
     }
 
-    pub(super) fn renewed(&self, is_wanted: impl Fn(&SplitId, &ObjectPlace) -> bool) -> Positions {
+    pub(super) fn renewed(
+        &self,
+        is_wanted: impl Fn(&SplitId, &ObjectPosition) -> bool,
+    ) -> Positions {
         let all = self
             .renewed
             .iter()
-            .filter_map(|(part, place)| Some((part.id().ok()?, place)));
-        all.filter(|(split, place)| is_wanted(split, place))
-            .map(|(split, place)| (split, place.encode()))
+            .filter_map(|(object_split, position)| Some((object_split.id().ok()?, position)));
+        all.filter(|(split, position)| is_wanted(split, position))
+            .map(|(split, position)| (split, position.encode()))
             .collect()
     }
 
     /// Whether its name has a decided position in a later content.
     pub(super) fn is_superseded(&self, split: &SplitId) -> bool {
-        Part::of(split).is_ok_and(|part| {
-            self.newest(part.name)
+        ObjectSplit::of(split).is_ok_and(|object_split| {
+            self.newest(object_split.name)
                 .iter()
-                .any(|(newest, _)| newest.edition > part.edition)
+                .any(|(newest, _)| newest.edition > object_split.edition)
         })
     }
 
     pub(super) fn name_of(&self, split: &SplitId) -> Option<String> {
         Some(
             self.unfinished
-                .get(&Part::of(split).ok()?.name)?
+                .get(&ObjectSplit::of(split).ok()?.name)?
                 .entry
                 .name
                 .clone(),
@@ -149,18 +156,18 @@ impl Catalog {
     pub(super) fn start(
         &self,
         split: &SplitId,
-        from: Option<ObjectPlace>,
-    ) -> Result<ObjectPlace, SourceError> {
-        let part = Part::of(split)?;
-        match (from, self.renewed.get(&part)) {
+        from: Option<ObjectPosition>,
+    ) -> Result<ObjectPosition, SourceError> {
+        let object_split = ObjectSplit::of(split)?;
+        match (from, self.renewed.get(&object_split)) {
             (Some(from), Some(new)) if from.record == new.record && !from.done => Ok(new.clone()),
             (Some(from), _) => Ok(from),
             (None, _) => {
                 let listed = self
                     .unfinished
-                    .get(&part.name)
-                    .filter(|object| object.parts.contains(&part));
-                Ok(ObjectPlace::default()
+                    .get(&object_split.name)
+                    .filter(|object| object.object_splits.contains(&object_split));
+                Ok(ObjectPosition::default()
                     .within(&listed.ok_or_else(|| gone(split.as_str()))?.entry))
             }
         }
@@ -169,97 +176,111 @@ impl Catalog {
     /// Returns the splits to read.
     pub(super) async fn compare(
         &mut self,
-        listing: Vec<Entry>,
+        listing: Vec<ObjectEntry>,
         known: &Positions,
-        opener: &Opener,
+        context: &ReaderContext,
     ) -> Result<Vec<SplitId>, SourceError> {
         if !self.has_compared() {
-            self.miss_nothing(&listing, known, opener)?;
+            self.refuse_vanished(&listing, known, context)?;
         }
         let mut splits = Vec::new();
         for entry in listing {
             let name = hash(&entry.name);
             if !self.unfinished.contains_key(&name)
-                && let Some(edition) = self.edition_to_read(&entry, name, opener).await?
+                && let Some(edition) = self.edition_to_read(&entry, name, context).await?
             {
                 self.unfinished.insert(
                     name,
-                    Unfinished {
-                        parts: Part::all(&entry, edition, &self.config).collect(),
+                    UnfinishedObject {
+                        object_splits: ObjectSplit::all(&entry, edition, &self.config).collect(),
                         entry,
                     },
                 );
             }
-            let parts = self
+            let object_splits = self
                 .unfinished
                 .get(&name)
                 .into_iter()
-                .flat_map(|object| &object.parts);
-            for part in parts.filter(|part| !self.marks.get(part).is_some_and(|mark| mark.done)) {
-                splits.push(part.id()?);
+                .flat_map(|object| &object.object_splits);
+            for object_split in object_splits.filter(|object_split| {
+                !self
+                    .summaries
+                    .get(object_split)
+                    .is_some_and(|summary| summary.done)
+            }) {
+                splits.push(object_split.id()?);
             }
         }
-        self.sighted = None;
+        self.seen_earlier = None;
         self.count_unread();
         Ok(splits)
     }
 
     /// The marks of the last content that was read under a name.
-    fn newest(&self, name: u128) -> Vec<(Part, Mark)> {
-        let all = self.marks.range(Part::of_name(name));
-        let edition = all.clone().next_back().map(|(part, _)| part.edition);
-        all.filter(|(part, _)| Some(part.edition) == edition)
-            .map(|(part, mark)| (*part, *mark))
+    fn newest(&self, name: u128) -> Vec<(ObjectSplit, PositionSummary)> {
+        let all = self.summaries.range(ObjectSplit::of_name(name));
+        let edition = all
+            .clone()
+            .next_back()
+            .map(|(object_split, _)| object_split.edition);
+        all.filter(|(object_split, _)| Some(object_split.edition) == edition)
+            .map(|(object_split, summary)| (*object_split, *summary))
             .collect()
     }
 
     /// Fails if an object with unread records has vanished since an earlier generation. In this
     /// one, its reader fails.
-    fn miss_nothing(
+    fn refuse_vanished(
         &mut self,
-        listing: &[Entry],
+        listing: &[ObjectEntry],
         known: &Positions,
-        opener: &Opener,
+        context: &ReaderContext,
     ) -> Result<(), SourceError> {
         let listed = BTreeSet::from_iter(listing.iter().map(|entry| &entry.name));
-        let mut places = Vec::new();
+        let mut positions = Vec::new();
         for (split, position) in known.iter().filter(|(split, _)| !self.is_superseded(split)) {
-            places.push((Part::of(split)?, ObjectPlace::decode(split, position)?));
+            positions.push((
+                ObjectSplit::of(split)?,
+                ObjectPosition::decode(split, position)?,
+            ));
         }
-        let names = places
+        let names = positions
             .iter()
-            .map(|(_, place)| &place.object)
-            .chain(self.sighted.iter().flatten());
+            .map(|(_, position)| &position.object)
+            .chain(self.seen_earlier.iter().flatten());
         let missing = BTreeSet::from_iter(
             names
-                .filter(|name| !listed.contains(name) && opener.store.selects(name))
+                .filter(|name| !listed.contains(name) && context.store.selects(name))
                 .cloned(),
         );
         for name in missing {
-            let marks = self.newest(hash(&name));
-            if is_finished(&marks) {
+            let summaries = self.newest(hash(&name));
+            if is_finished(&summaries) {
                 continue;
             }
             if !self.config.abandon.contains(&name) {
                 return Err(gone(&name));
             }
             tracing::warn!(object = %name, "its unread records are given up, as configured in `abandon`");
-            let Some((first, place)) = places.iter().find(|(_, place)| place.object == name) else {
+            let Some((first, position)) = positions
+                .iter()
+                .find(|(_, position)| position.object == name)
+            else {
                 continue;
             };
-            for part in (0..first.count).map(|number| Part { number, ..*first }) {
+            for object_split in (0..first.count).map(|number| ObjectSplit { number, ..*first }) {
                 let (record, sum) = self
-                    .marks
-                    .get(&part)
-                    .map_or((0, 0), |mark| (mark.record, mark.sum));
+                    .summaries
+                    .get(&object_split)
+                    .map_or((0, 0), |summary| (summary.record, summary.sum));
                 self.renew(
-                    part,
-                    ObjectPlace {
+                    object_split,
+                    ObjectPosition {
                         record,
                         sum,
                         done: true,
                         text: None,
-                        ..place.clone()
+                        ..position.clone()
                     },
                 );
             }
@@ -270,47 +291,60 @@ impl Catalog {
     /// `None` if there is nothing to read now.
     async fn edition_to_read(
         &mut self,
-        entry: &Entry,
+        entry: &ObjectEntry,
         name: u128,
-        opener: &Opener,
+        context: &ReaderContext,
     ) -> Result<Option<u32>, SourceError> {
-        let marks = self.newest(name);
+        let summaries = self.newest(name);
         let tag = hash(&entry.tag);
-        let is_current = |mark: &Mark| mark.tag == tag as u64 && mark.size == entry.size;
-        let edition = marks.first().map_or(0, |(part, _)| part.edition);
+        let is_current =
+            |summary: &PositionSummary| summary.tag == tag as u64 && summary.size == entry.size;
+        let edition = summaries
+            .first()
+            .map_or(0, |(object_split, _)| object_split.edition);
         let replaced = self.config.replaced.unwrap_or_default();
-        if !marks.is_empty() && marks.iter().all(|(_, mark)| is_current(mark)) {
-            return Ok((!is_finished(&marks)).then_some(edition));
+        if !summaries.is_empty() && summaries.iter().all(|(_, summary)| is_current(summary)) {
+            return Ok((!is_finished(&summaries)).then_some(edition));
         }
-        let store = opener.store.clone();
+        let store = context.store.clone();
         let asked = entry.clone();
         if self.ignored.contains(&(name, tag)) {
             return Ok(None);
         }
         if !blocking(move || Ok(store.is_whole(&asked))).await? {
-            self.await_writer(entry, name, tag, opener);
+            self.await_writer(entry, name, tag, context);
             return Ok(None);
         }
-        let can_be_same = match is_finished(&marks) {
+        let can_be_same = match is_finished(&summaries) {
             true => {
                 replaced != Replaced::Ignore
-                    && marks.iter().all(|(_, mark)| mark.size == entry.size)
+                    && summaries
+                        .iter()
+                        .all(|(_, summary)| summary.size == entry.size)
             }
-            false => marks.iter().all(|(part, _)| {
-                usize::from(part.count) == Part::all(entry, edition, &self.config).len()
+            false => summaries.iter().all(|(object_split, _)| {
+                usize::from(object_split.count)
+                    == ObjectSplit::all(entry, edition, &self.config).len()
             }),
         };
-        let outdated = Vec::from_iter(marks.iter().copied().filter(|(_, mark)| !is_current(mark)));
-        if can_be_same && let Some(places) = opener.find_again(entry, &outdated).await? {
-            if !places.is_empty() && !is_finished(&marks) {
+        let outdated = Vec::from_iter(
+            summaries
+                .iter()
+                .copied()
+                .filter(|(_, summary)| !is_current(summary)),
+        );
+        if can_be_same
+            && let Some(positions) = context.find_in_new_content(entry, &outdated).await?
+        {
+            if !positions.is_empty() && !is_finished(&summaries) {
                 tracing::warn!(object = %entry.name, "it was replaced, and its delivered records are the same; reading goes on after them");
             }
-            for (part, place) in places {
-                self.renew(part, place);
+            for (object_split, position) in positions {
+                self.renew(object_split, position);
             }
-            return Ok((!is_finished(&marks)).then_some(edition));
+            return Ok((!is_finished(&summaries)).then_some(edition));
         }
-        let records: u64 = marks.iter().map(|(_, mark)| mark.record).sum();
+        let records: u64 = summaries.iter().map(|(_, summary)| summary.record).sum();
         let what = format!(
             "{} was replaced after Weir had delivered records of it ({records})",
             entry.name
@@ -331,56 +365,69 @@ impl Catalog {
 
     /// Notes a Parquet file that lacks its end, and warns if it has not changed for
     /// [`WRITER_SILENCE`].
-    fn await_writer(&mut self, entry: &Entry, name: u128, tag: u128, opener: &Opener) {
+    fn await_writer(
+        &mut self,
+        entry: &ObjectEntry,
+        name: u128,
+        tag: u128,
+        context: &ReaderContext,
+    ) {
         // Each write gives the file a new tag, so the time restarts while the file grows.
         let unchanged_since = self
-            .open_ended
+            .awaiting_footer
             .entry((name, tag))
             .or_insert_with(Instant::now);
         if unchanged_since.elapsed() > WRITER_SILENCE {
-            opener.warn_once(format!(
+            context.warn_once(format!(
                 "{} lacks the end of a Parquet file, and no longer grows; Weir waits for it",
                 entry.name
             ));
         }
-        self.open_ended
+        self.awaiting_footer
             .retain(|(other_name, other_tag), _| *other_name != name || *other_tag == tag);
     }
 
     /// Replaces the decided position of a split.
-    fn renew(&mut self, part: Part, place: ObjectPlace) {
-        self.marks.insert(part, Mark::of(&place));
-        self.renewed.insert(part, place);
+    fn renew(&mut self, object_split: ObjectSplit, position: ObjectPosition) {
+        self.summaries
+            .insert(object_split, PositionSummary::of(&position));
+        self.renewed.insert(object_split, position);
     }
 
     /// Also drops the objects that are finished now.
     fn count_unread(&mut self) {
         let mut unread = 0;
-        self.unfinished.retain(|_, Unfinished { entry, parts }| {
-            let marks = || {
-                parts
-                    .iter()
-                    .map(|part| self.marks.get(part))
-                    .filter(|mark| !mark.is_some_and(|mark| mark.done))
-            };
-            let share = entry.size / parts.len() as u64;
-            // The offset in compressed text soon passes the size.
-            unread += marks()
-                .map(|mark| {
-                    share
-                        .checked_sub(mark.map_or(0, |mark| mark.offset))
-                        .unwrap_or(1)
-                })
-                .sum::<u64>();
-            marks().next().is_some()
-        });
+        self.unfinished.retain(
+            |_,
+             UnfinishedObject {
+                 entry,
+                 object_splits,
+             }| {
+                let summaries = || {
+                    object_splits
+                        .iter()
+                        .map(|object_split| self.summaries.get(object_split))
+                        .filter(|summary| !summary.is_some_and(|summary| summary.done))
+                };
+                let share = entry.size / object_splits.len() as u64;
+                // The offset in compressed text soon passes the size.
+                unread += summaries()
+                    .map(|summary| {
+                        share
+                            .checked_sub(summary.map_or(0, |summary| summary.offset))
+                            .unwrap_or(1)
+                    })
+                    .sum::<u64>();
+                summaries().next().is_some()
+            },
+        );
         self.unread_bytes = unread;
     }
 }
 
-fn is_finished(marks: &[(Part, Mark)]) -> bool {
-    marks
+fn is_finished(summaries: &[(ObjectSplit, PositionSummary)]) -> bool {
+    summaries
         .first()
-        .is_some_and(|(part, _)| usize::from(part.count) == marks.len())
-        && marks.iter().all(|(_, mark)| mark.done)
+        .is_some_and(|(object_split, _)| usize::from(object_split.count) == summaries.len())
+        && summaries.iter().all(|(_, summary)| summary.done)
 }

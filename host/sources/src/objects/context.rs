@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
-use crate::store::Store;
+use crate::store::ObjectStore;
 use crate::tasks::lock;
-use crate::text::settings::Settings;
+use crate::text::settings::ReadSettings;
 
 /// What all readers of a source share.
 #[derive(Clone)]
-pub(super) struct Opener {
-    pub(super) store: Arc<dyn Store>,
-    pub(super) settings: Arc<Settings>,
+pub(super) struct ReaderContext {
+    pub(super) store: Arc<dyn ObjectStore>,
+    pub(super) settings: Arc<ReadSettings>,
     pub(super) has_schemas: Arc<AtomicBool>,
     pub(super) warned: Arc<Mutex<BTreeSet<String>>>,
 }
 
-impl Opener {
+impl ReaderContext {
     pub(super) fn warn_once(&self, warning: String) {
         if lock(&self.warned).insert(warning.clone()) {
             tracing::warn!("{warning}");

@@ -10,7 +10,7 @@ use weir_records::Batch;
 use weir_records::schema::{Column, Memo, Type};
 use weir_records::source::{BatchLimits, Read};
 
-use super::context::Opener;
+use super::context::ReaderContext;
 use crate::common::config::{FileSourceConfig, Metadata};
 use crate::text::header;
 
@@ -45,7 +45,7 @@ pub(super) fn columns(config: &FileSourceConfig, own: &[String]) -> Vec<String> 
         .collect()
 }
 
-struct Field {
+struct PathField {
     name: String,
     /// As it follows the other fields.
     written: Vec<u8>,
@@ -54,15 +54,15 @@ struct Field {
 }
 
 /// Those of one object.
-pub(super) struct Fields {
-    all: Vec<Field>,
-    opener: Opener,
+pub(super) struct PathFields {
+    all: Vec<PathField>,
+    context: ReaderContext,
     schemas: Memo,
 }
 
-impl Fields {
-    pub(super) fn of(opener: &Opener, object: &str) -> Option<Self> {
-        let config = &opener.settings.config;
+impl PathFields {
+    pub(super) fn of(context: &ReaderContext, object: &str) -> Option<Self> {
+        let config = &context.settings.config;
         let Metadata {
             folders: wanted,
             file,
@@ -70,7 +70,7 @@ impl Fields {
         let of_folder = |name: &String| {
             let found = folders(object).rfind(|(other, _)| other == name);
             if found.is_none() {
-                opener.warn_once(format!(
+                context.warn_once(format!(
                     "some paths have no folder `{name}=…`, so their records get null for `{name}`"
                 ));
             }
@@ -90,7 +90,7 @@ impl Fields {
                 json::write_name(name, &mut written);
                 json::write(&value, &mut written);
             }
-            Field {
+            PathField {
                 name: name.clone(),
                 written,
                 finder: Finder::new(&format!("\"{name}\"")).into_owned(),
@@ -98,7 +98,7 @@ impl Fields {
         };
         Some(Self {
             all: values.map(field).collect(),
-            opener: opener.clone(),
+            context: context.clone(),
             schemas: Memo::default(),
         })
     }
@@ -133,7 +133,7 @@ impl Fields {
                     &format!(" In a dead letter, it lacks the fields of `metadata`: {names}.");
                 bad.header = bad
                     .header
-                    .map(|own| columns(&self.opener.settings.config, &own).into());
+                    .map(|own| columns(&self.context.settings.config, &own).into());
                 Read::Undecodable(bad)
             }
             other => other,
@@ -141,9 +141,9 @@ impl Fields {
     }
 
     fn add_to_batch(&mut self, batch: Batch) -> Batch {
-        let config = &self.opener.settings.config;
+        let config = &self.context.settings.config;
         let first = || {
-            header::columns(&self.opener.settings.header, config, "".as_ref()).unwrap_or_default()
+            header::columns(&self.context.settings.header, config, "".as_ref()).unwrap_or_default()
         };
         let own_columns = config
             .is_csv()

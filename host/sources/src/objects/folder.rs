@@ -15,25 +15,25 @@ use crate::codes;
 use crate::common::config::FileSourceConfig;
 use crate::common::disk;
 use crate::common::errors::{stop, unreadable};
-use crate::common::selection::Selection;
+use crate::common::selection::FileSelection;
 use crate::parquet::footer;
-use crate::store::{self, Entry, Store};
+use crate::store::{self, ObjectEntry, ObjectStore};
 
-pub(crate) struct Folder {
+pub(crate) struct FolderStore {
     /// Names start here, so that a project can move.
     base: PathBuf,
     patterns: String,
-    selection: Selection,
+    selection: FileSelection,
     follows: bool,
 }
 
-impl Folder {
+impl FolderStore {
     pub(crate) fn new(config: &FileSourceConfig, folder: &Path) -> Result<Self, SourceError> {
         let base = std::path::absolute(folder).map_err(|error| unreadable(folder, &error))?;
         Ok(Self {
             base,
             patterns: config.path.to_string(),
-            selection: Selection::new(config, folder)?,
+            selection: FileSelection::new(config, folder)?,
             follows: config.follow,
         })
     }
@@ -70,7 +70,7 @@ impl Folder {
     }
 }
 
-impl Store for Folder {
+impl ObjectStore for FolderStore {
     fn identity(&self) -> String {
         format!("file {}", self.patterns)
     }
@@ -79,7 +79,7 @@ impl Store for Folder {
         format!("`{}` in {}", self.patterns, self.base.display())
     }
 
-    fn list(&self) -> Result<Vec<Entry>, SourceError> {
+    fn list(&self) -> Result<Vec<ObjectEntry>, SourceError> {
         let listed = self.selection.list();
         if let Some((path, error)) = listed.problems.first() {
             return Err(unreadable(path, error));
@@ -118,7 +118,7 @@ impl Store for Folder {
         self.selection.takes(&self.base.join(name))
     }
 
-    fn find(&self, name: &str) -> Result<Option<Entry>, SourceError> {
+    fn find(&self, name: &str) -> Result<Option<ObjectEntry>, SourceError> {
         match disk::metadata(&self.base.join(name)) {
             Ok(found) => Ok(Some(entry(name.to_owned(), &found))),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -126,7 +126,7 @@ impl Store for Folder {
         }
     }
 
-    fn read(&self, wanted: &Entry, range: Range<u64>) -> Result<Bytes, SourceError> {
+    fn read(&self, wanted: &ObjectEntry, range: Range<u64>) -> Result<Bytes, SourceError> {
         let name = &wanted.name;
         let failed = |error: io::Error| {
             if error.kind() == ErrorKind::NotFound {
@@ -147,7 +147,7 @@ impl Store for Folder {
 
     /// Only Parquet is followed, and its writer ends it with a mark. A reader reports a lasting
     /// error.
-    fn is_whole(&self, entry: &Entry) -> bool {
+    fn is_whole(&self, entry: &ObjectEntry) -> bool {
         if !self.follows {
             return true;
         }
@@ -161,8 +161,8 @@ impl Store for Folder {
     }
 }
 
-fn entry(name: String, found: &Metadata) -> Entry {
-    Entry {
+fn entry(name: String, found: &Metadata) -> ObjectEntry {
+    ObjectEntry {
         name,
         tag: format!("{}-{}.{}", found.ino(), found.mtime(), found.mtime_nsec()),
         size: found.len(),

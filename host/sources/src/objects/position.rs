@@ -10,8 +10,8 @@ use weir_records::source::SourceError;
 use crate::codes;
 use crate::common::config::{FileFormat, FileSourceConfig};
 use crate::common::errors::stop;
-use crate::common::position::{Place, ReadCursor};
-use crate::store::Entry;
+use crate::common::position::{FilePosition, ReadCursor};
+use crate::store::ObjectEntry;
 
 /// A Parquet file has a split for each so many bytes, and at most so many. The ids depend on both.
 const PART_BYTES: u64 = 8 * 1024 * 1024;
@@ -19,7 +19,7 @@ const MAX_PARTS: u64 = 16;
 
 /// A split, such as `object:HASH:0@2/5`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Part {
+pub(super) struct ObjectSplit {
     /// The hash of the object's name.
     pub(super) name: u128,
     /// How often the name was read as new before.
@@ -34,10 +34,10 @@ pub(super) fn hash(text: &str) -> u128 {
         .map_or(0, |bytes| u128::from_be_bytes(*bytes))
 }
 
-impl Part {
+impl ObjectSplit {
     /// They do not depend on the lanes, so that no decision must come before the first read.
     pub(super) fn all(
-        entry: &Entry,
+        entry: &ObjectEntry,
         edition: u32,
         config: &FileSourceConfig,
     ) -> impl ExactSizeIterator<Item = Self> + use<> {
@@ -118,7 +118,7 @@ impl Part {
 /// A position, stored as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct ObjectPlace {
+pub(super) struct ObjectPosition {
     pub(super) object: String,
     pub(super) tag: String,
     pub(super) size: u64,
@@ -130,13 +130,13 @@ pub(super) struct ObjectPlace {
     pub(super) done: bool,
     /// Within text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) text: Option<TextPlace>,
+    pub(super) text: Option<TextPosition>,
 }
 
-/// See [`Place`].
+/// See [`FilePosition`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct TextPlace {
+pub(super) struct TextPosition {
     pub(super) offset: u64,
     line: u64,
     held: u64,
@@ -144,9 +144,9 @@ pub(super) struct TextPlace {
     unterminated: bool,
 }
 
-impl ObjectPlace {
+impl ObjectPosition {
     /// The same place in this content.
-    pub(super) fn within(self, entry: &Entry) -> Self {
+    pub(super) fn within(self, entry: &ObjectEntry) -> Self {
         Self {
             object: entry.name.clone(),
             tag: entry.tag.clone(),
@@ -155,8 +155,8 @@ impl ObjectPlace {
         }
     }
 
-    pub(super) fn entry(&self) -> Entry {
-        Entry {
+    pub(super) fn entry(&self) -> ObjectEntry {
+        ObjectEntry {
             name: self.object.clone(),
             tag: self.tag.clone(),
             size: self.size,
@@ -164,9 +164,9 @@ impl ObjectPlace {
     }
 
     /// The reader of text takes each stream for a compressed file, whose size it does not know.
-    pub(super) fn in_text(&self) -> Place {
+    pub(super) fn in_text(&self) -> FilePosition {
         let text = self.text.unwrap_or_default();
-        Place {
+        FilePosition {
             cursor: ReadCursor {
                 offset: text.offset,
                 record: self.record,
@@ -176,13 +176,13 @@ impl ObjectPlace {
                 held_rows: text.held,
                 decompressed_to_end: false,
             },
-            ..Place::beginning(self.object.clone(), 0, None, true)
+            ..FilePosition::beginning(self.object.clone(), 0, None, true)
         }
     }
 
     /// Copies the text reader's cursor into this position.
     pub(super) fn set_cursor(&mut self, cursor: &ReadCursor) {
-        self.text = Some(TextPlace {
+        self.text = Some(TextPosition {
             offset: cursor.offset,
             line: cursor.line,
             held: cursor.held_rows,
@@ -213,7 +213,7 @@ fn foreign(split: &SplitId) -> SourceError {
 
 /// What a decided position says, in few bytes.
 #[derive(Clone, Copy)]
-pub(super) struct Mark {
+pub(super) struct PositionSummary {
     pub(super) tag: u64,
     pub(super) size: u64,
     pub(super) record: u64,
@@ -223,22 +223,22 @@ pub(super) struct Mark {
     pub(super) offset: u64,
 }
 
-impl Mark {
-    pub(super) fn of(place: &ObjectPlace) -> Self {
-        let ObjectPlace {
+impl PositionSummary {
+    pub(super) fn of(position: &ObjectPosition) -> Self {
+        let ObjectPosition {
             size,
             record,
             sum,
             done,
             ..
-        } = *place;
+        } = *position;
         Self {
-            tag: hash(&place.tag) as u64,
+            tag: hash(&position.tag) as u64,
             size,
             record,
             sum,
             done,
-            offset: place.text.unwrap_or_default().offset,
+            offset: position.text.unwrap_or_default().offset,
         }
     }
 }

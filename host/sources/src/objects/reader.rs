@@ -11,44 +11,47 @@ use weir_records::source::{
     SplitReader,
 };
 
-use super::context::Opener;
-use super::fields::Fields;
-use super::position::{Mark, ObjectPlace, Part};
+use super::context::ReaderContext;
+use super::fields::PathFields;
+use super::position::{ObjectPosition, ObjectSplit, PositionSummary};
 use crate::codes;
 use crate::common::config::FileFormat;
 use crate::parquet::reader::ParquetReader;
-use crate::store::{Contents, Entry};
+use crate::store::{ObjectEntry, StoredObject};
 use crate::tasks::{blocking, lock};
-use crate::text::progress::Progress;
+use crate::text::progress::ReadProgress;
 use crate::text::reader::FileReader;
 use crate::text::{checksum, header};
 
 /// Its fields, and the column names for the sinks.
 pub(super) type FirstRow = (Vec<String>, Vec<String>);
 
-impl Opener {
+impl ReaderContext {
     /// The first row of the first object that has one. This call blocks.
-    pub(super) fn first_header(&self, listing: &[Entry]) -> Result<Option<FirstRow>, SourceError> {
+    pub(super) fn first_header(
+        &self,
+        listing: &[ObjectEntry],
+    ) -> Result<Option<FirstRow>, SourceError> {
         let config = &self.settings.config;
-        for contents in listing.iter().map(|entry| Contents {
+        for stored in listing.iter().map(|entry| StoredObject {
             store: self.store.clone(),
             entry: entry.clone(),
         }) {
-            match contents
+            match stored
                 .beginning()
-                .and_then(|blocks| header::of(blocks, contents.name(), config, false))
+                .and_then(|blocks| header::of(blocks, stored.name(), config, false))
             {
                 Ok(Some(found)) => {
-                    if let Some(doubt) = header::doubt(&found.names, config) {
-                        self.warn_once(format!("{}: {doubt}", contents.entry.name));
+                    if let Some(warning) = header::warning(&found.names, config) {
+                        self.warn_once(format!("{}: {warning}", stored.entry.name));
                     }
-                    let columns = header::columns(&found.names, config, contents.name())?;
+                    let columns = header::columns(&found.names, config, stored.name())?;
                     return Ok(Some((found.names, columns)));
                 }
                 // It may have been delivered long ago. Otherwise its reader reports it.
                 Err(error)
                     if [codes::ARCHIVED, codes::OBJECT_GONE].contains(&error.code)
-                        && listing.last() != Some(&contents.entry) => {}
+                        && listing.last() != Some(&stored.entry) => {}
                 Ok(None) => {}
                 Err(error) => return Err(error),
             }
@@ -58,76 +61,78 @@ impl Opener {
 
     pub(super) async fn open(
         &self,
-        part: Part,
-        place: ObjectPlace,
+        object_split: ObjectSplit,
+        position: ObjectPosition,
     ) -> Result<ObjectReader, SourceError> {
-        let opener = self.clone();
-        let split = part.id()?;
-        let from = place.clone();
-        let records = if place.done {
+        let context = self.clone();
+        let split = object_split.id()?;
+        let from = position.clone();
+        let records = if position.done {
             None
         } else {
-            Some(blocking(move || opener.records(part, split, &from)).await?)
+            Some(blocking(move || context.records(object_split, split, &from)).await?)
         };
         Ok(ObjectReader {
             records,
-            fields: Fields::of(self, &place.object),
-            place,
+            fields: PathFields::of(self, &position.object),
+            position,
         })
     }
 
     fn records(
         &self,
-        part: Part,
+        object_split: ObjectSplit,
         split: SplitId,
-        from: &ObjectPlace,
-    ) -> Result<Records, SourceError> {
-        let contents = Contents {
+        from: &ObjectPosition,
+    ) -> Result<RecordReader, SourceError> {
+        let stored = StoredObject {
             store: self.store.clone(),
             entry: from.entry(),
         };
         let config = &self.settings.config;
         if config.format == FileFormat::Parquet {
             let has_schema = self.has_schemas.load(Ordering::Relaxed);
-            return Ok(Records::Parquet(ParquetReader::open(
-                contents,
+            return Ok(RecordReader::Parquet(ParquetReader::open(
+                stored,
                 split,
-                part.bytes(from.size),
+                object_split.bytes(from.size),
                 from.record,
                 config.max_record(),
                 has_schema,
             )?));
         }
-        let place = from.in_text();
-        let warnings = Box::new(Warnings {
+        let position = from.in_text();
+        let warnings = Box::new(ObjectProgress {
             split,
             warned: self.warned.clone(),
         });
-        let blocks = contents.text_from(place.cursor.offset)?;
-        Ok(Records::Text(Box::new(FileReader::of_stream(
+        let blocks = stored.text_from(position.cursor.offset)?;
+        Ok(RecordReader::Text(Box::new(FileReader::of_stream(
             self.settings.clone(),
             warnings,
-            place,
+            position,
             blocks,
-            || contents.beginning(),
+            || stored.beginning(),
         )?)))
     }
 
     /// The places behind the marked records in another content. `None` if that has other records
     /// there.
-    pub(super) async fn find_again(
+    pub(super) async fn find_in_new_content(
         &self,
-        entry: &Entry,
-        marks: &[(Part, Mark)],
-    ) -> Result<Option<Vec<(Part, ObjectPlace)>>, SourceError> {
-        let mut places = Vec::new();
-        for (part, mark) in marks {
+        entry: &ObjectEntry,
+        summaries: &[(ObjectSplit, PositionSummary)],
+    ) -> Result<Option<Vec<(ObjectSplit, ObjectPosition)>>, SourceError> {
+        let mut positions = Vec::new();
+        for (object_split, summary) in summaries {
             let mut reader = self
-                .open(*part, ObjectPlace::default().within(entry))
+                .open(*object_split, ObjectPosition::default().within(entry))
                 .await?;
-            while !reader.place.done && reader.place.record < mark.record + u64::from(mark.done) {
-                let records =
-                    (mark.record - reader.place.record).clamp(1, MAX_BATCH_RECORDS.into()) as u32;
+            while !reader.position.done
+                && reader.position.record < summary.record + u64::from(summary.done)
+            {
+                let records = (summary.record - reader.position.record)
+                    .clamp(1, MAX_BATCH_RECORDS.into()) as u32;
                 reader
                     .read_plain(&BatchLimits {
                         bytes: MAX_BATCH_BYTES,
@@ -137,21 +142,21 @@ impl Opener {
                     })
                     .await?;
             }
-            if (reader.place.record, reader.place.sum) != (mark.record, mark.sum) {
+            if (reader.position.record, reader.position.sum) != (summary.record, summary.sum) {
                 return Ok(None);
             }
-            places.push((*part, reader.place));
+            positions.push((*object_split, reader.position));
         }
-        Ok(Some(places))
+        Ok(Some(positions))
     }
 }
 
-struct Warnings {
+struct ObjectProgress {
     split: SplitId,
     warned: Arc<Mutex<BTreeSet<String>>>,
 }
 
-impl Progress for Warnings {
+impl ReadProgress for ObjectProgress {
     fn split(&self) -> &SplitId {
         &self.split
     }
@@ -161,27 +166,27 @@ impl Progress for Warnings {
     }
 }
 
-enum Records {
+enum RecordReader {
     Text(Box<FileReader>),
     Parquet(ParquetReader),
 }
 
 pub(super) struct ObjectReader {
     /// `None` at the end.
-    records: Option<Records>,
-    fields: Option<Fields>,
-    place: ObjectPlace,
+    records: Option<RecordReader>,
+    fields: Option<PathFields>,
+    position: ObjectPosition,
 }
 
 impl ObjectReader {
     /// Without the fields of the path.
     async fn read_plain(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let read = match &mut self.records {
-            Some(Records::Text(reader)) => reader
+            Some(RecordReader::Text(reader)) => reader
                 .read(limits)
                 .await
-                .inspect(|_| self.place.set_cursor(reader.cursor()))?,
-            Some(Records::Parquet(reader)) => reader.read(*limits).await?,
+                .inspect(|_| self.position.set_cursor(reader.cursor()))?,
+            Some(RecordReader::Parquet(reader)) => reader.read(*limits).await?,
             None => Read::End,
         };
         match &read {
@@ -191,16 +196,16 @@ impl ObjectReader {
             Read::Skipped | Read::Idle => {}
             Read::End => {
                 self.records = None;
-                self.place.text = None;
-                self.place.done = true;
+                self.position.text = None;
+                self.position.done = true;
             }
         }
         Ok(read)
     }
 
     fn pass(&mut self, records: u32, bytes: &[u8]) {
-        self.place.record += u64::from(records);
-        self.place.sum = checksum::add(self.place.sum, bytes);
+        self.position.record += u64::from(records);
+        self.position.sum = checksum::add(self.position.sum, bytes);
     }
 }
 
@@ -219,11 +224,11 @@ impl SplitReader for ObjectReader {
     }
 
     fn position(&self) -> Position {
-        self.place.encode()
+        self.position.encode()
     }
 
     fn next_record(&self) -> u64 {
-        self.place.record
+        self.position.record
     }
 
     fn is_costly_to_reopen(&self) -> bool {

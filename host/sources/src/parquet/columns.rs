@@ -9,44 +9,44 @@ use parquet::errors::Result;
 use parquet::schema::types::ColumnDescPtr;
 use weir_formats::decode::parquet::{Meaning, write_float, write_int96};
 
-use super::pages::{Pages, refused};
-use super::plan::{Levels, Node, Shape, is_half_float};
+use super::pages::{ChunkPages, refused};
+use super::plan::{Levels, NodeShape, PlanNode, is_half_float};
 
-struct Typed<T: DataType> {
+struct TypedValues<T: DataType> {
     reader: ColumnReaderImpl<T>,
     values: Vec<T::T>,
 }
 
-enum Values {
-    Boolean(Typed<BoolType>),
-    Int(Typed<Int32Type>),
-    Long(Typed<Int64Type>),
-    Int96(Typed<Int96Type>),
-    Float(Typed<FloatType>),
-    Double(Typed<DoubleType>),
-    Bytes(Typed<ByteArrayType>),
-    Fixed(Typed<FixedLenByteArrayType>),
-    HalfFloat(Typed<FixedLenByteArrayType>),
+enum ColumnValues {
+    Boolean(TypedValues<BoolType>),
+    Int(TypedValues<Int32Type>),
+    Long(TypedValues<Int64Type>),
+    Int96(TypedValues<Int96Type>),
+    Float(TypedValues<FloatType>),
+    Double(TypedValues<DoubleType>),
+    Bytes(TypedValues<ByteArrayType>),
+    Fixed(TypedValues<FixedLenByteArrayType>),
+    HalfFloat(TypedValues<FixedLenByteArrayType>),
 }
 
 /// Runs the same code for the values of each type.
 macro_rules! with_typed {
     ($values:expr, $typed:ident => $code:expr) => {
         match $values {
-            Values::Boolean($typed) => $code,
-            Values::Int($typed) => $code,
-            Values::Long($typed) => $code,
-            Values::Int96($typed) => $code,
-            Values::Float($typed) => $code,
-            Values::Double($typed) => $code,
-            Values::Bytes($typed) => $code,
-            Values::Fixed($typed) | Values::HalfFloat($typed) => $code,
+            ColumnValues::Boolean($typed) => $code,
+            ColumnValues::Int($typed) => $code,
+            ColumnValues::Long($typed) => $code,
+            ColumnValues::Int96($typed) => $code,
+            ColumnValues::Float($typed) => $code,
+            ColumnValues::Double($typed) => $code,
+            ColumnValues::Bytes($typed) => $code,
+            ColumnValues::Fixed($typed) | ColumnValues::HalfFloat($typed) => $code,
         }
     };
 }
 
-pub(super) struct Column {
-    values: Values,
+pub(super) struct ColumnBuffer {
+    values: ColumnValues,
     meaning: Meaning,
     /// Each has an entry for every value, null and empty list, unless the schema makes them all
     /// zero.
@@ -57,27 +57,29 @@ pub(super) struct Column {
     next_value: usize,
 }
 
-impl Column {
-    pub(super) fn new(descriptor: ColumnDescPtr, pages: Pages, meaning: Meaning) -> Self {
-        fn typed<T: DataType>(reader: ColumnReaderImpl<T>) -> Typed<T> {
-            Typed {
+impl ColumnBuffer {
+    pub(super) fn new(descriptor: ColumnDescPtr, pages: ChunkPages, meaning: Meaning) -> Self {
+        fn typed<T: DataType>(reader: ColumnReaderImpl<T>) -> TypedValues<T> {
+            TypedValues {
                 reader,
                 values: Vec::new(),
             }
         }
         let is_half_float = is_half_float(descriptor.self_type());
         let values = match get_column_reader(descriptor, Box::new(pages)) {
-            ColumnReader::BoolColumnReader(reader) => Values::Boolean(typed(reader)),
-            ColumnReader::Int32ColumnReader(reader) => Values::Int(typed(reader)),
-            ColumnReader::Int64ColumnReader(reader) => Values::Long(typed(reader)),
-            ColumnReader::Int96ColumnReader(reader) => Values::Int96(typed(reader)),
-            ColumnReader::FloatColumnReader(reader) => Values::Float(typed(reader)),
-            ColumnReader::DoubleColumnReader(reader) => Values::Double(typed(reader)),
-            ColumnReader::ByteArrayColumnReader(reader) => Values::Bytes(typed(reader)),
+            ColumnReader::BoolColumnReader(reader) => ColumnValues::Boolean(typed(reader)),
+            ColumnReader::Int32ColumnReader(reader) => ColumnValues::Int(typed(reader)),
+            ColumnReader::Int64ColumnReader(reader) => ColumnValues::Long(typed(reader)),
+            ColumnReader::Int96ColumnReader(reader) => ColumnValues::Int96(typed(reader)),
+            ColumnReader::FloatColumnReader(reader) => ColumnValues::Float(typed(reader)),
+            ColumnReader::DoubleColumnReader(reader) => ColumnValues::Double(typed(reader)),
+            ColumnReader::ByteArrayColumnReader(reader) => ColumnValues::Bytes(typed(reader)),
             ColumnReader::FixedLenByteArrayColumnReader(reader) if is_half_float => {
-                Values::HalfFloat(typed(reader))
+                ColumnValues::HalfFloat(typed(reader))
             }
-            ColumnReader::FixedLenByteArrayColumnReader(reader) => Values::Fixed(typed(reader)),
+            ColumnReader::FixedLenByteArrayColumnReader(reader) => {
+                ColumnValues::Fixed(typed(reader))
+            }
         };
         Self {
             values,
@@ -125,7 +127,7 @@ impl Column {
         self.next_value += 1;
         self.next_entry += 1;
         match &self.values {
-            Values::Int(typed) => {
+            ColumnValues::Int(typed) => {
                 let value = *typed.values.get(at)?;
                 return Some(meaning.write_integer(
                     if matches!(meaning, Meaning::Unsigned) {
@@ -136,25 +138,27 @@ impl Column {
                     out,
                 ));
             }
-            Values::Long(typed) => return Some(meaning.write_integer(*typed.values.get(at)?, out)),
-            Values::Bytes(typed) => {
+            ColumnValues::Long(typed) => {
+                return Some(meaning.write_integer(*typed.values.get(at)?, out));
+            }
+            ColumnValues::Bytes(typed) => {
                 return Some(meaning.write_bytes(typed.values.get(at)?.data(), out));
             }
-            Values::Fixed(typed) => {
+            ColumnValues::Fixed(typed) => {
                 return Some(meaning.write_bytes(typed.values.get(at)?.data(), out));
             }
-            Values::Boolean(typed) => out.extend_from_slice(if *typed.values.get(at)? {
+            ColumnValues::Boolean(typed) => out.extend_from_slice(if *typed.values.get(at)? {
                 b"true"
             } else {
                 b"false"
             }),
-            Values::Float(typed) => write_float(*typed.values.get(at)?, out),
-            Values::Double(typed) => write_float(*typed.values.get(at)?, out),
-            Values::HalfFloat(typed) => write_float(
+            ColumnValues::Float(typed) => write_float(*typed.values.get(at)?, out),
+            ColumnValues::Double(typed) => write_float(*typed.values.get(at)?, out),
+            ColumnValues::HalfFloat(typed) => write_float(
                 half::f16::from_le_bytes(typed.values.get(at)?.data().try_into().ok()?).to_f32(),
                 out,
             ),
-            Values::Int96(typed) => {
+            ColumnValues::Int96(typed) => {
                 let [low, high, day] = *typed.values.get(at)?.data().first_chunk()?;
                 write_int96(
                     day.cast_signed(),
@@ -169,7 +173,7 @@ impl Column {
 
 /// Writes one row. `None` from a method means that the columns contradict each other.
 pub(super) struct RowWriter<'a> {
-    pub(super) columns: &'a mut [Column],
+    pub(super) columns: &'a mut [ColumnBuffer],
     pub(super) out: &'a mut Vec<u8>,
     /// The output is cut here, so that a long row takes no more memory.
     pub(super) limit: usize,
@@ -179,14 +183,14 @@ pub(super) struct RowWriter<'a> {
 
 impl RowWriter<'_> {
     #[inline]
-    pub(super) fn write(&mut self, node: &Node) -> Option<()> {
+    pub(super) fn write(&mut self, node: &PlanNode) -> Option<()> {
         let first = self.columns.get_mut(node.columns.start)?;
         if let Some(level) = node.defined_at
             && *first.definitions.get(first.next_entry)? < level
         {
             return self.write_absent(node, b"null");
         }
-        if !matches!(node.shape, Shape::Value) {
+        if !matches!(node.shape, NodeShape::Value) {
             return self.write_nested(node);
         }
         if let Err(why) = first.write(self.out)? {
@@ -196,10 +200,10 @@ impl RowWriter<'_> {
         Some(())
     }
 
-    fn write_nested(&mut self, node: &Node) -> Option<()> {
+    fn write_nested(&mut self, node: &PlanNode) -> Option<()> {
         match &node.shape {
-            Shape::Value => None,
-            Shape::Struct(fields) => {
+            NodeShape::Value => None,
+            NodeShape::Struct(fields) => {
                 for (before, field) in fields {
                     self.out.extend_from_slice(before);
                     self.write(field)?;
@@ -207,10 +211,10 @@ impl RowWriter<'_> {
                 self.out.push(b'}');
                 Some(())
             }
-            Shape::List(levels, item) => {
+            NodeShape::List(levels, item) => {
                 self.write_items(node, *levels, *b"[]", |writer| writer.write(item))
             }
-            Shape::Map(levels, pair) => {
+            NodeShape::Map(levels, pair) => {
                 self.write_items(node, *levels, *b"{}", |writer| writer.write_pair(pair))
             }
         }
@@ -218,7 +222,7 @@ impl RowWriter<'_> {
 
     fn write_items(
         &mut self,
-        node: &Node,
+        node: &PlanNode,
         levels: Levels,
         brackets: [u8; 2],
         item: impl Fn(&mut Self) -> Option<()>,
@@ -232,16 +236,16 @@ impl RowWriter<'_> {
             item(self)?;
             self.out.truncate(self.limit);
             let first = self.columns.get(node.columns.start)?;
-            let goes_on = first.repetitions.get(first.next_entry) == Some(&levels.repetition);
-            self.out.push(if goes_on { b',' } else { brackets[1] });
-            if !goes_on {
+            let continues = first.repetitions.get(first.next_entry) == Some(&levels.repetition);
+            self.out.push(if continues { b',' } else { brackets[1] });
+            if !continues {
                 return Some(());
             }
         }
     }
 
     /// A key that is no text gets quotes.
-    fn write_pair(&mut self, [key, value]: &[Node; 2]) -> Option<()> {
+    fn write_pair(&mut self, [key, value]: &[PlanNode; 2]) -> Option<()> {
         let start = self.out.len();
         self.write(key)?;
         if self.out.get(start).is_some_and(|first| *first != b'"') {
@@ -252,7 +256,7 @@ impl RowWriter<'_> {
         self.write(value)
     }
 
-    fn write_absent(&mut self, node: &Node, text: &[u8]) -> Option<()> {
+    fn write_absent(&mut self, node: &PlanNode, text: &[u8]) -> Option<()> {
         for column in self.columns.get_mut(node.columns.clone())? {
             column.next_entry += 1;
         }

@@ -7,9 +7,9 @@ use parquet::file::metadata::{
 use weir_records::source::SourceError;
 
 use super::errors::refusal;
-use super::pages::Window;
+use super::pages::FetchedBytes;
 use super::thrift::Thrift;
-use crate::store::Contents;
+use crate::store::StoredObject;
 
 pub(crate) const MARK_BYTES: u64 = 4;
 /// The footer's length and the mark.
@@ -29,15 +29,15 @@ pub(crate) fn is_mark(bytes: &[u8]) -> bool {
 }
 
 /// Also returns the last bytes of the file.
-pub(super) fn read(contents: &Contents) -> Result<(ParquetMetaData, Window), SourceError> {
-    let size = contents.entry.size;
-    let refused = |why: &str| refusal(&contents.entry.name, why);
+pub(super) fn read(stored: &StoredObject) -> Result<(ParquetMetaData, FetchedBytes), SourceError> {
+    let size = stored.entry.size;
+    let refused = |why: &str| refusal(&stored.entry.name, why);
     let tail_start = if size <= SMALL_FILE_BYTES {
         0
     } else {
         size - TAIL_BYTES
     };
-    let tail = Window::read(contents, tail_start..size)?;
+    let tail = FetchedBytes::read(stored, tail_start..size)?;
     let trailer = if size >= SMALLEST_BYTES {
         tail.get(size - TRAILER_BYTES..size).unwrap_or_default()
     } else {
@@ -64,8 +64,9 @@ pub(super) fn read(contents: &Contents) -> Result<(ParquetMetaData, Window), Sou
     let range = size - TRAILER_BYTES - length..size - TRAILER_BYTES;
     let footer = tail
         .get(range.clone())
-        .map_or_else(|| contents.read(range), Ok)?;
-    let (depth, is_encrypted) = look(&footer).ok_or_else(|| refused("its footer is damaged"))?;
+        .map_or_else(|| stored.read(range), Ok)?;
+    let (depth, is_encrypted) =
+        inspect_schema(&footer).ok_or_else(|| refused("its footer is damaged"))?;
     if is_encrypted {
         return Err(refused("its columns are encrypted"));
     }
@@ -83,7 +84,7 @@ pub(super) fn read(contents: &Contents) -> Result<(ParquetMetaData, Window), Sou
 
 /// The depth of the schema, and whether columns are encrypted. The crate builds the schema by
 /// recursion, so a deep one would overflow the stack.
-fn look(footer: &[u8]) -> Option<(usize, bool)> {
+fn inspect_schema(footer: &[u8]) -> Option<(usize, bool)> {
     const ENCRYPTION: i64 = 8;
     const SCHEMA: i64 = 2;
     const CHILDREN: i64 = 5;
@@ -132,8 +133,8 @@ mod tests {
             ]
             .concat()
         };
-        assert_eq!(look(&footer(&[2, 1, 0, 1, 0])), Some((3, false)));
-        assert_eq!(look(&footer(&[1; 5000])), Some((5000, false)));
-        assert_eq!(look(&[0x29, 0xfc, 0xff, 0xff, 0xff, 0x7f]), None);
+        assert_eq!(inspect_schema(&footer(&[2, 1, 0, 1, 0])), Some((3, false)));
+        assert_eq!(inspect_schema(&footer(&[1; 5000])), Some((5000, false)));
+        assert_eq!(inspect_schema(&[0x29, 0xfc, 0xff, 0xff, 0xff, 0x7f]), None);
     }
 }

@@ -14,7 +14,7 @@ use parquet::file::serialized_reader::SerializedPageReader;
 use weir_records::source::SourceError;
 
 use super::thrift::Thrift;
-use crate::store::Contents;
+use crate::store::StoredObject;
 use crate::tasks::lock;
 
 const MAX_PAGE_BYTES: i64 = 512 * 1024 * 1024;
@@ -24,16 +24,16 @@ const SIZES_BYTES: u64 = 32;
 
 /// Bytes of a file that are in memory.
 #[derive(Clone, Default)]
-pub(super) struct Window {
+pub(super) struct FetchedBytes {
     start: u64,
     bytes: Bytes,
 }
 
-impl Window {
-    pub(super) fn read(contents: &Contents, range: Range<u64>) -> Result<Self, SourceError> {
+impl FetchedBytes {
+    pub(super) fn read(stored: &StoredObject, range: Range<u64>) -> Result<Self, SourceError> {
         Ok(Self {
             start: range.start,
-            bytes: contents.read(range)?,
+            bytes: stored.read(range)?,
         })
     }
 
@@ -45,28 +45,28 @@ impl Window {
 }
 
 /// What the columns of a row group share.
-pub(super) struct File {
-    pub(super) contents: Contents,
+pub(super) struct ParquetFile {
+    pub(super) stored: StoredObject,
     /// The error of the store, which the crate would turn into text.
     pub(super) failure: Mutex<Option<SourceError>>,
 }
 
-impl File {
+impl ParquetFile {
     pub(super) fn fail(&self, error: SourceError) -> ParquetError {
         *lock(&self.failure) = Some(error);
         refused("the store has failed")
     }
 }
 
-struct Chunk {
-    file: Arc<File>,
+struct ColumnChunk {
+    file: Arc<ParquetFile>,
     end: u64,
     /// A request reads at least so many bytes.
     step: u64,
-    window: Mutex<Window>,
+    window: Mutex<FetchedBytes>,
 }
 
-impl Chunk {
+impl ColumnChunk {
     /// It is shorter at the chunk's end.
     fn get(&self, start: u64, length: u64) -> Result<Bytes> {
         let until = |length: u64| start..start.saturating_add(length).min(self.end).max(start);
@@ -78,7 +78,7 @@ impl Chunk {
             return Ok(bytes);
         }
         // The next header comes with the page.
-        *window = Window::read(&self.file.contents, until(self.step.max(length + 1024)))
+        *window = FetchedBytes::read(&self.file.stored, until(self.step.max(length + 1024)))
             .map_err(|error| self.file.fail(error))?;
         window
             .get(until(length))
@@ -86,19 +86,19 @@ impl Chunk {
     }
 }
 
-struct Source(Arc<Chunk>);
+struct ChunkSource(Arc<ColumnChunk>);
 
-impl Length for Source {
+impl Length for ChunkSource {
     fn len(&self) -> u64 {
-        self.0.file.contents.entry.size
+        self.0.file.stored.entry.size
     }
 }
 
-impl ChunkReader for Source {
-    type T = Header;
+impl ChunkReader for ChunkSource {
+    type T = PageHeaderReader;
 
-    fn get_read(&self, start: u64) -> Result<Header> {
-        Ok(Header {
+    fn get_read(&self, start: u64) -> Result<PageHeaderReader> {
+        Ok(PageHeaderReader {
             chunk: self.0.clone(),
             start,
             next: start,
@@ -111,13 +111,13 @@ impl ChunkReader for Source {
 }
 
 /// The crate reads only the headers of pages this way.
-struct Header {
-    chunk: Arc<Chunk>,
+struct PageHeaderReader {
+    chunk: Arc<ColumnChunk>,
     start: u64,
     next: u64,
 }
 
-impl io::Read for Header {
+impl io::Read for PageHeaderReader {
     fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
         if self.next == self.start && is_too_large(&self.chunk.get(self.start, SIZES_BYTES)?) {
             return Err(io::Error::other("a page has more than 512 MiB"));
@@ -146,15 +146,15 @@ fn is_too_large(header: &[u8]) -> bool {
     largest > MAX_PAGE_BYTES
 }
 
-pub(super) struct Pages(SerializedPageReader<Source>);
+pub(super) struct ChunkPages(SerializedPageReader<ChunkSource>);
 
-impl Pages {
+impl ChunkPages {
     /// `window` may have some of the chunk's bytes.
     pub(super) fn new(
-        file: &Arc<File>,
+        file: &Arc<ParquetFile>,
         column: &ColumnChunkMetaData,
         rows: usize,
-        window: &Window,
+        window: &FetchedBytes,
         step: u64,
     ) -> Result<Self> {
         match column.compression() {
@@ -178,17 +178,18 @@ impl Pages {
             .into_builder()
             .set_dictionary_page_offset(dictionary(column))
             .build()?;
-        let chunk = Chunk {
+        let chunk = ColumnChunk {
             file: file.clone(),
             end: extent(column).end,
             step,
             window: Mutex::new(window.clone()),
         };
-        SerializedPageReader::new(Arc::new(Source(Arc::new(chunk))), column, rows, None).map(Self)
+        SerializedPageReader::new(Arc::new(ChunkSource(Arc::new(chunk))), column, rows, None)
+            .map(Self)
     }
 }
 
-impl PageReader for Pages {
+impl PageReader for ChunkPages {
     fn get_next_page(&mut self) -> Result<Option<Page>> {
         match self.0.get_next_page()? {
             Some(page) if page.num_values() > MAX_PAGE_VALUES => {
@@ -218,7 +219,7 @@ impl PageReader for Pages {
     }
 }
 
-impl Iterator for Pages {
+impl Iterator for ChunkPages {
     type Item = Result<Page>;
 
     fn next(&mut self) -> Option<Result<Page>> {

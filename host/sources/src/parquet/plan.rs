@@ -11,15 +11,15 @@ use weir_formats::json;
 use weir_formats::types::MAX_DEPTH;
 use weir_records::schema::{Column, Schema, Type};
 
-pub(super) struct Plan {
-    pub(super) row: Node,
+pub(super) struct RowPlan {
+    pub(super) row: PlanNode,
     pub(super) schema: Schema,
     /// For each column.
     pub(super) meanings: Vec<Meaning>,
 }
 
-pub(super) struct Node {
-    pub(super) shape: Shape,
+pub(super) struct PlanNode {
+    pub(super) shape: NodeShape,
     /// If it can be null: the definition level from which it is not.
     pub(super) defined_at: Option<i16>,
     /// Never empty.
@@ -27,13 +27,13 @@ pub(super) struct Node {
     kind: Type,
 }
 
-pub(super) enum Shape {
+pub(super) enum NodeShape {
     Value,
     /// Each field with the text before it.
-    Struct(Vec<(Vec<u8>, Node)>),
-    List(Levels, Box<Node>),
+    Struct(Vec<(Vec<u8>, PlanNode)>),
+    List(Levels, Box<PlanNode>),
     /// With a key and a value.
-    Map(Levels, Box<[Node; 2]>),
+    Map(Levels, Box<[PlanNode; 2]>),
 }
 
 /// For a list or a map: the levels that say that it has an item, and that another follows.
@@ -45,14 +45,14 @@ pub(super) struct Levels {
     depth: usize,
 }
 
-impl Plan {
+impl RowPlan {
     pub(super) fn of(root: &Element) -> Result<Self, String> {
         let mut meanings = Vec::new();
         let row = fields(root, Levels::default(), &mut meanings)?;
-        let Shape::Struct(nodes) = &row.shape else {
+        let NodeShape::Struct(nodes) = &row.shape else {
             return Err("it has no columns".to_owned());
         };
-        let column = |(field, (_, node)): (&std::sync::Arc<Element>, &(_, Node))| Column {
+        let column = |(field, (_, node)): (&std::sync::Arc<Element>, &(_, PlanNode))| Column {
             // A document can be `null`.
             required: node.defined_at.is_none() && node.kind != Type::Json,
             ..Column::new(field.name(), node.kind.clone())
@@ -66,12 +66,16 @@ impl Plan {
 }
 
 /// A repeated field outside a list is a list itself.
-fn field(element: &Element, around: Levels, meanings: &mut Vec<Meaning>) -> Result<Node, String> {
+fn field(
+    element: &Element,
+    around: Levels,
+    meanings: &mut Vec<Meaning>,
+) -> Result<PlanNode, String> {
     match element.get_basic_info().repetition() {
         Repetition::REQUIRED => content(element, around, meanings),
         Repetition::OPTIONAL => {
             let definition = around.definition + 1;
-            Ok(Node {
+            Ok(PlanNode {
                 defined_at: Some(definition),
                 ..content(
                     element,
@@ -88,14 +92,18 @@ fn field(element: &Element, around: Levels, meanings: &mut Vec<Meaning>) -> Resu
 }
 
 /// Ignores the element's own repetition.
-fn content(element: &Element, around: Levels, meanings: &mut Vec<Meaning>) -> Result<Node, String> {
+fn content(
+    element: &Element,
+    around: Levels,
+    meanings: &mut Vec<Meaning>,
+) -> Result<PlanNode, String> {
     let info = element.get_basic_info();
     let first = meanings.len();
     if element.is_primitive() {
         let meaning = meaning(element);
         meanings.push(meaning);
-        return Ok(Node {
-            shape: Shape::Value,
+        return Ok(PlanNode {
+            shape: NodeShape::Value,
             defined_at: None,
             columns: first..first + 1,
             kind: meaning.kind(plain_kind(element)),
@@ -139,8 +147,8 @@ fn content(element: &Element, around: Levels, meanings: &mut Vec<Meaning>) -> Re
                 field(value, inside, meanings)?,
             ];
             let kind = inside.nest(Type::Map(pair[1].kind.clone().into()));
-            Ok(Node {
-                shape: Shape::Map(inside, pair.into()),
+            Ok(PlanNode {
+                shape: NodeShape::Map(inside, pair.into()),
                 defined_at: None,
                 columns: first..meanings.len(),
                 kind,
@@ -153,18 +161,22 @@ fn content(element: &Element, around: Levels, meanings: &mut Vec<Meaning>) -> Re
     }
 }
 
-fn list(around: Levels, item: Node) -> Node {
+fn list(around: Levels, item: PlanNode) -> PlanNode {
     let inside = around.repeated();
     let columns = item.columns.clone();
-    Node {
+    PlanNode {
         kind: inside.nest(Type::List(item.kind.clone().into())),
-        shape: Shape::List(inside, item.into()),
+        shape: NodeShape::List(inside, item.into()),
         defined_at: None,
         columns,
     }
 }
 
-fn fields(group: &Element, inside: Levels, meanings: &mut Vec<Meaning>) -> Result<Node, String> {
+fn fields(
+    group: &Element,
+    inside: Levels,
+    meanings: &mut Vec<Meaning>,
+) -> Result<PlanNode, String> {
     let first = meanings.len();
     let mut names = BTreeSet::new();
     let mut nodes = Vec::new();
@@ -186,8 +198,8 @@ fn fields(group: &Element, inside: Levels, meanings: &mut Vec<Meaning>) -> Resul
     if nodes.is_empty() {
         return Err(format!("`{}` has no columns", group.name()));
     }
-    Ok(Node {
-        shape: Shape::Struct(nodes),
+    Ok(PlanNode {
+        shape: NodeShape::Struct(nodes),
         defined_at: None,
         columns: first..meanings.len(),
         kind: inside.nest(Type::Struct(kinds)),

@@ -11,31 +11,31 @@ use weir_protocol::SplitId;
 use weir_records::source::{BatchLimits, Read, SourceError};
 
 use super::errors::refusal;
-use super::rows::Rows;
-use crate::store::Contents;
-use crate::tasks::cut_off;
+use super::rows::RowReader;
+use crate::store::StoredObject;
+use crate::tasks::interrupted;
 
 pub(crate) struct ParquetReader {
-    rows: Option<Box<Rows>>,
+    rows: Option<Box<RowReader>>,
     /// A running read owns the rows. If its call is cancelled, the next one resumes the wait.
-    reading: Option<JoinHandle<Reading>>,
+    reading: Option<JoinHandle<ReadOutcome>>,
 }
 
-type Reading = (Box<Rows>, Result<Read, SourceError>);
+type ReadOutcome = (Box<RowReader>, Result<Read, SourceError>);
 
 impl ParquetReader {
     /// Reads the row groups that begin within `bytes`, from their row `first` on. This call blocks.
     pub(crate) fn open(
-        contents: Contents,
+        stored: StoredObject,
         split: SplitId,
         bytes: Range<u64>,
         first: u64,
         max_record: usize,
         has_schema: bool,
     ) -> Result<Self, SourceError> {
-        let name = contents.entry.name.clone();
+        let name = stored.entry.name.clone();
         let rows = guarded(&name, || {
-            Rows::open(contents, split, &bytes, first, max_record, has_schema)
+            RowReader::open(stored, split, &bytes, first, max_record, has_schema)
         })?;
         Ok(Self {
             rows: Some(Box::new(rows)),
@@ -54,7 +54,7 @@ impl ParquetReader {
         let Some(reading) = &mut self.reading else {
             return Ok(Read::End);
         };
-        let (rows, read) = reading.await.map_err(|error| cut_off(&error))?;
+        let (rows, read) = reading.await.map_err(|error| interrupted(&error))?;
         self.rows = Some(rows);
         self.reading = None;
         read

@@ -12,14 +12,14 @@ use weir_records::schema::Schema;
 use weir_records::source::{BatchLimits, MAX_UNDECODABLE_BYTES, Read, SourceError, Undecodable};
 use weir_records::{Batch, Framing};
 
-use super::columns::{Column, RowWriter};
+use super::columns::{ColumnBuffer, RowWriter};
 use super::errors::refusal;
 use super::footer;
-use super::pages::{self, File, Pages, Window, refused};
-use super::plan::Plan;
+use super::pages::{self, ChunkPages, FetchedBytes, ParquetFile, refused};
+use super::plan::RowPlan;
 use crate::codes;
 use crate::common::errors::stop;
-use crate::store::Contents;
+use crate::store::StoredObject;
 use crate::tasks::lock;
 
 /// One request fetches the row groups that lie within so many bytes. The columns of a larger one
@@ -31,10 +31,10 @@ const SMALLEST_READ_BYTES: u64 = 64 * 1024;
 const HELD_ROWS: usize = 1024;
 const HELD_BYTES: usize = 1024 * 1024;
 
-pub(super) struct Rows {
-    file: Arc<File>,
+pub(super) struct RowReader {
+    file: Arc<ParquetFile>,
     metadata: ParquetMetaData,
-    plan: Plan,
+    plan: RowPlan,
     schema: Option<Arc<Schema>>,
     split: SplitId,
     max_record: usize,
@@ -42,8 +42,8 @@ pub(super) struct Rows {
     groups: Vec<usize>,
     /// The end of the split's last one.
     end: u64,
-    window: Window,
-    columns: Vec<Column>,
+    window: FetchedBytes,
+    columns: Vec<ColumnBuffer>,
     /// The rows of the current group that the columns have not loaded, and those that they hold.
     unloaded: usize,
     held: usize,
@@ -52,11 +52,11 @@ pub(super) struct Rows {
     /// The number of the next record.
     next: u64,
     /// A row that did not fit the last batch.
-    waiting: Option<(Vec<u8>, Flaw)>,
+    waiting: Option<(Vec<u8>, ValueFlaw)>,
 }
 
 /// The column of a value that does not fit its type, and why.
-type Flaw = Option<(usize, &'static str)>;
+type ValueFlaw = Option<(usize, &'static str)>;
 
 /// The number of rows that the columns loaded last, and the JSON that those rows have given so far.
 #[derive(Clone, Copy, Default)]
@@ -65,18 +65,18 @@ struct LastLoad {
     json_bytes: usize,
 }
 
-impl Rows {
+impl RowReader {
     pub(super) fn open(
-        contents: Contents,
+        stored: StoredObject,
         split: SplitId,
         bytes: &Range<u64>,
         first: u64,
         max_record: usize,
         has_schema: bool,
     ) -> Result<Self, SourceError> {
-        let (metadata, window) = footer::read(&contents)?;
-        let plan = Plan::of(metadata.file_metadata().schema())
-            .map_err(|why| refusal(&contents.entry.name, why))?;
+        let (metadata, window) = footer::read(&stored)?;
+        let plan = RowPlan::of(metadata.file_metadata().schema())
+            .map_err(|why| refusal(&stored.entry.name, why))?;
         let own = metadata
             .row_groups()
             .iter()
@@ -89,8 +89,8 @@ impl Rows {
             .unwrap_or(0);
         let groups = own.map(|(index, _)| index).rev().collect();
         let schema = has_schema.then(|| Arc::new(plan.schema.clone()));
-        let file = Arc::new(File {
-            contents,
+        let file = Arc::new(ParquetFile {
+            stored,
             failure: Default::default(),
         });
         let mut rows = Self {
@@ -115,7 +115,7 @@ impl Rows {
     }
 
     pub(super) fn name(&self) -> &str {
-        &self.file.contents.entry.name
+        &self.file.stored.entry.name
     }
 
     pub(super) fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
@@ -165,7 +165,7 @@ impl Rows {
 
     /// `None` after the last row.
     #[inline]
-    fn write_row(&mut self, out: &mut Vec<u8>) -> Result<Option<Flaw>, ParquetError> {
+    fn write_row(&mut self, out: &mut Vec<u8>) -> Result<Option<ValueFlaw>, ParquetError> {
         if let Some((row, flaw)) = self.waiting.take() {
             out.extend_from_slice(&row);
             return Ok(Some(flaw));
@@ -185,7 +185,7 @@ impl Rows {
         let flaw = writer.bad_value;
         self.loaded.json_bytes += out.len() - start;
         self.held -= 1;
-        if self.held == 0 && !self.columns.iter().all(Column::is_used_up) {
+        if self.held == 0 && !self.columns.iter().all(ColumnBuffer::is_used_up) {
             Err(disagree())
         } else {
             Ok(Some(flaw))
@@ -226,10 +226,10 @@ impl Rows {
         let bytes = extent(group);
         self.unloaded = group.num_rows().try_into()?;
         if self.window.get(bytes.clone()).is_none() {
-            self.window = Window::default();
+            self.window = FetchedBytes::default();
             if bytes.end - bytes.start <= READ_BYTES {
-                let window = Window::read(
-                    &self.file.contents,
+                let window = FetchedBytes::read(
+                    &self.file.stored,
                     bytes.start..self.end.min(bytes.start + READ_BYTES),
                 );
                 self.window = window.map_err(|error| self.file.fail(error))?;
@@ -237,9 +237,12 @@ impl Rows {
         }
         let step = (READ_BYTES / group.num_columns().max(1) as u64).max(SMALLEST_READ_BYTES);
         for (column, meaning) in group.columns().iter().zip(&self.plan.meanings) {
-            let pages = Pages::new(&self.file, column, self.unloaded, &self.window, step)?;
-            self.columns
-                .push(Column::new(column.column_descr_ptr(), pages, *meaning));
+            let pages = ChunkPages::new(&self.file, column, self.unloaded, &self.window, step)?;
+            self.columns.push(ColumnBuffer::new(
+                column.column_descr_ptr(),
+                pages,
+                *meaning,
+            ));
         }
         Ok(true)
     }
@@ -257,25 +260,25 @@ impl Rows {
         Ok(())
     }
 
-    fn undecodable(&mut self, row: &[u8], flaw: Flaw, longest: usize) -> Undecodable {
+    fn undecodable(&mut self, row: &[u8], flaw: ValueFlaw, longest: usize) -> Undecodable {
         let record = self.next;
         let is_cut = row.len() >= longest;
         self.next += 1;
-        let place = format!("{}, record {record} of split {}", self.name(), self.split);
+        let location = format!("{}, record {record} of split {}", self.name(), self.split);
         let error = match flaw {
             Some((index, why)) if !is_cut => {
                 let column = self.metadata.file_metadata().schema_descr().column(index);
                 stop(
                     codes::PARQUET_VALUE,
                     format!(
-                        "{place}, column {}: {why}. The value is shown in base64",
+                        "{location}, column {}: {why}. The value is shown in base64",
                         column.path()
                     ),
                 )
             }
             _ => stop(
                 codes::RECORD_TOO_LONG,
-                format!("{place}: the row is longer than {longest} bytes of JSON"),
+                format!("{location}: the row is longer than {longest} bytes of JSON"),
             ),
         };
         let kept = if is_cut {

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
 
-use super::buffer::{BLOCK_BYTES, Buffer};
+use super::buffer::{BLOCK_BYTES, ReadBuffer};
 use crate::common::errors::is_of_store;
 use crate::common::identity::{
     MAX_HEAD_BYTES, MAX_TAIL_BYTES, read_at_most, read_cached_at, read_full_at, short_hash,
@@ -45,16 +45,16 @@ impl Compression {
     }
 }
 
-enum Input {
+enum BlockInput {
     Plain(File),
     /// It can only be read in order.
     Stream(Box<dyn Read + Send + Sync>),
 }
 
 /// An open file and its buffer of unconsumed bytes.
-pub(crate) struct Blocks {
-    input: Input,
-    pub(crate) buffer: Buffer,
+pub(crate) struct BlockReader {
+    input: BlockInput,
+    pub(crate) buffer: ReadBuffer,
     /// The size of one read.
     pub(super) block_bytes: usize,
     /// The first byte that has not been read.
@@ -82,7 +82,7 @@ pub(crate) enum Fetched {
     Broken(io::Error),
 }
 
-impl Blocks {
+impl BlockReader {
     /// Opens a file at its beginning. Clones of a compressed file share its cursor, so only the
     /// newest of their blocks may be read.
     pub(crate) fn open(
@@ -91,7 +91,7 @@ impl Blocks {
         end: Option<u64>,
     ) -> io::Result<Self> {
         if compression == Compression::None {
-            return Ok(Self::new(Input::Plain(file), end));
+            return Ok(Self::new(BlockInput::Plain(file), end));
         }
         file.rewind()?;
         Ok(Self {
@@ -115,13 +115,13 @@ impl Blocks {
             Compression::Zstd => Box::new(zstd::stream::read::Decoder::new(stream)?),
         };
         skip(&mut stream, skipped, 0)?;
-        Ok(Self::new(Input::Stream(stream), None))
+        Ok(Self::new(BlockInput::Stream(stream), None))
     }
 
-    fn new(input: Input, end: Option<u64>) -> Self {
+    fn new(input: BlockInput, end: Option<u64>) -> Self {
         Self {
             input,
-            buffer: Buffer::default(),
+            buffer: ReadBuffer::default(),
             block_bytes: BLOCK_BYTES,
             next: 0,
             end,
@@ -146,12 +146,17 @@ impl Blocks {
 
     /// Seeks to an offset that was reached before. Returns false if the bytes before it have
     /// changed.
-    pub(crate) fn go_to(&mut self, offset: u64, tail: &str, tail_bytes: usize) -> io::Result<bool> {
+    pub(crate) fn seek_to(
+        &mut self,
+        offset: u64,
+        tail: &str,
+        tail_bytes: usize,
+    ) -> io::Result<bool> {
         let before = match &mut self.input {
-            Input::Plain(file) => {
+            BlockInput::Plain(file) => {
                 read_at_most(file, offset.saturating_sub(tail_bytes as u64), tail_bytes)?
             }
-            Input::Stream(decoder) => skip(decoder, offset, tail_bytes)?,
+            BlockInput::Stream(decoder) => skip(decoder, offset, tail_bytes)?,
         };
         if before.len() != tail_bytes || short_hash(&before) != tail {
             return Ok(false);
@@ -176,8 +181,8 @@ impl Blocks {
     pub(crate) fn fetch(&mut self) -> io::Result<Fetched> {
         let room = self.room();
         match &mut self.input {
-            Input::Plain(_) => self.fetch_plain(room, read_full_at),
-            Input::Stream(decoder) => Ok(Self::fetched(
+            BlockInput::Plain(_) => self.fetch_plain(room, read_full_at),
+            BlockInput::Stream(decoder) => Ok(Self::fetched(
                 &mut self.buffer,
                 &mut self.next,
                 room,
@@ -190,10 +195,10 @@ impl Blocks {
     /// impossible.
     pub(super) fn fetch_cached(&mut self) -> Option<Fetched> {
         match &self.input {
-            Input::Plain(_) => self
+            BlockInput::Plain(_) => self
                 .fetch_inside_bound()
                 .or_else(|| self.fetch_plain(self.room(), read_cached_at).ok()),
-            Input::Stream(_) => None,
+            BlockInput::Stream(_) => None,
         }
     }
 
@@ -201,7 +206,7 @@ impl Blocks {
     /// size does not matter there, and the check after the read alone proves that the bytes belong
     /// to this file. Returns `None` and changes nothing after any surprise.
     fn fetch_inside_bound(&mut self) -> Option<Fetched> {
-        let Input::Plain(file) = &self.input else {
+        let BlockInput::Plain(file) = &self.input else {
             return None;
         };
         let next = self.next;
@@ -211,11 +216,11 @@ impl Blocks {
         }
         let read = |space: &mut [u8]| {
             if read_cached_at(file, next, space)? < room
-                || !follows(file, next, &self.recent, read_cached_at)?
+                || !has_bytes_before(file, next, &self.recent, read_cached_at)?
             {
                 return Err(io::Error::from(io::ErrorKind::InvalidData));
             }
-            remember(&mut self.recent, space);
+            push_tail(&mut self.recent, space);
             Ok(room)
         };
         self.next += self.buffer.fill(next, room, read).ok()? as u64;
@@ -232,7 +237,7 @@ impl Blocks {
     }
 
     fn fetch_plain(&mut self, room: usize, read_at: ReadAt) -> io::Result<Fetched> {
-        let Input::Plain(file) = &self.input else {
+        let BlockInput::Plain(file) = &self.input else {
             return Ok(Fetched::Nothing { size: 0, links: 0 });
         };
         let (end, sample) = if self.recent.is_empty() {
@@ -243,7 +248,7 @@ impl Blocks {
         // The size comes first, so that the sample vouches for it.
         let meta = file.metadata()?;
         let size = meta.len();
-        if !follows(file, end, sample, read_at)? || size < self.next {
+        if !has_bytes_before(file, end, sample, read_at)? || size < self.next {
             return Ok(Fetched::Replaced { size, unread: 0 });
         }
         let there = self
@@ -262,7 +267,7 @@ impl Blocks {
         };
         // Check again. If the file was overwritten during the read, the new bytes are invalid and
         // the old ones are lost.
-        match follows(file, end, sample, read_at) {
+        match has_bytes_before(file, end, sample, read_at) {
             Ok(true) => {}
             Ok(false) => {
                 self.buffer.keep(held);
@@ -274,7 +279,7 @@ impl Blocks {
             }
         }
         self.next += bytes as u64;
-        remember(
+        push_tail(
             &mut self.recent,
             self.buffer.window().get(held..).unwrap_or_default(),
         );
@@ -289,7 +294,7 @@ impl Blocks {
     }
 
     fn fetched(
-        buffer: &mut Buffer,
+        buffer: &mut ReadBuffer,
         next: &mut u64,
         room: usize,
         decoder: &mut impl Read,
@@ -321,10 +326,10 @@ impl Blocks {
 type ReadAt = fn(&File, u64, &mut [u8]) -> io::Result<usize>;
 
 /// Whether the file still has the bytes `before` just before the offset `place`.
-fn follows(file: &File, place: u64, before: &[u8], read_at: ReadAt) -> io::Result<bool> {
+fn has_bytes_before(file: &File, offset: u64, before: &[u8], read_at: ReadAt) -> io::Result<bool> {
     let mut space = [0; MAX_TAIL_BYTES];
     let space = space.get_mut(..before.len()).unwrap_or_default();
-    let got = read_at(file, place.saturating_sub(before.len() as u64), space)?;
+    let got = read_at(file, offset.saturating_sub(before.len() as u64), space)?;
     Ok(space.get(..got) == Some(before))
 }
 
@@ -341,7 +346,7 @@ fn skip(decoder: &mut impl Read, offset: u64, tail_bytes: usize) -> io::Result<V
 }
 
 /// Appends `bytes` to `recent`, and keeps only the last `MAX_TAIL_BYTES`.
-pub(crate) fn remember(recent: &mut Vec<u8>, bytes: &[u8]) {
+pub(crate) fn push_tail(recent: &mut Vec<u8>, bytes: &[u8]) {
     let news = bytes
         .get(bytes.len().saturating_sub(MAX_TAIL_BYTES)..)
         .unwrap_or(bytes);
@@ -362,7 +367,7 @@ mod tests {
             std::fs::write(&path, vec![b'a'; 4 * BLOCK_BYTES]).unwrap();
             let end = Some(4 * BLOCK_BYTES as u64);
             let mut blocks =
-                Blocks::open(File::open(&path).unwrap(), Compression::None, end).unwrap();
+                BlockReader::open(File::open(&path).unwrap(), Compression::None, end).unwrap();
             let mut fetch = || {
                 blocks
                     .fetch_cached()

@@ -5,7 +5,7 @@ use bytes::{Bytes, BytesMut};
 use weir_formats::cut::CutLimits;
 use weir_records::source::MAX_BATCH_BYTES;
 
-use crate::common::position::Place;
+use crate::common::position::FilePosition;
 
 /// The smallest size of one read, and the maximum of unconsumed bytes unless one record is longer.
 pub(super) const BLOCK_BYTES: usize = 256 * 1024;
@@ -16,20 +16,20 @@ const LONG_READ_BYTES: u64 = 8 * 1024 * 1024;
 
 /// The size of the next read. Each batch has a fixed cost, so a long read takes blocks of a whole
 /// batch. That needs records that fill the batch: the rest of a block is counted and moved again.
-pub(super) fn block_bytes(limits: &CutLimits, place: &Place) -> usize {
-    let unread = if place.evidence.compressed {
+pub(super) fn block_bytes(limits: &CutLimits, position: &FilePosition) -> usize {
+    let unread = if position.evidence.compressed {
         u64::MAX
     } else {
-        place
+        position
             .evidence
             .largest_size
-            .saturating_sub(place.cursor.offset)
+            .saturating_sub(position.cursor.offset)
     };
-    let record_bytes = place
+    let record_bytes = position
         .cursor
         .offset
-        .saturating_sub(place.first_byte())
-        .checked_div(place.cursor.record)
+        .saturating_sub(position.first_byte())
+        .checked_div(position.cursor.record)
         .unwrap_or(0);
     let is_worth_it = match limits.bytes {
         ..=BLOCK_BYTES => false,
@@ -50,13 +50,13 @@ pub(super) fn block_bytes(limits: &CutLimits, place: &Place) -> usize {
 const CACHE_LINE_BYTES: usize = 64;
 
 #[derive(Debug, Default)]
-pub(crate) struct Buffer {
+pub(crate) struct ReadBuffer {
     block: Bytes,
     start: usize,
     end: usize,
 }
 
-impl Buffer {
+impl ReadBuffer {
     /// The bytes that were read but not yet consumed.
     pub(crate) fn window(&self) -> &[u8] {
         self.block.get(self.start..self.end).unwrap_or_default()
@@ -168,16 +168,17 @@ mod tests {
             };
             let record = 10;
             let offset = 10 * record_bytes;
-            let place = Place::beginning(String::new(), offset + unread as u64, None, false).with(
-                |position| {
-                    position.cursor.record = record;
-                    position.cursor.offset = offset;
-                },
-            );
+            let position =
+                FilePosition::beginning(String::new(), offset + unread as u64, None, false).with(
+                    |position| {
+                        position.cursor.record = record;
+                        position.cursor.offset = offset;
+                    },
+                );
             assert_eq!(
-                block_bytes(&limits, &place),
+                block_bytes(&limits, &position),
                 expected,
-                "{limits:?}, {place:?}"
+                "{limits:?}, {position:?}"
             );
         }
     }
@@ -185,7 +186,7 @@ mod tests {
     #[test]
     fn no_read_lands_1_to_31_bytes_behind_its_place_in_the_page_and_no_byte_changes() {
         let byte = |offset: usize| (offset % 251) as u8;
-        let mut buffer = Buffer::default();
+        let mut buffer = ReadBuffer::default();
         let mut read = 0;
         let mut taken = 0;
         let mut batch = None;

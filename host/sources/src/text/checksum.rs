@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 
-use super::blocks::{Blocks, Compression, Fetched};
+use super::blocks::{BlockReader, Compression, Fetched};
 use super::buffer::BLOCK_BYTES;
 use crate::common::identity::read_at_most;
 
@@ -24,7 +24,7 @@ pub(crate) fn of(
 ) -> io::Result<Option<u32>> {
     let mut blocks = match compression {
         Compression::None => None,
-        _ => Some(Blocks::open(file.try_clone()?, compression, None)?),
+        _ => Some(BlockReader::open(file.try_clone()?, compression, None)?),
     };
     let mut sum = 0;
     let mut next = range.start;
@@ -43,7 +43,7 @@ pub(crate) fn of(
     Ok(Some(sum))
 }
 
-fn decompress(blocks: &mut Blocks, most: usize) -> io::Result<Vec<u8>> {
+fn decompress(blocks: &mut BlockReader, most: usize) -> io::Result<Vec<u8>> {
     if let Fetched::Broken(error) = blocks.fetch()? {
         return Err(error);
     }

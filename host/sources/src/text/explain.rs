@@ -5,24 +5,24 @@ use std::io;
 use weir_formats::cut::{Problem, ProblemKind, Quoting};
 use weir_records::source::SourceError;
 
-use super::settings::Settings;
+use super::settings::ReadSettings;
 use super::{header, sniff};
 use crate::codes;
 use crate::common::config::Quote;
 use crate::common::errors::stop;
-use crate::common::position::{Place, ReadCursor};
+use crate::common::position::{FilePosition, ReadCursor};
 
 /// The error for bytes that cannot be cut into records. `window` begins at `place`.
 pub(super) fn problem(
     problem: &Problem,
-    place: &Place,
+    position: &FilePosition,
     window: &[u8],
-    settings: &Settings,
+    settings: &ReadSettings,
 ) -> SourceError {
     let config = &settings.config;
     let before = window.get(..problem.at).unwrap_or(window);
-    let line = place.cursor.line + memchr::memchr_iter(b'\n', before).count() as u64 + 1;
-    let byte = place.cursor.offset + problem.at as u64;
+    let line = position.cursor.line + memchr::memchr_iter(b'\n', before).count() as u64 + 1;
+    let byte = position.cursor.offset + problem.at as u64;
     let (code, what) = match &problem.kind {
         ProblemKind::TooLong { limit } => {
             let by = if *limit < config.max_record() {
@@ -44,8 +44,8 @@ pub(super) fn problem(
             )
         }
         ProblemKind::NotUtf8 => match sniff::no_text(window) {
-            Some(kind) if place.cursor.offset == 0 => {
-                return header::wrong_kind(place.path(), kind);
+            Some(kind) if position.cursor.offset == 0 => {
+                return header::wrong_kind(position.path(), kind);
             }
             _ => (
                 codes::BAD_UTF8,
@@ -96,15 +96,15 @@ pub(super) fn problem(
         code,
         format!(
             "{}, {}, byte {byte}: {what}",
-            place.path,
-            place.show_line(line)
+            position.path,
+            position.show_line(line)
         ),
     )
 }
 
 /// Describes a CSV row with `found` fields instead of `expected`, and suggests the likely cause.
 /// `row` holds the bytes from the start of that row on.
-fn wrong_field_count(found: usize, expected: usize, row: &[u8], settings: &Settings) -> String {
+fn wrong_field_count(found: usize, expected: usize, row: &[u8], settings: &ReadSettings) -> String {
     let config = &settings.config;
     let many = if found < expected {
         "too few"
@@ -112,8 +112,8 @@ fn wrong_field_count(found: usize, expected: usize, row: &[u8], settings: &Setti
         "too many"
     };
     let first = if config.header { "header" } else { "first row" };
-    let hint = if let Some(doubt) = header::doubt(&settings.header, config) {
-        format!(": {doubt}")
+    let hint = if let Some(warning) = header::warning(&settings.header, config) {
+        format!(": {warning}")
     } else if settings.header.len() == 1 {
         ". If there is a title above the header, set `skip_lines`".to_owned()
     } else if matches!(config.dialect().quoting, Quoting::Backslashes)
@@ -138,9 +138,9 @@ fn first_line_has_backslash(bytes: &[u8]) -> bool {
 }
 
 /// The error for a line that grew after it was read as the last line.
-pub(super) fn line_went_on(place: &Place) -> SourceError {
-    let path = &place.path;
-    let ReadCursor { offset, record, .. } = place.cursor;
+pub(super) fn line_continued(position: &FilePosition) -> SourceError {
+    let path = &position.path;
+    let ReadCursor { offset, record, .. } = position.cursor;
     let last = record.saturating_sub(1);
     stop(
         codes::CHANGED,
@@ -152,9 +152,9 @@ pub(super) fn line_went_on(place: &Place) -> SourceError {
 }
 
 /// The error for a truncated or corrupt compressed file.
-pub(super) fn broken(place: &Place, error: &io::Error) -> SourceError {
-    let path = &place.path;
-    let ReadCursor { offset, record, .. } = place.cursor;
+pub(super) fn broken(position: &FilePosition, error: &io::Error) -> SourceError {
+    let path = &position.path;
+    let ReadCursor { offset, record, .. } = position.cursor;
     stop(
         codes::COMPRESSED_BROKEN,
         format!(

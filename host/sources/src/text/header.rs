@@ -9,8 +9,8 @@ use weir_formats::cut::{Dialect, Header, HeaderFound, Problem, ProblemKind, find
 use weir_formats::names::{Matcher, plain};
 use weir_records::source::SourceError;
 
-use super::blocks::{Blocks, Compression, Fetched};
-use super::settings::{Headers, Settings};
+use super::blocks::{BlockReader, Compression, Fetched};
+use super::settings::{HeaderPolicy, ReadSettings};
 use super::sniff;
 use crate::codes;
 use crate::common::config::{FileSourceConfig, Separator};
@@ -29,7 +29,7 @@ pub(crate) fn read(
 ) -> Result<Option<Header>, SourceError> {
     let io = |error| unreadable(path, &error);
     of(
-        Blocks::open(file.try_clone().map_err(io)?, compression, None).map_err(io)?,
+        BlockReader::open(file.try_clone().map_err(io)?, compression, None).map_err(io)?,
         path,
         config,
         grows,
@@ -38,7 +38,7 @@ pub(crate) fn read(
 
 /// The same for blocks that stand at their first byte.
 pub(crate) fn of(
-    mut blocks: Blocks,
+    mut blocks: BlockReader,
     path: &Path,
     config: &FileSourceConfig,
     grows: bool,
@@ -121,7 +121,7 @@ pub(crate) fn without_rows(
 }
 
 /// Returns a warning if the header suggests a wrong separator, or looks like a title or a record.
-pub(crate) fn doubt(names: &[String], config: &FileSourceConfig) -> Option<String> {
+pub(crate) fn warning(names: &[String], config: &FileSourceConfig) -> Option<String> {
     let current = config.dialect().separator;
     if let [name] = names {
         let others = Separator::ALL.into_iter();
@@ -172,9 +172,9 @@ pub(super) fn show(names: &[String], config: &FileSourceConfig) -> String {
 /// The settings for a file with this header. It refuses one that the sinks cannot take.
 pub(super) fn adopt(
     header: &Header,
-    settings: &Arc<Settings>,
+    settings: &Arc<ReadSettings>,
     path: &Path,
-) -> Result<Arc<Settings>, SourceError> {
+) -> Result<Arc<ReadSettings>, SourceError> {
     if !settings.config.header || header.names == *settings.header {
         return Ok(settings.clone());
     }
@@ -194,23 +194,23 @@ pub(super) fn adopt(
             .iter()
             .any(Option::is_some)
     };
-    if settings.headers == Headers::Any && is_related() {
+    if settings.headers == HeaderPolicy::Any && is_related() {
         // A column keeps its first spelling. Otherwise Parquet would get it twice.
         let names = columns(&header.names, &settings.config, path)?;
         let known = first
             .pair_header(&names)
             .into_iter()
-            .map(|place| first_names.get(place?));
+            .map(|index| first_names.get(index?));
         let header = Vec::from_iter(
             known
                 .zip(&names)
                 .map(|(known, own)| known.unwrap_or(own).clone()),
         )
         .into();
-        return Ok(Arc::new(Settings {
+        return Ok(Arc::new(ReadSettings {
             config: settings.config.clone(),
             header,
-            headers: Headers::Own,
+            headers: HeaderPolicy::Own,
         }));
     }
     let found = show(&header.names, &settings.config);
@@ -346,7 +346,7 @@ mod tests {
     fn a_title_and_merged_cells_above_the_header_are_doubted() {
         let config = FileSourceConfig::new("x", FileFormat::Csv);
         let is_doubted = |row: &str| {
-            doubt(
+            warning(
                 &row.split(',').map(str::to_owned).collect::<Vec<_>>(),
                 &config,
             )

@@ -3,27 +3,27 @@
 use std::fs::File;
 use std::io;
 
-use super::blocks::remember;
+use super::blocks::push_tail;
 use crate::common::identity::{read_at_most, short_hash};
-use crate::common::position::{Place, before};
+use crate::common::position::{FilePosition, hashed_length};
 
 /// Hashes of the bytes before the two largest powers of two passed so far. The smaller is the
 /// current mark, and the larger is the next.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Marks {
+pub(crate) struct MarkHashes {
     start: u64,
     mark: Option<String>,
     next: Option<String>,
 }
 
-impl Marks {
+impl MarkHashes {
     /// Recomputes the marks of an uncompressed file that was read up to `offset`.
     pub(crate) fn read(file: &File, start: u64, offset: u64) -> io::Result<Self> {
         let hash = |power: Option<u64>| {
             let Some(end) = power.map(|power| start + power) else {
                 return Ok(None);
             };
-            let bytes = before(start, end);
+            let bytes = hashed_length(start, end);
             read_at_most(file, end - bytes as u64, bytes).map(|found| Some(short_hash(&found)))
         };
         let newest = offset
@@ -40,10 +40,10 @@ impl Marks {
 
     /// Takes the mark stored in the position. Recomputing it would require decompressing the file
     /// again.
-    pub(crate) fn noted(place: &Place) -> Self {
+    pub(crate) fn noted(position: &FilePosition) -> Self {
         Self {
-            start: place.range.leading_nuls,
-            mark: place.evidence.mark_hash.clone(),
+            start: position.range.leading_nuls,
+            mark: position.evidence.mark_hash.clone(),
             next: None,
         }
     }
@@ -60,14 +60,14 @@ impl Marks {
             .max(newest / 2);
         while power <= to {
             let mut window = recent.to_vec();
-            remember(
+            push_tail(
                 &mut window,
                 bytes.get(..(power - from) as usize).unwrap_or(bytes),
             );
             self.mark = self.next.take();
             self.next = Some(short_hash(
                 window
-                    .get(window.len().saturating_sub(before(0, power))..)
+                    .get(window.len().saturating_sub(hashed_length(0, power))..)
                     .unwrap_or_default(),
             ));
             power *= 2;
@@ -96,18 +96,18 @@ mod tests {
             let total: usize = pieces.iter().sum();
             let bytes: Vec<u8> = (0..start as usize + total).map(|at| (at * 7 % 251) as u8).collect();
             file.write_all(&bytes).unwrap();
-            let mut marks = Marks { start, ..Marks::default() };
+            let mut marks = MarkHashes { start, ..MarkHashes::default() };
             let mut offset = start; let mut recent = Vec::new();
             for length in pieces {
                 let piece = &bytes[offset as usize..][..length];
                 marks.pass(offset, &recent, piece);
-                remember(&mut recent, piece);
+                push_tail(&mut recent, piece);
                 offset += length as u64;
-                let again = Marks::read(&file, start, offset).unwrap();
+                let again = MarkHashes::read(&file, start, offset).unwrap();
                 prop_assert_eq!((marks.mark(), &marks.next), (again.mark(), &again.next));
-                let place = Place::beginning(String::new(), 0, None, false).with(|position| { position.range.leading_nuls = start; position.cursor.offset = offset; });
-                let asked = place.mark_end().map(|end| {
-                    let length = before(start, end);
+                let position = FilePosition::beginning(String::new(), 0, None, false).with(|position| { position.range.leading_nuls = start; position.cursor.offset = offset; });
+                let asked = position.mark_end().map(|end| {
+                    let length = hashed_length(start, end);
                     short_hash(&bytes[end as usize - length..][..length])
                 });
                 prop_assert_eq!(marks.mark().cloned(), asked);

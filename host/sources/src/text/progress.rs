@@ -3,10 +3,10 @@
 use weir_protocol::SplitId;
 
 use crate::common::identity::ByteRange;
-use crate::common::position::Place;
+use crate::common::position::FilePosition;
 
 /// The source, as a reader sees it. The defaults are those of a file that never changes.
-pub(crate) trait Progress: Send + Sync {
+pub(crate) trait ReadProgress: Send + Sync {
     fn split(&self) -> &SplitId;
 
     /// Whether a warning with this key is new.
@@ -17,7 +17,7 @@ pub(crate) trait Progress: Send + Sync {
     }
 
     /// The reader has moved.
-    fn advance(&self, _place: &Place) {}
+    fn advance(&self, _place: &FilePosition) {}
 
     /// The file has grown.
     fn saw(&self, _size: u64) {}
@@ -26,7 +26,7 @@ pub(crate) trait Progress: Send + Sync {
     fn paused(&self, _offset: u64) {}
 
     /// Whether a last line without a line feed counts as complete.
-    fn is_complete(&self, _line: &[u8], _place: &Place) -> bool {
+    fn is_complete(&self, _line: &[u8], _place: &FilePosition) -> bool {
         false
     }
 

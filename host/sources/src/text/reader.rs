@@ -18,31 +18,31 @@ use weir_records::source::{
 };
 use weir_records::{Batch, Framing};
 
-use super::blocks::{Blocks, Fetched, remember};
+use super::blocks::{BlockReader, Fetched, push_tail};
 use super::buffer::block_bytes;
-use super::marks::Marks;
-use super::progress::Progress;
+use super::marks::MarkHashes;
+use super::progress::ReadProgress;
 use super::resume::resume;
-use super::settings::Settings;
+use super::settings::ReadSettings;
 use super::{checksum, explain, header};
 use crate::codes;
 use crate::common::config::FileFormat;
 use crate::common::errors;
 use crate::common::identity::short_hash;
 use crate::common::losses::unread;
-use crate::common::position::{Place, ReadCursor};
+use crate::common::position::{FilePosition, ReadCursor};
 
 /// Reads one file in order.
 pub(crate) struct FileReader {
-    tracker: Box<dyn Progress>,
-    settings: Arc<Settings>,
-    blocks: Input,
+    tracker: Box<dyn ReadProgress>,
+    settings: Arc<ReadSettings>,
+    blocks: ReaderInput,
     cutter: Cutter,
     /// The position after the records returned so far.
-    place: Place,
+    position: FilePosition,
     /// The last bytes before the position.
     tail: Vec<u8>,
-    marks: Marks,
+    marks: MarkHashes,
     /// More may come: the file is followed, and not compressed.
     grows: bool,
     /// The last line counts as complete, although it has no line feed yet.
@@ -58,22 +58,22 @@ pub(crate) struct FileReader {
 
 /// A file that is ready to be read at a split's position.
 pub(crate) struct OpenFile {
-    pub(crate) blocks: Blocks,
-    pub(crate) marks: Marks,
+    pub(crate) blocks: BlockReader,
+    pub(crate) marks: MarkHashes,
     /// Whether the next bytes are the header of a CSV file.
     pub(crate) wants_header: bool,
 }
 
 /// The file, or the running fetch that owns it.
-enum Input {
-    Here(Box<Blocks>),
-    Fetching(JoinHandle<(Box<Blocks>, std::io::Result<Fetched>)>),
+enum ReaderInput {
+    Ready(Box<BlockReader>),
+    Fetching(JoinHandle<(Box<BlockReader>, std::io::Result<Fetched>)>),
     /// Reading has ended or cannot continue.
-    Gone,
+    Closed,
 }
 
 /// The next item in the window.
-enum Front {
+enum NextItem {
     Records(Cut),
     Undecodable(Bad, SourceError),
 }
@@ -90,10 +90,10 @@ enum Exhausted {
 impl FileReader {
     /// Without `file`, the split was read to its end before, and its file is gone.
     pub(crate) fn new(
-        settings: Arc<Settings>,
-        tracker: Box<dyn Progress>,
+        settings: Arc<ReadSettings>,
+        tracker: Box<dyn ReadProgress>,
         cutter: Cutter,
-        place: Place,
+        position: FilePosition,
         file: Option<OpenFile>,
     ) -> Self {
         let (tail, bound) = file
@@ -102,19 +102,19 @@ impl FileReader {
             .unwrap_or_default();
         let (blocks, marks, wants_header) = match file {
             Some(file) => (
-                Input::Here(Box::new(file.blocks)),
+                ReaderInput::Ready(Box::new(file.blocks)),
                 file.marks,
                 file.wants_header,
             ),
-            None => (Input::Gone, Marks::default(), false),
+            None => (ReaderInput::Closed, MarkHashes::default(), false),
         };
-        let grows = settings.config.follow && !place.evidence.compressed;
+        let grows = settings.config.follow && !position.evidence.compressed;
         Self {
             tracker,
             settings,
             blocks,
             cutter,
-            place,
+            position,
             tail,
             marks,
             grows,
@@ -128,34 +128,34 @@ impl FileReader {
     /// Reads a stream. `beginning` gives it again from its first byte, if `blocks` stand at a later
     /// one. This call blocks.
     pub(crate) fn of_stream(
-        mut settings: Arc<Settings>,
-        tracker: Box<dyn Progress>,
-        place: Place,
-        blocks: Blocks,
-        beginning: impl Fn() -> Result<Blocks, SourceError>,
+        mut settings: Arc<ReadSettings>,
+        tracker: Box<dyn ReadProgress>,
+        position: FilePosition,
+        blocks: BlockReader,
+        beginning: impl Fn() -> Result<BlockReader, SourceError>,
     ) -> Result<Self, SourceError> {
         let config = &settings.config;
-        let has_begun = place.cursor.offset > 0;
+        let has_begun = position.cursor.offset > 0;
         let header = if has_begun && config.is_csv() {
-            header::of(beginning()?, place.path(), config, false)?
+            header::of(beginning()?, position.path(), config, false)?
         } else {
             None
         };
         let head = (has_begun && config.format == FileFormat::Json).then(|| {
             beginning()?
                 .head()
-                .map_err(|error| errors::failed(place.path(), &error))
+                .map_err(|error| errors::failed(position.path(), &error))
         });
         let wants_header = !has_begun && config.is_csv();
-        let cutter = resume(&mut settings, header, head.transpose()?, place.path())?;
+        let cutter = resume(&mut settings, header, head.transpose()?, position.path())?;
         Ok(Self::new(
             settings,
             tracker,
             cutter,
-            place,
+            position,
             Some(OpenFile {
                 blocks,
-                marks: Marks::default(),
+                marks: MarkHashes::default(),
                 wants_header,
             }),
         ))
@@ -163,11 +163,11 @@ impl FileReader {
 
     /// The offset after the records returned so far.
     pub(crate) fn cursor(&self) -> &ReadCursor {
-        &self.place.cursor
+        &self.position.cursor
     }
 
     async fn read_next(&mut self, limits: CutLimits) -> Result<Read, SourceError> {
-        if matches!(self.blocks, Input::Gone) {
+        if matches!(self.blocks, ReaderInput::Closed) {
             return Ok(Read::End);
         }
         self.exhausted = None;
@@ -181,11 +181,11 @@ impl FileReader {
         loop {
             if self
                 .bound
-                .is_some_and(|bound| self.place.cursor.offset >= bound)
+                .is_some_and(|bound| self.position.cursor.offset >= bound)
             {
                 // More rows follow this range, so the held rows are records.
                 let held = if self.tracker.range().to.is_some() {
-                    self.place.cursor.held_rows
+                    self.position.cursor.held_rows
                 } else {
                     0
                 };
@@ -198,7 +198,7 @@ impl FileReader {
             if self.crosses_bound() {
                 limits.records = 1;
             }
-            let block_bytes = block_bytes(&limits, &self.place);
+            let block_bytes = block_bytes(&limits, &self.position);
             let blocks = self.blocks().await?;
             blocks.block_bytes = block_bytes;
             let held = blocks.buffer.window().len();
@@ -211,14 +211,14 @@ impl FileReader {
             if !self.skip_late_line_feed()? {
                 return self.nothing_left();
             }
-            if self.place.cursor.in_oversized_record {
+            if self.position.cursor.in_oversized_record {
                 starved = !self.skip_rest();
             } else {
                 match self.cut(&limits)? {
-                    Front::Undecodable(bad, error) => {
+                    NextItem::Undecodable(bad, error) => {
                         return Ok(Read::Undecodable(self.hand_out_undecodable(&bad, error)));
                     }
-                    Front::Records(cut) => {
+                    NextItem::Records(cut) => {
                         starved = cut.taken == 0;
                         if let Some(batch) = self.hand_out(cut) {
                             return Ok(Read::Batch(batch));
@@ -238,30 +238,30 @@ impl FileReader {
             || self.is_complete
             || !matches!(self.exhausted, Some(Exhausted::End { .. }))
             || self.window().is_empty()
-            || self.place.cursor.in_oversized_record
+            || self.position.cursor.in_oversized_record
         {
             return false;
         }
-        self.is_complete = self.tracker.is_complete(self.window(), &self.place);
+        self.is_complete = self.tracker.is_complete(self.window(), &self.position);
         self.is_complete
     }
 
-    fn here(&self) -> Option<&Blocks> {
+    fn ready_blocks(&self) -> Option<&BlockReader> {
         match &self.blocks {
-            Input::Here(blocks) => Some(blocks),
-            Input::Fetching(_) | Input::Gone => None,
+            ReaderInput::Ready(blocks) => Some(blocks),
+            ReaderInput::Fetching(_) | ReaderInput::Closed => None,
         }
     }
 
     fn window(&self) -> &[u8] {
-        self.here()
+        self.ready_blocks()
             .map(|blocks| blocks.buffer.window())
             .unwrap_or_default()
     }
 
     /// Whether all bytes before the bound have been fetched.
     fn at_bound(&self) -> bool {
-        self.here()
+        self.ready_blocks()
             .is_some_and(|blocks| blocks.end.is_some_and(|end| blocks.next() >= end))
     }
 
@@ -274,24 +274,27 @@ impl FileReader {
             return Err(unread(
                 codes::CHANGED,
                 what,
-                &self.place,
-                self.place.cursor.offset..to,
+                &self.position,
+                self.position.cursor.offset..to,
             ));
         }
-        if let Input::Here(blocks) = &mut self.blocks {
+        if let ReaderInput::Ready(blocks) = &mut self.blocks {
             blocks.end = None;
         }
         Ok(())
     }
 
     fn crosses_bound(&self) -> bool {
-        self.bound.is_some() && self.here().is_some_and(|blocks| blocks.end.is_none())
+        self.bound.is_some()
+            && self
+                .ready_blocks()
+                .is_some_and(|blocks| blocks.end.is_none())
     }
 
     /// Consumes a line feed that arrived after its record was taken. Returns false if more bytes
     /// are needed.
     fn skip_late_line_feed(&mut self) -> Result<bool, SourceError> {
-        if !self.place.cursor.unterminated {
+        if !self.position.cursor.unterminated {
             return Ok(true);
         }
         if self.window().is_empty() {
@@ -304,57 +307,59 @@ impl FileReader {
             LateEnd::Here(length) => length,
             LateEnd::Open => return Ok(false),
             LateEnd::Other if self.settings.config.abandons(self.tracker.split()) => {
-                tracing::warn!(file = %self.place.path, split = %self.tracker.split(), byte = self.place.cursor.offset, "the rest of a line is skipped, as configured in `abandon`");
-                self.place.cursor.unterminated = false;
-                self.place.cursor.in_oversized_record = true;
+                tracing::warn!(file = %self.position.path, split = %self.tracker.split(), byte = self.position.cursor.offset, "the rest of a line is skipped, as configured in `abandon`");
+                self.position.cursor.unterminated = false;
+                self.position.cursor.in_oversized_record = true;
                 return Ok(true);
             }
             // The line was accepted after an idle time, because of `complete_after` or the JSON
             // format.
             LateEnd::Other if self.grows => {
-                let file = &self.place.path;
-                let byte = self.place.cursor.offset;
+                let file = &self.position.path;
+                let byte = self.position.cursor.offset;
                 let split = self.tracker.split();
                 tracing::warn!(%file, byte, %split, "a line grew after Weir had accepted it as complete; the new part is read as a separate line");
-                self.place.cursor.unterminated = false;
+                self.position.cursor.unterminated = false;
                 return Ok(true);
             }
-            LateEnd::Other => return Err(explain::line_went_on(&self.place)),
+            LateEnd::Other => return Err(explain::line_continued(&self.position)),
         };
-        self.place.cursor.unterminated = false;
+        self.position.cursor.unterminated = false;
         self.take(length, 1, Records::default());
-        self.note_place();
+        self.publish_position();
         Ok(true)
     }
 
     /// Whether the window holds the last bytes.
     fn is_last(&self) -> bool {
         let bound = self.bound.unwrap_or_default();
-        let whole = self.here().is_some_and(|blocks| blocks.next() >= bound);
+        let whole = self
+            .ready_blocks()
+            .is_some_and(|blocks| blocks.next() >= bound);
         ((!self.grows && whole) || self.is_complete)
             && matches!(self.exhausted, Some(Exhausted::End { .. }))
     }
 
     /// Cuts records from the window, up to the first undecodable one.
-    fn cut(&mut self, limits: &CutLimits) -> Result<Front, SourceError> {
-        let first = self.place.cursor.offset == 0;
+    fn cut(&mut self, limits: &CutLimits) -> Result<NextItem, SourceError> {
+        let first = self.position.cursor.offset == 0;
         let last = self.is_last();
         if first && !self.check_beginning(last)? {
-            return Ok(Front::Records(Cut::default()));
+            return Ok(NextItem::Records(Cut::default()));
         }
-        let Input::Here(blocks) = &self.blocks else {
-            return Ok(Front::Records(Cut::default()));
+        let ReaderInput::Ready(blocks) = &self.blocks else {
+            return Ok(NextItem::Records(Cut::default()));
         };
         let window = Window {
             bytes: blocks.buffer.window(),
             first,
             last,
-            held: self.place.cursor.held_rows,
+            held: self.position.cursor.held_rows,
         };
         let explained =
-            |problem| explain::problem(&problem, &self.place, window.bytes, &self.settings);
+            |problem| explain::problem(&problem, &self.position, window.bytes, &self.settings);
         let problem = match self.cutter.cut(window, limits) {
-            Ok(cut) => return Ok(Front::Records(cut)),
+            Ok(cut) => return Ok(NextItem::Records(cut)),
             // A record that exceeds the batch size is sent alone.
             Err(Problem {
                 kind: ProblemKind::TooLong { .. },
@@ -378,13 +383,14 @@ impl FileReader {
                 .min(limits.bytes)
                 .min(MAX_UNDECODABLE_BYTES),
         );
-        if bad.start == 0 && self.place.cursor.held_rows > 0 {
-            return Ok(Front::Records(
-                self.cutter.held_rows(self.place.cursor.held_rows, limits),
+        if bad.start == 0 && self.position.cursor.held_rows > 0 {
+            return Ok(NextItem::Records(
+                self.cutter
+                    .held_rows(self.position.cursor.held_rows, limits),
             ));
         }
         if bad.start == 0 {
-            return Ok(Front::Undecodable(bad, explained(problem)));
+            return Ok(NextItem::Undecodable(bad, explained(problem)));
         }
         let before = Window {
             bytes: window.bytes.get(..bad.start).unwrap_or_default(),
@@ -392,7 +398,7 @@ impl FileReader {
             ..window
         };
         match self.cutter.cut(before, limits) {
-            Ok(cut) if cut.taken > 0 => Ok(Front::Records(cut)),
+            Ok(cut) if cut.taken > 0 => Ok(NextItem::Records(cut)),
             Ok(_) => Err(explained(problem)),
             Err(other) => Err(explained(other)),
         }
@@ -406,11 +412,11 @@ impl FileReader {
         let bytes =
             Bytes::copy_from_slice(self.window().get(bad.content.clone()).unwrap_or_default());
         self.take(bad.end, lines, Records::default());
-        let record = self.place.cursor.record;
-        self.place.cursor.record += 1;
-        self.place.cursor.unterminated = bad.ending == Ending::File;
-        self.place.cursor.in_oversized_record = bad.ending == Ending::Later;
-        self.note_place();
+        let record = self.position.cursor.record;
+        self.position.cursor.record += 1;
+        self.position.cursor.unterminated = bad.ending == Ending::File;
+        self.position.cursor.in_oversized_record = bad.ending == Ending::Later;
+        self.publish_position();
         let header = self.settings.own_header();
         Undecodable {
             split: self.tracker.split().clone(),
@@ -427,8 +433,8 @@ impl FileReader {
     fn skip_rest(&mut self) -> bool {
         let (length, ends) = self.cutter.rest_of_line(self.window(), self.is_last());
         self.take(length, u64::from(ends), Records::default());
-        self.place.cursor.in_oversized_record = !ends;
-        self.note_place();
+        self.position.cursor.in_oversized_record = !ends;
+        self.publish_position();
         length > 0
     }
 
@@ -436,8 +442,8 @@ impl FileReader {
     fn hand_out(&mut self, cut: Cut) -> Option<Batch> {
         let bytes = self.take(cut.taken, cut.lines, cut.records);
         if cut.taken > 0 || cut.count > 0 {
-            self.place.cursor.unterminated = cut.unterminated;
-            self.place.cursor.held_rows = cut.held;
+            self.position.cursor.unterminated = cut.unterminated;
+            self.position.cursor.held_rows = cut.held;
         }
         if cut.count == 0 {
             return None;
@@ -445,9 +451,9 @@ impl FileReader {
         if cut.lines > cut.count.into() {
             self.warn_of_joined_rows(&bytes, cut.ends.as_deref().unwrap_or_default());
         }
-        let first = self.place.cursor.record;
-        self.place.cursor.record += u64::from(cut.count);
-        self.note_place();
+        let first = self.position.cursor.record;
+        self.position.cursor.record += u64::from(cut.count);
+        self.publish_position();
         let batch = Batch::new(
             self.tracker.split().clone(),
             first,
@@ -464,19 +470,20 @@ impl FileReader {
 
     /// Consumes bytes and advances the position.
     fn take(&mut self, length: usize, lines: u64, records: Records) -> Bytes {
-        let Input::Here(blocks) = &mut self.blocks else {
+        let ReaderInput::Ready(blocks) = &mut self.blocks else {
             return Bytes::new();
         };
         let taken = blocks.buffer.window().get(..length).unwrap_or_default();
-        self.marks.pass(self.place.cursor.offset, &self.tail, taken);
-        remember(&mut self.tail, taken);
-        self.place.correction.checksum = self
-            .place
+        self.marks
+            .pass(self.position.cursor.offset, &self.tail, taken);
+        push_tail(&mut self.tail, taken);
+        self.position.correction.checksum = self
+            .position
             .correction
             .checksum
             .map(|sum| checksum::add(sum, taken));
-        self.place.cursor.offset += taken.len() as u64;
-        self.place.cursor.line += lines;
+        self.position.cursor.offset += taken.len() as u64;
+        self.position.cursor.line += lines;
         match records {
             Records::Window(range) => blocks.buffer.take(length, range),
             Records::Copied(copy) => {
@@ -487,10 +494,10 @@ impl FileReader {
     }
 
     /// Updates the position's hashes after a move, and publishes the position.
-    fn note_place(&mut self) {
-        self.place.evidence.tail_hash = short_hash(&self.tail);
-        self.place.evidence.mark_hash = self.marks.mark().cloned();
-        self.tracker.advance(&self.place);
+    fn publish_position(&mut self) {
+        self.position.evidence.tail_hash = short_hash(&self.tail);
+        self.position.evidence.mark_hash = self.marks.mark().cloned();
+        self.tracker.advance(&self.position);
     }
 
     /// Handles the case that the window has no records and the file has no more bytes.
@@ -505,17 +512,17 @@ impl FileReader {
                 Err(unread(
                     codes::LOST_FILE,
                     what,
-                    &self.place,
-                    self.place.cursor.offset..self.place.evidence.largest_size,
+                    &self.position,
+                    self.position.cursor.offset..self.position.evidence.largest_size,
                 ))
             }
             Some(Exhausted::End { .. }) | None if self.grows => Ok(self.pause()),
             Some(Exhausted::End { .. }) | None => match self.bound {
-                Some(bound) if self.place.cursor.offset < bound => Err(unread(
+                Some(bound) if self.position.cursor.offset < bound => Err(unread(
                     codes::TRUNCATED,
                     "became smaller while it was read",
-                    &self.place,
-                    self.place.cursor.offset..bound,
+                    &self.position,
+                    self.position.cursor.offset..bound,
                 )),
                 Some(_) | None => Ok(self.end()),
             },
@@ -526,35 +533,35 @@ impl FileReader {
     /// may be in a copy; the next scan finds the copy or reports the loss.
     fn after_replacement(&mut self, size: u64) -> Result<Read, SourceError> {
         let seen = self
-            .place
+            .position
             .evidence
             .largest_size
-            .max(self.place.cursor.offset + self.window().len() as u64);
+            .max(self.position.cursor.offset + self.window().len() as u64);
         if self.grows {
-            tracing::debug!(file = %self.place.path, split = %self.tracker.split(), read = self.place.cursor.offset, seen, size, "cut short or overwritten");
-            self.blocks = Input::Gone;
+            tracing::debug!(file = %self.position.path, split = %self.tracker.split(), read = self.position.cursor.offset, seen, size, "cut short or overwritten");
+            self.blocks = ReaderInput::Closed;
             return Ok(Read::End);
         }
         Err(unread(
             codes::TRUNCATED,
             "was cut short or overwritten while it was read",
-            &self.place,
-            self.place.cursor.offset..seen,
+            &self.position,
+            self.position.cursor.offset..seen,
         ))
     }
 
     fn end(&mut self) -> Read {
-        self.place.cursor.decompressed_to_end = self.place.evidence.compressed;
-        self.note_place();
-        self.blocks = Input::Gone;
+        self.position.cursor.decompressed_to_end = self.position.evidence.compressed;
+        self.publish_position();
+        self.blocks = ReaderInput::Closed;
         Read::End
     }
 
     fn pause(&mut self) -> Read {
-        self.note_place();
+        self.publish_position();
         self.is_complete = false;
-        self.tracker.paused(self.place.cursor.offset);
-        if let Input::Here(blocks) = &mut self.blocks {
+        self.tracker.paused(self.position.cursor.offset);
+        if let ReaderInput::Ready(blocks) = &mut self.blocks {
             blocks.buffer.shrink();
         }
         Read::Idle
@@ -568,13 +575,13 @@ impl FileReader {
             let last = ended && !self.grows;
             self.blocks().await?;
             match header::find(
-                self.place.path(),
+                self.position.path(),
                 self.window(),
                 last,
                 &self.settings.config,
             )? {
                 HeaderFound::Header(found) => {
-                    self.settings = header::adopt(&found, &self.settings, self.place.path())?;
+                    self.settings = header::adopt(&found, &self.settings, self.position.path())?;
                     self.cutter = self.settings.config.cutter(self.settings.header.len());
                     self.cutter.set_dialect(found.dialect);
                     self.take(found.length, found.lines, Records::default());
@@ -608,14 +615,14 @@ impl SplitReader for FileReader {
     }
 
     fn position(&self) -> Position {
-        self.place.encode()
+        self.position.encode()
     }
 
     fn next_record(&self) -> u64 {
-        self.place.cursor.record
+        self.position.cursor.record
     }
 
     fn is_costly_to_reopen(&self) -> bool {
-        self.place.evidence.compressed
+        self.position.evidence.compressed
     }
 }

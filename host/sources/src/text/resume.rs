@@ -6,13 +6,13 @@ use std::sync::Arc;
 use weir_formats::cut::{Cutter, Encoding, Header};
 use weir_records::source::SourceError;
 
-use super::settings::Settings;
+use super::settings::ReadSettings;
 use super::{header, sniff};
 
 /// The cutter for a file whose reading resumes in the middle. Its header or its `head` tells how it
 /// is written.
 pub(crate) fn resume(
-    settings: &mut Arc<Settings>,
+    settings: &mut Arc<ReadSettings>,
     header: Option<Header>,
     head: Option<Vec<u8>>,
     path: &Path,

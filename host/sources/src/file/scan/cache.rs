@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use tokio::time::Instant;
 use weir_protocol::{Positions, SplitId};
 
-use super::rank::Rank;
-use crate::common::identity::{FileId, Stamp};
+use super::rank::MatchRank;
+use crate::common::identity::{FileId, FileStamp};
 
 /// The results of earlier scans in this generation.
 #[derive(Debug, Default)]
-pub(super) struct Catalog {
-    pub(super) stamps: Stamps,
-    pub(super) listings: BTreeMap<SplitId, Listing>,
+pub(super) struct ScanCache {
+    pub(super) stamps: LastMatches,
+    pub(super) listings: BTreeMap<SplitId, SplitListing>,
     /// The start positions of ranges that have no decided position.
     pub(super) beginnings: Positions,
     /// The positions in corrected files, which replace the decided ones.
@@ -23,14 +23,14 @@ pub(super) struct Catalog {
     /// When each missing file was first missed.
     pub(super) missing: BTreeMap<FileId, Instant>,
     /// Files that are expected to change soon, and when the wait began.
-    pub(super) waiting: BTreeMap<PathBuf, (Stamp, Instant)>,
+    pub(super) waiting: BTreeMap<PathBuf, (FileStamp, Instant)>,
     /// Files that are ignored because they are older than the pipeline.
-    pub(super) passed_over: BTreeSet<DiskId>,
+    pub(super) ignored: BTreeSet<DiskId>,
 }
 
 /// Where a split is.
 #[derive(Clone, Debug)]
-pub(super) struct Listing {
+pub(super) struct SplitListing {
     pub(super) path: PathBuf,
     /// The file's size when it was first found, limited to the split's end. A bounded source reads
     /// up to here.
@@ -43,7 +43,7 @@ pub(super) struct Listing {
 }
 
 /// The metadata, identity and match rank of each path at the latest scan.
-pub(super) type Stamps = BTreeMap<PathBuf, (Stamp, FileId, Rank)>;
+pub(super) type LastMatches = BTreeMap<PathBuf, (FileStamp, FileId, MatchRank)>;
 
 /// Device, inode and creation time.
 pub(super) type DiskId = (u64, u64, Option<u64>);

@@ -13,13 +13,13 @@ const MAX_CANDIDATES: usize = 32;
 
 /// An index of the unmatched known files, which avoids comparing all pairs.
 #[derive(Default)]
-pub(super) struct Index {
+pub(super) struct CandidateIndex {
     names: HashMap<OsString, Vec<usize>>,
     seconds: HashMap<u64, Vec<usize>>,
     families: HashMap<String, Vec<usize>>,
 }
 
-impl Index {
+impl CandidateIndex {
     pub(super) fn of(known: &[KnownFile], found: &[FoundFile]) -> Self {
         // Most known files can be long gone, so only the names that are there get an entry.
         let names = found
@@ -30,35 +30,35 @@ impl Index {
             names: names.map(|name| (name.to_owned(), Vec::new())).collect(),
             ..Self::default()
         };
-        for (number, group) in known
+        for (known_index, known_file) in known
             .iter()
             .enumerate()
-            .filter(|(_, group)| group.matched.is_none())
+            .filter(|(_, known_file)| known_file.matched.is_none())
         {
-            let Some(place) = group.last().map(|part| &part.place) else {
+            let Some(position) = known_file.last().map(|known_split| &known_split.position) else {
                 continue;
             };
-            if let Some(namesakes) = place
+            if let Some(namesakes) = position
                 .path()
                 .file_name()
                 .and_then(|name| index.names.get_mut(name))
             {
-                namesakes.push(number);
+                namesakes.push(known_index);
             }
-            if let Some(changed) = place.evidence.modified_nanos {
+            if let Some(modified_nanos) = position.evidence.modified_nanos {
                 index
                     .seconds
-                    .entry(changed / 1_000_000_000)
+                    .entry(modified_nanos / 1_000_000_000)
                     .or_default()
-                    .push(number);
+                    .push(known_index);
             }
-            if !group.is_gone() {
-                for path in links(place.path()) {
+            if !known_file.is_gone() {
+                for path in links(position.path()) {
                     index
                         .families
                         .entry(family(&path))
                         .or_default()
-                        .push(number);
+                        .push(known_index);
                 }
             }
         }
@@ -66,7 +66,7 @@ impl Index {
     }
 
     pub(super) fn candidates(&self, found: &FoundFile, known: &[KnownFile]) -> Vec<usize> {
-        let second = found.stamp.changed / 1_000_000_000;
+        let second = found.stamp.modified_nanos / 1_000_000_000;
         let name = found.path.file_name().and_then(|name| self.names.get(name));
         let seconds = (second..=second + 2).filter_map(|second| self.seconds.get(&second));
         let mut all = Vec::new();
@@ -79,12 +79,14 @@ impl Index {
                 all.extend(some);
                 continue;
             }
-            let apart = |number: &usize| {
-                let changed = known
-                    .get(*number)
+            let apart = |known_index: &usize| {
+                let modified_nanos = known
+                    .get(*known_index)
                     .and_then(KnownFile::last)
-                    .and_then(|part| part.place.evidence.modified_nanos);
-                changed.map_or(u64::MAX, |changed| changed.abs_diff(found.stamp.changed))
+                    .and_then(|known_split| known_split.position.evidence.modified_nanos);
+                modified_nanos.map_or(u64::MAX, |modified_nanos| {
+                    modified_nanos.abs_diff(found.stamp.modified_nanos)
+                })
             };
             let mut nearest = some.clone();
             nearest.sort_by_cached_key(apart);

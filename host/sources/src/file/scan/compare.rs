@@ -4,62 +4,65 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::contents::Contents;
+use super::contents::FileContents;
 use super::found::FoundFile;
-use super::known::{KnownFile, Part};
+use super::known::{KnownFile, KnownSplit};
 use super::ranges;
-use super::rank::{Context, Seen, Verdict, rank};
-use crate::common::identity::Stamp;
-use crate::common::position::Place;
+use super::rank::{FileFacts, MatchVerdict, RankContext, rank};
+use crate::common::identity::FileStamp;
+use crate::common::position::FilePosition;
 
 /// Compares a found file with all ranges of a known file.
-pub(super) fn of_all_parts(
-    group: &KnownFile,
-    seen: &Seen<'_>,
-    contents: &Contents,
-    context: &Context<'_>,
-) -> io::Result<Verdict> {
+pub(super) fn compare_file(
+    known_file: &KnownFile,
+    seen: &FileFacts<'_>,
+    contents: &FileContents,
+    context: &RankContext<'_>,
+) -> io::Result<MatchVerdict> {
     // A compressed file can only be read from its beginning, so it matches a file with several
     // ranges only if all of them are fully read.
-    if seen.compressed && group.parts.len() > 1 {
-        let is_read = group.parts.iter().all(|part| part.place.read_to_the_end());
-        return match group.last() {
-            Some(last) if is_read => of_part(last, seen, contents, context),
-            _ => Ok(Verdict::default()),
+    if seen.compressed && known_file.splits.len() > 1 {
+        let is_read = known_file
+            .splits
+            .iter()
+            .all(|known_split| known_split.position.read_to_the_end());
+        return match known_file.last() {
+            Some(last) if is_read => compare_split(last, seen, contents, context),
+            _ => Ok(MatchVerdict::default()),
         };
     }
-    let mut parts = group.parts.iter();
-    let Some(first) = parts.next() else {
-        return Ok(Verdict::default());
+    let mut splits = known_file.splits.iter();
+    let Some(first) = splits.next() else {
+        return Ok(MatchVerdict::default());
     };
-    let mut verdict = of_part(first, seen, contents, context)?;
-    for part in parts {
-        verdict = verdict.worse(of_part(part, seen, contents, context)?);
+    let mut verdict = compare_split(first, seen, contents, context)?;
+    for known_split in splits {
+        verdict = verdict.worse(compare_split(known_split, seen, contents, context)?);
     }
     Ok(verdict)
 }
 
-fn of_part(
-    part: &Part,
-    seen: &Seen<'_>,
-    contents: &Contents,
-    context: &Context<'_>,
-) -> io::Result<Verdict> {
-    let Part { name, place, .. } = part;
-    if place.is_unread()
+fn compare_split(
+    known_split: &KnownSplit,
+    seen: &FileFacts<'_>,
+    contents: &FileContents,
+    context: &RankContext<'_>,
+) -> io::Result<MatchVerdict> {
+    let KnownSplit { name, position, .. } = known_split;
+    if position.is_unread()
         && name.range.from > 0
         && !ranges::begins_a_record(&contents.file, name.range.from)?
     {
-        return Ok(Verdict {
-            was: seen.inode == name.file.inode,
-            ..Verdict::default()
+        return Ok(MatchVerdict {
+            was_overwritten: seen.inode == name.file.inode,
+            ..MatchVerdict::default()
         });
     }
     Ok(rank(
         &name.file,
-        place,
+        position,
         seen,
-        contents.proof(&name.file, place)?,
+        contents.check_hashes(&name.file, position)?,
         context,
     ))
 }
@@ -69,36 +72,36 @@ pub(super) fn unchanged_compressed(
     found: &FoundFile,
     known: &[(usize, &KnownFile)],
 ) -> Option<usize> {
-    let Stamp {
+    let FileStamp {
         inode,
         size,
-        changed,
-        born,
+        modified_nanos,
+        created_nanos,
     } = found.stamp;
-    let is_it = |group: &KnownFile| {
-        let place = group.last().map(|part| &part.place);
-        let same = |place: &&Arc<Place>| {
-            place.evidence.compressed
-                && place.evidence.largest_size == size
-                && place.evidence.modified_nanos == Some(changed)
-                && place.evidence.created_nanos == born
+    let is_it = |known_file: &KnownFile| {
+        let position = known_file.last().map(|known_split| &known_split.position);
+        let same = |position: &&Arc<FilePosition>| {
+            position.evidence.compressed
+                && position.evidence.largest_size == size
+                && position.evidence.modified_nanos == Some(modified_nanos)
+                && position.evidence.created_nanos == created_nanos
         };
-        group.inode() == inode && place.filter(same).is_some()
+        known_file.inode() == inode && position.filter(same).is_some()
     };
     known
         .iter()
-        .find(|(_, group)| is_it(group))
-        .map(|(number, _)| *number)
+        .find(|(_, known_file)| is_it(known_file))
+        .map(|(known_index, _)| *known_index)
 }
 
 /// Overlayfs copies a file up on the first write, which changes its creation time.
 #[cfg(target_os = "linux")]
-pub(super) fn knows_birth(path: &Path) -> bool {
+pub(super) fn has_creation_times(path: &Path) -> bool {
     const OVERLAYFS: u32 = 0x794c_7630;
     rustix::fs::statfs(path).map_or(true, |found| found.f_type as u32 != OVERLAYFS)
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn knows_birth(_: &Path) -> bool {
+pub(super) fn has_creation_times(_: &Path) -> bool {
     true
 }

@@ -5,25 +5,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 
-use super::rank::Proof;
+use super::rank::HashMatches;
 use crate::common::identity::{FileId, Head, MAX_HEAD_BYTES, read_at_most, short_hash};
-use crate::common::position::{Place, before};
-use crate::text::blocks::{Blocks, Compression, Fetched, remember};
+use crate::common::position::{FilePosition, hashed_length};
+use crate::text::blocks::{BlockReader, Compression, Fetched, push_tail};
 
 /// How many bytes are searched at a time for the end of a hole.
 const SEARCHED_BYTES: usize = 256 * 1024;
 
 #[derive(Debug)]
-pub(super) struct Contents {
+pub(super) struct FileContents {
     pub(super) file: File,
     /// The decompressed size in bytes.
     pub(super) length: u64,
-    decoded: Option<Decoded>,
+    decoded: Option<DecompressedSamples>,
 }
 
 /// Samples taken while a file was decompressed.
 #[derive(Debug, Default)]
-struct Decoded {
+struct DecompressedSamples {
     /// The number of leading NULs.
     nuls: u64,
     /// The first bytes after the NULs.
@@ -32,7 +32,7 @@ struct Decoded {
     before: BTreeMap<u64, Vec<u8>>,
 }
 
-impl Contents {
+impl FileContents {
     pub(super) fn plain(file: File, size: u64) -> Self {
         Self {
             file,
@@ -52,8 +52,8 @@ impl Contents {
         if compression == Compression::None {
             return Ok(Self::plain(file, size));
         }
-        let mut blocks = Blocks::open(file.try_clone()?, compression, None)?;
-        let mut decoded = Decoded::default();
+        let mut blocks = BlockReader::open(file.try_clone()?, compression, None)?;
+        let mut decoded = DecompressedSamples::default();
         let mut recent = Vec::new();
         let mut length = 0;
         loop {
@@ -74,13 +74,13 @@ impl Contents {
             let next = length + bytes.len() as u64;
             for end in ends.range(length + 1..=next) {
                 let mut window = recent.clone();
-                remember(
+                push_tail(
                     &mut window,
                     bytes.get(..(end - length) as usize).unwrap_or(bytes),
                 );
                 decoded.before.insert(*end, window);
             }
-            remember(&mut recent, bytes);
+            push_tail(&mut recent, bytes);
             length = next;
             let all = bytes.len();
             blocks.buffer.skip(all);
@@ -102,7 +102,7 @@ impl Contents {
     }
 
     /// How many NULs a compressed file begins with.
-    pub(super) fn packed_nuls(&self) -> u64 {
+    pub(super) fn decompressed_nuls(&self) -> u64 {
         self.decoded.as_ref().map_or(0, |decoded| decoded.nuls)
     }
 
@@ -127,31 +127,35 @@ impl Contents {
     }
 
     /// Compares the contents with the hashes of a split's position.
-    pub(super) fn proof(&self, id: &FileId, place: &Place) -> io::Result<Proof> {
-        let begins = if place.has_old_head() {
+    pub(super) fn check_hashes(
+        &self,
+        id: &FileId,
+        position: &FilePosition,
+    ) -> io::Result<HashMatches> {
+        let begins = if position.has_old_head() {
             id.head
                 .begins(&read_at_most(&self.file, 0, MAX_HEAD_BYTES)?)
         } else {
-            place
+            position
                 .evidence
                 .head
                 .as_ref()
                 .unwrap_or(&id.head)
-                .begins(&self.first(place.range.leading_nuls)?)
+                .begins(&self.first(position.range.leading_nuls)?)
         };
         if !begins {
-            return Ok(Proof::default());
+            return Ok(HashMatches::default());
         }
         let tail = self
-            .before(place.cursor.offset, place.tail_bytes())?
-            .is_some_and(|bytes| short_hash(&bytes) == place.evidence.tail_hash);
-        let mark = match (place.mark_end(), &place.evidence.mark_hash) {
+            .before(position.cursor.offset, position.tail_bytes())?
+            .is_some_and(|bytes| short_hash(&bytes) == position.evidence.tail_hash);
+        let mark = match (position.mark_end(), &position.evidence.mark_hash) {
             (Some(end), Some(mark)) => self
-                .before(end, before(place.range.leading_nuls, end))?
+                .before(end, hashed_length(position.range.leading_nuls, end))?
                 .is_some_and(|bytes| short_hash(&bytes) == *mark),
             _ => false,
         };
-        Ok(Proof { begins, tail, mark })
+        Ok(HashMatches { begins, tail, mark })
     }
 
     /// Whether this file is a prefix of `other`. Compares only the first bytes, the last bytes and
@@ -164,7 +168,7 @@ impl Contents {
             return Ok(false);
         }
         for end in [self.length / 2, self.length] {
-            let bytes = before(0, end);
+            let bytes = hashed_length(0, end);
             if self.before(end, bytes)? != other.before(end, bytes)? {
                 return Ok(false);
             }
@@ -174,15 +178,15 @@ impl Contents {
 }
 
 /// The offsets that a proof checks.
-pub(super) fn asked(place: &Place) -> impl Iterator<Item = u64> {
-    [Some(place.cursor.offset), place.mark_end()]
+pub(super) fn sampled_offsets(position: &FilePosition) -> impl Iterator<Item = u64> {
+    [Some(position.cursor.offset), position.mark_end()]
         .into_iter()
         .flatten()
 }
 
 /// The head of a compressed file's contents, even if the file is incomplete.
-pub(super) fn packed_head(file: File, compression: Compression) -> io::Result<Head> {
-    let mut blocks = Blocks::open(file, compression, None)?;
+pub(super) fn decompressed_head(file: File, compression: Compression) -> io::Result<Head> {
+    let mut blocks = BlockReader::open(file, compression, None)?;
     let _ = blocks.fetch()?;
     Ok(Head::of_whole(blocks.buffer.window()))
 }

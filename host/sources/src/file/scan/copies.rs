@@ -7,36 +7,39 @@ use std::time::Duration;
 
 use weir_records::source::SourceError;
 
-use super::contents::Contents;
+use super::contents::FileContents;
 use super::found::{FoundFile, warn_unreadable};
 use super::known::KnownFile;
 use super::names::{family, is_derived};
-use super::reconciler::{Reconciler, Treatment};
+use super::reconciler::{FileTreatment, Reconciler};
 use crate::common::config::Identity;
 use crate::common::errors::{broken, is_broken, unreadable};
-use crate::common::identity::Stamp;
+use crate::common::identity::FileStamp;
 
 /// The number of identical bytes that proves a copy.
 const COPY_BYTES: u64 = 256;
 
 impl Reconciler<'_> {
     /// Handles a new compressed file. With `follow`, it is read only once it is complete.
-    pub(super) fn classify_compressed(&mut self, at: usize) -> Result<Treatment, SourceError> {
+    pub(super) fn classify_compressed(
+        &mut self,
+        found_index: usize,
+    ) -> Result<FileTreatment, SourceError> {
         let scanner = self.scan.scanner;
-        let read = Ok(Treatment::Read { after: 0, start: 0 });
-        let Some(found) = self.scan.found.get(at) else {
+        let read = Ok(FileTreatment::Read { after: 0, start: 0 });
+        let Some(found) = self.scan.found.get(found_index) else {
             return read;
         };
-        if found.is_twin {
+        if found.has_plain_twin {
             if !scanner.config.follow
                 && scanner.first_time(format!("twin {}", found.path.display()))
             {
                 tracing::warn!(file = %found.path.display(), "the compressed file is left out as long as its plain file is there");
             }
-            return Ok(Treatment::Later);
+            return Ok(FileTreatment::Later);
         }
         if !scanner.config.follow {
-            self.warn_doubt(at);
+            self.warn_of_ambiguity(found_index);
             if found.stamp.size == 0 {
                 return Err(broken(
                     &found.path,
@@ -48,55 +51,59 @@ impl Reconciler<'_> {
         if let Some(found) = self
             .scan
             .found
-            .get_mut(at)
+            .get_mut(found_index)
             .filter(|found| found.contents.is_none())
         {
             let size = found.stamp.size;
             match found.open(&BTreeSet::new()) {
                 // It was completed after the matching, so it may be a known file.
-                Ok(()) if found.waits || found.stamp.size != size => {
-                    return Ok(Treatment::Rotating);
+                Ok(()) if found.is_unavailable || found.stamp.size != size => {
+                    return Ok(FileTreatment::Rotating);
                 }
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::NotFound => {
-                    return Ok(Treatment::Rotating);
+                    return Ok(FileTreatment::Rotating);
                 }
                 Err(error) if is_broken(&error) => {}
                 Err(error) => {
                     warn_unreadable(scanner, &found.path, &error);
-                    return Ok(Treatment::Later);
+                    return Ok(FileTreatment::Later);
                 }
             }
         }
         if let Some(contents) = self
             .scan
             .found
-            .get(at)
+            .get(found_index)
             .and_then(|found| found.contents.as_ref())
         {
             if contents.length == 0 {
-                return Ok(Treatment::Old);
+                return Ok(FileTreatment::Old);
             }
-            let start = contents.packed_nuls();
-            if self.awaits_restore(at)? {
-                return Ok(Treatment::Later);
+            let start = contents.decompressed_nuls();
+            if self.awaits_restore(found_index)? {
+                return Ok(FileTreatment::Later);
             }
-            self.warn_doubt(at);
-            return Ok(Treatment::Read { after: 0, start });
+            self.warn_of_ambiguity(found_index);
+            return Ok(FileTreatment::Read { after: 0, start });
         }
-        if self.still_waits(at, scanner.state.timeouts.packed, Stamp::ne) {
-            return Ok(Treatment::Later);
+        if self.still_waits(
+            found_index,
+            scanner.state.timeouts.compressing,
+            FileStamp::ne,
+        ) {
+            return Ok(FileTreatment::Later);
         }
-        let Some(found) = self.scan.found.get(at) else {
+        let Some(found) = self.scan.found.get(found_index) else {
             return read;
         };
         // A split whose file is missing may need this one.
-        let relative = |group: &KnownFile| {
-            group.matched.is_none()
-                && !group.is_gone()
-                && group
-                    .last()
-                    .is_some_and(|part| family(part.place.path()) == family(&found.path))
+        let relative = |known_file: &KnownFile| {
+            known_file.matched.is_none()
+                && !known_file.is_gone()
+                && known_file.last().is_some_and(|known_split| {
+                    family(known_split.position.path()) == family(&found.path)
+                })
         };
         if self.scan.known.iter().any(relative) {
             return Err(broken(
@@ -110,23 +117,23 @@ impl Reconciler<'_> {
         if scanner.first_time(format!("broken {}", found.path.display())) {
             tracing::warn!(file = %found.path.display(), "left out: it cannot be decompressed to its end, and has not changed for a while");
         }
-        Ok(Treatment::Later)
+        Ok(FileTreatment::Later)
     }
 
     /// Whether the file has been unchanged for less than `patience`. `has_changed` compares an
     /// earlier stamp with the present one.
     pub(super) fn still_waits(
         &mut self,
-        at: usize,
+        found_index: usize,
         patience: Duration,
-        has_changed: impl Fn(&Stamp, &Stamp) -> bool,
+        has_changed: impl Fn(&FileStamp, &FileStamp) -> bool,
     ) -> bool {
         let now = self.scan.now;
-        let Some(found) = self.scan.found.get(at) else {
+        let Some(found) = self.scan.found.get(found_index) else {
             return false;
         };
         let entry = self
-            .catalog
+            .cache
             .waiting
             .entry(found.path.clone())
             .or_insert((found.stamp, now));
@@ -142,23 +149,27 @@ impl Reconciler<'_> {
 
     /// Whether the file's compressed copy has a split. A scan can have found only the copy, while
     /// the file was being renamed.
-    pub(super) fn has_packed_split(&self, at: usize) -> bool {
+    pub(super) fn has_compressed_split(&self, found_index: usize) -> bool {
         if !self.scan.scanner.config.follow {
             return false;
         }
-        let Some(found) = self.scan.found.get(at) else {
+        let Some(found) = self.scan.found.get(found_index) else {
             return false;
         };
-        let group = self
-            .tables
-            .packed
+        let known_file = self
+            .lookup
+            .compressed
             .get(&found.path)
-            .and_then(|packed| self.scan.known.get(self.scan.found.get(*packed)?.owner?));
+            .and_then(|compressed| {
+                self.scan
+                    .known
+                    .get(self.scan.found.get(*compressed)?.owner?)
+            });
         let proof = || {
             found
                 .contents
                 .as_ref()?
-                .proof(&group?.id, &group?.last()?.place)
+                .check_hashes(&known_file?.id, &known_file?.last()?.position)
                 .ok()
         };
         proof().is_some_and(|proof| proof.begins && proof.tail)
@@ -166,25 +177,28 @@ impl Reconciler<'_> {
 
     /// Checks for a copy of an existing log. Copy-and-truncate rotation empties the log soon after
     /// the copy; a backup does not.
-    pub(super) fn classify_copy(&mut self, at: usize) -> Result<Option<Treatment>, SourceError> {
+    pub(super) fn classify_copy(
+        &mut self,
+        found_index: usize,
+    ) -> Result<Option<FileTreatment>, SourceError> {
         let scanner = self.scan.scanner;
         let Some(found) = self
             .scan
             .found
-            .get(at)
+            .get(found_index)
             .filter(|found| is_derived(&found.path))
         else {
             return Ok(None);
         };
         let size = found.stamp.size;
         let originals = self
-            .tables
+            .lookup
             .names
             .get(&OsString::from(family(&found.path)))
             .into_iter()
             .flatten();
         let mut originals = originals
-            .filter_map(|at| Some((*at, self.scan.found.get(*at)?)))
+            .filter_map(|found_index| Some((*found_index, self.scan.found.get(*found_index)?)))
             .filter(|(_, other)| !other.is_compressed());
         // One that was too small may have grown since.
         let original = originals
@@ -193,16 +207,18 @@ impl Reconciler<'_> {
             .or_else(|| originals.next());
         // A copy is made after its original.
         let is_younger = |(_, original): &(usize, &FoundFile)| {
-            found.stamp.born.is_none() || found.stamp.born > original.stamp.born
+            found.stamp.created_nanos.is_none()
+                || found.stamp.created_nanos > original.stamp.created_nanos
         };
-        let (Some((number, original)), Some(copy)) = (original.filter(is_younger), &found.contents)
+        let (Some((known_index, original)), Some(copy)) =
+            (original.filter(is_younger), &found.contents)
         else {
             return Ok(None);
         };
         let whole = match original.reopen() {
-            Ok((file, stamp)) => Contents::plain(file, stamp.size),
+            Ok((file, stamp)) => FileContents::plain(file, stamp.size),
             Err(error) => {
-                return Ok((error.kind() == ErrorKind::NotFound).then_some(Treatment::Rotating));
+                return Ok((error.kind() == ErrorKind::NotFound).then_some(FileTreatment::Rotating));
             }
         };
         if original.is_postponed
@@ -210,19 +226,21 @@ impl Reconciler<'_> {
                 .is_beginning_of(&whole)
                 .map_err(|error| unreadable(&found.path, &error))?
         {
-            let was_emptied = original.is_postponed || !self.scan.has_only_grown(number);
-            return Ok(was_emptied.then_some(Treatment::Rotating));
+            let was_emptied = original.is_postponed || !self.scan.has_only_grown(known_index);
+            return Ok(was_emptied.then_some(FileTreatment::Rotating));
         }
         let file = found.path.display().to_string();
-        let has_birth = found.stamp.born.is_some();
+        let has_creation_time = found.stamp.created_nanos.is_some();
         let from = original.path.display().to_string();
         let is_copy = match scanner.config.identity {
             Identity::File => return Ok(None),
             Identity::Content => true,
-            Identity::Auto if self.still_waits(at, scanner.state.timeouts.copied, Stamp::ne) => {
-                return Ok(Some(Treatment::Later));
+            Identity::Auto
+                if self.still_waits(found_index, scanner.state.timeouts.copied, FileStamp::ne) =>
+            {
+                return Ok(Some(FileTreatment::Later));
             }
-            Identity::Auto => size >= COPY_BYTES && has_birth,
+            Identity::Auto => size >= COPY_BYTES && has_creation_time,
         };
         let done = if is_copy {
             "it is not read"
@@ -230,7 +248,7 @@ impl Reconciler<'_> {
             "it is read as a new file"
         };
         tracing::warn!(%file, "the file is identical to the beginning of {from}; {done}. Set `identity: content` to skip such files, or `identity: file` to read them");
-        Ok(is_copy.then_some(Treatment::Read {
+        Ok(is_copy.then_some(FileTreatment::Read {
             after: size,
             start: 0,
         }))

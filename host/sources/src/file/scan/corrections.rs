@@ -9,17 +9,17 @@ use weir_records::source::SourceError;
 
 use super::found::FoundFile;
 use super::history::SplitState;
-use super::known::{KnownFile, Part};
-use super::lookup::Tables;
+use super::known::{KnownFile, KnownSplit};
+use super::lookup::FileLookup;
 use super::names::same_end;
 use super::ranges;
-use super::rank::{Doubt, Location, Rank};
-use super::reconciler::{Reconciler, named};
+use super::rank::{Ambiguity, FileLocation, MatchRank};
+use super::reconciler::{Reconciler, with_split_id};
 use super::relocate::relocate;
 use crate::common::errors::unreadable;
 use crate::common::identity::Head;
 use crate::common::losses;
-use crate::common::position::{FileEnding, Place};
+use crate::common::position::{FileEnding, FilePosition};
 use crate::tasks::lock;
 
 /// What a scan has found out about a half-read file that may have been edited.
@@ -88,17 +88,17 @@ impl Reconciler<'_> {
         if self.scan.scanner.config.follow {
             return Ok(());
         }
-        let changed = Vec::from_iter(
-            (0..self.scan.known.len()).filter(|number| self.may_be_corrected(*number)),
+        let candidates = Vec::from_iter(
+            (0..self.scan.known.len()).filter(|known_index| self.may_be_corrected(*known_index)),
         );
-        if !changed.is_empty() {
-            self.tables = Tables::of(&self.scan);
+        if !candidates.is_empty() {
+            self.lookup = FileLookup::of(&self.scan);
         }
         let mut has_edits = false;
-        for number in changed {
-            if let Some(at) = self.file_in_its_place(number) {
-                has_edits |= self.correct(number, at)?;
-                self.scan.put_aside(at);
+        for known_index in candidates {
+            if let Some(found_index) = self.file_in_its_place(known_index) {
+                has_edits |= self.correct(known_index, found_index)?;
+                self.scan.limit_open_files(found_index);
             }
         }
         if has_edits {
@@ -109,24 +109,24 @@ impl Reconciler<'_> {
 
     /// Remembers how a file with unread bytes ends. Without that, a later edit may pass for an
     /// append.
-    pub(super) fn note_ending(&self, number: usize, at: usize) {
+    pub(super) fn note_ending(&self, known_index: usize, found_index: usize) {
         let scanner = self.scan.scanner;
-        let (Some(part), Some(found)) = (
-            self.scan.known.get(number).and_then(KnownFile::last),
-            self.scan.found.get(at),
+        let (Some(known_split), Some(found)) = (
+            self.scan.known.get(known_index).and_then(KnownFile::last),
+            self.scan.found.get(found_index),
         ) else {
             return;
         };
         let size = found.stamp.size;
-        let is_noted = part
-            .place
+        let is_noted = known_split
+            .position
             .correction
             .ending
             .as_ref()
             .is_some_and(|ending| ending.size == size);
         if scanner.config.follow
             || found.is_compressed()
-            || part.place.cursor.offset >= size
+            || known_split.position.cursor.offset >= size
             || is_noted
         {
             return;
@@ -137,74 +137,79 @@ impl Reconciler<'_> {
                 .reopen()
                 .and_then(|(file, _)| FileEnding::of(&file, size)),
         };
-        if let Some(state) = scanner.history().files.get_mut(&part.split) {
-            Arc::make_mut(&mut state.place).correction.ending = ending.ok();
+        if let Some(state) = scanner.history().files.get_mut(&known_split.split) {
+            Arc::make_mut(&mut state.position).correction.ending = ending.ok();
         }
     }
 
-    fn may_be_corrected(&self, number: usize) -> bool {
-        let Some((group, last)) = self
+    fn may_be_corrected(&self, known_index: usize) -> bool {
+        let Some((known_file, last)) = self
             .scan
             .known
-            .get(number)
-            .and_then(|group| Some((group, group.last()?)))
+            .get(known_index)
+            .and_then(|known_file| Some((known_file, known_file.last()?)))
         else {
             return false;
         };
-        let is_touched = match group.matched.and_then(|(at, _)| self.scan.found.get(at)) {
+        let is_touched = match known_file
+            .matched
+            .and_then(|(found_index, _)| self.scan.found.get(found_index))
+        {
             Some(found) => {
-                last.place.evidence.modified_nanos != Some(found.stamp.changed)
-                    || last.place.evidence.largest_size != found.stamp.size
+                last.position.evidence.modified_nanos != Some(found.stamp.modified_nanos)
+                    || last.position.evidence.largest_size != found.stamp.size
             }
-            None => !group.is_hidden,
+            None => !known_file.is_hidden,
         };
-        let is_plain = |part: &Part| {
-            part.place.range.leading_nuls == 0
-                && part.place.range.already_read_to == 0
-                && !self.scan.scanner.config.abandons(&part.split)
+        let is_plain = |known_split: &KnownSplit| {
+            known_split.position.range.leading_nuls == 0
+                && known_split.position.range.already_read_to == 0
+                && !self.scan.scanner.config.abandons(&known_split.split)
         };
-        (self.lacks_decision(group) || (is_touched && self.has_unread(number)))
-            && group.parts.iter().all(is_plain)
+        (self.lacks_decision(known_file) || (is_touched && self.has_unread(known_index)))
+            && known_file.splits.iter().all(is_plain)
     }
 
     /// Whether the ledger's positions are from before a correction, as after a crash or a rewind.
-    fn lacks_decision(&self, group: &KnownFile) -> bool {
-        group.parts.iter().any(|part| {
+    fn lacks_decision(&self, known_file: &KnownFile) -> bool {
+        known_file.splits.iter().any(|known_split| {
             let decided = self
                 .decided
-                .get(&part.split)
-                .map_or(0, |decided| decided.place.correction.edition);
-            decided != part.place.correction.edition
-                && !self.catalog.corrections.contains_key(&part.split)
+                .get(&known_split.split)
+                .map_or(0, |decided| decided.position.correction.edition);
+            decided != known_split.position.correction.edition
+                && !self.cache.corrections.contains_key(&known_split.split)
         })
     }
 
     /// The file that has the known one's name. A rotated or compressed copy is no correction.
-    fn file_in_its_place(&self, number: usize) -> Option<usize> {
-        let group = self.scan.known.get(number)?;
-        let place = &group.last()?.place;
+    fn file_in_its_place(&self, known_index: usize) -> Option<usize> {
+        let known_file = self.scan.known.get(known_index)?;
+        let position = &known_file.last()?.position;
         let has_its_name = |found: &FoundFile| {
-            found.location == Location::Named && same_end(&found.path, place.path(), found.names)
+            found.location == FileLocation::Named
+                && same_end(&found.path, position.path(), found.names)
         };
-        let found = |at: &usize| {
+        let found = |found_index: &usize| {
             self.scan
                 .found
-                .get(*at)
-                .filter(|found| found.is_compressed() == place.evidence.compressed)
+                .get(*found_index)
+                .filter(|found| found.is_compressed() == position.evidence.compressed)
         };
-        match group.matched {
-            Some((at, _)) => found(&at)
-                .is_some_and(|found| has_its_name(found) || self.lacks_decision(group))
-                .then_some(at),
+        match known_file.matched {
+            Some((found_index, _)) => found(&found_index)
+                .is_some_and(|found| has_its_name(found) || self.lacks_decision(known_file))
+                .then_some(found_index),
             None => {
                 let mut namesakes = self
-                    .tables
+                    .lookup
                     .names
-                    .get(place.path().file_name()?)?
+                    .get(position.path().file_name()?)?
                     .iter()
                     .copied();
-                namesakes.find(|at| {
-                    found(at).is_some_and(|found| found.owner.is_none() && has_its_name(found))
+                namesakes.find(|found_index| {
+                    found(found_index)
+                        .is_some_and(|found| found.owner.is_none() && has_its_name(found))
                 })
             }
         }
@@ -212,62 +217,72 @@ impl Reconciler<'_> {
 
     /// Examines a file that may have been edited, and acts on the answer of [`decide`]. Returns
     /// true if the file was edited or written again, and reading can continue.
-    fn correct(&mut self, number: usize, at: usize) -> Result<bool, SourceError> {
-        let Some(found) = self.scan.found.get_mut(at) else {
+    fn correct(&mut self, known_index: usize, found_index: usize) -> Result<bool, SourceError> {
+        let Some(found) = self.scan.found.get_mut(found_index) else {
             return Ok(false);
         };
         if found.contents.is_none() && found.open(&BTreeSet::new()).is_err() {
             return Ok(false);
         }
-        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at))
-        else {
+        let (Some(known_file), Some(found)) = (
+            self.scan.known.get(known_index),
+            self.scan.found.get(found_index),
+        ) else {
             return Ok(false);
         };
-        let (Some(last), Some(contents)) = (group.last(), &found.contents) else {
+        let (Some(last), Some(contents)) = (known_file.last(), &found.contents) else {
             return Ok(false);
         };
         let io = |error| unreadable(&found.path, &error);
-        let delivered = Vec::from_iter(group.parts.iter().map(|part| self.delivered(part)));
+        let delivered = Vec::from_iter(
+            known_file
+                .splits
+                .iter()
+                .map(|known_split| self.delivered(known_split)),
+        );
         let first = contents.first(0).map_err(io)?;
 
         let mut facts = CorrectionFacts {
-            has_valid_ranges: group.parts.len() == 1
+            has_valid_ranges: known_file.splits.len() == 1
                 || ranges::has_lines(&first, &self.scan.scanner.config),
             has_checksums: delivered
                 .iter()
-                .all(|place| place.correction.checksum.is_some()),
-            lacks_decision: self.lacks_decision(group),
-            has_new_inode: found.stamp.inode != group.inode(),
+                .all(|position| position.correction.checksum.is_some()),
+            lacks_decision: self.lacks_decision(known_file),
+            has_new_inode: found.stamp.inode != known_file.inode(),
             ..CorrectionFacts::default()
         };
         // The other facts need reads of the file, so they are gathered only while they can matter.
         if facts.is_provable() {
-            facts.is_cut_off = is_cut_off(&last.place, found).map_err(io)?;
+            facts.is_cut_off = is_cut_off(&last.position, found).map_err(io)?;
         }
         let mut relocated = None;
         if facts.is_provable() {
-            facts.has_not_moved = has_not_moved(group, found).map_err(io)?;
+            facts.has_not_moved = has_not_moved(known_file, found).map_err(io)?;
             relocated = relocate(contents, found.compression, &delivered).map_err(io)?;
             facts.has_delivered_bytes = relocated.is_some();
         }
 
-        let records = delivered.iter().map(|place| place.cursor.record).sum();
+        let records = delivered
+            .iter()
+            .map(|position| position.cursor.record)
+            .sum();
         match decide(facts) {
             Correction::Unprovable | Correction::Unchanged => Ok(false),
             Correction::Rewritten => Ok(true),
-            Correction::Refuse => Err(named(
+            Correction::Refuse => Err(with_split_id(
                 &last.split,
-                losses::edited_in_place(&last.place, records),
+                losses::edited_in_place(&last.position, records),
             )),
             Correction::DeliveredBytesLost => {
-                self.catalog.edited.insert(group.id.clone(), records);
+                self.cache.edited.insert(known_file.id.clone(), records);
                 Ok(false)
             }
             Correction::Relocate => {
                 warn_of_correction(found, last, records);
                 self.adopt(
-                    number,
-                    at,
+                    known_index,
+                    found_index,
                     relocated.unwrap_or_default(),
                     &Head::of_whole(&first),
                 );
@@ -278,82 +293,97 @@ impl Reconciler<'_> {
 
     /// The decided position of a part. One before its first record counts as the beginning, so that
     /// a header may change.
-    fn delivered(&self, part: &Part) -> Place {
-        let mut beginning = match self.decided.get(&part.split).map(|decided| &*decided.place) {
-            Some(place) if place.cursor.record > 0 => return place.clone(),
-            Some(place) if place.is_unread() => place.clone(),
-            Some(place) => place.at_beginning(),
-            None => part.place.at_beginning(),
+    fn delivered(&self, known_split: &KnownSplit) -> FilePosition {
+        let mut beginning = match self
+            .decided
+            .get(&known_split.split)
+            .map(|decided| &*decided.position)
+        {
+            Some(position) if position.cursor.record > 0 => return position.clone(),
+            Some(position) if position.is_unread() => position.clone(),
+            Some(position) => position.at_beginning(),
+            None => known_split.position.at_beginning(),
         };
         beginning.correction.checksum = Some(0);
         beginning
     }
 
     /// Gives the splits their places in the corrected file.
-    fn adopt(&mut self, number: usize, at: usize, places: Vec<Place>, head: &Head) {
+    fn adopt(
+        &mut self,
+        known_index: usize,
+        found_index: usize,
+        positions: Vec<FilePosition>,
+        head: &Head,
+    ) {
         let scanner = self.scan.scanner;
-        let (Some(group), Some(found)) =
-            (self.scan.known.get_mut(number), self.scan.found.get_mut(at))
-        else {
+        let (Some(known_file), Some(found)) = (
+            self.scan.known.get_mut(known_index),
+            self.scan.found.get_mut(found_index),
+        ) else {
             return;
         };
-        let edition = 1 + group
-            .parts
+        let edition = 1 + known_file
+            .splits
             .iter()
-            .map(|part| &*part.place)
-            .chain(&places)
-            .map(|place| place.correction.edition)
+            .map(|known_split| &*known_split.position)
+            .chain(&positions)
+            .map(|position| position.correction.edition)
             .max()
             .unwrap_or(0);
-        for (part, mut place) in group.parts.iter_mut().zip(places) {
-            place.path = found.path.display().to_string();
-            place.correction.edition = edition;
-            place.cursor.decompressed_to_end = false;
-            let evidence = &mut place.evidence;
-            evidence.largest_size = place.range.end.unwrap_or(found.stamp.size);
-            evidence.inode = (found.stamp.inode != group.id.inode).then_some(found.stamp.inode);
-            evidence.head = (*head != group.id.head).then(|| head.clone());
-            evidence.created_nanos = found.stamp.born;
-            evidence.modified_nanos = Some(found.stamp.changed);
+        for (known_split, mut position) in known_file.splits.iter_mut().zip(positions) {
+            position.path = found.path.display().to_string();
+            position.correction.edition = edition;
+            position.cursor.decompressed_to_end = false;
+            let evidence = &mut position.evidence;
+            evidence.largest_size = position.range.end.unwrap_or(found.stamp.size);
+            evidence.inode =
+                (found.stamp.inode != known_file.id.inode).then_some(found.stamp.inode);
+            evidence.head = (*head != known_file.id.head).then(|| head.clone());
+            evidence.created_nanos = found.stamp.created_nanos;
+            evidence.modified_nanos = Some(found.stamp.modified_nanos);
             evidence.is_gone = false;
-            self.catalog
+            self.cache
                 .corrections
-                .insert(part.split.clone(), place.encode());
-            self.catalog.listings.remove(&part.split);
-            lock(&scanner.progress).insert(part.split.clone(), place.clone());
-            let state = SplitState::new(part.name.clone(), place.into(), self.scan.now);
-            part.name = state.name.clone();
-            part.place = state.place.clone();
-            scanner.history().files.insert(part.split.clone(), state);
+                .insert(known_split.split.clone(), position.encode());
+            self.cache.listings.remove(&known_split.split);
+            lock(&scanner.progress).insert(known_split.split.clone(), position.clone());
+            let state = SplitState::new(known_split.name.clone(), position.into(), self.scan.now);
+            known_split.name = state.name.clone();
+            known_split.position = state.position.clone();
+            scanner
+                .history()
+                .files
+                .insert(known_split.split.clone(), state);
         }
-        group.matched = Some((at, Rank::Itself));
-        group.was_cut = false;
-        found.owner = Some(number);
-        found.doubt = None;
+        known_file.matched = Some((found_index, MatchRank::Itself));
+        known_file.was_cut = false;
+        found.owner = Some(known_index);
+        found.ambiguity = None;
     }
 
     /// `sed -i *.csv` also writes the delivered files again, with the same contents. They are no
     /// new files.
     fn keep_rewritten_files(&mut self) {
-        for (at, found) in self
+        for (found_index, found) in self
             .scan
             .found
             .iter_mut()
             .enumerate()
             .filter(|(_, found)| found.owner.is_none())
         {
-            let Some((Doubt::SameWords, number)) = found.doubt else {
+            let Some((Ambiguity::SameContents, known_index)) = found.ambiguity else {
                 continue;
             };
-            if let Some(group) = self
+            if let Some(known_file) = self
                 .scan
                 .known
-                .get_mut(number)
-                .filter(|group| group.matched.is_none())
+                .get_mut(known_index)
+                .filter(|known_file| known_file.matched.is_none())
             {
-                group.matched = Some((at, Rank::Successor));
-                found.owner = Some(number);
-                found.doubt = None;
+                known_file.matched = Some((found_index, MatchRank::Successor));
+                found.owner = Some(known_index);
+                found.ambiguity = None;
             }
         }
     }
@@ -361,7 +391,7 @@ impl Reconciler<'_> {
 
 /// Whether the file has become shorter, and ends within a line. An edit does not do that, but a
 /// full disk does.
-fn is_cut_off(known: &Place, found: &FoundFile) -> io::Result<bool> {
+fn is_cut_off(known: &FilePosition, found: &FoundFile) -> io::Result<bool> {
     let Some(contents) = found.contents.as_ref().filter(|contents| {
         !known.evidence.compressed && contents.length < known.evidence.largest_size
     }) else {
@@ -381,16 +411,18 @@ fn is_cut_off(known: &Place, found: &FoundFile) -> io::Result<bool> {
 
 /// Whether all the samples of a file are where they were, as after an append or an edit that keeps
 /// the length.
-fn has_not_moved(group: &KnownFile, found: &FoundFile) -> io::Result<bool> {
-    let (Some(last), Some(contents)) = (group.last(), &found.contents) else {
+fn has_not_moved(known_file: &KnownFile, found: &FoundFile) -> io::Result<bool> {
+    let (Some(last), Some(contents)) = (known_file.last(), &found.contents) else {
         return Ok(false);
     };
-    if group.matched.is_none_or(|(_, rank)| rank < Rank::Successor)
-        || found.stamp.size < last.place.evidence.largest_size
+    if known_file
+        .matched
+        .is_none_or(|(_, rank)| rank < MatchRank::Successor)
+        || found.stamp.size < last.position.evidence.largest_size
     {
         return Ok(false);
     }
-    last.place
+    last.position
         .correction
         .ending
         .as_ref()
@@ -400,13 +432,13 @@ fn has_not_moved(group: &KnownFile, found: &FoundFile) -> io::Result<bool> {
 }
 
 /// Warns that reading continues in an edited file, of which `records` records were delivered.
-fn warn_of_correction(found: &FoundFile, last: &Part, records: u64) {
+fn warn_of_correction(found: &FoundFile, last: &KnownSplit, records: u64) {
     let file = found.path.display();
     let split = &last.split;
     if records == 0 {
         tracing::warn!(%file, %split, "the file was changed before any of its records were delivered; it is read from its beginning");
     } else {
-        let had = last.place.evidence.largest_size;
+        let had = last.position.evidence.largest_size;
         let has = found.stamp.size;
         tracing::warn!(%file, %split, had, has, "the file was changed behind its {records} delivered records; reading goes on after them");
     }

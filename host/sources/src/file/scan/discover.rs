@@ -5,35 +5,36 @@ use std::time::Duration;
 use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
-use super::cache::Listing;
-use super::decided::Decided;
+use super::cache::SplitListing;
+use super::decided::DecidedPositions;
 use super::matching::Scan;
 use super::reconciler::{Discovery, Reconciler};
 use super::scanner::Scanner;
 use crate::codes;
 use crate::common::errors::stop;
 use crate::common::pattern;
-use crate::common::position::Place;
+use crate::common::position::FilePosition;
 use crate::tasks::lock;
 
 impl Scanner {
     /// Runs one scan. This call blocks.
-    pub(crate) fn discover(&self, decided: &Decided) -> Result<Discovery, SourceError> {
-        let mut catalog = lock(&self.catalog);
-        self.history().learn(decided, self.state.timeouts.now());
+    pub(crate) fn discover(&self, decided: &DecidedPositions) -> Result<Discovery, SourceError> {
+        let mut cache = lock(&self.cache);
+        self.history()
+            .merge_decided(decided, self.state.timeouts.now());
         let mut scan = Scan::new(self)?;
         if scan.listed.paths.is_empty() && scan.known.is_empty() {
             self.nothing_matches()?;
         }
-        scan.match_all(&catalog.stamps)?;
+        scan.match_all(&cache.stamps)?;
         let newest = scan
             .found
             .iter()
-            .map(|found| found.stamp.changed)
+            .map(|found| found.stamp.modified_nanos)
             .max()
             .unwrap_or_default();
         let is_whole = scan.listed.problems.is_empty();
-        let mut reconciler = Reconciler::new(scan, decided, &mut catalog);
+        let mut reconciler = Reconciler::new(scan, decided, &mut cache);
         reconciler.corrected_files()?;
         reconciler.known_files()?;
         reconciler.new_files()?;
@@ -48,7 +49,7 @@ impl Scanner {
         }
         let mut discovery = reconciler.end();
         discovery.splits.retain(|split| {
-            catalog
+            cache
                 .listings
                 .get(split)
                 .is_some_and(|listing| self.has_more(split, listing, decided))
@@ -58,8 +59,8 @@ impl Scanner {
 
     fn nothing_matches(&self) -> Result<(), SourceError> {
         let shown = self.shown();
-        let hint = pattern::doubt(&shown)
-            .map(|doubt| format!(": {doubt}"))
+        let hint = pattern::warning(&shown)
+            .map(|warning| format!(": {warning}"))
             .unwrap_or_default();
         if !self.config.follow {
             return Err(stop(
@@ -74,7 +75,12 @@ impl Scanner {
     }
 
     /// Whether the split may have unread data.
-    fn has_more(&self, split: &SplitId, listing: &Listing, decided: &Decided) -> bool {
+    fn has_more(
+        &self,
+        split: &SplitId,
+        listing: &SplitListing,
+        decided: &DecidedPositions,
+    ) -> bool {
         if listing.vanished {
             return true;
         }
@@ -83,13 +89,13 @@ impl Scanner {
                 || listing.size
                     > self
                         .farthest_ever(split)
-                        .map_or(0, |place| place.first_byte());
+                        .map_or(0, |position| position.first_byte());
         };
-        let is_read = |place: &Place| {
-            place.evidence.compressed
-                && place.cursor.decompressed_to_end
-                && place.evidence.largest_size >= listing.size
-                && place.cursor.offset <= current.cursor.offset
+        let is_read = |position: &FilePosition| {
+            position.evidence.compressed
+                && position.cursor.decompressed_to_end
+                && position.evidence.largest_size >= listing.size
+                && position.cursor.offset <= current.cursor.offset
         };
         match (listing.compressed, listing.length) {
             (true, Some(length)) => length > current.cursor.offset,
@@ -97,15 +103,19 @@ impl Scanner {
                 !is_read(&current)
                     && !self
                         .farthest_ever(split)
-                        .is_some_and(|place| is_read(&place))
+                        .is_some_and(|position| is_read(&position))
             }
             (false, _) => listing.size > current.cursor.offset,
         }
     }
 
     /// The split's read position in this generation, or its decided position if that is farther.
-    pub(super) fn current(&self, split: &SplitId, decided: &Decided) -> Option<Place> {
-        let decided = decided.get(split).map(|decided| &*decided.place);
+    pub(super) fn current(
+        &self,
+        split: &SplitId,
+        decided: &DecidedPositions,
+    ) -> Option<FilePosition> {
+        let decided = decided.get(split).map(|decided| &*decided.position);
         let progress = lock(&self.progress);
         progress
             .get(split)

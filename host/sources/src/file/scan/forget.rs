@@ -7,7 +7,7 @@ use weir_protocol::{Positions, SplitId};
 use super::history::SplitState;
 use super::scanner::Scanner;
 use crate::common::identity::FileId;
-use crate::common::position::Place;
+use crate::common::position::FilePosition;
 use crate::tasks::lock;
 
 /// Removed files are remembered for 30 days, in case they are restored.
@@ -21,13 +21,13 @@ const MANY_FILES: usize = 25_000;
 impl Scanner {
     /// The splits that a decision may omit when it lists every position.
     pub(crate) fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {
-        let catalog = lock(&self.catalog);
+        let cache = lock(&self.cache);
         // If there are no files, the disk may be unmounted.
-        if catalog.stamps.is_empty() {
+        if cache.stamps.is_empty() {
             return BTreeSet::new();
         }
-        if catalog.stamps.len() > MANY_FILES && self.first_time("many files".to_owned()) {
-            let files = catalog.stamps.len();
+        if cache.stamps.len() > MANY_FILES && self.first_time("many files".to_owned()) {
+            let files = cache.stamps.len();
             tracing::warn!(
                 files,
                 "the pipeline stores a position for each existing file, and has room for about \
@@ -35,7 +35,7 @@ impl Scanner {
             );
         }
         let mut history = self.history();
-        let there: BTreeSet<u64> = catalog
+        let there: BTreeSet<u64> = cache
             .stamps
             .values()
             .map(|(stamp, ..)| stamp.inode)
@@ -53,31 +53,31 @@ impl Scanner {
             there.contains(&id.inode) && newest.get(&id.inode) == Some(&id.incarnation)
         };
         let is_done = |(split, state): &(&SplitId, &SplitState)| {
-            let place = decided
+            let position = decided
                 .get(*split)
-                .and_then(|position| Place::decode(split, position).ok());
-            let all_read = |place: Place| {
-                place.read_to_the_end()
-                    && place.cursor.offset >= state.place.cursor.offset
-                    && (place.evidence.compressed
-                        || place.cursor.offset >= state.place.evidence.largest_size)
+                .and_then(|position| FilePosition::decode(split, position).ok());
+            let all_read = |position: FilePosition| {
+                position.read_to_the_end()
+                    && position.cursor.offset >= state.position.cursor.offset
+                    && (position.evidence.compressed
+                        || position.cursor.offset >= state.position.evidence.largest_size)
             };
-            state.place.evidence.is_gone && place.is_some_and(all_read)
+            state.position.evidence.is_gone && position.is_some_and(all_read)
         };
         let gone = files
             .into_iter()
             .filter(|(id, parts)| !may_return(id) && parts.iter().all(is_done));
-        let changed = |parts: &[(&SplitId, &SplitState)]| {
+        let modified_nanos = |parts: &[(&SplitId, &SplitState)]| {
             parts
                 .iter()
-                .filter_map(|(_, state)| state.place.evidence.modified_nanos)
+                .filter_map(|(_, state)| state.position.evidence.modified_nanos)
                 .max()
                 .unwrap_or_default()
         };
         let mut gone: Vec<(u64, Vec<SplitId>)> = gone
             .map(|(_, parts)| {
                 (
-                    changed(&parts),
+                    modified_nanos(&parts),
                     parts.into_iter().map(|(split, _)| split.clone()).collect(),
                 )
             })
@@ -85,15 +85,15 @@ impl Scanner {
         gone.sort_unstable();
         let too_many = gone.len().saturating_sub(MAX_GONE);
         let old = history
-            .looked
+            .scanned_until
             .unwrap_or_default()
             .saturating_sub(REMEMBERED_NANOS);
         let forgotten = gone
             .into_iter()
             .enumerate()
-            .filter(|(number, (changed, _))| *number < too_many || *changed < old);
+            .filter(|(number, (modified_nanos, _))| *number < too_many || *modified_nanos < old);
         let forgotten: BTreeSet<SplitId> = forgotten.flat_map(|(_, (_, splits))| splits).collect();
-        history.offered.clone_from(&forgotten);
+        history.offered_to_forget.clone_from(&forgotten);
         forgotten
     }
 }

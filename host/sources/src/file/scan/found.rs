@@ -9,16 +9,16 @@ use std::path::{Path, PathBuf};
 
 use weir_records::source::SourceError;
 
-use super::cache::{DiskId, Listing};
-use super::contents::Contents;
+use super::cache::{DiskId, SplitListing};
+use super::contents::FileContents;
 use super::names::family;
-use super::rank::{Doubt, Location, Seen};
+use super::rank::{Ambiguity, FileFacts, FileLocation};
 use super::scanner::Scanner;
 use crate::codes;
 use crate::common::disk;
 use crate::common::errors::{stop, unreadable};
-use crate::common::identity::{SplitName, Stamp};
-use crate::common::pattern::Listed;
+use crate::common::identity::{FileStamp, SplitName};
+use crate::common::pattern::PatternMatches;
 use crate::text::blocks::Compression;
 
 /// The same limit as in Linux.
@@ -30,9 +30,9 @@ const MAX_FOLDERS_BELOW: usize = 1000;
 #[derive(Debug)]
 pub(super) struct FoundFile {
     pub(super) path: PathBuf,
-    pub(super) stamp: Stamp,
+    pub(super) stamp: FileStamp,
     pub(super) device: u64,
-    pub(super) location: Location,
+    pub(super) location: FileLocation,
     /// The number of trailing path components that identify the file.
     pub(super) names: usize,
     pub(super) compression: Compression,
@@ -40,23 +40,23 @@ pub(super) struct FoundFile {
     pub(super) owner: Option<usize>,
     /// The known files that may match.
     pub(super) candidates: Vec<usize>,
-    pub(super) doubt: Option<(Doubt, usize)>,
+    pub(super) ambiguity: Option<(Ambiguity, usize)>,
     /// Present while the scan has the file open.
-    pub(super) contents: Option<Contents>,
+    pub(super) contents: Option<FileContents>,
     /// The length of the contents when the scan closed the file.
     closed_length: Option<u64>,
     /// This scan cannot examine the file, because it is unreadable or changing.
-    pub(super) waits: bool,
+    pub(super) is_unavailable: bool,
     /// A rotation has changed the file or its original during this scan.
     pub(super) is_postponed: bool,
     /// The file is compressed, and its uncompressed original still exists.
-    pub(super) is_twin: bool,
+    pub(super) has_plain_twin: bool,
 }
 
 impl FoundFile {
-    fn new(path: PathBuf, meta: &Metadata, location: Location, names: usize) -> Self {
+    fn new(path: PathBuf, meta: &Metadata, location: FileLocation, names: usize) -> Self {
         let compression = Compression::of(&path);
-        let stamp = Stamp::of(meta);
+        let stamp = FileStamp::of(meta);
         let device = meta.dev();
 
         Self {
@@ -68,17 +68,17 @@ impl FoundFile {
             compression,
             owner: None,
             candidates: Vec::new(),
-            doubt: None,
+            ambiguity: None,
             contents: None,
             closed_length: None,
-            waits: false,
+            is_unavailable: false,
             is_postponed: false,
-            is_twin: false,
+            has_plain_twin: false,
         }
     }
 
     pub(super) fn disk_id(&self) -> DiskId {
-        (self.device, self.stamp.inode, self.stamp.born)
+        (self.device, self.stamp.inode, self.stamp.created_nanos)
     }
 
     /// The decompressed size, if the scan has opened the file.
@@ -90,10 +90,10 @@ impl FoundFile {
     }
 
     /// Opens the file. Fails with `NotFound` if it has moved, also if another one has its name.
-    pub(super) fn reopen(&self) -> io::Result<(File, Stamp)> {
+    pub(super) fn reopen(&self) -> io::Result<(File, FileStamp)> {
         let file = disk::open(&self.path)?;
         let meta = file.metadata()?;
-        let stamp = Stamp::of(&meta);
+        let stamp = FileStamp::of(&meta);
         if meta.is_file() && stamp.is_same_file(&self.stamp) {
             Ok((file, stamp))
         } else {
@@ -106,7 +106,7 @@ impl FoundFile {
     pub(super) fn open(&mut self, ends: &BTreeSet<u64>) -> io::Result<()> {
         let (file, stamp) = self.reopen()?;
         self.stamp = stamp;
-        self.contents = Some(Contents::new(
+        self.contents = Some(FileContents::new(
             file,
             self.stamp.size,
             self.compression,
@@ -116,12 +116,12 @@ impl FoundFile {
     }
 
     /// The metadata that the ranking compares with a position. `length` is the decompressed size.
-    pub(super) fn facts(&self, length: u64) -> Seen<'_> {
-        Seen {
+    pub(super) fn facts(&self, length: u64) -> FileFacts<'_> {
+        FileFacts {
             path: &self.path,
             inode: self.stamp.inode,
-            born: self.stamp.born,
-            changed: self.stamp.changed,
+            created_nanos: self.stamp.created_nanos,
+            modified_nanos: self.stamp.modified_nanos,
             length,
             compressed: self.is_compressed(),
             location: self.location,
@@ -130,14 +130,14 @@ impl FoundFile {
     }
 
     /// Describes where the split `name` is, given that this is its file.
-    pub(super) fn listing(&self, name: &SplitName) -> Listing {
+    pub(super) fn listing(&self, name: &SplitName) -> SplitListing {
         let compressed = self.is_compressed();
         let size = if compressed {
             self.stamp.size
         } else {
             name.range.clamp(self.stamp.size)
         };
-        Listing {
+        SplitListing {
             path: self.path.clone(),
             size,
             length: if compressed { self.length() } else { None },
@@ -163,14 +163,17 @@ impl FoundFile {
 }
 
 /// The result of a search.
-pub(super) struct Collected {
+pub(super) struct SearchResult {
     pub(super) found: Vec<FoundFile>,
     /// A file was moved or deleted during the search, so the search may have missed some.
     pub(super) saw_rotation: bool,
 }
 
 /// The regular files that match the patterns, in name order and without duplicates.
-pub(super) fn named(scanner: &Scanner, listed: &Listed) -> Result<Collected, SourceError> {
+pub(super) fn named(
+    scanner: &Scanner,
+    listed: &PatternMatches,
+) -> Result<SearchResult, SourceError> {
     let follow = scanner.config.follow;
     let mut files = HashSet::new();
     let mut found = Vec::new();
@@ -179,7 +182,12 @@ pub(super) fn named(scanner: &Scanner, listed: &Listed) -> Result<Collected, Sou
         match disk::metadata(path) {
             Ok(meta) if meta.is_file() => {
                 if files.insert((meta.dev(), meta.ino())) {
-                    found.push(FoundFile::new(path.clone(), &meta, Location::Named, *names));
+                    found.push(FoundFile::new(
+                        path.clone(),
+                        &meta,
+                        FileLocation::Named,
+                        *names,
+                    ));
                 }
             }
             Ok(meta) => {
@@ -211,7 +219,7 @@ pub(super) fn named(scanner: &Scanner, listed: &Listed) -> Result<Collected, Sou
             Err(error) => return Err(unreadable(path, &error)),
         }
     }
-    Ok(Collected {
+    Ok(SearchResult {
         found,
         saw_rotation,
     })
@@ -219,14 +227,14 @@ pub(super) fn named(scanner: &Scanner, listed: &Listed) -> Result<Collected, Sou
 
 /// Search criteria for files outside the patterns.
 #[derive(Debug, Default)]
-pub(super) struct Wanted {
+pub(super) struct SearchCriteria {
     pub(super) inodes: HashSet<u64>,
     pub(super) families: HashSet<String>,
     /// Where to look.
-    pub(super) folders: BTreeMap<PathBuf, Location>,
+    pub(super) folders: BTreeMap<PathBuf, FileLocation>,
 }
 
-impl Wanted {
+impl SearchCriteria {
     /// The paths and inodes that are wanted from a folder and its direct subfolders.
     fn entries(&self, folder: &Path) -> BTreeSet<(PathBuf, u64)> {
         let entries = entries(folder);
@@ -249,14 +257,14 @@ impl Wanted {
 
     /// Adds the folder of a path and the folders of its link targets, even if the link dangles.
     pub(super) fn add_folders(&mut self, path: &Path, reached: &BTreeSet<PathBuf>) {
-        let mut location = Location::Beyond;
+        let mut location = FileLocation::Beyond;
         for at in links(path) {
             let Some(folder) = at.parent() else { continue };
             if reached.contains(folder) {
-                location = Location::Beside;
+                location = FileLocation::Beside;
             }
             let entry = self.folders.entry(folder.to_owned()).or_insert(location);
-            if location == Location::Beside {
+            if location == FileLocation::Beside {
                 *entry = location;
             }
         }
@@ -270,7 +278,7 @@ pub(super) fn links(path: &Path) -> impl Iterator<Item = PathBuf> {
 }
 
 /// Searches the wanted folders and their direct subfolders for files that are not in `named`.
-pub(super) fn beside(wanted: &Wanted, named: &[FoundFile]) -> Collected {
+pub(super) fn beside(wanted: &SearchCriteria, named: &[FoundFile]) -> SearchResult {
     let mut files: HashSet<(u64, u64)> = named
         .iter()
         .map(|file| (file.device, file.stamp.inode))
@@ -294,7 +302,7 @@ pub(super) fn beside(wanted: &Wanted, named: &[FoundFile]) -> Collected {
         // Links and some file systems always list other inodes, so only a second listing tells.
         saw_rotation |= is_doubted && !entries.is_subset(&wanted.entries(folder));
     }
-    Collected {
+    SearchResult {
         found,
         saw_rotation,
     }

@@ -4,7 +4,7 @@
 //! Each split has two positions. Reading continues at the *decided* position. The *farthest*
 //! position ever seen, decided or not, identifies the file and shows how much data it had. The
 //! farthest position is kept here for the life of the process, and in the ledger as the
-//! [`Sighting`].
+//! [`ScanState`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -14,27 +14,27 @@ use tokio::time::Instant;
 use weir_protocol::SplitId;
 use weir_records::source::MAX_SIGHTING_BYTES;
 
-use super::cache::Listing;
-use super::decided::{Decided, DecidedPlace};
-use super::state::{self, Partial, Sighting};
-use super::timeouts::Timeouts;
-use crate::common::identity::{FileId, SplitName, Stamp};
-use crate::common::position::{Place, VERSION};
+use super::cache::SplitListing;
+use super::decided::{DecidedPosition, DecidedPositions};
+use super::state::{self, PartialFile, ScanState};
+use super::timeouts::ScanTimeouts;
+use crate::common::identity::{FileId, FileStamp, SplitName};
+use crate::common::position::{FilePosition, VERSION};
 
 /// The part of a file source that outlives its generations. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct FileState {
-    pub(super) history: Arc<Mutex<History>>,
-    pub(crate) timeouts: Timeouts,
+    pub(super) history: Arc<Mutex<FileHistory>>,
+    pub(crate) timeouts: ScanTimeouts,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct History {
+pub(super) struct FileHistory {
     pub(super) files: BTreeMap<SplitId, SplitState>,
     /// Files that have no whole line yet, by inode.
-    pub(super) partial: BTreeMap<u64, Partial>,
+    pub(super) partial: BTreeMap<u64, PartialFile>,
     /// Changes at or after this time, in nanoseconds since 1970, may be unseen.
-    pub(super) looked: Option<u64>,
+    pub(super) scanned_until: Option<u64>,
     /// The newest modification time in the latest scan.
     newest: u64,
     /// Whether this process has completed a scan.
@@ -44,7 +44,7 @@ pub(super) struct History {
     /// Keys of the warnings already logged.
     pub(super) warned: BTreeSet<String>,
     /// Splits whose positions the next decision may leave out.
-    pub(super) offered: BTreeSet<SplitId>,
+    pub(super) offered_to_forget: BTreeSet<SplitId>,
 }
 
 /// The known state of a split's file.
@@ -52,7 +52,7 @@ pub(super) struct History {
 pub(super) struct SplitState {
     pub(super) name: SplitName,
     /// The farthest position, with the file's latest metadata.
-    pub(super) place: Arc<Place>,
+    pub(super) position: Arc<FilePosition>,
     /// When the file last grew.
     pub(super) idle_since: Instant,
     /// The offset of an incomplete last line.
@@ -62,10 +62,10 @@ pub(super) struct SplitState {
 }
 
 impl SplitState {
-    pub(super) fn new(name: SplitName, place: Arc<Place>, now: Instant) -> Self {
+    pub(super) fn new(name: SplitName, position: Arc<FilePosition>, now: Instant) -> Self {
         Self {
-            name: place.locate(name),
-            place,
+            name: position.locate(name),
+            position,
             idle_since: now,
             partial_line: None,
             length: None,
@@ -74,18 +74,18 @@ impl SplitState {
 
     /// Records a size of the uncompressed file.
     pub(super) fn saw(&mut self, size: u64, now: Instant) {
-        if self.place.evidence.largest_size < size {
-            let place = Arc::make_mut(&mut self.place);
-            place.evidence.largest_size = size;
-            place.evidence.has_grown = true;
+        if self.position.evidence.largest_size < size {
+            let position = Arc::make_mut(&mut self.position);
+            position.evidence.largest_size = size;
+            position.evidence.has_grown = true;
             self.idle_since = now;
         }
     }
 
     /// The bytes after the position `read`. A compressed file counts with its size on disk until it
     /// is read to its end.
-    pub(super) fn bytes_after(&self, read: Option<&Place>) -> u64 {
-        let file = &self.place;
+    pub(super) fn bytes_after(&self, read: Option<&FilePosition>) -> u64 {
+        let file = &self.position;
         let range = self.name.range;
         let offset = read.map_or(
             range
@@ -128,18 +128,18 @@ impl HeldFile {
     }
 }
 
-impl History {
+impl FileHistory {
     /// Merges the decided positions.
-    pub(super) fn learn(&mut self, decided: &Decided, now: Instant) {
+    pub(super) fn merge_decided(&mut self, decided: &DecidedPositions, now: Instant) {
         let files = &mut self.files;
-        self.offered
+        self.offered_to_forget
             .retain(|split| decided.contains_key(split) || files.remove(split).is_none());
-        for (split, DecidedPlace { place, .. }) in decided {
+        for (split, DecidedPosition { position, .. }) in decided {
             match self.files.get_mut(split) {
                 // Another host may have read further.
-                Some(state) if state.place.progress() < place.progress() => {
-                    state.name = place.locate(state.name.clone());
-                    state.place = place.clone();
+                Some(state) if state.position.progress() < position.progress() => {
+                    state.name = position.locate(state.name.clone());
+                    state.position = position.clone();
                 }
                 Some(_) => {}
                 None => {
@@ -147,7 +147,7 @@ impl History {
                         continue;
                     };
                     self.files
-                        .insert(split.clone(), SplitState::new(name, place.clone(), now));
+                        .insert(split.clone(), SplitState::new(name, position.clone(), now));
                 }
             }
         }
@@ -155,66 +155,72 @@ impl History {
 
     /// Collects the undecided state. Omits less important entries if space runs out; those files
     /// are then identified by their older metadata.
-    pub(super) fn scan_state(&self, decided: &Decided) -> Sighting {
-        let mut sighting = Sighting {
+    pub(super) fn scan_state(&self, decided: &DecidedPositions) -> ScanState {
+        let mut scan_state = ScanState {
             v: state::VERSION,
-            looked: self.looked,
+            scanned_until: self.scanned_until,
             partial: self.partial.values().cloned().collect(),
-            ..Sighting::default()
+            ..ScanState::default()
         };
         let mut room = MAX_SIGHTING_BYTES / 2;
         let mut lesser = Vec::new();
         for (split, state) in &self.files {
-            match decided.get(split).map(|decided| &*decided.place) {
-                Some(place)
-                    if place.progress() >= state.place.progress()
-                        && place.evidence.largest_size >= state.place.evidence.largest_size =>
+            match decided.get(split).map(|decided| &*decided.position) {
+                Some(position)
+                    if position.progress() >= state.position.progress()
+                        && position.evidence.largest_size
+                            >= state.position.evidence.largest_size =>
                 {
-                    if state.place.evidence.is_gone && !place.evidence.is_gone {
-                        sighting.gone.insert(split.clone());
-                    } else if *state.place != *place && !state.place.evidence.is_gone {
-                        lesser.push((split, &state.place));
+                    if state.position.evidence.is_gone && !position.evidence.is_gone {
+                        scan_state.gone.insert(split.clone());
+                    } else if *state.position != *position && !state.position.evidence.is_gone {
+                        lesser.push((split, &state.position));
                     }
                 }
                 Some(_) | None => {
-                    room = room.saturating_sub(Sighting::bytes(split, &state.place));
-                    sighting
+                    room = room.saturating_sub(ScanState::bytes(split, &state.position));
+                    scan_state
                         .files
-                        .insert(split.clone(), Place::clone(&state.place));
+                        .insert(split.clone(), FilePosition::clone(&state.position));
                 }
             }
         }
-        for (split, place) in lesser {
-            let bytes = Sighting::bytes(split, place);
+        for (split, position) in lesser {
+            let bytes = ScanState::bytes(split, position);
             if bytes <= room {
                 room -= bytes;
-                sighting.files.insert(split.clone(), Place::clone(place));
+                scan_state
+                    .files
+                    .insert(split.clone(), FilePosition::clone(position));
             }
         }
-        sighting
+        scan_state
     }
 
     /// Merges the observations of an earlier process.
-    pub(super) fn recall(&mut self, sighting: Sighting, now: Instant) {
-        let is_newer = self.looked < sighting.looked;
-        for (split, place) in sighting.files {
+    pub(super) fn recall(&mut self, scan_state: ScanState, now: Instant) {
+        let is_newer = self.scanned_until < scan_state.scanned_until;
+        for (split, position) in scan_state.files {
             let Ok(name) = split.as_str().parse() else {
                 continue;
             };
-            let known = self.files.get(&split).map(|state| state.place.progress());
+            let known = self
+                .files
+                .get(&split)
+                .map(|state| state.position.progress());
             if known.is_none_or(|known| {
-                known < place.progress() || (known == place.progress() && is_newer)
+                known < position.progress() || (known == position.progress() && is_newer)
             }) {
                 self.files
-                    .insert(split, SplitState::new(name, place.into(), now));
+                    .insert(split, SplitState::new(name, position.into(), now));
             }
         }
         if is_newer {
-            for split in &sighting.gone {
+            for split in &scan_state.gone {
                 self.mark_gone(split);
             }
-            self.looked = sighting.looked;
-            self.partial = sighting
+            self.scanned_until = scan_state.scanned_until;
+            self.partial = scan_state
                 .partial
                 .into_iter()
                 .map(|partial| (partial.inode, partial))
@@ -227,8 +233,8 @@ impl History {
         &mut self,
         split: &SplitId,
         name: &SplitName,
-        listing: &Listing,
-        stamp: Stamp,
+        listing: &SplitListing,
+        stamp: FileStamp,
         now: Instant,
     ) {
         let size = listing.size;
@@ -236,46 +242,46 @@ impl History {
         let Some(state) = self.files.get_mut(split) else {
             return;
         };
-        let is_same = |place: &Place| {
-            place.evidence.modified_nanos == Some(stamp.changed)
-                && place.path == path
-                && place.evidence.largest_size == size
-                && !place.evidence.is_gone
-                && place.version > 1
+        let is_same = |position: &FilePosition| {
+            position.evidence.modified_nanos == Some(stamp.modified_nanos)
+                && position.path == path
+                && position.evidence.largest_size == size
+                && !position.evidence.is_gone
+                && position.version > 1
         };
-        if is_same(&state.place) && listing.length.is_none() {
+        if is_same(&state.position) && listing.length.is_none() {
             return;
         }
-        let place = Arc::make_mut(&mut state.place);
-        place.version = VERSION;
-        place.path = path.into_owned();
-        place.evidence.inode = (stamp.inode != name.file.inode).then_some(stamp.inode);
-        place.evidence.created_nanos = stamp.born;
-        place.evidence.modified_nanos = Some(stamp.changed);
-        place.evidence.is_gone = false;
-        let keeps_length = listing.compressed && place.evidence.largest_size == size;
+        let position = Arc::make_mut(&mut state.position);
+        position.version = VERSION;
+        position.path = path.into_owned();
+        position.evidence.inode = (stamp.inode != name.file.inode).then_some(stamp.inode);
+        position.evidence.created_nanos = stamp.created_nanos;
+        position.evidence.modified_nanos = Some(stamp.modified_nanos);
+        position.evidence.is_gone = false;
+        let keeps_length = listing.compressed && position.evidence.largest_size == size;
         if listing.length.is_some() || !keeps_length {
             state.length = listing.length;
         }
         if listing.compressed {
-            place.cursor.decompressed_to_end = match listing.length {
-                Some(length) => place.cursor.offset >= length,
+            position.cursor.decompressed_to_end = match listing.length {
+                Some(length) => position.cursor.offset >= length,
                 None => {
-                    place.evidence.compressed
-                        && place.cursor.decompressed_to_end
-                        && place.evidence.largest_size == size
+                    position.evidence.compressed
+                        && position.cursor.decompressed_to_end
+                        && position.evidence.largest_size == size
                 }
             };
-            place.evidence.largest_size = size;
-        } else if place.evidence.compressed {
-            place.cursor.decompressed_to_end = false;
-            place.evidence.largest_size = size;
-        } else if place.evidence.largest_size < size {
-            place.evidence.largest_size = size;
-            place.evidence.has_grown = true;
+            position.evidence.largest_size = size;
+        } else if position.evidence.compressed {
+            position.cursor.decompressed_to_end = false;
+            position.evidence.largest_size = size;
+        } else if position.evidence.largest_size < size {
+            position.evidence.largest_size = size;
+            position.evidence.has_grown = true;
             state.idle_since = now;
         }
-        place.evidence.compressed = listing.compressed;
+        position.evidence.compressed = listing.compressed;
     }
 
     /// Records that a split's file is gone.
@@ -283,9 +289,9 @@ impl History {
         if let Some(state) = self
             .files
             .get_mut(split)
-            .filter(|state| !state.place.evidence.is_gone)
+            .filter(|state| !state.position.evidence.is_gone)
         {
-            Arc::make_mut(&mut state.place).evidence.is_gone = true;
+            Arc::make_mut(&mut state.position).evidence.is_gone = true;
         }
     }
 
@@ -294,8 +300,8 @@ impl History {
     pub(super) fn end_scan(&mut self, newest: u64, oldest_open: u64) {
         // The previous scan may have missed changes made while it ran, so its newest time counts
         // only now.
-        self.looked = Some(match self.looked {
-            Some(looked) => self.newest.min(oldest_open).max(looked),
+        self.scanned_until = Some(match self.scanned_until {
+            Some(scanned_until) => self.newest.min(oldest_open).max(scanned_until),
             None => newest + 1,
         });
         self.newest = newest;

@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use weir_protocol::SplitId;
 
-use super::rank::Rank;
+use super::rank::MatchRank;
 use crate::common::identity::{FileId, SplitName};
-use crate::common::position::Place;
+use crate::common::position::FilePosition;
 
 /// A file that was read or found before, with all its ranges.
 #[derive(Debug)]
 pub(super) struct KnownFile {
     pub(super) id: FileId,
     /// In ascending order.
-    pub(super) parts: Vec<Part>,
+    pub(super) splits: Vec<KnownSplit>,
     /// The index and rank of the matching found file.
-    pub(super) matched: Option<(usize, Rank)>,
+    pub(super) matched: Option<(usize, MatchRank)>,
     /// The file's inode now has different contents.
     pub(super) was_cut: bool,
     /// The file's inode exists, but this scan cannot examine it.
@@ -24,26 +24,28 @@ pub(super) struct KnownFile {
 
 /// One range of a file, or all of it.
 #[derive(Debug)]
-pub(super) struct Part {
+pub(super) struct KnownSplit {
     pub(super) split: SplitId,
     pub(super) name: SplitName,
     /// The farthest position ever read, decided or not.
-    pub(super) place: Arc<Place>,
+    pub(super) position: Arc<FilePosition>,
 }
 
 impl KnownFile {
     /// The part that reaches to the file's end.
-    pub(super) fn last(&self) -> Option<&Part> {
-        self.parts.last()
+    pub(super) fn last(&self) -> Option<&KnownSplit> {
+        self.splits.last()
     }
 
     pub(super) fn inode(&self) -> u64 {
         self.last()
-            .and_then(|part| part.place.evidence.inode)
+            .and_then(|known_split| known_split.position.evidence.inode)
             .unwrap_or(self.id.inode)
     }
 
     pub(super) fn is_gone(&self) -> bool {
-        self.parts.iter().all(|part| part.place.evidence.is_gone)
+        self.splits
+            .iter()
+            .all(|known_split| known_split.position.evidence.is_gone)
     }
 }

@@ -5,51 +5,54 @@ use std::sync::Arc;
 
 use weir_records::source::SourceError;
 
-use super::cache::Listing;
-use super::contents::Contents;
-use super::known::{KnownFile, Part};
+use super::cache::SplitListing;
+use super::contents::FileContents;
+use super::known::{KnownFile, KnownSplit};
 use super::names::live_log;
 use super::ranges;
-use super::rank::{Doubt, Location, Rank};
-use super::reconciler::{ReadOrder, Reconciler, named};
+use super::rank::{Ambiguity, FileLocation, MatchRank};
+use super::reconciler::{ReadOrder, Reconciler, with_split_id};
 use crate::codes;
 use crate::common::errors::unreadable;
 use crate::common::identity::ByteRange;
 use crate::common::losses;
-use crate::common::position::Place;
+use crate::common::position::FilePosition;
 
 impl Reconciler<'_> {
     /// Goes through the files that were read or found before.
     pub(super) fn known_files(&mut self) -> Result<(), SourceError> {
-        for number in 0..self.scan.known.len() {
-            let Some(group) = self.scan.known.get(number) else {
+        for known_index in 0..self.scan.known.len() {
+            let Some(known_file) = self.scan.known.get(known_index) else {
                 continue;
             };
-            let Some((at, rank)) = group.matched else {
-                if !group.is_hidden {
-                    self.missing(number)?;
+            let Some((found_index, rank)) = known_file.matched else {
+                if !known_file.is_hidden {
+                    self.missing(known_index)?;
                 }
                 continue;
             };
-            let Some(found) = self.scan.found.get(at) else {
+            let Some(found) = self.scan.found.get(found_index) else {
                 continue;
             };
             let there = found.length().unwrap_or(found.stamp.size);
-            tracing::trace!(file = %found.path.display(), split = %group.id, ?rank, "found");
-            let was_held = found.stamp.inode != group.inode() && self.scan.scanner.holds(&group.id);
-            if was_held && self.reads_through_handle(number, there) {
+            tracing::trace!(file = %found.path.display(), split = %known_file.id, ?rank, "found");
+            let was_held =
+                found.stamp.inode != known_file.inode() && self.scan.scanner.holds(&known_file.id);
+            if was_held && self.reads_through_handle(known_index, there) {
                 continue;
             }
             match rank {
-                Rank::Shrunk => self.shrunk(number, at)?,
-                Rank::EndLost => self.end_lost(number, at)?,
-                Rank::ReadAlready if !self.has_unread(number) => self.warn_read_already(number, at),
-                Rank::ReadAlready if self.goes_back(number, at)? => {}
-                Rank::ReadAlready => self.missing(number)?,
-                _ => self.found(number, at)?,
+                MatchRank::Shrunk => self.shrunk(known_index, found_index)?,
+                MatchRank::EndLost => self.end_lost(known_index, found_index)?,
+                MatchRank::ReadAlready if !self.has_unread(known_index) => {
+                    self.warn_read_already(known_index, found_index)
+                }
+                MatchRank::ReadAlready if self.rewind(known_index, found_index)? => {}
+                MatchRank::ReadAlready => self.missing(known_index)?,
+                _ => self.found(known_index, found_index)?,
             }
             if was_held {
-                self.let_go(number);
+                self.close_reader(known_index);
             }
         }
         Ok(())
@@ -57,173 +60,190 @@ impl Reconciler<'_> {
 
     /// Warns that a file is shorter than the part already read. Either the reader got more through
     /// its open file, or a power cut lost the rest.
-    fn warn_read_already(&self, number: usize, at: usize) {
-        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at))
-        else {
+    fn warn_read_already(&self, known_index: usize, found_index: usize) {
+        let (Some(known_file), Some(found)) = (
+            self.scan.known.get(known_index),
+            self.scan.found.get(found_index),
+        ) else {
             return;
         };
         let file = found.path.display();
         let scanner = self.scan.scanner;
-        if let Some(part) = group
+        if let Some(known_split) = known_file
             .last()
-            .filter(|part| scanner.first_time(format!("shorter {}", part.split)))
+            .filter(|known_split| scanner.first_time(format!("shorter {}", known_split.split)))
         {
-            tracing::warn!(%file, split = %part.split, read = part.place.cursor.offset, "the file is shorter than the part that was read before its rotation; it is not read again");
+            tracing::warn!(%file, split = %known_split.split, read = known_split.position.cursor.offset, "the file is shorter than the part that was read before its rotation; it is not read again");
         }
     }
 
     /// Lists a known file that the scan found.
-    pub(super) fn found(&mut self, number: usize, at: usize) -> Result<(), SourceError> {
+    pub(super) fn found(
+        &mut self,
+        known_index: usize,
+        found_index: usize,
+    ) -> Result<(), SourceError> {
         let scanner = self.scan.scanner;
-        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at))
-        else {
+        let (Some(known_file), Some(found)) = (
+            self.scan.known.get(known_index),
+            self.scan.found.get(found_index),
+        ) else {
             return Ok(());
         };
-        self.catalog.missing.remove(&group.id);
-        let Some(last) = group.last() else {
+        self.cache.missing.remove(&known_file.id);
+        let Some(last) = known_file.last() else {
             return Ok(());
         };
-        if scanner.excludes(&found.path) && scanner.excludes(last.place.path()) {
+        if scanner.excludes(&found.path) && scanner.excludes(last.position.path()) {
             return Ok(());
         }
-        if let Some((Doubt::Rewritten, owner)) = found.doubt
-            && owner == number
+        if let Some((Ambiguity::Rewritten, owner)) = found.ambiguity
+            && owner == known_index
         {
             tracing::warn!(
                 file = %found.path.display(), split = %last.split,
                 "the file was rewritten with the same contents; it is not read again. To read it again, create a new file"
             );
         }
-        let was_renamed = last.place.path().file_name() != found.path.file_name();
+        let was_renamed = last.position.path().file_name() != found.path.file_name();
         // `app.log.1` sorts after `app.log`, but is older.
         let has_successor =
             || live_log(&found.path).is_some_and(|log| self.scan.listed.paths.contains_key(&log));
         let is_rotated = was_renamed || (scanner.config.ordered && has_successor());
         let order = match found.location {
-            Location::Named if !is_rotated => ReadOrder::InOrder { found: at },
+            FileLocation::Named if !is_rotated => ReadOrder::InOrder { found: found_index },
             _ => ReadOrder::Rotated {
-                changed: found.stamp.changed,
+                modified_nanos: found.stamp.modified_nanos,
             },
         };
-        for part in &group.parts {
-            let listing = found.listing(&part.name);
+        for known_split in &known_file.splits {
+            let listing = found.listing(&known_split.name);
             scanner.history().found(
-                &part.split,
-                &part.name,
+                &known_split.split,
+                &known_split.name,
                 &listing,
                 found.stamp,
                 self.scan.now,
             );
-            match self.catalog.listings.get_mut(&part.split) {
+            match self.cache.listings.get_mut(&known_split.split) {
                 Some(listed) if scanner.config.follow => *listed = listing,
                 // A bounded source reads a file up to its size when it was first found.
                 Some(listed) => {
-                    *listed = Listing {
+                    *listed = SplitListing {
                         size: listed.size,
                         ..listing
                     }
                 }
                 None => {
-                    self.catalog.listings.insert(part.split.clone(), listing);
+                    self.cache
+                        .listings
+                        .insert(known_split.split.clone(), listing);
                 }
             }
-            if part.name.range != ByteRange::WHOLE && !self.decided.contains_key(&part.split) {
-                let begins = ranges::beginning(&found.path, part.name.range)
+            if known_split.name.range != ByteRange::WHOLE
+                && !self.decided.contains_key(&known_split.split)
+            {
+                let begins = ranges::beginning(&found.path, known_split.name.range)
                     .map_err(|error| unreadable(&found.path, &error))?;
-                self.catalog
+                self.cache
                     .beginnings
-                    .insert(part.split.clone(), begins.encode());
+                    .insert(known_split.split.clone(), begins.encode());
             }
         }
         self.order.push((
             order,
-            group.parts.iter().map(|part| part.split.clone()).collect(),
+            known_file
+                .splits
+                .iter()
+                .map(|known_split| known_split.split.clone())
+                .collect(),
         ));
-        self.note_ending(number, at);
+        self.note_ending(known_index, found_index);
         Ok(())
     }
 
     /// The position at which reading of a part continues.
-    fn current(&self, part: &Part) -> Place {
+    fn current(&self, known_split: &KnownSplit) -> FilePosition {
         let mut current = self
             .scan
             .scanner
-            .current(&part.split, self.decided)
-            .unwrap_or_else(|| part.place.at_beginning());
-        current.path.clone_from(&part.place.path);
+            .current(&known_split.split, self.decided)
+            .unwrap_or_else(|| known_split.position.at_beginning());
+        current.path.clone_from(&known_split.position.path);
         current
     }
 
     /// The bytes of a part that were seen but not read.
-    fn unread(&self, part: &Part) -> Option<Range<u64>> {
-        let place = &part.place;
-        let current = self.current(part);
-        if place.evidence.compressed {
-            let is_whole = current.cursor.offset >= place.cursor.offset
-                && (place.cursor.decompressed_to_end || current.cursor.decompressed_to_end);
-            return (!is_whole)
-                .then_some(current.cursor.offset..place.cursor.offset.max(current.cursor.offset));
+    fn unread(&self, known_split: &KnownSplit) -> Option<Range<u64>> {
+        let position = &known_split.position;
+        let current = self.current(known_split);
+        if position.evidence.compressed {
+            let is_whole = current.cursor.offset >= position.cursor.offset
+                && (position.cursor.decompressed_to_end || current.cursor.decompressed_to_end);
+            return (!is_whole).then_some(
+                current.cursor.offset..position.cursor.offset.max(current.cursor.offset),
+            );
         }
-        (current.cursor.offset < place.evidence.largest_size)
-            .then_some(current.cursor.offset..place.evidence.largest_size)
+        (current.cursor.offset < position.evidence.largest_size)
+            .then_some(current.cursor.offset..position.evidence.largest_size)
     }
 
-    pub(super) fn has_unread(&self, number: usize) -> bool {
-        self.scan
-            .known
-            .get(number)
-            .is_some_and(|group| group.parts.iter().any(|part| self.unread(part).is_some()))
+    pub(super) fn has_unread(&self, known_index: usize) -> bool {
+        self.scan.known.get(known_index).is_some_and(|known_file| {
+            known_file
+                .splits
+                .iter()
+                .any(|known_split| self.unread(known_split).is_some())
+        })
     }
 
     /// Whether `abandon` lists the split. Warns once.
-    fn is_abandoned(&self, part: &Part) -> bool {
+    fn is_abandoned(&self, known_split: &KnownSplit) -> bool {
         let scanner = self.scan.scanner;
-        let abandoned = scanner.config.abandons(&part.split);
-        if abandoned && scanner.first_time(format!("abandoned {}", part.split)) {
-            tracing::warn!(split = %part.split, path = %part.place.path, "the unread rest of this split is skipped, as configured in `abandon`");
+        let abandoned = scanner.config.abandons(&known_split.split);
+        if abandoned && scanner.first_time(format!("abandoned {}", known_split.split)) {
+            tracing::warn!(split = %known_split.split, path = %known_split.position.path, "the unread rest of this split is skipped, as configured in `abandon`");
         }
         abandoned
     }
 
     /// Whether a file was rewritten, without `follow`, before any of it was decided. This is for
     /// one that `corrections` has not taken, such as an emptied file. It becomes a new split.
-    fn is_mended(&self, number: usize) -> bool {
-        let Some(group) = self
-            .scan
-            .known
-            .get(number)
-            .filter(|group| !self.scan.scanner.config.follow && group.parts.len() == 1)
+    fn is_rewritten_before_delivery(&self, known_index: usize) -> bool {
+        let Some(known_file) =
+            self.scan.known.get(known_index).filter(|known_file| {
+                !self.scan.scanner.config.follow && known_file.splits.len() == 1
+            })
         else {
             return false;
         };
-        let Some(part) = group
+        let Some(known_split) = known_file
             .last()
-            .filter(|part| !self.decided.contains_key(&part.split))
+            .filter(|known_split| !self.decided.contains_key(&known_split.split))
         else {
             return false;
         };
-        let is_mended = group.was_cut
-            || self
-                .scan
-                .found
-                .iter()
-                .any(|found| found.owner.is_none() && found.path == part.place.path());
-        if is_mended {
-            tracing::warn!(file = %part.place.path, split = %part.split, "the file was changed before any of its records were delivered; it is read from its beginning");
+        let is_rewritten_before_delivery =
+            known_file.was_cut
+                || self.scan.found.iter().any(|found| {
+                    found.owner.is_none() && found.path == known_split.position.path()
+                });
+        if is_rewritten_before_delivery {
+            tracing::warn!(file = %known_split.position.path, split = %known_split.split, "the file was changed before any of its records were delivered; it is read from its beginning");
         }
-        is_mended
+        is_rewritten_before_delivery
     }
 
     /// Whether it is too early to report the file as missing. Meanwhile, files with its name or
     /// inode are not read.
-    fn waits_for(&mut self, number: usize) -> bool {
-        let Some(group) = self.scan.known.get(number) else {
+    fn waits_for(&mut self, known_index: usize) -> bool {
+        let Some(known_file) = self.scan.known.get(known_index) else {
             return false;
         };
         let since = *self
-            .catalog
+            .cache
             .missing
-            .entry(group.id.clone())
+            .entry(known_file.id.clone())
             .or_insert(self.scan.now);
         let left = self
             .scan
@@ -236,36 +256,40 @@ impl Reconciler<'_> {
         if left.is_zero() && self.scan.listed.problems.is_empty() {
             return false;
         }
-        if let Some(part) = group.last() {
-            self.withheld_paths.insert(part.place.path().to_owned());
-            self.withheld_inodes.insert(group.inode());
+        if let Some(known_split) = known_file.last() {
+            self.withheld_paths
+                .insert(known_split.position.path().to_owned());
+            self.withheld_inodes.insert(known_file.inode());
         }
         self.wait_for(left);
         true
     }
 
     /// Handles a known file that the scan did not find.
-    fn missing(&mut self, number: usize) -> Result<(), SourceError> {
+    fn missing(&mut self, known_index: usize) -> Result<(), SourceError> {
         let scanner = self.scan.scanner;
-        let Some(group) = self.scan.known.get(number) else {
+        let Some(known_file) = self.scan.known.get(known_index) else {
             return Ok(());
         };
-        let was_gone = group.is_gone();
-        let was_cut = group.was_cut;
-        let id = group.id.clone();
-        let has_unread = self.has_unread(number);
+        let was_gone = known_file.is_gone();
+        let was_cut = known_file.was_cut;
+        let id = known_file.id.clone();
+        let has_unread = self.has_unread(known_index);
         let was_held = scanner.holds(&id);
         if was_gone && !has_unread && !was_held {
             return Ok(());
         }
-        if self.reads_through_handle(number, 0) {
+        if self.reads_through_handle(known_index, 0) {
             return Ok(());
         }
-        let Some(group) = self.scan.known.get(number) else {
+        let Some(known_file) = self.scan.known.get(known_index) else {
             return Ok(());
         };
-        let grew = group.parts.iter().any(|part| part.place.evidence.has_grown);
-        if has_unread && self.is_mended(number) {
+        let grew = known_file
+            .splits
+            .iter()
+            .any(|known_split| known_split.position.evidence.has_grown);
+        if has_unread && self.is_rewritten_before_delivery(known_index) {
             // No decision names the split, so it can be forgotten.
             scanner
                 .history()
@@ -274,17 +298,17 @@ impl Reconciler<'_> {
             return Ok(());
         }
         let may_lose_data = (has_unread || grew) && !was_held;
-        if (self.scan.saw_rotation || may_lose_data) && self.waits_for(number) {
+        if (self.scan.saw_rotation || may_lose_data) && self.waits_for(known_index) {
             return Ok(());
         }
-        let Some(group) = self.scan.known.get(number) else {
+        let Some(known_file) = self.scan.known.get(known_index) else {
             return Ok(());
         };
-        self.refuse_lost_data(group)?;
-        if let Some(part) = group.last() {
-            let file = &part.place.path;
-            let split = &part.split;
-            let read = part.place.cursor.offset;
+        self.refuse_lost_data(known_file)?;
+        if let Some(known_split) = known_file.last() {
+            let file = &known_split.position.path;
+            let split = &known_split.split;
+            let read = known_split.position.cursor.offset;
             if was_cut && (scanner.config.follow || grew) {
                 tracing::warn!(
                     %file, %split, read,
@@ -295,28 +319,28 @@ impl Reconciler<'_> {
                 tracing::warn!(%file, %split, read, "the file was growing and is now gone; it may have had more data after this byte");
             }
         }
-        for part in &group.parts {
-            scanner.history().mark_gone(&part.split);
+        for known_split in &known_file.splits {
+            scanner.history().mark_gone(&known_split.split);
         }
-        self.catalog.missing.remove(&id);
+        self.cache.missing.remove(&id);
         if scanner.config.follow {
-            self.let_go(number);
+            self.close_reader(known_index);
         }
         Ok(())
     }
 
     /// Fails if a missing file had unread data, unless `abandon` lists the splits with that data.
-    fn refuse_lost_data(&self, group: &KnownFile) -> Result<(), SourceError> {
-        for part in &group.parts {
-            let Some(unread) = self.unread(part) else {
+    fn refuse_lost_data(&self, known_file: &KnownFile) -> Result<(), SourceError> {
+        for known_split in &known_file.splits {
+            let Some(unread) = self.unread(known_split) else {
                 continue;
             };
-            if self.is_abandoned(part) {
+            if self.is_abandoned(known_split) {
                 continue;
             }
-            let (code, what) = match group.was_cut {
+            let (code, what) = match known_file.was_cut {
                 true => (codes::TRUNCATED, "was cut short or overwritten in place"),
-                false if group.parts.len() > 1 => (
+                false if known_file.splits.len() > 1 => (
                     codes::LOST_FILE,
                     "was read in ranges and is missing; if it was compressed, decompress it in \
                      the same folder",
@@ -326,89 +350,105 @@ impl Reconciler<'_> {
                     "is missing, and was not found under another name in its folder",
                 ),
             };
-            let error = match self.catalog.edited.get(&group.id) {
-                Some(records) => losses::edited(code, &part.place, *records),
-                None => losses::unread(code, what, &self.current(part), unread),
+            let error = match self.cache.edited.get(&known_file.id) {
+                Some(records) => losses::edited(code, &known_split.position, *records),
+                None => losses::unread(code, what, &self.current(known_split), unread),
             };
-            return Err(named(&part.split, error));
+            return Err(with_split_id(&known_split.split, error));
         }
         Ok(())
     }
 
     /// Handles a file that has lost unread data.
-    fn shrunk(&mut self, number: usize, at: usize) -> Result<(), SourceError> {
-        let size = self.scan.found.get(at).map_or(0, |found| found.stamp.size);
+    fn shrunk(&mut self, known_index: usize, found_index: usize) -> Result<(), SourceError> {
+        let size = self
+            .scan
+            .found
+            .get(found_index)
+            .map_or(0, |found| found.stamp.size);
         let follow = self.scan.scanner.config.follow;
-        let Some(group) = self.scan.known.get(number) else {
+        let Some(known_file) = self.scan.known.get(known_index) else {
             return Ok(());
         };
-        for part in &group.parts {
-            let lost = part.name.range.clamp(size).max(part.name.range.from)
-                ..part.place.evidence.largest_size;
-            let is_decided = follow || self.decided.contains_key(&part.split);
-            let is_open = lost.start < lost.end && is_decided && self.unread(part).is_some();
-            if !is_open || self.is_abandoned(part) {
+        for known_split in &known_file.splits {
+            let lost = known_split
+                .name
+                .range
+                .clamp(size)
+                .max(known_split.name.range.from)
+                ..known_split.position.evidence.largest_size;
+            let is_decided = follow || self.decided.contains_key(&known_split.split);
+            let is_open = lost.start < lost.end && is_decided && self.unread(known_split).is_some();
+            if !is_open || self.is_abandoned(known_split) {
                 continue;
             }
-            let error = named(
-                &part.split,
-                losses::unread(codes::TRUNCATED, "was cut short", &self.current(part), lost),
+            let error = with_split_id(
+                &known_split.split,
+                losses::unread(
+                    codes::TRUNCATED,
+                    "was cut short",
+                    &self.current(known_split),
+                    lost,
+                ),
             );
-            return if self.waits_for(number) {
+            return if self.waits_for(known_index) {
                 Ok(())
             } else {
                 Err(error)
             };
         }
-        self.found(number, at)
+        self.found(known_index, found_index)
     }
 
     /// Handles a file that was truncated while no host ran, for example by a power cut. Its
     /// remaining data was already read.
-    fn end_lost(&mut self, number: usize, at: usize) -> Result<(), SourceError> {
-        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at))
-        else {
+    fn end_lost(&mut self, known_index: usize, found_index: usize) -> Result<(), SourceError> {
+        let (Some(known_file), Some(found)) = (
+            self.scan.known.get(known_index),
+            self.scan.found.get(found_index),
+        ) else {
             return Ok(());
         };
         let size = found.stamp.size;
-        let Some(part) = group.last() else {
+        let Some(known_split) = known_file.last() else {
             return Ok(());
         };
-        let start = part.place.range.leading_nuls;
+        let start = known_split.position.range.leading_nuls;
         tracing::warn!(
-            file = %found.path.display(), split = %part.split, read = part.place.cursor.offset, size,
+            file = %found.path.display(), split = %known_split.split, read = known_split.position.cursor.offset, size,
             "the file has lost its end, for example in a power cut, including data that was already read; reading continues at its current end"
         );
-        if self.goes_back(number, at)? {
+        if self.rewind(known_index, found_index)? {
             return Ok(());
         }
         // Data appended from now on becomes a new split, because record numbers never decrease.
-        if let Some(group) = self.scan.known.get_mut(number) {
-            group.matched = None;
-            group.was_cut = true;
+        if let Some(known_file) = self.scan.known.get_mut(known_index) {
+            known_file.matched = None;
+            known_file.was_cut = true;
         }
-        if let Some(found) = self.scan.found.get_mut(at) {
+        if let Some(found) = self.scan.found.get_mut(found_index) {
             found.owner = None;
         }
-        self.begin_after(at, size, start)
+        self.begin_after(found_index, size, start)
     }
 
     /// Rewinds in a file that has lost read data but still contains all decided data. The lost data
     /// counts as never seen. Returns false if decided data is missing too.
-    fn goes_back(&mut self, number: usize, at: usize) -> Result<bool, SourceError> {
-        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at))
-        else {
+    fn rewind(&mut self, known_index: usize, found_index: usize) -> Result<bool, SourceError> {
+        let (Some(known_file), Some(found)) = (
+            self.scan.known.get(known_index),
+            self.scan.found.get(found_index),
+        ) else {
             return Ok(false);
         };
-        let Some(part) = group
-            .last()
-            .filter(|part| group.parts.len() == 1 && part.place.range.already_read_to == 0)
-        else {
+        let Some(known_split) = known_file.last().filter(|known_split| {
+            known_file.splits.len() == 1 && known_split.position.range.already_read_to == 0
+        }) else {
             return Ok(false);
         };
-        let current = self.current(part);
+        let current = self.current(known_split);
         let sample = |(file, _)| {
-            Contents::new(
+            FileContents::new(
                 file,
                 found.stamp.size,
                 found.compression,
@@ -419,23 +459,29 @@ impl Reconciler<'_> {
             return Ok(false);
         };
         let proof = contents
-            .proof(&group.id, &current)
+            .check_hashes(&known_file.id, &current)
             .map_err(|error| unreadable(&found.path, &error))?;
         if !proof.begins || !proof.tail || current.cursor.offset > contents.length {
             return Ok(false);
         }
-        let mut place = current;
-        place.evidence.largest_size = contents.length;
-        place.evidence.has_grown = true;
-        place.evidence.is_gone = false;
+        let mut position = current;
+        position.evidence.largest_size = contents.length;
+        position.evidence.has_grown = true;
+        position.evidence.is_gone = false;
         tracing::warn!(
-            file = %found.path.display(), split = %part.split, read = part.place.cursor.offset, size = contents.length,
+            file = %found.path.display(), split = %known_split.split, read = known_split.position.cursor.offset, size = contents.length,
             "the file has lost data that was read but not yet delivered; reading restarts after the delivered data"
         );
-        if let Some(state) = self.scan.scanner.history().files.get_mut(&part.split) {
-            state.place = Arc::new(place);
+        if let Some(state) = self
+            .scan
+            .scanner
+            .history()
+            .files
+            .get_mut(&known_split.split)
+        {
+            state.position = Arc::new(position);
         }
-        self.found(number, at)?;
+        self.found(known_index, found_index)?;
         Ok(true)
     }
 }

@@ -8,20 +8,20 @@ use std::path::PathBuf;
 use tokio::time::Instant;
 use weir_records::source::SourceError;
 
-use super::cache::Stamps;
-use super::candidates::Index;
-use super::compare::{knows_birth, of_all_parts, unchanged_compressed};
-use super::contents::asked;
-use super::found::{self, FoundFile, Wanted, links, warn_unreadable};
-use super::known::{KnownFile, Part};
+use super::cache::LastMatches;
+use super::candidates::CandidateIndex;
+use super::compare::{compare_file, has_creation_times, unchanged_compressed};
+use super::contents::sampled_offsets;
+use super::found::{self, FoundFile, SearchCriteria, links, warn_unreadable};
+use super::known::{KnownFile, KnownSplit};
 use super::names::family;
 use super::ranges;
-use super::rank::{Context, Location, Rank, Verdict};
+use super::rank::{FileLocation, MatchRank, MatchVerdict, RankContext};
 use super::scanner::Scanner;
 use crate::codes;
 use crate::common::errors::{is_broken, stop, unreadable};
 use crate::common::identity::{FileId, read_at_most};
-use crate::common::pattern::Listed;
+use crate::common::pattern::PatternMatches;
 use crate::text::blocks::Compression;
 
 /// Maximum number of files that a scan keeps open for its later steps.
@@ -35,11 +35,11 @@ pub(super) struct Scan<'a> {
     /// In the order of their ids. New files are appended after the matching.
     pub(super) known: Vec<KnownFile>,
     pub(super) found: Vec<FoundFile>,
-    pub(super) listed: Listed,
+    pub(super) listed: PatternMatches,
     /// Files have moved during this scan, so it may have missed some.
     pub(super) saw_rotation: bool,
     /// Whether creation times are reliable, per device.
-    births: BTreeMap<u64, bool>,
+    reliable_creation_times: BTreeMap<u64, bool>,
     /// The found files that may be open, oldest first.
     kept_open: VecDeque<usize>,
 }
@@ -51,48 +51,56 @@ impl<'a> Scan<'a> {
         if let Some((path, error)) = listed.problems.first() {
             warn_unreadable(scanner, path, error);
         }
-        let found::Collected {
+        let found::SearchResult {
             found,
             saw_rotation,
         } = found::named(scanner, &listed)?;
         let (known, is_first) = {
             let history = scanner.history();
-            let mut files: BTreeMap<&FileId, Vec<Part>> = BTreeMap::new();
+            let mut files: BTreeMap<&FileId, Vec<KnownSplit>> = BTreeMap::new();
             for (split, state) in &history.files {
-                let part = Part {
+                let known_split = KnownSplit {
                     split: split.clone(),
                     name: state.name.clone(),
-                    place: state.place.clone(),
+                    position: state.position.clone(),
                 };
                 files
                     .entry(&state.name.file)
                     .or_insert_with(|| Vec::with_capacity(1))
-                    .push(part);
+                    .push(known_split);
             }
-            let group = |(id, mut parts): (&FileId, Vec<Part>)| {
-                parts.sort_by_key(|part| {
-                    (part.name.range.from, part.name.range.to.unwrap_or(u64::MAX))
+            let known_file = |(id, mut splits): (&FileId, Vec<KnownSplit>)| {
+                splits.sort_by_key(|known_split| {
+                    (
+                        known_split.name.range.from,
+                        known_split.name.range.to.unwrap_or(u64::MAX),
+                    )
                 });
                 KnownFile {
                     id: id.clone(),
-                    parts,
+                    splits,
                     matched: None,
                     was_cut: false,
                     is_hidden: false,
                 }
             };
             (
-                files.into_iter().map(group).collect::<Vec<_>>(),
+                files.into_iter().map(known_file).collect::<Vec<_>>(),
                 !history.has_scanned,
             )
         };
-        for group in &known {
-            if !ranges::are_complete(group.parts.iter().map(|part| part.name.range)) {
+        for known_file in &known {
+            if !ranges::are_complete(
+                known_file
+                    .splits
+                    .iter()
+                    .map(|known_split| known_split.name.range),
+            ) {
                 return Err(stop(
                     codes::BAD_POSITION,
                     format!(
                         "the ledger does not hold positions of all ranges of {}",
-                        group.id
+                        known_file.id
                     ),
                 ));
             }
@@ -106,14 +114,14 @@ impl<'a> Scan<'a> {
             found,
             listed,
             saw_rotation,
-            births: BTreeMap::new(),
+            reliable_creation_times: BTreeMap::new(),
             kept_open: VecDeque::new(),
         })
     }
 
     /// Keeps only one known file, in order to open its split, and the found files that may be it.
-    pub(super) fn only(&mut self, id: &FileId, before: &Stamps) {
-        self.known.retain(|group| group.id == *id);
+    pub(super) fn only(&mut self, id: &FileId, before: &LastMatches) {
+        self.known.retain(|known_file| known_file.id == *id);
         self.found.retain(|found| {
             before
                 .get(&found.path)
@@ -122,7 +130,7 @@ impl<'a> Scan<'a> {
     }
 
     /// Matches found files to known files. `before` holds the results of the previous scan.
-    pub(super) fn match_all(&mut self, before: &Stamps) -> Result<(), SourceError> {
+    pub(super) fn match_all(&mut self, before: &LastMatches) -> Result<(), SourceError> {
         self.match_unchanged(before, 0);
         let inodes = self.by_inode();
         self.match_own(&inodes, 0)?;
@@ -137,32 +145,38 @@ impl<'a> Scan<'a> {
     }
 
     /// A file that is unchanged since the previous scan keeps its match.
-    fn match_unchanged(&mut self, before: &Stamps, from: usize) {
-        for (at, found) in self.found.iter_mut().enumerate().skip(from) {
+    fn match_unchanged(&mut self, before: &LastMatches, from: usize) {
+        for (found_index, found) in self.found.iter_mut().enumerate().skip(from) {
             let Some((_, id, rank)) = before
                 .get(&found.path)
                 .filter(|(stamp, ..)| *stamp == found.stamp)
             else {
                 continue;
             };
-            let Ok(number) = self.known.binary_search_by(|group| group.id.cmp(id)) else {
+            let Ok(known_index) = self
+                .known
+                .binary_search_by(|known_file| known_file.id.cmp(id))
+            else {
                 continue;
             };
-            if let Some(group) = self
+            if let Some(known_file) = self
                 .known
-                .get_mut(number)
-                .filter(|group| group.matched.is_none())
+                .get_mut(known_index)
+                .filter(|known_file| known_file.matched.is_none())
             {
-                group.matched = Some((at, *rank));
-                found.owner = Some(number);
+                known_file.matched = Some((found_index, *rank));
+                found.owner = Some(known_index);
             }
         }
     }
 
     fn by_inode(&self) -> HashMap<u64, Vec<usize>> {
         let mut inodes: HashMap<u64, Vec<usize>> = HashMap::new();
-        for (number, group) in self.known.iter().enumerate() {
-            inodes.entry(group.inode()).or_default().push(number);
+        for (known_index, known_file) in self.known.iter().enumerate() {
+            inodes
+                .entry(known_file.inode())
+                .or_default()
+                .push(known_index);
         }
         inodes
     }
@@ -173,8 +187,12 @@ impl<'a> Scan<'a> {
         inodes: &HashMap<u64, Vec<usize>>,
         from: usize,
     ) -> Result<(), SourceError> {
-        for at in from..self.found.len() {
-            let Some(found) = self.found.get_mut(at).filter(|found| found.owner.is_none()) else {
+        for found_index in from..self.found.len() {
+            let Some(found) = self
+                .found
+                .get_mut(found_index)
+                .filter(|found| found.owner.is_none())
+            else {
                 continue;
             };
             let known = inodes
@@ -183,23 +201,23 @@ impl<'a> Scan<'a> {
                 .flatten()
                 .copied();
             found.candidates = known
-                .filter(|number| {
+                .filter(|known_index| {
                     self.known
-                        .get(*number)
-                        .is_some_and(|group| group.matched.is_none())
+                        .get(*known_index)
+                        .is_some_and(|known_file| known_file.matched.is_none())
                 })
                 .collect();
             if found.candidates.is_empty() || found.stamp.size == 0 {
                 continue;
             }
             let sure = self
-                .verdicts(at, false)?
+                .verdicts(found_index, false)?
                 .into_iter()
-                .filter(|(_, verdict)| verdict.is.is_some_and(|rank| rank >= Rank::Beside));
-            if let Some((number, verdict)) =
-                sure.max_by_key(|(number, verdict)| (verdict.is, self.proven(*number)))
+                .filter(|(_, verdict)| verdict.rank.is_some_and(|rank| rank >= MatchRank::Beside));
+            if let Some((known_index, verdict)) =
+                sure.max_by_key(|(known_index, verdict)| (verdict.rank, self.proven(*known_index)))
             {
-                self.match_one(at, number, verdict);
+                self.match_one(found_index, known_index, verdict);
             }
         }
         Ok(())
@@ -208,22 +226,26 @@ impl<'a> Scan<'a> {
     /// Adds nearby files that do not match the patterns but may be rotated files.
     fn search_beside(&mut self) {
         let follow = self.scanner.config.follow;
-        let mut wanted = Wanted::default();
-        for group in self.known.iter().filter(|group| group.matched.is_none()) {
-            let part = match group.last() {
-                Some(part) if !group.is_gone() => part,
+        let mut wanted = SearchCriteria::default();
+        for known_file in self
+            .known
+            .iter()
+            .filter(|known_file| known_file.matched.is_none())
+        {
+            let known_split = match known_file.last() {
+                Some(known_split) if !known_file.is_gone() => known_split,
                 _ => {
                     if follow {
-                        wanted.inodes.insert(group.inode());
+                        wanted.inodes.insert(known_file.inode());
                     }
                     continue;
                 }
             };
-            wanted.inodes.insert(group.inode());
-            for path in links(part.place.path()) {
+            wanted.inodes.insert(known_file.inode());
+            for path in links(known_split.position.path()) {
                 wanted.families.insert(family(&path));
             }
-            wanted.add_folders(part.place.path(), &self.listed.folders);
+            wanted.add_folders(known_split.position.path(), &self.listed.folders);
         }
         if follow {
             let written_out = self
@@ -244,7 +266,7 @@ impl<'a> Scan<'a> {
             return;
         }
         for folder in &self.listed.folders {
-            wanted.folders.insert(folder.clone(), Location::Beside);
+            wanted.folders.insert(folder.clone(), FileLocation::Beside);
         }
         let beside = found::beside(&wanted, &self.found);
         self.saw_rotation |= beside.saw_rotation;
@@ -253,17 +275,21 @@ impl<'a> Scan<'a> {
 
     /// Finds the files that were copied, compressed or replaced.
     fn match_others(&mut self) -> Result<(), SourceError> {
-        self.pass_over_packed_twins();
-        if self.known.iter().all(|group| group.matched.is_some()) {
+        self.skip_compressed_twins();
+        if self
+            .known
+            .iter()
+            .all(|known_file| known_file.matched.is_some())
+        {
             return Ok(());
         }
-        let index = Index::of(&self.known, &self.found);
+        let index = CandidateIndex::of(&self.known, &self.found);
         let mut pairs = Vec::new();
-        for at in 0..self.found.len() {
+        for found_index in 0..self.found.len() {
             let is_open = |found: &&mut FoundFile| {
-                found.owner.is_none() && found.stamp.size > 0 && !found.waits
+                found.owner.is_none() && found.stamp.size > 0 && !found.is_unavailable
             };
-            let Some(found) = self.found.get_mut(at).filter(is_open) else {
+            let Some(found) = self.found.get_mut(found_index).filter(is_open) else {
                 continue;
             };
             let mut candidates: BTreeSet<usize> = found.candidates.iter().copied().collect();
@@ -278,29 +304,33 @@ impl<'a> Scan<'a> {
                 found.contents = None;
             }
             pairs.extend(
-                self.verdicts(at, false)?
+                self.verdicts(found_index, false)?
                     .into_iter()
-                    .map(|(number, verdict)| (at, number, verdict)),
+                    .map(|(known_index, verdict)| (found_index, known_index, verdict)),
             );
         }
         self.match_pairs(pairs);
         self.mark_cut();
         // For a truncated file, accept a partial copy too.
         let mut pairs = Vec::new();
-        for at in 0..self.found.len() {
-            let Some(found) = self.found.get(at).filter(|found| found.owner.is_none()) else {
+        for found_index in 0..self.found.len() {
+            let Some(found) = self
+                .found
+                .get(found_index)
+                .filter(|found| found.owner.is_none())
+            else {
                 continue;
             };
-            let is_cut = |number: &usize| {
+            let is_cut = |known_index: &usize| {
                 self.known
-                    .get(*number)
-                    .is_some_and(|group| group.matched.is_none() && group.was_cut)
+                    .get(*known_index)
+                    .is_some_and(|known_file| known_file.matched.is_none() && known_file.was_cut)
             };
-            if found.candidates.iter().any(is_cut) && !found.waits {
+            if found.candidates.iter().any(is_cut) && !found.is_unavailable {
                 pairs.extend(
-                    self.verdicts(at, true)?
+                    self.verdicts(found_index, true)?
                         .into_iter()
-                        .map(|(number, verdict)| (at, number, verdict)),
+                        .map(|(known_index, verdict)| (found_index, known_index, verdict)),
                 );
             }
         }
@@ -310,7 +340,7 @@ impl<'a> Scan<'a> {
 
     /// Ignores a compressed file while its uncompressed original exists. The compressed file may be
     /// incomplete, and the original is better evidence.
-    fn pass_over_packed_twins(&mut self) {
+    fn skip_compressed_twins(&mut self) {
         let plain: BTreeSet<PathBuf> = self
             .found
             .iter()
@@ -318,8 +348,8 @@ impl<'a> Scan<'a> {
             .map(|found| found.path.clone())
             .collect();
         for found in self.found.iter_mut().filter(|found| found.owner.is_none()) {
-            found.is_twin = found.plain_path().is_some_and(|path| plain.contains(&path));
-            found.waits |= found.is_twin;
+            found.has_plain_twin = found.plain_path().is_some_and(|path| plain.contains(&path));
+            found.is_unavailable |= found.has_plain_twin;
         }
     }
 
@@ -330,111 +360,118 @@ impl<'a> Scan<'a> {
             .iter()
             .map(|found| (found.stamp.inode, found))
             .collect();
-        for group in self
+        for known_file in self
             .known
             .iter_mut()
-            .filter(|group| group.matched.is_none())
+            .filter(|known_file| known_file.matched.is_none())
         {
-            let born = group
+            let created_nanos = known_file
                 .last()
-                .and_then(|part| part.place.evidence.created_nanos);
-            let Some(found) = there.get(&group.inode()) else {
+                .and_then(|known_split| known_split.position.evidence.created_nanos);
+            let Some(found) = there.get(&known_file.inode()) else {
                 continue;
             };
-            if found.stamp.born.is_none() || born.is_none() || found.stamp.born == born {
-                group.is_hidden = found.waits && !found.is_twin;
-                group.was_cut |= !group.is_hidden;
+            if found.stamp.created_nanos.is_none()
+                || created_nanos.is_none()
+                || found.stamp.created_nanos == created_nanos
+            {
+                known_file.is_hidden = found.is_unavailable && !found.has_plain_twin;
+                known_file.was_cut |= !known_file.is_hidden;
             }
         }
     }
 
     /// Takes the most certain matches first, one file per split.
-    fn match_pairs(&mut self, mut pairs: Vec<(usize, usize, Verdict)>) {
-        let key = |(at, number, verdict): &(usize, usize, Verdict)| {
-            let place = self
+    fn match_pairs(&mut self, mut pairs: Vec<(usize, usize, MatchVerdict)>) {
+        let key = |(found_index, known_index, verdict): &(usize, usize, MatchVerdict)| {
+            let position = self
                 .known
-                .get(*number)
+                .get(*known_index)
                 .and_then(KnownFile::last)
-                .map(|part| &part.place);
-            let found = self.found.get(*at);
-            let same_path = place
+                .map(|known_split| &known_split.position);
+            let found = self.found.get(*found_index);
+            let same_path = position
                 .zip(found)
-                .is_some_and(|(place, found)| place.path() == found.path);
-            let apart = place
-                .and_then(|place| place.evidence.modified_nanos)
+                .is_some_and(|(position, found)| position.path() == found.path);
+            let apart = position
+                .and_then(|position| position.evidence.modified_nanos)
                 .zip(found)
-                .map_or(u64::MAX, |(then, found)| then.abs_diff(found.stamp.changed));
+                .map_or(u64::MAX, |(then, found)| {
+                    then.abs_diff(found.stamp.modified_nanos)
+                });
             (
-                std::cmp::Reverse(verdict.is),
+                std::cmp::Reverse(verdict.rank),
                 !same_path,
-                std::cmp::Reverse(self.proven(*number)),
+                std::cmp::Reverse(self.proven(*known_index)),
                 apart,
             )
         };
         pairs.sort_by_cached_key(key);
-        for (at, number, verdict) in pairs {
-            if let Some(group) = self.known.get_mut(number) {
-                group.was_cut |= verdict.was;
+        for (found_index, known_index, verdict) in pairs {
+            if let Some(known_file) = self.known.get_mut(known_index) {
+                known_file.was_cut |= verdict.was_overwritten;
             }
-            self.match_one(at, number, verdict);
+            self.match_one(found_index, known_index, verdict);
         }
     }
 
-    fn match_one(&mut self, at: usize, number: usize, verdict: Verdict) {
-        let (Some(found), Some(group)) = (self.found.get_mut(at), self.known.get_mut(number))
-        else {
+    fn match_one(&mut self, found_index: usize, known_index: usize, verdict: MatchVerdict) {
+        let (Some(found), Some(known_file)) = (
+            self.found.get_mut(found_index),
+            self.known.get_mut(known_index),
+        ) else {
             return;
         };
-        if found.owner.is_some() || group.matched.is_some() {
+        if found.owner.is_some() || known_file.matched.is_some() {
             return;
         }
-        if let Some(rank) = verdict.is {
-            group.matched = Some((at, rank));
-            found.owner = Some(number);
+        if let Some(rank) = verdict.rank {
+            known_file.matched = Some((found_index, rank));
+            found.owner = Some(known_index);
         }
-        if let Some(doubt) = verdict.doubt {
-            found.doubt = Some((doubt, number));
+        if let Some(ambiguity) = verdict.ambiguity {
+            found.ambiguity = Some((ambiguity, known_index));
         }
     }
 
     /// How many bytes of a file are known.
-    fn proven(&self, number: usize) -> u64 {
+    fn proven(&self, known_index: usize) -> u64 {
         self.known
-            .get(number)
+            .get(known_index)
             .and_then(KnownFile::last)
-            .map_or(0, |part| part.place.cursor.offset)
+            .map_or(0, |known_split| known_split.position.cursor.offset)
     }
 
     /// Compares a found file with each of its candidates.
     fn verdicts(
         &mut self,
-        at: usize,
+        found_index: usize,
         cut_short: bool,
-    ) -> Result<Vec<(usize, Verdict)>, SourceError> {
-        let Some(found) = self.found.get_mut(at) else {
+    ) -> Result<Vec<(usize, MatchVerdict)>, SourceError> {
+        let Some(found) = self.found.get_mut(found_index) else {
             return Ok(Vec::new());
         };
-        let open = |number: &&usize| {
+        let open = |known_index: &&usize| {
             self.known
-                .get(**number)
-                .is_some_and(|group| group.matched.is_none())
+                .get(**known_index)
+                .is_some_and(|known_file| known_file.matched.is_none())
         };
         let known: Vec<(usize, &KnownFile)> = found
             .candidates
             .iter()
             .filter(open)
-            .filter_map(|number| Some((*number, self.known.get(*number)?)))
+            .filter_map(|known_index| Some((*known_index, self.known.get(*known_index)?)))
             .collect();
-        let births = &mut self.births;
+        let reliable_creation_times = &mut self.reliable_creation_times;
         let device = found.device;
-        let knows_birth = *births
+        let has_creation_times = *reliable_creation_times
             .entry(device)
-            .or_insert_with(|| knows_birth(&found.path));
+            .or_insert_with(|| has_creation_times(&found.path));
         if !found.is_compressed()
-            && known.iter().any(|(_, group)| {
-                group
+            && known.iter().any(|(_, known_file)| {
+                known_file
                     .last()
-                    .is_some_and(|part| part.place.evidence.compressed)
+                    .is_some_and(|known_split| known_split.position.evidence.compressed)
             })
         {
             // It may have been renamed.
@@ -444,35 +481,37 @@ impl<'a> Scan<'a> {
             found.compression =
                 first.map_or(Compression::None, |first| Compression::by_content(&first));
         }
-        if let Some(number) = unchanged_compressed(found, &known) {
+        if let Some(known_index) = unchanged_compressed(found, &known) {
             return Ok(vec![(
-                number,
-                Verdict {
-                    is: Some(Rank::Itself),
-                    was: false,
-                    doubt: None,
+                known_index,
+                MatchVerdict {
+                    rank: Some(MatchRank::Itself),
+                    was_overwritten: false,
+                    ambiguity: None,
                 },
             )]);
         }
         if found.contents.is_none() {
             let ends = known
                 .iter()
-                .flat_map(|(_, group)| &group.parts)
-                .flat_map(|part| asked(&part.place))
+                .flat_map(|(_, known_file)| &known_file.splits)
+                .flat_map(|known_split| sampled_offsets(&known_split.position))
                 .collect();
             match found.open(&ends) {
                 Ok(()) => {}
                 Err(error) if is_broken(&error) && found.is_compressed() => {
-                    found.waits = true;
+                    found.is_unavailable = true;
                     return Ok(Vec::new());
                 }
                 Err(error) if error.kind() == ErrorKind::NotFound => {
-                    self.postpone(at);
+                    self.postpone(found_index);
                     return Ok(Vec::new());
                 }
-                Err(error) if self.scanner.config.follow || found.location != Location::Named => {
+                Err(error)
+                    if self.scanner.config.follow || found.location != FileLocation::Named =>
+                {
                     warn_unreadable(self.scanner, &found.path, &error);
-                    found.waits = true;
+                    found.is_unavailable = true;
                     return Ok(Vec::new());
                 }
                 Err(error) => return Err(unreadable(&found.path, &error)),
@@ -483,38 +522,38 @@ impl<'a> Scan<'a> {
         };
         let seen = found.facts(contents.length);
         let mut verdicts = Vec::new();
-        for (number, group) in known {
-            let leads_to: Vec<PathBuf> = group
+        for (known_index, known_file) in known {
+            let leads_to: Vec<PathBuf> = known_file
                 .last()
-                .map(|part| links(part.place.path()).skip(1).collect())
+                .map(|known_split| links(known_split.position.path()).skip(1).collect())
                 .unwrap_or_default();
             let identity = self.scanner.config.identity;
-            let context = Context {
+            let context = RankContext {
                 identity,
                 first_scan: self.is_first,
-                cut_short: cut_short && group.was_cut,
-                knows_birth,
+                cut_short: cut_short && known_file.was_cut,
+                has_creation_times,
                 leads_to: &leads_to,
             };
 
-            let verdict = of_all_parts(group, &seen, contents, &context)
+            let verdict = compare_file(known_file, &seen, contents, &context)
                 .map_err(|error| unreadable(&found.path, &error))?;
-            verdicts.push((number, verdict));
+            verdicts.push((known_index, verdict));
         }
-        self.put_aside(at);
+        self.limit_open_files(found_index);
         Ok(verdicts)
     }
 
     /// Call this after each use of a file's contents. It closes the oldest file above the limit. A
     /// step that needs that file opens it again.
-    pub(super) fn put_aside(&mut self, at: usize) {
+    pub(super) fn limit_open_files(&mut self, found_index: usize) {
         if self
             .found
-            .get(at)
+            .get(found_index)
             .is_some_and(|found| found.contents.is_some())
-            && !self.kept_open.contains(&at)
+            && !self.kept_open.contains(&found_index)
         {
-            self.kept_open.push_back(at);
+            self.kept_open.push_back(found_index);
         }
         if self.kept_open.len() > MAX_OPEN_FILES
             && let Some(oldest) = self

@@ -12,10 +12,10 @@ pub(super) fn family(path: &Path) -> String {
         .file_name()
         .map(OsStr::to_string_lossy)
         .unwrap_or_default();
-    let packed = name
+    let compressed = name
         .rsplit_once('.')
         .filter(|(_, end)| end.eq_ignore_ascii_case("gz") || end.eq_ignore_ascii_case("zst"));
-    let name = packed.map_or(&*name, |(plain, _)| plain);
+    let name = compressed.map_or(&*name, |(plain, _)| plain);
     if let Some(cut) = numbered(name, 1) {
         return name.get(..cut).unwrap_or(name).to_owned();
     }

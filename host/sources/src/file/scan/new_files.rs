@@ -9,29 +9,29 @@ use std::time::Duration;
 use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
-use super::contents::{leading_nuls, packed_head};
+use super::contents::{decompressed_head, leading_nuls};
 use super::found::{FoundFile, warn_unreadable};
 use super::history::SplitState;
-use super::known::{KnownFile, Part};
-use super::lookup::Tables;
+use super::known::{KnownFile, KnownSplit};
+use super::lookup::FileLookup;
 use super::names::{family, is_derived};
 use super::ranges;
-use super::rank::{Doubt, Location, Rank};
-use super::reconciler::{Reconciler, Treatment};
+use super::rank::{Ambiguity, FileLocation, MatchRank};
+use super::reconciler::{FileTreatment, Reconciler};
 use super::scanner::Scanner;
-use super::state::Partial;
+use super::state::PartialFile;
 use crate::codes;
 use crate::common::config::{FileFormat, Identity};
 use crate::common::errors::unreadable;
 use crate::common::identity::{
     ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, read_at_most, short_hash,
 };
-use crate::common::position::{Place, SplitRange, before};
+use crate::common::position::{FilePosition, SplitRange, hashed_length};
 use crate::text::blocks::Compression;
 
 /// With more equal-sized files per lane than this, files are not split. The lanes then finish at
 /// about the same time anyway, and one decision could not list all the ranges.
-const FILES_A_LANE: u64 = 4;
+const FILES_PER_LANE: u64 = 4;
 
 impl Reconciler<'_> {
     /// Handles all files that belong to no known split.
@@ -40,61 +40,58 @@ impl Reconciler<'_> {
             self.forget_partial();
             return Ok(());
         }
-        self.tables = Tables::of(&self.scan);
+        self.lookup = FileLookup::of(&self.scan);
         let mut older = Vec::new();
-        for at in 0..self.scan.found.len() {
+        for found_index in 0..self.scan.found.len() {
             let Some(found) = self
                 .scan
                 .found
-                .get(at)
+                .get(found_index)
                 .filter(|found| found.owner.is_none())
             else {
                 continue;
             };
             let file = found.disk_id();
-            let treatment = self.classify(at)?;
-            if let Some(found) = self.scan.found.get(at) {
+            let treatment = self.classify(found_index)?;
+            if let Some(found) = self.scan.found.get(found_index) {
                 let file = found.path.display();
-                let changed = found.stamp.changed;
+                let modified_nanos = found.stamp.modified_nanos;
                 let size = found.stamp.size;
-                tracing::debug!(%file, changed, size, judged = ?treatment, "found a file that belongs to no known split");
+                tracing::debug!(%file, changed = modified_nanos, size, judged = ?treatment, "found a file that belongs to no known split");
             }
             match treatment {
-                Treatment::Read { after, start } => self.begin(at, after, start)?,
-                Treatment::Later => {
-                    let Some(found) = self.scan.found.get(at) else {
+                FileTreatment::Read { after, start } => self.begin(found_index, after, start)?,
+                FileTreatment::Later => {
+                    let Some(found) = self.scan.found.get(found_index) else {
                         continue;
                     };
-                    self.oldest_open = self.oldest_open.min(found.stamp.changed);
+                    self.oldest_open = self.oldest_open.min(found.stamp.modified_nanos);
                     let inode = found.stamp.inode;
                     let size = found.stamp.size;
                     let path = found.path.display().to_string();
-                    if !found.is_twin {
+                    if !found.has_plain_twin {
                         self.scan
                             .scanner
                             .history()
                             .partial
                             .entry(inode)
-                            .or_insert(Partial { inode, size, path });
+                            .or_insert(PartialFile { inode, size, path });
                     }
                 }
-                Treatment::Old if !self.scan.saw_rotation => {
-                    let Some(found) = self
-                        .scan
-                        .found
-                        .get(at)
-                        .filter(|found| !found.is_twin && found.location != Location::Beyond)
-                    else {
+                FileTreatment::Old if !self.scan.saw_rotation => {
+                    let Some(found) = self.scan.found.get(found_index).filter(|found| {
+                        !found.has_plain_twin && found.location != FileLocation::Beyond
+                    }) else {
                         continue;
                     };
-                    if self.catalog.passed_over.insert(file) && found.location == Location::Named {
+                    if self.cache.ignored.insert(file) && found.location == FileLocation::Named {
                         older.push(found.path.display().to_string());
                     }
                 }
-                Treatment::Old => {}
-                Treatment::Rotating => self.scan.postpone(at),
+                FileTreatment::Old => {}
+                FileTreatment::Rotating => self.scan.postpone(found_index),
             }
-            self.scan.put_aside(at);
+            self.scan.limit_open_files(found_index);
         }
         let is_new = |path: &String| self.scan.scanner.first_time(format!("history {path}"));
         older.retain(is_new);
@@ -108,40 +105,46 @@ impl Reconciler<'_> {
         Ok(())
     }
 
-    fn classify(&mut self, at: usize) -> Result<Treatment, SourceError> {
+    fn classify(&mut self, found_index: usize) -> Result<FileTreatment, SourceError> {
         let scanner = self.scan.scanner;
         let follow = scanner.config.follow;
-        let Some(found) = self.scan.found.get(at).filter(|found| !found.is_postponed) else {
-            return Ok(Treatment::Rotating);
+        let Some(found) = self
+            .scan
+            .found
+            .get(found_index)
+            .filter(|found| !found.is_postponed)
+        else {
+            return Ok(FileTreatment::Rotating);
         };
-        let (looked, was_partial) = {
+        let (scanned_until, was_partial) = {
             let history = scanner.history();
             (
-                history.looked,
+                history.scanned_until,
                 history.partial.contains_key(&found.stamp.inode),
             )
         };
-        let is_recent = looked.is_some_and(|looked| found.stamp.changed >= looked);
-        let was_passed = self.catalog.passed_over.contains(&found.disk_id());
-        if found.location != Location::Named {
+        let is_recent =
+            scanned_until.is_some_and(|scanned_until| found.stamp.modified_nanos >= scanned_until);
+        let was_passed = self.cache.ignored.contains(&found.disk_id());
+        if found.location != FileLocation::Named {
             // The file may have been created and rotated between two scans.
             let is_rotated = follow
-                && found.location == Location::Beside
+                && found.location == FileLocation::Beside
                 && is_derived(&found.path)
                 && !scanner.excludes(&found.path);
             if !is_rotated || was_passed || (!is_recent && !was_partial) {
                 let came_after_listing = follow && scanner.includes(&found.path);
                 return Ok(if came_after_listing {
-                    Treatment::Rotating
+                    FileTreatment::Rotating
                 } else {
-                    Treatment::Old
+                    FileTreatment::Old
                 });
             }
         }
         if self.withheld_paths.contains(&found.path)
             || self.withheld_inodes.contains(&found.stamp.inode)
         {
-            return Ok(Treatment::Later);
+            return Ok(FileTreatment::Later);
         }
         if found.is_compressed() {
             let is_wanted = || {
@@ -152,44 +155,44 @@ impl Reconciler<'_> {
                     .any(|pattern| pattern.wants_compressed() && pattern.names(&found.path))
             };
             if follow && (was_passed || (!is_recent && !is_wanted())) {
-                return Ok(Treatment::Old);
+                return Ok(FileTreatment::Old);
             }
-            return self.classify_compressed(at);
+            return self.classify_compressed(found_index);
         }
-        self.classify_plain(at)
+        self.classify_plain(found_index)
     }
 
     /// Decides how to handle a new uncompressed file that the source is meant to read.
-    fn classify_plain(&mut self, at: usize) -> Result<Treatment, SourceError> {
+    fn classify_plain(&mut self, found_index: usize) -> Result<FileTreatment, SourceError> {
         let scanner = self.scan.scanner;
         let follow = scanner.config.follow;
         if self
             .scan
             .found
-            .get(at)
+            .get(found_index)
             .is_some_and(|found| found.stamp.size == 0)
         {
-            self.note_partial(at, 0);
-            return Ok(Treatment::Later);
+            self.note_partial(found_index, 0);
+            return Ok(FileTreatment::Later);
         }
-        if !self.open(at)? {
-            return Ok(Treatment::Later);
+        if !self.open(found_index)? {
+            return Ok(FileTreatment::Later);
         }
-        if self.has_packed_split(at) || self.awaits_restore(at)? {
-            return Ok(Treatment::Later);
+        if self.has_compressed_split(found_index) || self.awaits_restore(found_index)? {
+            return Ok(FileTreatment::Later);
         }
-        if let Some(known) = self.classify_copy(at)? {
+        if let Some(known) = self.classify_copy(found_index)? {
             return Ok(known);
         }
-        self.warn_doubt(at);
-        let Some(found) = self.scan.found.get(at) else {
-            return Ok(Treatment::Later);
+        self.warn_of_ambiguity(found_index);
+        let Some(found) = self.scan.found.get(found_index) else {
+            return Ok(FileTreatment::Later);
         };
-        let was_known = |number: &usize| {
+        let was_known = |known_index: &usize| {
             self.scan
                 .known
-                .get(*number)
-                .is_some_and(|group| group.inode() == found.stamp.inode)
+                .get(*known_index)
+                .is_some_and(|known_file| known_file.inode() == found.stamp.inode)
         };
         let mut start = 0;
         if (follow || found.candidates.iter().any(was_known))
@@ -198,24 +201,29 @@ impl Reconciler<'_> {
             start = leading_nuls(&contents.file, contents.length)
                 .map_err(|error| unreadable(&found.path, &error))?;
             if start == contents.length {
-                return Ok(Treatment::Later);
+                return Ok(FileTreatment::Later);
             }
         }
-        let goes_on = found
-            .doubt
-            .is_some_and(|(doubt, _)| doubt == Doubt::OlderState)
+        let continues = found
+            .ambiguity
+            .is_some_and(|(ambiguity, _)| ambiguity == Ambiguity::OlderState)
             && scanner.config.identity == Identity::Content;
-        Ok(Treatment::Read {
-            after: if goes_on { found.stamp.size } else { 0 },
+        Ok(FileTreatment::Read {
+            after: if continues { found.stamp.size } else { 0 },
             start,
         })
     }
 
     /// Opens a file unless the matching already did. Returns false if it is gone or currently
     /// unreadable.
-    fn open(&mut self, at: usize) -> Result<bool, SourceError> {
+    fn open(&mut self, found_index: usize) -> Result<bool, SourceError> {
         let scanner = self.scan.scanner;
-        let Some(found) = self.scan.found.get_mut(at).filter(|found| !found.waits) else {
+        let Some(found) = self
+            .scan
+            .found
+            .get_mut(found_index)
+            .filter(|found| !found.is_unavailable)
+        else {
             return Ok(false);
         };
         if found.contents.is_some() {
@@ -224,7 +232,7 @@ impl Reconciler<'_> {
         match found.open(&BTreeSet::new()) {
             Ok(()) => Ok(true),
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                self.scan.postpone(at);
+                self.scan.postpone(found_index);
                 Ok(false)
             }
             Err(error) if scanner.config.follow => {
@@ -236,68 +244,68 @@ impl Reconciler<'_> {
     }
 
     /// Logs the choice made for a file that resembles a known file without a certain match.
-    pub(super) fn warn_doubt(&self, at: usize) {
-        let Some(found) = self.scan.found.get(at) else {
+    pub(super) fn warn_of_ambiguity(&self, found_index: usize) {
+        let Some(found) = self.scan.found.get(found_index) else {
             return;
         };
-        let Some((doubt, number)) = found.doubt else {
+        let Some((ambiguity, known_index)) = found.ambiguity else {
             return;
         };
-        let Some(part) = self
+        let Some(known_split) = self
             .scan
             .known
-            .get(number)
-            .filter(|group| group.matched.is_none())
+            .get(known_index)
+            .filter(|known_file| known_file.matched.is_none())
             .and_then(KnownFile::last)
         else {
             return;
         };
         let file = found.path.display();
-        let split = &part.split;
+        let split = &known_split.split;
         let content = "If it is the old one, set `identity: content`";
-        match doubt {
-            Doubt::SameWords => {
+        match ambiguity {
+            Ambiguity::SameContents => {
                 tracing::warn!(%file, %split, "the file was recreated with the same contents; it is read again as a new file. {content}");
             }
-            Doubt::SameBanner => {
+            Ambiguity::SameBanner => {
                 tracing::warn!(%file, %split, "the file is new and begins with all the data read from the previous file; it is read from its beginning. {content}");
             }
-            Doubt::OlderState if self.scan.scanner.config.identity == Identity::Content => {
+            Ambiguity::OlderState if self.scan.scanner.config.identity == Identity::Content => {
                 tracing::warn!(%file, %split, "an older state of the file is back; reading continues at its end");
             }
-            Doubt::OlderState => {
+            Ambiguity::OlderState => {
                 tracing::warn!(%file, %split, "an older state of the file is back; it is read again as a new file. {content}");
             }
-            Doubt::Edited => tracing::warn!(
-                %file, %split, read = part.place.cursor.offset,
+            Ambiguity::Edited => tracing::warn!(
+                %file, %split, read = known_split.position.cursor.offset,
                 "the file begins like one that was read, but differs from it before the read position; it is read from its beginning, \
                  so the sinks get its unchanged records twice"
             ),
-            Doubt::Rewritten => {}
+            Ambiguity::Rewritten => {}
         }
     }
 
     /// Starts a new split at `after`. The earlier bytes were read as another split.
     pub(super) fn begin_after(
         &mut self,
-        at: usize,
+        found_index: usize,
         after: u64,
         start: u64,
     ) -> Result<(), SourceError> {
-        if self.open(at)? {
-            self.begin(at, after, start)?;
-            self.scan.put_aside(at);
+        if self.open(found_index)? {
+            self.begin(found_index, after, start)?;
+            self.scan.limit_open_files(found_index);
         }
         Ok(())
     }
 
     /// Creates the splits of a new file.
-    fn begin(&mut self, at: usize, after: u64, start: u64) -> Result<(), SourceError> {
+    fn begin(&mut self, found_index: usize, after: u64, start: u64) -> Result<(), SourceError> {
         let scanner = self.scan.scanner;
-        let Some(head) = self.head(at, start)? else {
+        let Some(head) = self.head(found_index, start)? else {
             return Ok(());
         };
-        let Some(found) = self.scan.found.get(at) else {
+        let Some(found) = self.scan.found.get(found_index) else {
             return Ok(());
         };
         // If the file was emptied meanwhile, its head and its size belong to different contents.
@@ -307,7 +315,7 @@ impl Reconciler<'_> {
                 .metadata()
                 .is_ok_and(|now| now.len() < found.stamp.size)
         }) {
-            self.scan.postpone(at);
+            self.scan.postpone(found_index);
             return Ok(());
         }
         let inode = found.stamp.inode;
@@ -315,12 +323,12 @@ impl Reconciler<'_> {
         let io = |error| unreadable(&found.path, &error);
         let ranges = self.divide(found, after).map_err(io)?;
         let waited = self
-            .catalog
+            .cache
             .waiting
             .get(&found.path)
             .filter(|(stamp, _)| (stamp.inode, stamp.size) == (inode, found.stamp.size));
         let idle_since = waited.map_or(self.scan.now, |(_, since)| *since);
-        let mut parts = Vec::new();
+        let mut splits = Vec::new();
         for range in ranges {
             let name = SplitName {
                 file: id.clone(),
@@ -332,47 +340,55 @@ impl Reconciler<'_> {
                     format!("{}: {error}", found.path.display()),
                 )
             })?;
-            let place = first_position(found, range, after, start).map_err(io)?;
-            let state = SplitState::new(name.clone(), place.clone().into(), idle_since);
+            let position = first_position(found, range, after, start).map_err(io)?;
+            let state = SplitState::new(name.clone(), position.clone().into(), idle_since);
             scanner.history().files.insert(split.clone(), state);
-            parts.push(Part {
+            splits.push(KnownSplit {
                 split,
                 name,
-                place: place.into(),
+                position: position.into(),
             });
         }
-        let number = self.scan.known.len();
-        self.tables.inodes.entry(inode).or_default().push(number);
+        let known_index = self.scan.known.len();
+        self.lookup
+            .inodes
+            .entry(inode)
+            .or_default()
+            .push(known_index);
         self.scan.known.push(KnownFile {
             id,
-            parts,
-            matched: Some((at, Rank::Itself)),
+            splits,
+            matched: Some((found_index, MatchRank::Itself)),
             was_cut: false,
             is_hidden: false,
         });
-        if let Some(found) = self.scan.found.get_mut(at) {
-            found.owner = Some(number);
-            found.doubt = None;
+        if let Some(found) = self.scan.found.get_mut(found_index) {
+            found.owner = Some(known_index);
+            found.ambiguity = None;
         }
-        self.found(number, at)
+        self.found(known_index, found_index)
     }
 
     /// Builds an id for a new file that no known file has.
     fn new_file_id(&self, found: &FoundFile, head: Head) -> FileId {
         let inode = found.stamp.inode;
         let namesakes = self
-            .tables
+            .lookup
             .inodes
             .get(&inode)
             .into_iter()
             .flatten()
-            .filter_map(|number| self.scan.known.get(*number));
-        let namesakes = namesakes.filter(|group| group.id.head == head);
+            .filter_map(|known_index| self.scan.known.get(*known_index));
+        let namesakes = namesakes.filter(|known_file| known_file.id.head == head);
         let free = namesakes
-            .map(|group| group.id.incarnation.saturating_add(1))
+            .map(|known_file| known_file.id.incarnation.saturating_add(1))
             .max()
             .unwrap_or(0);
-        let seconds = found.stamp.born.unwrap_or(found.stamp.changed) / 1_000_000_000;
+        let seconds = found
+            .stamp
+            .created_nanos
+            .unwrap_or(found.stamp.modified_nanos)
+            / 1_000_000_000;
         FileId {
             inode,
             head,
@@ -389,7 +405,7 @@ impl Reconciler<'_> {
             && !found.is_compressed()
             && after == 0
         {
-            let smallest_divided = self.tables.bytes / (u64::from(scanner.lanes) * FILES_A_LANE);
+            let smallest_divided = self.lookup.bytes / (u64::from(scanner.lanes) * FILES_PER_LANE);
             if found.stamp.size >= smallest_divided
                 && ranges::has_lines(&contents.first(0)?, &scanner.config)
             {
@@ -405,9 +421,9 @@ impl Reconciler<'_> {
     }
 
     /// The head of a new file. `None`: a followed file has no complete line yet.
-    fn head(&mut self, at: usize, start: u64) -> Result<Option<Head>, SourceError> {
+    fn head(&mut self, found_index: usize, start: u64) -> Result<Option<Head>, SourceError> {
         let scanner = self.scan.scanner;
-        let Some(found) = self.scan.found.get(at) else {
+        let Some(found) = self.scan.found.get(found_index) else {
             return Ok(None);
         };
         let io = |error| unreadable(&found.path, &error);
@@ -419,7 +435,7 @@ impl Reconciler<'_> {
             let raw = read_at_most(&file, 0, MAX_HEAD_BYTES).map_err(io)?;
             // A decompression error is reported when the file is read.
             return Ok(Some(
-                packed_head(file, found.compression).unwrap_or_else(|_| Head::of_whole(&raw)),
+                decompressed_head(file, found.compression).unwrap_or_else(|_| Head::of_whole(&raw)),
             ));
         }
         let Some(contents) = &found.contents else {
@@ -431,19 +447,19 @@ impl Reconciler<'_> {
             return Ok(Some(head.unwrap_or_else(|| Head::of_whole(&first))));
         }
         let path = found.path.clone();
-        let rested = self.note_partial(at, first.len() as u64);
+        let rested = self.note_partial(found_index, first.len() as u64);
         Ok(scanner
             .is_complete(&first, &path, rested)
             .then(|| Head::of_whole(&first)))
     }
 
     /// Records a file that has no complete line yet, and returns how long it has been unchanged.
-    fn note_partial(&mut self, at: usize, size: u64) -> Duration {
+    fn note_partial(&mut self, found_index: usize, size: u64) -> Duration {
         let now = self.scan.now;
-        let Some(found) = self.scan.found.get(at) else {
+        let Some(found) = self.scan.found.get(found_index) else {
             return Duration::ZERO;
         };
-        let partial = Partial {
+        let partial = PartialFile {
             inode: found.stamp.inode,
             size,
             path: found.path.display().to_string(),
@@ -454,7 +470,7 @@ impl Reconciler<'_> {
             .partial
             .insert(partial.inode, partial);
         let entry = self
-            .catalog
+            .cache
             .waiting
             .entry(found.path.clone())
             .or_insert((found.stamp, now));
@@ -486,20 +502,19 @@ impl Reconciler<'_> {
             }
             found.is_some_and(|has_no_split| *has_no_split)
         });
-        let is_packed = |path: &str| {
+        let was_compressed = |path: &str| {
             found().any(|found| {
                 found.is_compressed() && family(&found.path) == family(Path::new(path))
             })
         };
-        for Partial { path, size, .. } in
-            lost.into_iter().filter(|partial| !is_packed(&partial.path))
+        for PartialFile { path, size, .. } in lost
+            .into_iter()
+            .filter(|partial| !was_compressed(&partial.path))
         {
             tracing::warn!(file = %path, bytes = size, "the file disappeared before it was read: it had no line feed yet, or had just been found");
         }
         let paths: HashSet<&Path> = found().map(|found| &*found.path).collect();
-        self.catalog
-            .waiting
-            .retain(|path, _| paths.contains(&**path));
+        self.cache.waiting.retain(|path, _| paths.contains(&**path));
     }
 }
 
@@ -535,36 +550,36 @@ fn first_position(
     range: ByteRange,
     after: u64,
     start: u64,
-) -> io::Result<Place> {
+) -> io::Result<FilePosition> {
     let size = if found.is_compressed() {
         found.stamp.size
     } else {
         range.clamp(found.stamp.size)
     };
-    let mut place = Place::beginning(
+    let mut position = FilePosition::beginning(
         found.path.display().to_string(),
         size,
-        found.stamp.born,
+        found.stamp.created_nanos,
         found.is_compressed(),
     );
-    place.evidence.modified_nanos = Some(found.stamp.changed);
-    place.range = SplitRange {
+    position.evidence.modified_nanos = Some(found.stamp.modified_nanos);
+    position.range = SplitRange {
         start: range.from,
         end: None,
         leading_nuls: start,
         already_read_to: after,
     };
-    place.cursor.offset = place.first_byte();
+    position.cursor.offset = position.first_byte();
     if let Some(contents) = &found.contents
-        && place.cursor.offset > start
-        && !place.evidence.compressed
+        && position.cursor.offset > start
+        && !position.evidence.compressed
     {
-        let bytes = before(start, place.cursor.offset);
-        place.evidence.tail_hash = short_hash(&read_at_most(
+        let bytes = hashed_length(start, position.cursor.offset);
+        position.evidence.tail_hash = short_hash(&read_at_most(
             &contents.file,
-            place.cursor.offset - bytes as u64,
+            position.cursor.offset - bytes as u64,
             bytes,
         )?);
     }
-    Ok(place)
+    Ok(position)
 }

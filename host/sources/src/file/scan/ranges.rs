@@ -11,8 +11,8 @@ use std::path::Path;
 use weir_formats::cut::Encoding;
 
 use crate::common::config::{FileFormat, FileSourceConfig};
-use crate::common::identity::{ByteRange, Stamp, read_at_most, short_hash};
-use crate::common::position::{Place, before};
+use crate::common::identity::{ByteRange, FileStamp, read_at_most, short_hash};
+use crate::common::position::{FilePosition, hashed_length};
 use crate::text::sniff;
 
 pub(crate) const MIN_RANGE_BYTES: u64 = 16 * 1024 * 1024;
@@ -76,25 +76,25 @@ pub(super) fn begins_a_record(file: &File, from: u64) -> io::Result<bool> {
 }
 
 /// Where a range begins, as a position. Records and lines are counted from there.
-pub(super) fn beginning(path: &Path, range: ByteRange) -> io::Result<Place> {
+pub(super) fn beginning(path: &Path, range: ByteRange) -> io::Result<FilePosition> {
     let file = File::open(path)?;
-    let stamp = Stamp::of(&file.metadata()?);
-    let tail_bytes = before(0, range.from);
+    let stamp = FileStamp::of(&file.metadata()?);
+    let tail_bytes = hashed_length(0, range.from);
     let tail = short_hash(&read_at_most(
         &file,
         range.from - tail_bytes as u64,
         tail_bytes,
     )?);
-    let mut place = Place::beginning(
+    let mut position = FilePosition::beginning(
         path.display().to_string(),
         range.clamp(stamp.size),
-        stamp.born,
+        stamp.created_nanos,
         false,
     );
-    place.cursor.offset = range.from;
-    place.range.start = range.from;
-    place.evidence.tail_hash = tail;
-    Ok(place)
+    position.cursor.offset = range.from;
+    position.range.start = range.from;
+    position.evidence.tail_hash = tail;
+    Ok(position)
 }
 
 /// Whether the ranges, given in ascending order, cover the whole file without gaps or overlaps. A

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use super::names::{family, is_derived, same_end};
 use crate::common::config::Identity;
 use crate::common::identity::FileId;
-use crate::common::position::Place;
+use crate::common::position::FilePosition;
 
 /// The number of matching bytes before a position that proves identical contents.
 const ENOUGH_BYTES: u64 = 256;
@@ -20,16 +20,16 @@ const TIMES_KEPT_WITHIN_NANOS: u64 = 2_000_000_000;
 
 /// A file found by a scan.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Seen<'a> {
+pub(super) struct FileFacts<'a> {
     pub(super) path: &'a Path,
     pub(super) inode: u64,
-    pub(super) born: Option<u64>,
+    pub(super) created_nanos: Option<u64>,
     /// The modification time in nanoseconds since 1970.
-    pub(super) changed: u64,
+    pub(super) modified_nanos: u64,
     /// The decompressed size in bytes.
     pub(super) length: u64,
     pub(super) compressed: bool,
-    pub(super) location: Location,
+    pub(super) location: FileLocation,
     /// The number of trailing path components that identify the file. The rest may differ on
     /// another machine.
     pub(super) names: usize,
@@ -37,7 +37,7 @@ pub(super) struct Seen<'a> {
 
 /// A file's location relative to the pattern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Location {
+pub(super) enum FileLocation {
     /// The file matches the pattern.
     Named,
     /// In a folder that the pattern searches, or directly below one.
@@ -48,7 +48,7 @@ pub(super) enum Location {
 
 /// Which of a position's hashes match a file's contents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Proof {
+pub(super) struct HashMatches {
     /// The first line matches.
     pub(super) begins: bool,
     /// The bytes before the position match.
@@ -58,21 +58,21 @@ pub(super) struct Proof {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Context<'a> {
+pub(super) struct RankContext<'a> {
     pub(super) identity: Identity,
     /// This is the first scan of this process.
     pub(super) first_scan: bool,
     /// The split's original file now has different contents.
     pub(super) cut_short: bool,
     /// Whether creation times are reliable. Overlayfs changes them when it copies a file up.
-    pub(super) knows_birth: bool,
+    pub(super) has_creation_times: bool,
     /// The link targets of the position's path.
     pub(super) leads_to: &'a [PathBuf],
 }
 
 /// Kinds of match, from the least to the most certain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
+pub(super) enum MatchRank {
     /// The same file, which has lost unread data.
     Shrunk,
     /// The same file in a folder that the pattern no longer reaches.
@@ -97,9 +97,9 @@ pub(super) enum Rank {
 
 /// Cases that contents and names cannot resolve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Doubt {
+pub(super) enum Ambiguity {
     /// A new file has the old name and the same contents.
-    SameWords,
+    SameContents,
     /// The file was modified but has the same contents.
     Rewritten,
     /// A new file under the old name begins with the few bytes that are known of the old one.
@@ -113,25 +113,25 @@ pub(super) enum Doubt {
 
 /// The result of comparing a file with a split.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Verdict {
+pub(super) struct MatchVerdict {
     /// It is the split's file.
-    pub(super) is: Option<Rank>,
+    pub(super) rank: Option<MatchRank>,
     /// It was the split's file and holds something else now.
-    pub(super) was: bool,
-    pub(super) doubt: Option<Doubt>,
+    pub(super) was_overwritten: bool,
+    pub(super) ambiguity: Option<Ambiguity>,
 }
 
-impl Verdict {
-    fn is(rank: Rank) -> Self {
+impl MatchVerdict {
+    fn matched(rank: MatchRank) -> Self {
         Self {
-            is: Some(rank),
+            rank: Some(rank),
             ..Self::default()
         }
     }
 
-    fn doubt(doubt: Doubt) -> Self {
+    fn ambiguous(ambiguity: Ambiguity) -> Self {
         Self {
-            doubt: Some(doubt),
+            ambiguity: Some(ambiguity),
             ..Self::default()
         }
     }
@@ -139,9 +139,9 @@ impl Verdict {
     /// All ranges of a file move together, so the least certain verdict applies to all.
     pub(super) fn worse(self, other: Self) -> Self {
         Self {
-            is: self.is.min(other.is),
-            was: self.was || other.was,
-            doubt: self.doubt.or(other.doubt),
+            rank: self.rank.min(other.rank),
+            was_overwritten: self.was_overwritten || other.was_overwritten,
+            ambiguity: self.ambiguity.or(other.ambiguity),
         }
     }
 }
@@ -149,178 +149,185 @@ impl Verdict {
 /// Compares a found file with the split that was read up to `place`.
 pub(super) fn rank(
     id: &FileId,
-    place: &Place,
-    seen: &Seen<'_>,
-    proof: Proof,
-    context: &Context<'_>,
-) -> Verdict {
-    let pair = Pair {
+    position: &FilePosition,
+    seen: &FileFacts<'_>,
+    proof: HashMatches,
+    context: &RankContext<'_>,
+) -> MatchVerdict {
+    let pair = MatchPair {
         id,
-        place,
+        position,
         seen,
         context,
     };
     // For an unread file, the only evidence is that it has not become shorter.
-    let known = if place.is_unread() && !place.evidence.compressed {
-        place.evidence.largest_size
+    let known = if position.is_unread() && !position.evidence.compressed {
+        position.evidence.largest_size
     } else {
-        place.cursor.offset
+        position.cursor.offset
     };
     if proof.begins && proof.tail && seen.length >= known {
         return pair.holds();
     }
     let begins_alike =
-        proof.begins && (proof.mark || place.evidence.has_grown) && !place.is_unread();
+        proof.begins && (proof.mark || position.evidence.has_grown) && !position.is_unread();
     let is_shorter =
-        proof.begins && proof.mark && seen.length < place.cursor.offset && seen.length > 0;
+        proof.begins && proof.mark && seen.length < position.cursor.offset && seen.length > 0;
     if let Some(verdict) = is_shorter.then(|| pair.is_shorter()).flatten() {
         return verdict;
     }
     let is_alike = begins_alike
         && (pair.is_namesake() || (pair.is_related() && is_derived(seen.path)))
-        && !place.evidence.is_gone;
-    let doubt = is_alike.then_some(Doubt::Edited);
-    Verdict {
-        is: None,
-        was: pair.is_own(),
-        doubt,
+        && !position.evidence.is_gone;
+    let ambiguity = is_alike.then_some(Ambiguity::Edited);
+    MatchVerdict {
+        rank: None,
+        was_overwritten: pair.is_own(),
+        ambiguity,
     }
 }
 
-struct Pair<'a> {
+struct MatchPair<'a> {
     id: &'a FileId,
-    place: &'a Place,
-    seen: &'a Seen<'a>,
-    context: &'a Context<'a>,
+    position: &'a FilePosition,
+    seen: &'a FileFacts<'a>,
+    context: &'a RankContext<'a>,
 }
 
-impl Pair<'_> {
+impl MatchPair<'_> {
     /// The verdict for a file that contains all the data read.
-    fn holds(&self) -> Verdict {
+    fn holds(&self) -> MatchVerdict {
         let Self {
-            place,
+            position,
             seen,
             context,
             ..
         } = self;
-        let equal = seen.length == place.cursor.offset;
-        let newer = place
+        let equal = seen.length == position.cursor.offset;
+        let newer = position
             .evidence
             .modified_nanos
-            .is_some_and(|then| seen.changed > then);
+            .is_some_and(|then| seen.modified_nanos > then);
         if self.is_own() {
             let rank = match seen.location {
-                _ if seen.length < place.evidence.largest_size && !place.evidence.compressed => {
-                    Rank::Shrunk
+                _ if seen.length < position.evidence.largest_size
+                    && !position.evidence.compressed =>
+                {
+                    MatchRank::Shrunk
                 }
-                Location::Named => Rank::Itself,
-                Location::Beside => Rank::Beside,
-                Location::Beyond => Rank::Beyond,
+                FileLocation::Named => MatchRank::Itself,
+                FileLocation::Beside => MatchRank::Beside,
+                FileLocation::Beyond => MatchRank::Beyond,
             };
             let rewritten = equal
                 && newer
-                && !place.evidence.has_grown
-                && !place.is_unread()
-                && !place.evidence.compressed;
-            return Verdict {
-                doubt: rewritten.then_some(Doubt::Rewritten),
-                ..Verdict::is(rank)
+                && !position.evidence.has_grown
+                && !position.is_unread()
+                && !position.evidence.compressed;
+            return MatchVerdict {
+                ambiguity: rewritten.then_some(Ambiguity::Rewritten),
+                ..MatchVerdict::matched(rank)
             };
         }
         let namesake = self.is_namesake();
         let same_times = self.has_same_times();
-        let is_enough = place.cursor.offset.saturating_sub(place.range.leading_nuls)
+        let is_enough = position
+            .cursor
+            .offset
+            .saturating_sub(position.range.leading_nuls)
             >= ENOUGH_BYTES
-            || place.evidence.has_grown;
+            || position.evidence.has_grown;
         let copies_count = context.identity != Identity::File || seen.compressed;
         if copies_count && namesake && same_times {
-            return Verdict::is(Rank::Restored);
+            return MatchVerdict::matched(MatchRank::Restored);
         }
         if copies_count
             && same_times
-            && (self.is_related() || (seen.location == Location::Named && is_enough))
+            && (self.is_related() || (seen.location == FileLocation::Named && is_enough))
         {
-            return Verdict::is(Rank::Kept);
+            return MatchVerdict::matched(MatchRank::Kept);
         }
-        let older = place
+        let older = position
             .evidence
             .modified_nanos
-            .is_some_and(|then| seen.changed < then);
-        if older || place.evidence.is_gone {
-            return Verdict::default();
+            .is_some_and(|then| seen.modified_nanos < then);
+        if older || position.evidence.is_gone {
+            return MatchVerdict::default();
         }
         if self.is_related() && is_derived(seen.path) {
-            return Verdict::is(Rank::Rotated);
+            return MatchVerdict::matched(MatchRank::Rotated);
         }
         if !namesake || !copies_count {
-            return Verdict::default();
+            return MatchVerdict::default();
         }
-        let doubt = match equal {
-            true if place.evidence.has_grown || place.is_unread() => {
-                return Verdict::is(Rank::Successor);
+        let ambiguity = match equal {
+            true if position.evidence.has_grown || position.is_unread() => {
+                return MatchVerdict::matched(MatchRank::Successor);
             }
-            true => Doubt::SameWords,
+            true => Ambiguity::SameContents,
             false if is_enough || seen.inode != self.inode() => {
-                return Verdict::is(Rank::Successor);
+                return MatchVerdict::matched(MatchRank::Successor);
             }
-            false => Doubt::SameBanner,
+            false => Ambiguity::SameBanner,
         };
         match context.identity {
-            Identity::Content => Verdict::is(Rank::Successor),
-            Identity::Auto | Identity::File => Verdict::doubt(doubt),
+            Identity::Content => MatchVerdict::matched(MatchRank::Successor),
+            Identity::Auto | Identity::File => MatchVerdict::ambiguous(ambiguity),
         }
     }
 
     /// The verdict for a file that contains only a prefix of the data read.
-    fn is_shorter(&self) -> Option<Verdict> {
+    fn is_shorter(&self) -> Option<MatchVerdict> {
         let Self {
-            place,
+            position,
             seen,
             context,
             ..
         } = self;
         if self.is_own() {
-            return context.first_scan.then_some(Verdict::is(Rank::EndLost));
+            return context
+                .first_scan
+                .then_some(MatchVerdict::matched(MatchRank::EndLost));
         }
         let was_cut = seen.compressed || context.cut_short;
-        if self.is_related() && is_derived(seen.path) && was_cut && !place.evidence.is_gone {
-            return Some(Verdict::is(Rank::ReadAlready));
+        if self.is_related() && is_derived(seen.path) && was_cut && !position.evidence.is_gone {
+            return Some(MatchVerdict::matched(MatchRank::ReadAlready));
         }
-        let older = place
+        let older = position
             .evidence
             .modified_nanos
-            .is_some_and(|then| seen.changed < then);
-        (self.is_namesake() && older).then_some(Verdict::doubt(Doubt::OlderState))
+            .is_some_and(|then| seen.modified_nanos < then);
+        (self.is_namesake() && older).then_some(MatchVerdict::ambiguous(Ambiguity::OlderState))
     }
 
     fn inode(&self) -> u64 {
-        self.place.evidence.inode.unwrap_or(self.id.inode)
+        self.position.evidence.inode.unwrap_or(self.id.inode)
     }
 
     /// Whether this is the original inode, rather than a reuse of its number.
     fn is_own(&self) -> bool {
         let Self {
-            place,
+            position,
             seen,
             context,
             ..
         } = self;
-        if seen.inode != self.inode() || seen.compressed != place.evidence.compressed {
+        if seen.inode != self.inode() || seen.compressed != position.evidence.compressed {
             return false;
         }
-        match (place.evidence.created_nanos, seen.born) {
-            (Some(then), Some(now)) if context.knows_birth => then == now,
+        match (position.evidence.created_nanos, seen.created_nanos) {
+            (Some(then), Some(now)) if context.has_creation_times => then == now,
             _ => {
-                same_end(seen.path, place.path(), seen.names)
+                same_end(seen.path, position.path(), seen.names)
                     || self.has_same_times()
-                    || seen.length > place.cursor.offset
+                    || seen.length > position.cursor.offset
             }
         }
     }
 
     fn has_same_times(&self) -> bool {
-        let now = self.seen.changed;
-        match self.place.evidence.modified_nanos {
+        let now = self.seen.modified_nanos;
+        match self.position.evidence.modified_nanos {
             Some(then) => {
                 let was_rounded_down = now.is_multiple_of(1_000_000_000)
                     && then >= now
@@ -328,19 +335,19 @@ impl Pair<'_> {
                 now == then || was_rounded_down
             }
             // Version 1 did not store the time.
-            None => same_end(self.seen.path, self.place.path(), self.seen.names),
+            None => same_end(self.seen.path, self.position.path(), self.seen.names),
         }
     }
 
     /// Whether the file matches the pattern under the same name as the split's file.
     fn is_namesake(&self) -> bool {
-        self.seen.location == Location::Named
-            && same_end(self.seen.path, self.place.path(), self.seen.names)
+        self.seen.location == FileLocation::Named
+            && same_end(self.seen.path, self.position.path(), self.seen.names)
     }
 
     fn is_related(&self) -> bool {
         let found = family(self.seen.path);
-        family(self.place.path()) == found
+        family(self.position.path()) == found
             || self
                 .context
                 .leads_to
@@ -354,17 +361,17 @@ impl Pair<'_> {
 mod tests {
     use super::*;
 
-    const HOLDS: Proof = Proof {
+    const HOLDS: HashMatches = HashMatches {
         begins: true,
         tail: true,
         mark: true,
     };
-    const SHORTER: Proof = Proof {
+    const SHORTER: HashMatches = HashMatches {
         begins: true,
         tail: false,
         mark: true,
     };
-    const OTHER: Proof = Proof {
+    const OTHER: HashMatches = HashMatches {
         begins: false,
         tail: false,
         mark: false,
@@ -372,9 +379,9 @@ mod tests {
 
     /// The file `app.log` with inode 7, made and changed at second 10, of which 1000 bytes were
     /// read.
-    fn place() -> Place {
+    fn position() -> FilePosition {
         let beginning =
-            Place::beginning("/in/app.log".to_owned(), 1000, Some(10_000_000_001), false);
+            FilePosition::beginning("/in/app.log".to_owned(), 1000, Some(10_000_000_001), false);
         beginning.with(|position| {
             position.cursor.offset = 1000;
             position.cursor.record = 9;
@@ -382,26 +389,26 @@ mod tests {
         })
     }
 
-    fn seen(path: &str) -> Seen<'_> {
-        let born = Some(10_000_000_001);
-        let changed = 10_000_000_005;
-        Seen {
+    fn seen(path: &str) -> FileFacts<'_> {
+        let created_nanos = Some(10_000_000_001);
+        let modified_nanos = 10_000_000_005;
+        FileFacts {
             path: Path::new(path),
             inode: 7,
-            born,
-            changed,
+            created_nanos,
+            modified_nanos,
             length: 1000,
             compressed: false,
-            location: Location::Named,
+            location: FileLocation::Named,
             names: 1,
         }
     }
 
     /// A file that was made later.
-    fn copy(path: &str) -> Seen<'_> {
-        Seen {
+    fn copy(path: &str) -> FileFacts<'_> {
+        FileFacts {
             inode: 8,
-            born: Some(20_000_000_001),
+            created_nanos: Some(20_000_000_001),
             ..seen(path)
         }
     }
@@ -409,20 +416,25 @@ mod tests {
     const NEWER: u64 = 20_000_000_001;
     const OLDER: u64 = 5_000_000_001;
 
-    fn context() -> Context<'static> {
-        Context {
+    fn context() -> RankContext<'static> {
+        RankContext {
             identity: Identity::Auto,
             first_scan: false,
             cut_short: false,
-            knows_birth: true,
+            has_creation_times: true,
             leads_to: &[],
         }
     }
 
-    fn ask(place: &Place, seen: &Seen<'_>, proof: Proof, context: &Context<'_>) -> Verdict {
+    fn ask(
+        position: &FilePosition,
+        seen: &FileFacts<'_>,
+        proof: HashMatches,
+        context: &RankContext<'_>,
+    ) -> MatchVerdict {
         rank(
             &"file:7:3:0123456789abcdef".parse().unwrap(),
-            place,
+            position,
             seen,
             proof,
             context,
@@ -430,38 +442,47 @@ mod tests {
     }
 
     #[track_caller]
-    fn is(place: &Place, seen: &Seen<'_>, proof: Proof, expected: Option<Rank>) {
-        assert_eq!(ask(place, seen, proof, &context()).is, expected, "{seen:?}");
+    fn is(
+        position: &FilePosition,
+        seen: &FileFacts<'_>,
+        proof: HashMatches,
+        expected: Option<MatchRank>,
+    ) {
+        assert_eq!(
+            ask(position, seen, proof, &context()).rank,
+            expected,
+            "{seen:?}"
+        );
     }
 
     #[test]
     fn the_same_inode_is_the_same_file_wherever_it_lies() {
-        for changed in [10_000_000_005, NEWER, OLDER] {
+        for modified_nanos in [10_000_000_005, NEWER, OLDER] {
             for length in [1000, 2000] {
                 for path in ["/in/app.log", "/in/app.log.1", "/in/other"] {
-                    let found = Seen {
-                        changed,
+                    let found = FileFacts {
+                        modified_nanos,
                         length,
                         ..seen(path)
                     };
-                    is(&place(), &found, HOLDS, Some(Rank::Itself));
+                    is(&position(), &found, HOLDS, Some(MatchRank::Itself));
                     is(
-                        &place(),
-                        &Seen {
-                            location: Location::Beside,
+                        &position(),
+                        &FileFacts {
+                            location: FileLocation::Beside,
                             ..found
                         },
                         HOLDS,
-                        Some(Rank::Beside),
+                        Some(MatchRank::Beside),
                     );
                     is(
-                        &place(),
-                        &Seen {
-                            location: Location::Beyond,
+                        &position(),
+                        &FileFacts {
+                            location: FileLocation::Beyond,
                             ..found
                         },
                         HOLDS,
-                        Some(Rank::Beyond),
+                        Some(MatchRank::Beyond),
                     );
                 }
             }
@@ -470,182 +491,192 @@ mod tests {
 
     #[test]
     fn an_inode_that_is_used_again_is_another_file() {
-        let again = Seen {
-            born: Some(NEWER),
-            changed: NEWER,
+        let again = FileFacts {
+            created_nanos: Some(NEWER),
+            modified_nanos: NEWER,
             ..seen("/in/new")
         };
-        is(&place(), &again, HOLDS, None);
-        assert!(!ask(&place(), &again, OTHER, &context()).was);
+        is(&position(), &again, HOLDS, None);
+        assert!(!ask(&position(), &again, OTHER, &context()).was_overwritten);
         // Without creation times, a match needs the same name, the same modification time or more
         // bytes.
-        let hidden = Seen {
-            born: None,
+        let hidden = FileFacts {
+            created_nanos: None,
             ..again
         };
-        is(&place(), &hidden, HOLDS, None);
+        is(&position(), &hidden, HOLDS, None);
         is(
-            &place(),
-            &Seen {
+            &position(),
+            &FileFacts {
                 length: 1001,
                 ..hidden
             },
             HOLDS,
-            Some(Rank::Itself),
+            Some(MatchRank::Itself),
         );
         is(
-            &place(),
-            &Seen {
+            &position(),
+            &FileFacts {
                 path: Path::new("/in/app.log"),
                 ..hidden
             },
             HOLDS,
-            Some(Rank::Itself),
+            Some(MatchRank::Itself),
         );
         is(
-            &place(),
-            &Seen {
-                changed: 10_000_000_005,
+            &position(),
+            &FileFacts {
+                modified_nanos: 10_000_000_005,
                 ..hidden
             },
             HOLDS,
-            Some(Rank::Itself),
+            Some(MatchRank::Itself),
         );
-        let overlay = Context {
-            knows_birth: false,
+        let overlay = RankContext {
+            has_creation_times: false,
             ..context()
         };
         assert_eq!(
             ask(
-                &place(),
-                &Seen {
-                    born: Some(NEWER),
+                &position(),
+                &FileFacts {
+                    created_nanos: Some(NEWER),
                     ..seen("/in/app.log")
                 },
                 HOLDS,
                 &overlay
             )
-            .is,
-            Some(Rank::Itself)
+            .rank,
+            Some(MatchRank::Itself)
         );
     }
 
     #[test]
     fn a_copy_with_the_same_name_and_times_is_the_file_also_in_a_folder_that_moved() {
         for gone in [false, true] {
-            let place = place().with(|position| position.evidence.is_gone = gone);
-            is(&place, &copy("/in/app.log"), HOLDS, Some(Rank::Restored));
+            let position = position().with(|position| position.evidence.is_gone = gone);
             is(
-                &place,
+                &position,
+                &copy("/in/app.log"),
+                HOLDS,
+                Some(MatchRank::Restored),
+            );
+            is(
+                &position,
                 &copy("/elsewhere/app.log"),
                 HOLDS,
-                Some(Rank::Restored),
+                Some(MatchRank::Restored),
             );
             is(
-                &place,
-                &Seen {
-                    changed: 10_000_000_000,
+                &position,
+                &FileFacts {
+                    modified_nanos: 10_000_000_000,
                     ..copy("/in/app.log")
                 },
                 HOLDS,
-                Some(Rank::Restored),
+                Some(MatchRank::Restored),
             );
             is(
-                &place,
-                &Seen {
-                    changed: 9_000_000_000,
+                &position,
+                &FileFacts {
+                    modified_nanos: 9_000_000_000,
                     ..copy("/in/app.log")
                 },
                 HOLDS,
-                Some(Rank::Restored),
+                Some(MatchRank::Restored),
             );
         }
         is(
-            &place(),
-            &Seen {
-                changed: 8_000_000_000,
+            &position(),
+            &FileFacts {
+                modified_nanos: 8_000_000_000,
                 ..copy("/in/app.log")
             },
             HOLDS,
             None,
         );
         is(
-            &place(),
-            &Seen {
+            &position(),
+            &FileFacts {
                 names: 2,
                 ..copy("/elsewhere/app.log")
             },
             HOLDS,
-            Some(Rank::Kept),
+            Some(MatchRank::Kept),
         );
         is(
-            &place().with(|position| position.evidence.modified_nanos = None),
-            &Seen {
-                changed: NEWER,
+            &position().with(|position| position.evidence.modified_nanos = None),
+            &FileFacts {
+                modified_nanos: NEWER,
                 ..copy("/in/app.log")
             },
             HOLDS,
-            Some(Rank::Restored),
+            Some(MatchRank::Restored),
         );
     }
 
     #[test]
     fn what_rotation_made_keeps_the_times_or_comes_later() {
         for path in ["/in/app.log.1.gz", "/in/old/app.log-20261224"] {
-            let found = Seen {
+            let found = FileFacts {
                 compressed: path.ends_with("gz"),
-                location: Location::Beside,
+                location: FileLocation::Beside,
                 ..copy(path)
             };
-            is(&place(), &found, HOLDS, Some(Rank::Kept));
+            is(&position(), &found, HOLDS, Some(MatchRank::Kept));
             is(
-                &place().with(|position| position.evidence.is_gone = true),
+                &position().with(|position| position.evidence.is_gone = true),
                 &found,
                 HOLDS,
-                Some(Rank::Kept),
+                Some(MatchRank::Kept),
             );
             is(
-                &place(),
-                &Seen {
-                    changed: NEWER,
+                &position(),
+                &FileFacts {
+                    modified_nanos: NEWER,
                     length: 1001,
                     ..found
                 },
                 HOLDS,
-                Some(Rank::Rotated),
+                Some(MatchRank::Rotated),
             );
             is(
-                &place(),
-                &Seen {
-                    changed: OLDER,
+                &position(),
+                &FileFacts {
+                    modified_nanos: OLDER,
                     ..found
                 },
                 HOLDS,
                 None,
             );
             is(
-                &place().with(|position| position.evidence.is_gone = true),
-                &Seen {
-                    changed: NEWER,
+                &position().with(|position| position.evidence.is_gone = true),
+                &FileFacts {
+                    modified_nanos: NEWER,
                     ..found
                 },
                 HOLDS,
                 None,
             );
-            is(&place(), &found, OTHER, None);
+            is(&position(), &found, OTHER, None);
         }
         // A file of another family must match the pattern, and enough bytes must be known.
-        is(&place(), &copy("/in/other.log"), HOLDS, Some(Rank::Kept));
         is(
-            &place(),
-            &Seen {
-                location: Location::Beside,
+            &position(),
+            &copy("/in/other.log"),
+            HOLDS,
+            Some(MatchRank::Kept),
+        );
+        is(
+            &position(),
+            &FileFacts {
+                location: FileLocation::Beside,
                 ..copy("/in/other.log")
             },
             HOLDS,
             None,
         );
-        let little = place().with(|position| {
+        let little = position().with(|position| {
             position.cursor.offset = 100;
             position.evidence.largest_size = 100;
         });
@@ -654,263 +685,284 @@ mod tests {
             &little.with(|position| position.evidence.has_grown = true),
             &copy("/in/other.log"),
             HOLDS,
-            Some(Rank::Kept),
+            Some(MatchRank::Kept),
         );
     }
 
     #[test]
     fn what_a_link_leads_to_has_its_family() {
         let leads_to = [PathBuf::from("/pods/0.log")];
-        let context = Context {
+        let context = RankContext {
             leads_to: &leads_to,
             ..context()
         };
-        let rotated = Seen {
+        let rotated = FileFacts {
             compressed: true,
-            location: Location::Beside,
+            location: FileLocation::Beside,
             ..copy("/pods/0.log.20261224-101010.gz")
         };
         assert_eq!(
-            ask(&place(), &rotated, HOLDS, &context).is,
-            Some(Rank::Kept)
+            ask(&position(), &rotated, HOLDS, &context).rank,
+            Some(MatchRank::Kept)
         );
     }
 
     #[test]
     fn a_newer_file_under_the_same_name_goes_on_if_it_is_surely_the_same() {
-        let newer = Seen {
-            changed: NEWER,
+        let newer = FileFacts {
+            modified_nanos: NEWER,
             length: 1001,
             ..copy("/in/app.log")
         };
-        is(&place(), &newer, HOLDS, Some(Rank::Successor));
+        is(&position(), &newer, HOLDS, Some(MatchRank::Successor));
         is(
-            &place().with(|position| position.evidence.is_gone = true),
+            &position().with(|position| position.evidence.is_gone = true),
             &newer,
             HOLDS,
             None,
         );
         is(
-            &place().with(|position| position.evidence.has_grown = true),
-            &Seen {
+            &position().with(|position| position.evidence.has_grown = true),
+            &FileFacts {
                 length: 1000,
                 ..newer
             },
             HOLDS,
-            Some(Rank::Successor),
+            Some(MatchRank::Successor),
         );
-        let little = place().with(|position| {
+        let little = position().with(|position| {
             position.cursor.offset = 100;
             position.evidence.largest_size = 100;
         });
-        is(&little, &newer, HOLDS, Some(Rank::Successor));
-        is(&little, &Seen { inode: 7, ..newer }, HOLDS, None);
+        is(&little, &newer, HOLDS, Some(MatchRank::Successor));
+        is(&little, &FileFacts { inode: 7, ..newer }, HOLDS, None);
     }
 
     #[test]
     fn a_shorter_file_is_known_by_its_mark() {
-        let shorter = Seen {
+        let shorter = FileFacts {
             length: 900,
             ..seen("/in/app.log")
         };
-        let first = Context {
+        let first = RankContext {
             first_scan: true,
             ..context()
         };
         assert_eq!(
-            ask(&place(), &shorter, SHORTER, &first).is,
-            Some(Rank::EndLost)
+            ask(&position(), &shorter, SHORTER, &first).rank,
+            Some(MatchRank::EndLost)
         );
         assert_eq!(
-            ask(&place(), &shorter, SHORTER, &context()),
-            Verdict {
-                is: None,
-                was: true,
-                doubt: Some(Doubt::Edited)
+            ask(&position(), &shorter, SHORTER, &context()),
+            MatchVerdict {
+                rank: None,
+                was_overwritten: true,
+                ambiguity: Some(Ambiguity::Edited)
             }
         );
         assert!(
             ask(
-                &place(),
-                &Seen {
+                &position(),
+                &FileFacts {
                     length: 0,
                     ..shorter
                 },
-                Proof::default(),
+                HashMatches::default(),
                 &first
             )
-            .was
+            .was_overwritten
         );
-        let packed = Seen {
+        let compressed = FileFacts {
             length: 900,
             compressed: true,
             ..copy("/in/app.log.1.gz")
         };
-        is(&place(), &packed, SHORTER, Some(Rank::ReadAlready));
-        let copied = Seen {
+        is(
+            &position(),
+            &compressed,
+            SHORTER,
+            Some(MatchRank::ReadAlready),
+        );
+        let copied = FileFacts {
             compressed: false,
-            ..packed
+            ..compressed
         };
-        is(&place(), &copied, SHORTER, None);
-        let cut = Context {
+        is(&position(), &copied, SHORTER, None);
+        let cut = RankContext {
             cut_short: true,
             ..context()
         };
         assert_eq!(
-            ask(&place(), &copied, SHORTER, &cut).is,
-            Some(Rank::ReadAlready)
+            ask(&position(), &copied, SHORTER, &cut).rank,
+            Some(MatchRank::ReadAlready)
         );
     }
 
     #[test]
     fn a_copy_that_holds_all_is_surer_than_a_file_that_lost_what_was_not_read() {
-        let place = place().with(|position| position.evidence.largest_size = 2000);
-        is(&place, &seen("/in/app.log"), HOLDS, Some(Rank::Shrunk));
+        let position = position().with(|position| position.evidence.largest_size = 2000);
         is(
-            &place,
-            &Seen {
-                changed: NEWER,
+            &position,
+            &seen("/in/app.log"),
+            HOLDS,
+            Some(MatchRank::Shrunk),
+        );
+        is(
+            &position,
+            &FileFacts {
+                modified_nanos: NEWER,
                 length: 2000,
                 ..copy("/in/app.log.1")
             },
             HOLDS,
-            Some(Rank::Rotated),
+            Some(MatchRank::Rotated),
         );
-        assert!(Rank::Rotated > Rank::Shrunk);
+        assert!(MatchRank::Rotated > MatchRank::Shrunk);
     }
 
     #[test]
     fn in_doubt_the_configuration_decides() {
-        let newer = Seen {
-            changed: NEWER,
+        let newer = FileFacts {
+            modified_nanos: NEWER,
             ..copy("/in/app.log")
         };
-        let little = place().with(|position| {
+        let little = position().with(|position| {
             position.cursor.offset = 100;
             position.evidence.largest_size = 100;
         });
-        let banner = Seen {
+        let banner = FileFacts {
             length: 200,
             inode: 7,
             ..newer
         };
-        for (place, seen, doubt) in [
-            (place(), newer, Doubt::SameWords),
-            (little, banner, Doubt::SameBanner),
+        for (position, seen, ambiguity) in [
+            (position(), newer, Ambiguity::SameContents),
+            (little, banner, Ambiguity::SameBanner),
         ] {
             for (identity, expected) in [
-                (Identity::Auto, Verdict::doubt(doubt)),
-                (Identity::Content, Verdict::is(Rank::Successor)),
-                (Identity::File, Verdict::default()),
+                (Identity::Auto, MatchVerdict::ambiguous(ambiguity)),
+                (
+                    Identity::Content,
+                    MatchVerdict::matched(MatchRank::Successor),
+                ),
+                (Identity::File, MatchVerdict::default()),
             ] {
                 assert_eq!(
                     ask(
-                        &place,
+                        &position,
                         &seen,
                         HOLDS,
-                        &Context {
+                        &RankContext {
                             identity,
                             ..context()
                         }
                     ),
                     expected,
-                    "{doubt:?} {identity:?}"
+                    "{ambiguity:?} {identity:?}"
                 );
             }
         }
-        let again = Seen {
-            changed: NEWER,
+        let again = FileFacts {
+            modified_nanos: NEWER,
             ..seen("/in/app.log")
         };
         assert_eq!(
-            ask(&place(), &again, HOLDS, &context()),
-            Verdict {
-                doubt: Some(Doubt::Rewritten),
-                ..Verdict::is(Rank::Itself)
+            ask(&position(), &again, HOLDS, &context()),
+            MatchVerdict {
+                ambiguity: Some(Ambiguity::Rewritten),
+                ..MatchVerdict::matched(MatchRank::Itself)
             }
         );
         assert_eq!(
             ask(
-                &place().with(|position| position.evidence.has_grown = true),
+                &position().with(|position| position.evidence.has_grown = true),
                 &again,
                 HOLDS,
                 &context()
             ),
-            Verdict::is(Rank::Itself)
+            MatchVerdict::matched(MatchRank::Itself)
         );
-        let older = Seen {
-            changed: OLDER,
+        let older = FileFacts {
+            modified_nanos: OLDER,
             length: 500,
             ..copy("/in/app.log")
         };
         assert_eq!(
-            ask(&place(), &older, SHORTER, &context()),
-            Verdict::doubt(Doubt::OlderState)
+            ask(&position(), &older, SHORTER, &context()),
+            MatchVerdict::ambiguous(Ambiguity::OlderState)
         );
-        let edited = Seen {
-            changed: NEWER,
+        let edited = FileFacts {
+            modified_nanos: NEWER,
             ..copy("/in/app.log")
         };
         assert_eq!(
-            ask(&place(), &edited, SHORTER, &context()),
-            Verdict::doubt(Doubt::Edited)
+            ask(&position(), &edited, SHORTER, &context()),
+            MatchVerdict::ambiguous(Ambiguity::Edited)
         );
-        let rotated = Seen {
-            changed: NEWER,
-            location: Location::Beside,
+        let rotated = FileFacts {
+            modified_nanos: NEWER,
+            location: FileLocation::Beside,
             ..copy("/in/app.log.1")
         };
         assert_eq!(
-            ask(&place(), &rotated, SHORTER, &context()),
-            Verdict::doubt(Doubt::Edited)
+            ask(&position(), &rotated, SHORTER, &context()),
+            MatchVerdict::ambiguous(Ambiguity::Edited)
         );
     }
 
     #[test]
     fn with_identity_file_each_copy_is_new() {
-        let context = Context {
+        let context = RankContext {
             identity: Identity::File,
             ..context()
         };
         assert_eq!(
-            ask(&place(), &copy("/in/app.log"), HOLDS, &context).is,
+            ask(&position(), &copy("/in/app.log"), HOLDS, &context).rank,
             None
         );
         assert_eq!(
-            ask(&place(), &copy("/in/app.log.1"), HOLDS, &context).is,
-            Some(Rank::Rotated)
+            ask(&position(), &copy("/in/app.log.1"), HOLDS, &context).rank,
+            Some(MatchRank::Rotated)
         );
-        let packed = Seen {
+        let compressed = FileFacts {
             compressed: true,
             ..copy("/in/app.log.1.gz")
         };
-        assert_eq!(ask(&place(), &packed, HOLDS, &context).is, Some(Rank::Kept));
         assert_eq!(
-            ask(&place(), &seen("/in/app.log.1"), HOLDS, &context).is,
-            Some(Rank::Itself)
+            ask(&position(), &compressed, HOLDS, &context).rank,
+            Some(MatchRank::Kept)
+        );
+        assert_eq!(
+            ask(&position(), &seen("/in/app.log.1"), HOLDS, &context).rank,
+            Some(MatchRank::Itself)
         );
     }
 
     #[test]
     fn a_file_of_which_nothing_was_read_is_known_by_its_first_line_and_size() {
-        let unread = place().with(|position| {
+        let unread = position().with(|position| {
             position.cursor.offset = 0;
             position.cursor.record = 0;
         });
-        is(&unread, &copy("/in/app.log"), HOLDS, Some(Rank::Restored));
         is(
             &unread,
-            &Seen {
-                changed: NEWER,
+            &copy("/in/app.log"),
+            HOLDS,
+            Some(MatchRank::Restored),
+        );
+        is(
+            &unread,
+            &FileFacts {
+                modified_nanos: NEWER,
                 length: 1001,
                 ..copy("/in/app.log.1")
             },
             HOLDS,
-            Some(Rank::Rotated),
+            Some(MatchRank::Rotated),
         );
         is(
             &unread,
-            &Seen {
+            &FileFacts {
                 length: 999,
                 ..copy("/in/app.log")
             },
@@ -920,23 +972,23 @@ mod tests {
         assert!(
             ask(
                 &unread,
-                &Seen {
+                &FileFacts {
                     length: 999,
                     ..seen("/in/app.log")
                 },
                 HOLDS,
                 &context()
             )
-            .was,
+            .was_overwritten,
             "it was cut short"
         );
     }
 
     #[test]
     fn the_least_sure_range_speaks_for_the_file() {
-        let sure = Verdict::is(Rank::Itself);
-        let unsure = Verdict::is(Rank::Rotated);
-        assert_eq!(sure.worse(unsure).is, Some(Rank::Rotated));
-        assert_eq!(sure.worse(Verdict::default()).is, None);
+        let sure = MatchVerdict::matched(MatchRank::Itself);
+        let unsure = MatchVerdict::matched(MatchRank::Rotated);
+        assert_eq!(sure.worse(unsure).rank, Some(MatchRank::Rotated));
+        assert_eq!(sure.worse(MatchVerdict::default()).rank, None);
     }
 }

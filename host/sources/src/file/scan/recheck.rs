@@ -7,13 +7,13 @@
 
 use std::collections::HashSet;
 
-use super::contents::Contents;
+use super::contents::FileContents;
 use super::found::FoundFile;
 use super::matching::Scan;
 use super::names::family;
-use super::rank::Rank;
+use super::rank::MatchRank;
 use crate::common::disk;
-use crate::common::identity::Stamp;
+use crate::common::identity::FileStamp;
 
 impl Scan<'_> {
     /// Looks again at the relatives of new and of missing files, and undoes the matches that no
@@ -27,79 +27,80 @@ impl Scan<'_> {
         let missing = self
             .known
             .iter()
-            .filter(|group| group.matched.is_none() && !group.is_gone());
+            .filter(|known_file| known_file.matched.is_none() && !known_file.is_gone());
         let families: HashSet<String> = new
-            .chain(missing.filter_map(|group| Some(group.last()?.place.path())))
+            .chain(missing.filter_map(|known_file| Some(known_file.last()?.position.path())))
             .map(family)
             .collect();
         if families.is_empty() {
             return;
         }
-        for at in 0..self.found.len() {
+        for found_index in 0..self.found.len() {
             let Some(found) = self
                 .found
-                .get(at)
+                .get(found_index)
                 .filter(|found| families.contains(&family(&found.path)))
             else {
                 continue;
             };
-            match disk::metadata(&found.path).map(|meta| Stamp::of(&meta)) {
+            match disk::metadata(&found.path).map(|meta| FileStamp::of(&meta)) {
                 Ok(now) if now == found.stamp => {}
-                Ok(now) if now.is_same_file(&found.stamp) && self.has_only_grown(at) => {
+                Ok(now) if now.is_same_file(&found.stamp) && self.has_only_grown(found_index) => {
                     // It may be a copy that was completed meanwhile.
-                    if let Some(found) =
-                        self.found.get_mut(at).filter(|found| found.owner.is_none())
+                    if let Some(found) = self
+                        .found
+                        .get_mut(found_index)
+                        .filter(|found| found.owner.is_none())
                     {
                         found.stamp = now;
                         found.contents = None;
                     }
                 }
-                Ok(_) | Err(_) => self.postpone(at),
+                Ok(_) | Err(_) => self.postpone(found_index),
             }
         }
     }
 
     /// Whether a found file still has its name, and the data by which it was matched.
-    pub(super) fn has_only_grown(&self, at: usize) -> bool {
-        let Some(found) = self.found.get(at) else {
+    pub(super) fn has_only_grown(&self, found_index: usize) -> bool {
+        let Some(found) = self.found.get(found_index) else {
             return false;
         };
         let Ok((file, stamp)) = found.reopen() else {
             return false;
         };
-        let group = match found.owner {
-            Some(number) if !found.is_compressed() => self.known.get(number),
+        let known_file = match found.owner {
+            Some(known_index) if !found.is_compressed() => self.known.get(known_index),
             _ => None,
         };
-        let contents = Contents::plain(file, stamp.size);
+        let contents = FileContents::plain(file, stamp.size);
         stamp.size >= found.stamp.size
-            && group.is_none_or(|group| {
-                let had_all = group
+            && known_file.is_none_or(|known_file| {
+                let had_all = known_file
                     .matched
-                    .is_some_and(|(_, rank)| rank >= Rank::Successor);
-                let mut proofs = group
-                    .parts
-                    .iter()
-                    .map(|part| contents.proof(&group.id, &part.place));
+                    .is_some_and(|(_, rank)| rank >= MatchRank::Successor);
+                let mut proofs = known_file.splits.iter().map(|known_split| {
+                    contents.check_hashes(&known_file.id, &known_split.position)
+                });
                 proofs
                     .all(|proof| proof.is_ok_and(|proof| proof.begins && (proof.tail || !had_all)))
             })
     }
 
     /// Leaves a found file to the next scan.
-    pub(super) fn postpone(&mut self, at: usize) {
-        let Some(found) = self.found.get_mut(at) else {
+    pub(super) fn postpone(&mut self, found_index: usize) {
+        let Some(found) = self.found.get_mut(found_index) else {
             return;
         };
         found.is_postponed = true;
-        found.waits = true;
+        found.is_unavailable = true;
         self.saw_rotation = true;
-        if let Some(group) = found
+        if let Some(known_file) = found
             .owner
             .take()
-            .and_then(|number| self.known.get_mut(number))
+            .and_then(|known_index| self.known.get_mut(known_index))
         {
-            group.matched = None;
+            known_file.matched = None;
         }
     }
 
@@ -113,25 +114,25 @@ impl Scan<'_> {
             .filter(|found| !found.is_compressed())
             .map(|found| family(&found.path))
             .collect();
-        let is_packed_copy = |found: &FoundFile| {
+        let is_compressed_copy = |found: &FoundFile| {
             found.owner.is_none() && found.is_compressed() && plain.contains(&family(&found.path))
         };
         let mut copies: Vec<usize> = (0..)
             .zip(&self.found)
-            .filter(|(_, found)| is_packed_copy(found))
-            .map(|(at, _)| at)
+            .filter(|(_, found)| is_compressed_copy(found))
+            .map(|(found_index, _)| found_index)
             .collect();
-        for group in self
+        for known_file in self
             .known
             .iter_mut()
-            .filter(|group| inodes.contains(&group.inode()))
+            .filter(|known_file| inodes.contains(&known_file.inode()))
         {
-            group.is_hidden = true;
-            group.was_cut = false;
-            copies.extend(group.matched.map(|(at, _)| at));
+            known_file.is_hidden = true;
+            known_file.was_cut = false;
+            copies.extend(known_file.matched.map(|(found_index, _)| found_index));
         }
-        for at in copies {
-            self.postpone(at);
+        for found_index in copies {
+            self.postpone(found_index);
         }
     }
 }

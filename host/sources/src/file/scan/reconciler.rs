@@ -8,17 +8,17 @@ use std::time::Duration;
 use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
-use super::cache::Catalog;
-use super::decided::Decided;
-use super::lookup::Tables;
+use super::cache::ScanCache;
+use super::decided::DecidedPositions;
+use super::lookup::FileLookup;
 use super::matching::Scan;
-use super::rank::Rank;
+use super::rank::MatchRank;
 
 /// Brings the history and the catalog up to date with one scan.
 pub(super) struct Reconciler<'a> {
     pub(super) scan: Scan<'a>,
-    pub(super) decided: &'a Decided,
-    pub(super) catalog: &'a mut Catalog,
+    pub(super) decided: &'a DecidedPositions,
+    pub(super) cache: &'a mut ScanCache,
     /// Splits that may have unread data, with their sort keys.
     pub(super) order: Vec<(ReadOrder, Vec<SplitId>)>,
     wait: Option<Duration>,
@@ -28,7 +28,7 @@ pub(super) struct Reconciler<'a> {
     /// The inodes of awaited files. A file that now has one of them is not read until the wait
     /// ends.
     pub(super) withheld_inodes: BTreeSet<u64>,
-    pub(super) tables: Tables,
+    pub(super) lookup: FileLookup,
     /// The oldest modification time among the files left for a later scan.
     pub(super) oldest_open: u64,
 }
@@ -37,7 +37,7 @@ pub(super) struct Reconciler<'a> {
 /// its name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ReadOrder {
-    Rotated { changed: u64 },
+    Rotated { modified_nanos: u64 },
     InOrder { found: usize },
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct Discovery {
 
 /// How to handle a file that belongs to no split.
 #[derive(Debug)]
-pub(super) enum Treatment {
+pub(super) enum FileTreatment {
     /// Read it from offset `after`. `start` is the number of leading NULs.
     Read { after: u64, start: u64 },
     /// Leave it for a later scan.
@@ -63,31 +63,39 @@ pub(super) enum Treatment {
 }
 
 impl<'a> Reconciler<'a> {
-    pub(super) fn new(scan: Scan<'a>, decided: &'a Decided, catalog: &'a mut Catalog) -> Self {
+    pub(super) fn new(
+        scan: Scan<'a>,
+        decided: &'a DecidedPositions,
+        cache: &'a mut ScanCache,
+    ) -> Self {
         Self {
             scan,
             decided,
-            catalog,
+            cache,
             order: Vec::new(),
             wait: None,
             withheld_paths: BTreeSet::new(),
             withheld_inodes: BTreeSet::new(),
-            tables: Tables::default(),
+            lookup: FileLookup::default(),
             oldest_open: u64::MAX,
         }
     }
 
     /// Returns the splits to read, and the time until another scan may resolve unclear files.
     pub(super) fn end(mut self) -> Discovery {
-        self.catalog.stamps.clear();
+        self.cache.stamps.clear();
         for found in &self.scan.found {
-            let group = found.owner.and_then(|number| self.scan.known.get(number));
-            if let Some((group, (_, rank))) = group.and_then(|group| Some((group, group.matched?)))
-                && rank != Rank::EndLost
+            let known_file = found
+                .owner
+                .and_then(|known_index| self.scan.known.get(known_index));
+            if let Some((known_file, (_, rank))) =
+                known_file.and_then(|known_file| Some((known_file, known_file.matched?)))
+                && rank != MatchRank::EndLost
             {
-                self.catalog
-                    .stamps
-                    .insert(found.path.clone(), (found.stamp, group.id.clone(), rank));
+                self.cache.stamps.insert(
+                    found.path.clone(),
+                    (found.stamp, known_file.id.clone(), rank),
+                );
             }
         }
         self.order.sort();
@@ -108,7 +116,7 @@ impl<'a> Reconciler<'a> {
 }
 
 /// Adds the split id to an error, because the user needs it for `abandon`.
-pub(super) fn named(split: &SplitId, error: SourceError) -> SourceError {
+pub(super) fn with_split_id(split: &SplitId, error: SourceError) -> SourceError {
     SourceError {
         message: format!("{} (split {split})", error.message),
         ..error

@@ -6,29 +6,29 @@ use std::io::{self, BufRead as _, BufReader, Seek as _, SeekFrom};
 
 use weir_records::source::MAX_RECORD_BYTES;
 
-use super::contents::Contents;
+use super::contents::FileContents;
 use super::ranges;
 use crate::common::identity::{MAX_TAIL_BYTES, read_at_most, short_hash};
-use crate::common::position::{Place, before};
-use crate::text::blocks::{Compression, remember};
+use crate::common::position::{FilePosition, hashed_length};
+use crate::text::blocks::{Compression, push_tail};
 use crate::text::checksum;
 
 /// Most places at which one part is read whole. Only a file of equal lines has many that look
 /// alike.
-const MAX_TRIES: usize = 16;
+const MAX_CHECKSUM_ATTEMPTS: usize = 16;
 
 /// The positions of a file's ranges in its new contents, in the same order. `None` if a delivered
 /// byte has changed.
 pub(super) fn relocate(
-    contents: &Contents,
+    contents: &FileContents,
     compression: Compression,
-    delivered: &[Place],
-) -> io::Result<Option<Vec<Place>>> {
+    delivered: &[FilePosition],
+) -> io::Result<Option<Vec<FilePosition>>> {
     let growth = contents.length as i64
         - delivered
             .last()
             .map_or(0, |last| last.evidence.largest_size) as i64;
-    let mut moved: Vec<Place> = Vec::new();
+    let mut moved: Vec<FilePosition> = Vec::new();
     let mut shift = 0;
     for (index, old) in delivered.iter().enumerate() {
         let begins = match moved.last() {
@@ -36,12 +36,12 @@ pub(super) fn relocate(
                 == old.correction.checksum)
                 .then_some(0),
             Some(earlier) => {
-                let search = Search {
+                let search = RangeSearch {
                     file: &contents.file,
                     old,
                     lowest: earlier.cursor.offset,
                 };
-                let is_free = delivered.iter().skip(index).all(Place::is_unread);
+                let is_free = delivered.iter().skip(index).all(FilePosition::is_unread);
                 match search.find(shift, growth)? {
                     None if old.is_unread() => search.choose(is_free)?,
                     found => found,
@@ -61,28 +61,28 @@ pub(super) fn relocate(
         } else {
             tail(&contents.file, offset)?
         };
-        let mut place = old.clone();
-        place.cursor.offset = offset;
-        place.range.start = begins;
-        place.range.end = None;
-        place.evidence.tail_hash = tail;
+        let mut position = old.clone();
+        position.cursor.offset = offset;
+        position.range.start = begins;
+        position.range.end = None;
+        position.evidence.tail_hash = tail;
         if begins != 0 {
-            place.evidence.mark_hash = None;
+            position.evidence.mark_hash = None;
         }
-        moved.push(place);
+        moved.push(position);
     }
     Ok(Some(moved))
 }
 
 /// Looks for the beginning of a range that is not the first.
-struct Search<'a> {
+struct RangeSearch<'a> {
     file: &'a File,
-    old: &'a Place,
+    old: &'a FilePosition,
     /// The end of the delivered part before it.
     lowest: u64,
 }
 
-impl Search<'_> {
+impl RangeSearch<'_> {
     /// `shift` is that of the range before, and `growth` that of the whole file. Most edits give
     /// one of the two.
     fn find(&self, shift: i64, growth: i64) -> io::Result<Option<u64>> {
@@ -109,7 +109,7 @@ impl Search<'_> {
         let mut line = Vec::new();
         let mut end = self.lowest;
         let mut tries = 0;
-        while end <= highest + length && tries < MAX_TRIES {
+        while end <= highest + length && tries < MAX_CHECKSUM_ATTEMPTS {
             // The hash before a short part also covers other bytes, which may have changed.
             let is_short = (1..MAX_TAIL_BYTES as u64).contains(&length);
             let candidate = if is_short {
@@ -130,7 +130,7 @@ impl Search<'_> {
                 break;
             }
             end += line.len() as u64;
-            remember(&mut recent, &line);
+            push_tail(&mut recent, &line);
         }
         Ok(None)
     }
@@ -170,6 +170,6 @@ fn tail(file: &File, offset: u64) -> io::Result<String> {
 }
 
 fn last_bytes(file: &File, offset: u64) -> io::Result<Vec<u8>> {
-    let bytes = before(0, offset);
+    let bytes = hashed_length(0, offset);
     read_at_most(file, offset - bytes as u64, bytes)
 }

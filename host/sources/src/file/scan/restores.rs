@@ -8,13 +8,13 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use weir_records::source::SourceError;
 
-use super::contents::Contents;
+use super::contents::FileContents;
 use super::found::FoundFile;
 use super::known::KnownFile;
 use super::names::{before_rotation, is_derived, live_log};
 use super::reconciler::Reconciler;
 use crate::common::errors::unreadable;
-use crate::common::identity::Stamp;
+use crate::common::identity::FileStamp;
 
 /// The wait restarts when the file has grown by this many bytes. A live log usually grows more
 /// slowly than a copy.
@@ -24,12 +24,12 @@ const AT_REST: Duration = Duration::from_secs(60);
 
 impl Reconciler<'_> {
     /// Whether a new file, which must be open, is left to a later scan.
-    pub(super) fn awaits_restore(&mut self, at: usize) -> Result<bool, SourceError> {
+    pub(super) fn awaits_restore(&mut self, found_index: usize) -> Result<bool, SourceError> {
         let scanner = self.scan.scanner;
         let Some(found) = self
             .scan
             .found
-            .get(at)
+            .get(found_index)
             .filter(|found| scanner.config.follow && !is_at_rest(found.stamp))
         else {
             return Ok(false);
@@ -38,20 +38,24 @@ impl Reconciler<'_> {
             return Ok(false);
         };
         let absent = self
-            .tables
+            .lookup
             .absent
             .0
             .get(&before_rotation(&found.path))
             .into_iter()
             .flatten();
-        for group in absent.filter_map(|number| self.scan.known.get(*number)) {
-            if may_become(found, contents, group)
+        for known_file in absent.filter_map(|known_index| self.scan.known.get(*known_index)) {
+            if may_become(found, contents, known_file)
                 .map_err(|error| unreadable(&found.path, &error))?
             {
-                let has_moved_on = |then: &Stamp, now: &Stamp| {
+                let has_moved_on = |then: &FileStamp, now: &FileStamp| {
                     !now.is_same_file(then) || now.size >= then.size + COPIED_BYTES
                 };
-                return Ok(self.still_waits(at, scanner.state.timeouts.restored, has_moved_on));
+                return Ok(self.still_waits(
+                    found_index,
+                    scanner.state.timeouts.restored,
+                    has_moved_on,
+                ));
             }
         }
         Ok(false)
@@ -59,40 +63,50 @@ impl Reconciler<'_> {
 }
 
 /// Whether the found file can be a copy of the known one, or the first part of such a copy.
-fn may_become(found: &FoundFile, contents: &Contents, group: &KnownFile) -> io::Result<bool> {
-    let Some(place) = group.last().map(|part| &part.place) else {
+fn may_become(
+    found: &FoundFile,
+    contents: &FileContents,
+    known_file: &KnownFile,
+) -> io::Result<bool> {
+    let Some(position) = known_file.last().map(|known_split| &known_split.position) else {
         return Ok(false);
     };
-    let length = if place.evidence.compressed {
-        place.cursor.offset
+    let length = if position.evidence.compressed {
+        position.cursor.offset
     } else {
-        place.cursor.offset.max(place.evidence.largest_size)
+        position.cursor.offset.max(position.evidence.largest_size)
     };
     if contents.length > length {
         return Ok(false);
     }
-    let proof = contents.proof(&group.id, place)?;
+    let proof = contents.check_hashes(&known_file.id, position)?;
     if found.is_compressed() {
         // A scan opens a compressed file only when it is complete.
         return Ok(proof.begins && contents.length == length);
     }
-    if contents.length >= place.cursor.offset && !place.is_unread() {
+    if contents.length >= position.cursor.offset && !position.is_unread() {
         return Ok(proof.tail);
     }
-    if place.evidence.mark_hash.is_some()
-        && place.mark_end().is_some_and(|end| contents.length >= end)
+    if position.evidence.mark_hash.is_some()
+        && position
+            .mark_end()
+            .is_some_and(|end| contents.length >= end)
     {
         return Ok(proof.mark);
     }
     // The first line may be a banner or a header, so the name must not be that of a live log.
     let is_rotated = live_log(&found.path).is_some();
-    let was_live = place.evidence.has_grown && !is_derived(&found.path);
-    Ok(proof.begins && (is_rotated || (found.path == place.path() && !was_live)))
+    let was_live = position.evidence.has_grown && !is_derived(&found.path);
+    Ok(proof.begins && (is_rotated || (found.path == position.path() && !was_live)))
 }
 
-fn is_at_rest(stamp: Stamp) -> bool {
-    let written =
-        UNIX_EPOCH + Duration::from_nanos(stamp.changed.max(stamp.born.unwrap_or_default()));
+fn is_at_rest(stamp: FileStamp) -> bool {
+    let written = UNIX_EPOCH
+        + Duration::from_nanos(
+            stamp
+                .modified_nanos
+                .max(stamp.created_nanos.unwrap_or_default()),
+        );
     SystemTime::now()
         .duration_since(written)
         .is_ok_and(|age| age >= AT_REST)

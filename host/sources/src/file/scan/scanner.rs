@@ -7,31 +7,31 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use weir_protocol::{Positions, SplitId};
 use weir_records::source::SourceError;
 
-use super::cache::Catalog;
-use super::decided::Decided;
-use super::history::{FileState, History};
-use super::state::Sighting;
+use super::cache::ScanCache;
+use super::decided::DecidedPositions;
+use super::history::{FileHistory, FileState};
+use super::state::ScanState;
 use super::watch::FileWatch;
 use crate::codes;
 use crate::common::config::FileSourceConfig;
 use crate::common::identity::FileId;
-use crate::common::pattern::Listed;
-use crate::common::position::Place;
-use crate::common::selection::Selection;
+use crate::common::pattern::PatternMatches;
+use crate::common::position::FilePosition;
+use crate::common::selection::FileSelection;
 use crate::tasks::lock;
 
 /// Scans the files for one generation.
 #[derive(Debug)]
 pub(crate) struct Scanner {
     pub(super) config: FileSourceConfig,
-    pub(super) selection: Selection,
+    pub(super) selection: FileSelection,
     /// A large file is split into at most one range per lane.
     pub(super) lanes: u32,
     pub(super) state: FileState,
     /// Locked for the length of a scan.
-    pub(super) catalog: Mutex<Catalog>,
+    pub(super) cache: Mutex<ScanCache>,
     /// How far each split has been read in this generation, decided or not.
-    pub(super) progress: Mutex<BTreeMap<SplitId, Place>>,
+    pub(super) progress: Mutex<BTreeMap<SplitId, FilePosition>>,
 }
 
 impl Scanner {
@@ -41,20 +41,20 @@ impl Scanner {
         lanes: u32,
         state: FileState,
     ) -> Result<Self, SourceError> {
-        let selection = Selection::new(&config, folder)?;
+        let selection = FileSelection::new(&config, folder)?;
         Ok(Self {
             config,
             selection,
             lanes,
             state,
-            catalog: Mutex::default(),
+            cache: Mutex::default(),
             progress: Mutex::default(),
         })
     }
 
     /// The current matches of the patterns, without the excluded paths. Only with `follow` may a
     /// folder be unreadable.
-    pub(super) fn list(&self) -> Result<Listed, SourceError> {
+    pub(super) fn list(&self) -> Result<PatternMatches, SourceError> {
         let listed = self.selection.list();
         match listed.problems.first() {
             Some((path, error)) if !self.config.follow => Err(SourceError::io(
@@ -80,7 +80,7 @@ impl Scanner {
 
     /// Where the latest scan found a split.
     pub(crate) fn path_of(&self, split: &SplitId) -> Option<PathBuf> {
-        lock(&self.catalog)
+        lock(&self.cache)
             .listings
             .get(split)
             .map(|listing| listing.path.clone())
@@ -88,12 +88,12 @@ impl Scanner {
 
     /// The start positions of listed ranges that have no decided position.
     pub(crate) fn beginnings(&self) -> Positions {
-        lock(&self.catalog).beginnings.clone()
+        lock(&self.cache).beginnings.clone()
     }
 
     /// See [`Source::corrections`](weir_records::source::Source::corrections).
     pub(crate) fn corrections(&self) -> Positions {
-        lock(&self.catalog).corrections.clone()
+        lock(&self.cache).corrections.clone()
     }
 
     /// Returns true only the first time for each key, so that a warning is logged once.
@@ -101,16 +101,16 @@ impl Scanner {
         self.history().warned.insert(key)
     }
 
-    pub(super) fn history(&self) -> MutexGuard<'_, History> {
+    pub(super) fn history(&self) -> MutexGuard<'_, FileHistory> {
         lock(&self.state.history)
     }
 
     /// The farthest position that any generation has reached in a split.
-    pub(super) fn farthest_ever(&self, split: &SplitId) -> Option<Arc<Place>> {
+    pub(super) fn farthest_ever(&self, split: &SplitId) -> Option<Arc<FilePosition>> {
         self.history()
             .files
             .get(split)
-            .map(|state| state.place.clone())
+            .map(|state| state.position.clone())
     }
 
     /// Whether the file is kept open.
@@ -156,12 +156,12 @@ impl Scanner {
 
 impl Scanner {
     /// Restores the decided positions, and the sighting of an earlier generation.
-    pub(crate) fn recall(&self, decided: &Decided, sighting: Option<&[u8]>) {
+    pub(crate) fn recall(&self, decided: &DecidedPositions, scan_state: Option<&[u8]>) {
         let mut history = self.history();
         let now = self.state.timeouts.now();
-        history.learn(decided, now);
-        match sighting.map(Sighting::decode) {
-            Some(Some(sighting)) => history.recall(sighting, now),
+        history.merge_decided(decided, now);
+        match scan_state.map(ScanState::decode) {
+            Some(Some(scan_state)) => history.recall(scan_state, now),
             Some(None) => tracing::warn!(
                 "cannot read the file observations that another version of Weir saved; continuing \
                  without them"
@@ -170,28 +170,28 @@ impl Scanner {
         }
     }
 
-    pub(crate) fn sighting(&self, decided: &Decided) -> Option<Vec<u8>> {
+    pub(crate) fn scan_state(&self, decided: &DecidedPositions) -> Option<Vec<u8>> {
         let history = self.history();
         history
-            .looked
+            .scanned_until
             .and_then(|_| history.scan_state(decided).encode())
     }
 
     /// The bytes that this generation still has to read. Unknown before the first scan.
-    pub(crate) fn unread_bytes(&self, decided: &Decided) -> Option<u64> {
+    pub(crate) fn unread_bytes(&self, decided: &DecidedPositions) -> Option<u64> {
         let history = self.history();
         let read = lock(&self.progress);
-        let position = |split| {
+        let current = |split| {
             read.get(split)
-                .or_else(|| decided.get(split).map(|decided| &*decided.place))
+                .or_else(|| decided.get(split).map(|decided| &*decided.position))
         };
         let present = history
             .files
             .iter()
-            .filter(|(_, state)| !state.place.evidence.is_gone);
+            .filter(|(_, state)| !state.position.evidence.is_gone);
         history.has_scanned.then(|| {
             present
-                .map(|(split, state)| state.bytes_after(position(split)))
+                .map(|(split, state)| state.bytes_after(current(split)))
                 .sum()
         })
     }

@@ -7,39 +7,40 @@ use serde::{Deserialize, Serialize};
 use weir_protocol::SplitId;
 use weir_records::source::MAX_SIGHTING_BYTES;
 
-use crate::common::position::Place;
+use crate::common::position::FilePosition;
 
 pub(super) const VERSION: u32 = 1;
 
 /// Observations that the decided positions do not contain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Sighting {
+pub(super) struct ScanState {
     pub(super) v: u32,
     /// Changes at or after this time, in nanoseconds since 1970, may be unseen.
-    pub(super) looked: Option<u64>,
+    #[serde(rename = "looked")]
+    pub(super) scanned_until: Option<u64>,
     /// The farthest positions, if they differ from the decided ones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) files: BTreeMap<SplitId, Place>,
+    pub(super) files: BTreeMap<SplitId, FilePosition>,
     /// Splits whose files were not found.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) gone: BTreeSet<SplitId>,
     /// Files that have no whole line yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) partial: Vec<Partial>,
+    pub(super) partial: Vec<PartialFile>,
 }
 
 /// A file that has no whole line yet, and so no split.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Partial {
+pub(super) struct PartialFile {
     pub(super) inode: u64,
     pub(super) size: u64,
     pub(super) path: String,
 }
 
-impl Sighting {
+impl ScanState {
     /// Estimates the encoded size of an entry.
-    pub(super) fn bytes(split: &SplitId, place: &Place) -> usize {
-        split.as_str().len() + place.path.len() + 400
+    pub(super) fn bytes(split: &SplitId, position: &FilePosition) -> usize {
+        split.as_str().len() + position.path.len() + 400
     }
 
     pub(super) fn encode(&self) -> Option<Vec<u8>> {
@@ -53,6 +54,6 @@ impl Sighting {
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         serde_json::from_slice(bytes)
             .ok()
-            .filter(|sighting: &Self| sighting.v == VERSION)
+            .filter(|scan_state: &Self| scan_state.v == VERSION)
     }
 }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 /// How long the source waits before it acts on an observation. Rotation has several steps, and a
 /// scan can fall between two of them.
 #[derive(Clone, Debug)]
-pub(crate) struct Timeouts {
+pub(crate) struct ScanTimeouts {
     /// A file counts as missing if two scans this far apart fail to find it.
     pub(super) missing: Duration,
     /// A copy of a log counts as a backup if the original is not emptied within this time.
@@ -18,37 +18,37 @@ pub(crate) struct Timeouts {
     /// long.
     pub(super) restored: Duration,
     /// For this long, an incomplete compressed file is assumed to be still growing.
-    pub(super) packed: Duration,
+    pub(super) compressing: Duration,
     /// An unlinked file stays open until it has been idle for this long.
-    pub(super) quiet: Duration,
+    pub(super) unlinked_idle: Duration,
     /// A last line without a line feed causes a warning after this time.
     pub(super) unfinished: Duration,
     /// A closed JSON object without a line feed counts as complete after this time.
     pub(super) closed: Duration,
     /// Maximum number of followed files kept open, so that they can be fully read after they are
     /// unlinked.
-    pub(super) held: usize,
+    pub(super) max_held_files: usize,
     /// How many milliseconds a test has moved the clock forward.
     moved: Arc<AtomicU64>,
 }
 
-impl Default for Timeouts {
+impl Default for ScanTimeouts {
     fn default() -> Self {
         Self {
             missing: Duration::from_secs(5),
             copied: Duration::from_secs(10),
             restored: Duration::from_secs(5),
-            packed: Duration::from_secs(60),
-            quiet: Duration::from_secs(60),
+            compressing: Duration::from_secs(60),
+            unlinked_idle: Duration::from_secs(60),
             unfinished: Duration::from_secs(2),
             closed: Duration::from_secs(2),
-            held: 128,
+            max_held_files: 128,
             moved: Arc::default(),
         }
     }
 }
 
-impl Timeouts {
+impl ScanTimeouts {
     /// The current time, including any offset set by a test.
     pub(super) fn now(&self) -> Instant {
         Instant::now() + Duration::from_millis(self.moved.load(Ordering::Relaxed))
@@ -56,7 +56,7 @@ impl Timeouts {
 }
 
 #[cfg(test)]
-impl Timeouts {
+impl ScanTimeouts {
     /// Acts on observations at once, and keeps no file open.
     pub(crate) fn none() -> Self {
         let none = Duration::ZERO;
@@ -65,11 +65,11 @@ impl Timeouts {
             missing: none,
             copied: none,
             restored: none,
-            packed: none,
-            quiet: none,
+            compressing: none,
+            unlinked_idle: none,
             unfinished: never,
             closed: never,
-            held: 0,
+            max_held_files: 0,
             moved: Arc::default(),
         }
     }

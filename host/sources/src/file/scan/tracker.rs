@@ -9,19 +9,19 @@ use std::time::Duration;
 use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
-use super::cache::Listing;
-use super::contents::Contents;
+use super::cache::SplitListing;
+use super::contents::FileContents;
 use super::matching::Scan;
 use super::scanner::Scanner;
 use crate::codes;
 use crate::common::disk;
 use crate::common::errors::unreadable;
-use crate::common::identity::{ByteRange, SplitName, Stamp, read_at_most};
+use crate::common::identity::{ByteRange, FileStamp, SplitName, read_at_most};
 use crate::common::losses::unread;
-use crate::common::position::Place;
+use crate::common::position::FilePosition;
 use crate::tasks::lock;
 use crate::text::blocks::Compression;
-use crate::text::progress::Progress;
+use crate::text::progress::ReadProgress;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -48,7 +48,7 @@ impl Tracker {
 
     /// Repeats an attempt to open a followed file for as long as a scan would wait for it, because
     /// a rotation can hide it for a moment. This call blocks.
-    pub(crate) fn patiently<T>(
+    pub(crate) fn retry_during_rotation<T>(
         &self,
         attempt: impl Fn() -> Result<T, SourceError>,
     ) -> Result<T, SourceError> {
@@ -73,41 +73,38 @@ impl Tracker {
     }
 
     /// Finds the file to read at `from`, or at its beginning for `None`. This call blocks.
-    pub(crate) fn locate(&self, from: Option<&Place>) -> Result<Start, SourceError> {
-        let listing = lock(&self.scanner.catalog)
-            .listings
-            .get(&self.split)
-            .cloned();
+    pub(crate) fn locate(&self, from: Option<&FilePosition>) -> Result<SplitLocation, SourceError> {
+        let listing = lock(&self.scanner.cache).listings.get(&self.split).cloned();
         let farthest = self.scanner.farthest_ever(&self.split);
         let done = from.filter(|from| is_done(from, farthest.as_deref()));
         let is_closed = done.is_some() && listing.as_ref().is_some_and(|listing| listing.vanished);
         if !is_closed
             && let Some(file) = self.find(listing.as_ref(), farthest.as_deref().or(from), from)?
         {
-            return Ok(Start::File {
+            return Ok(SplitLocation::File {
                 file,
                 size: listing.map(|listing| listing.size),
                 farthest,
             });
         }
         if let Some(done) = done {
-            return Ok(Start::Ended(done.clone().into()));
+            return Ok(SplitLocation::Ended(done.clone().into()));
         }
         let from = from.cloned().unwrap_or_else(|| {
             let path = listing
                 .map(|listing| listing.path.display().to_string())
                 .or_else(|| Some(farthest.as_ref()?.path.clone()));
             let path = path.unwrap_or_else(|| self.split.to_string());
-            let mut beginning = Place::beginning(path, 0, None, false);
+            let mut beginning = FilePosition::beginning(path, 0, None, false);
             beginning.cursor.offset = self.name.range.from;
             beginning
         });
         let largest = farthest
-            .filter(|place| !place.evidence.compressed)
-            .map_or(0, |place| place.evidence.largest_size)
+            .filter(|position| !position.evidence.compressed)
+            .map_or(0, |position| position.evidence.largest_size)
             .max(from.evidence.largest_size);
         let (code, what) = match std::fs::metadata(&from.path)
-            .is_ok_and(|meta| Stamp::of(&meta).inode == self.name.file.inode)
+            .is_ok_and(|meta| FileStamp::of(&meta).inode == self.name.file.inode)
         {
             true => (
                 codes::CHANGED,
@@ -124,9 +121,9 @@ impl Tracker {
     /// Tries the listed path, then the held open file, then a new scan.
     fn find(
         &self,
-        listing: Option<&Listing>,
-        known: Option<&Place>,
-        from: Option<&Place>,
+        listing: Option<&SplitListing>,
+        known: Option<&FilePosition>,
+        from: Option<&FilePosition>,
     ) -> Result<Option<SplitFile>, SourceError> {
         let id = &self.name.file;
         if let Some(known) = known {
@@ -153,7 +150,7 @@ impl Tracker {
             }
         }
         let mut scan = Scan::new(&self.scanner)?;
-        let stamps = lock(&self.scanner.catalog).stamps.clone();
+        let stamps = lock(&self.scanner.cache).stamps.clone();
         scan.only(id, &stamps);
         scan.match_all(&stamps)?;
         let Some(found) = scan
@@ -182,14 +179,14 @@ impl Tracker {
         path: PathBuf,
         file: File,
         by_name: Compression,
-        known: &Place,
-        from: Option<&Place>,
+        known: &FilePosition,
+        from: Option<&FilePosition>,
     ) -> io::Result<Option<SplitFile>> {
         let meta = file.metadata()?;
-        let stamp = Stamp::of(&meta);
+        let stamp = FileStamp::of(&meta);
         let is_own = stamp.inode == known.evidence.inode.unwrap_or(self.name.file.inode)
             && (known.evidence.created_nanos.is_none()
-                || known.evidence.created_nanos == stamp.born);
+                || known.evidence.created_nanos == stamp.created_nanos);
         if !meta.is_file() || !is_own {
             return Ok(None);
         }
@@ -200,9 +197,9 @@ impl Tracker {
             compression => compression,
         };
         if compression == Compression::None {
-            let contents = Contents::plain(file.try_clone()?, stamp.size);
-            for place in [known].into_iter().chain(from) {
-                let proof = contents.proof(&self.name.file, place)?;
+            let contents = FileContents::plain(file.try_clone()?, stamp.size);
+            for position in [known].into_iter().chain(from) {
+                let proof = contents.check_hashes(&self.name.file, position)?;
                 if !proof.begins || !proof.tail {
                     return Ok(None);
                 }
@@ -219,7 +216,7 @@ impl Tracker {
     }
 }
 
-impl Progress for Tracker {
+impl ReadProgress for Tracker {
     fn split(&self) -> &SplitId {
         &self.split
     }
@@ -229,50 +226,52 @@ impl Progress for Tracker {
     }
 
     /// Records the reader's position. Replays of older data are ignored.
-    fn advance(&self, place: &Place) {
+    fn advance(&self, position: &FilePosition) {
         let mut progress = lock(&self.scanner.progress);
         match progress.get_mut(&self.split) {
-            Some(known) if known.progress() > place.progress() => {}
-            Some(known) => known.clone_from(place),
-            None => drop(progress.insert(self.split.clone(), place.clone())),
+            Some(known) if known.progress() > position.progress() => {}
+            Some(known) => known.clone_from(position),
+            None => drop(progress.insert(self.split.clone(), position.clone())),
         }
         drop(progress);
         let mut history = self.scanner.history();
         let Some(state) = history
             .files
             .get_mut(&self.split)
-            .filter(|state| state.place.progress() <= place.progress())
+            .filter(|state| state.position.progress() <= position.progress())
         else {
             return;
         };
-        let known = Arc::make_mut(&mut state.place);
-        known.cursor.offset = place.cursor.offset;
-        known.cursor.record = place.cursor.record;
-        known.cursor.line = place.cursor.line;
+        let known = Arc::make_mut(&mut state.position);
+        known.cursor.offset = position.cursor.offset;
+        known.cursor.record = position.cursor.record;
+        known.cursor.line = position.cursor.line;
         known
             .evidence
             .tail_hash
-            .clone_from(&place.evidence.tail_hash);
+            .clone_from(&position.evidence.tail_hash);
         known
             .evidence
             .mark_hash
-            .clone_from(&place.evidence.mark_hash);
-        known.correction.checksum = place.correction.checksum;
+            .clone_from(&position.evidence.mark_hash);
+        known.correction.checksum = position.correction.checksum;
         known
             .correction
             .ending
-            .take_if(|ending| ending.size <= place.cursor.offset);
-        known.cursor.unterminated = place.cursor.unterminated;
-        known.cursor.in_oversized_record = place.cursor.in_oversized_record;
-        if known.evidence.compressed == place.evidence.compressed {
-            known.cursor.decompressed_to_end = place.cursor.decompressed_to_end;
-            known.evidence.largest_size =
-                known.evidence.largest_size.max(place.evidence.largest_size);
+            .take_if(|ending| ending.size <= position.cursor.offset);
+        known.cursor.unterminated = position.cursor.unterminated;
+        known.cursor.in_oversized_record = position.cursor.in_oversized_record;
+        if known.evidence.compressed == position.evidence.compressed {
+            known.cursor.decompressed_to_end = position.cursor.decompressed_to_end;
+            known.evidence.largest_size = known
+                .evidence
+                .largest_size
+                .max(position.evidence.largest_size);
         } else if known.evidence.compressed {
             // The reader still has the plain file open.
             known.cursor.decompressed_to_end = state
                 .length
-                .is_some_and(|length| place.cursor.offset >= length);
+                .is_some_and(|length| position.cursor.offset >= length);
         }
     }
 
@@ -283,7 +282,7 @@ impl Progress for Tracker {
             .history()
             .files
             .get_mut(&self.split)
-            .filter(|state| !state.place.evidence.compressed)
+            .filter(|state| !state.position.evidence.compressed)
         {
             state.saw(size, self.scanner.state.timeouts.now());
         }
@@ -298,15 +297,15 @@ impl Progress for Tracker {
 
     /// Whether the last line of a growing file, which begins at `place`, counts as complete. It
     /// must have been idle long enough, or have been accepted before.
-    fn is_complete(&self, line: &[u8], place: &Place) -> bool {
+    fn is_complete(&self, line: &[u8], position: &FilePosition) -> bool {
         let state = self
             .scanner
             .history()
             .files
             .get(&self.split)
-            .map(|state| (state.place.cursor.offset, state.idle_since));
-        let was_taken =
-            state.is_some_and(|(farthest, _)| farthest >= place.cursor.offset + line.len() as u64);
+            .map(|state| (state.position.cursor.offset, state.idle_since));
+        let was_taken = state
+            .is_some_and(|(farthest, _)| farthest >= position.cursor.offset + line.len() as u64);
         let idle = state.map_or(Duration::ZERO, |(_, since)| {
             self.scanner
                 .state
@@ -314,7 +313,7 @@ impl Progress for Tracker {
                 .now()
                 .saturating_duration_since(since)
         });
-        was_taken || self.scanner.is_complete(line, place.path(), idle)
+        was_taken || self.scanner.is_complete(line, position.path(), idle)
     }
 
     /// Whether the file is unlinked or missing, and is no longer kept open for late writes.
@@ -324,7 +323,7 @@ impl Progress for Tracker {
                 || self
                     .scanner
                     .farthest_ever(&self.split)
-                    .is_some_and(|place| place.evidence.is_gone))
+                    .is_some_and(|position| position.evidence.is_gone))
     }
 
     /// Returns true only the first time for each key, so that a warning is logged once.
@@ -334,7 +333,7 @@ impl Progress for Tracker {
 }
 
 /// Whether `from` is past all the data ever seen in the file.
-fn is_done(from: &Place, farthest: Option<&Place>) -> bool {
+fn is_done(from: &FilePosition, farthest: Option<&FilePosition>) -> bool {
     let is_at_end = match farthest {
         Some(farthest) if farthest.evidence.compressed => {
             farthest.cursor.offset <= from.cursor.offset
@@ -350,21 +349,21 @@ fn is_done(from: &Place, farthest: Option<&Place>) -> bool {
 }
 
 /// What a reader starts with.
-pub(crate) enum Start {
+pub(crate) enum SplitLocation {
     /// `size` is the size that the scan listed, and `farthest` the farthest position ever read.
     File {
         file: SplitFile,
         size: Option<u64>,
-        farthest: Option<Arc<Place>>,
+        farthest: Option<Arc<FilePosition>>,
     },
     /// The file was read to its end at this position, and is gone.
-    Ended(Box<Place>),
+    Ended(Box<FilePosition>),
 }
 
 /// A split's file, open and identified.
 pub(crate) struct SplitFile {
     pub(crate) path: PathBuf,
     pub(crate) file: File,
-    pub(crate) stamp: Stamp,
+    pub(crate) stamp: FileStamp,
     pub(crate) compression: Compression,
 }

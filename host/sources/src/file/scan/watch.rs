@@ -19,14 +19,14 @@ const MIN_GAP: Duration = Duration::from_millis(200);
 pub(crate) struct FileWatch {
     changes: watch::Receiver<u64>,
     poll: Duration,
-    signal: Mutex<Signal>,
+    signal: Mutex<LastSignal>,
     /// Watches until dropped. `None`: notifications are unavailable, so only polling is used.
     _watcher: Option<RecommendedWatcher>,
 }
 
 /// The change count and time of the last signal.
 #[derive(Clone, Copy, Debug)]
-struct Signal {
+struct LastSignal {
     answered: u64,
     last: Instant,
 }
@@ -41,7 +41,7 @@ impl FileWatch {
         Self {
             changes,
             poll,
-            signal: Mutex::new(Signal {
+            signal: Mutex::new(LastSignal {
                 answered: 0,
                 last: Instant::now(),
             }),
@@ -51,7 +51,7 @@ impl FileWatch {
 
     /// Waits for a change since the last call returned, or for the poll interval. Cancel-safe.
     pub(crate) async fn changed(&self) {
-        let Signal { answered, last } = *lock(&self.signal);
+        let LastSignal { answered, last } = *lock(&self.signal);
         let mut changes = self.changes.clone();
         let something = async {
             // The watcher owns the sender. Without a watcher, only polling remains.
@@ -65,7 +65,7 @@ impl FileWatch {
             () = tokio::time::sleep_until(last + self.poll) => {}
         }
         let answered = *self.changes.borrow();
-        *lock(&self.signal) = Signal {
+        *lock(&self.signal) = LastSignal {
             answered,
             last: Instant::now(),
         };

@@ -6,7 +6,7 @@ use std::fs::{File, FileTimes};
 use super::*;
 
 /// A folder whose `app.log` is followed.
-fn log(timeouts: Timeouts) -> Folder {
+fn log(timeouts: ScanTimeouts) -> Folder {
     let mut folder = Folder::followed(FileFormat::Lines);
     folder.config.path = "app.log".into();
     folder.state.timeouts = timeouts;
@@ -55,7 +55,7 @@ impl Folder {
 
 #[tokio::test]
 async fn what_was_written_and_compressed_while_no_host_ran_is_read() {
-    let mut folder = log(Timeouts::none());
+    let mut folder = log(ScanTimeouts::none());
     folder.write("app.log", "one\n");
     assert_eq!(folder.day().await, ["one"]);
     folder.append("app.log", "two\n");
@@ -68,7 +68,7 @@ async fn what_was_written_and_compressed_while_no_host_ran_is_read() {
 
 #[tokio::test]
 async fn two_nights_without_a_host_are_read() {
-    let mut folder = log(Timeouts::none());
+    let mut folder = log(ScanTimeouts::none());
     folder.write("app.log", "1\n");
     assert_eq!(folder.day().await, ["1"]);
     folder.append("app.log", "2\n");
@@ -159,7 +159,7 @@ async fn a_file_that_is_written_again_with_the_same_words_is_read_again_unless_t
 
 #[tokio::test]
 async fn a_copy_before_the_log_is_emptied_may_match_the_pattern() {
-    let mut folder = log(Timeouts::default());
+    let mut folder = log(ScanTimeouts::default());
     folder.config.path = "app.log*".into();
     folder.write("app.log", "1\n2\n");
     let mut run = folder.start().await.unwrap();
@@ -182,7 +182,7 @@ async fn a_copy_before_the_log_is_emptied_may_match_the_pattern() {
 
 #[tokio::test]
 async fn what_was_seen_and_lost_is_missed_by_each_later_process_until_it_is_given_up() {
-    let mut folder = log(Timeouts::none());
+    let mut folder = log(ScanTimeouts::none());
     folder.write("app.log", "1\n");
     let mut run = folder.start().await.unwrap();
     run.read(&folder.known).await.unwrap();
@@ -210,7 +210,7 @@ async fn what_was_seen_and_lost_is_missed_by_each_later_process_until_it_is_give
 async fn a_file_that_was_mended_after_a_stop_is_read_anew() {
     for in_place in [true, false] {
         let mut folder = Folder::new(FileFormat::Json);
-        folder.state.timeouts = Timeouts::default();
+        folder.state.timeouts = ScanTimeouts::default();
         folder.write("in", b"{\"a\":1}\n{\"a\":\"\xff\xfe\"}\n{\"a\":3}\n");
         let mut run = folder.start().await.unwrap();
         assert_error(
@@ -231,7 +231,7 @@ async fn a_file_that_was_mended_after_a_stop_is_read_anew() {
 
 #[tokio::test]
 async fn a_log_that_is_moved_out_of_sight_is_read_while_its_program_writes_to_it() {
-    let mut folder = log(Timeouts::default());
+    let mut folder = log(ScanTimeouts::default());
     let far = tempfile::tempdir_in(folder.dir.path().parent().unwrap()).unwrap();
     folder.write("app.log", "1\n");
     let mut program = File::options()

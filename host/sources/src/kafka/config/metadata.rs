@@ -66,7 +66,7 @@ enum Headers {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Part {
+pub(crate) enum MetadataValue {
     Topic,
     Partition,
     Offset,
@@ -98,22 +98,22 @@ impl MetadataConfig {
     }
 
     /// The fields to add, in their order.
-    pub(crate) fn parts(&self) -> Vec<(&String, Part)> {
+    pub(crate) fn parts(&self) -> Vec<(&String, MetadataValue)> {
         let plain = [
-            (&self.topic, Part::Topic),
-            (&self.partition, Part::Partition),
-            (&self.offset, Part::Offset),
-            (&self.timestamp, Part::Timestamp),
-            (&self.key, Part::Key(Spelling::Text)),
-            (&self.key_base64, Part::Key(Spelling::Base64)),
-            (&self.before, Part::Before),
-            (&self.version, Part::Version),
-            (&self.op, Part::Op),
-            (&self.source_table, Part::SourceTable),
-            (&self.source_time, Part::SourceTime),
-            (&self.record_name, Part::RecordName),
+            (&self.topic, MetadataValue::Topic),
+            (&self.partition, MetadataValue::Partition),
+            (&self.offset, MetadataValue::Offset),
+            (&self.timestamp, MetadataValue::Timestamp),
+            (&self.key, MetadataValue::Key(Spelling::Text)),
+            (&self.key_base64, MetadataValue::Key(Spelling::Base64)),
+            (&self.before, MetadataValue::Before),
+            (&self.version, MetadataValue::Version),
+            (&self.op, MetadataValue::Op),
+            (&self.source_table, MetadataValue::SourceTable),
+            (&self.source_time, MetadataValue::SourceTime),
+            (&self.record_name, MetadataValue::RecordName),
         ];
-        let mut all: Vec<(&String, Part)> = plain
+        let mut all: Vec<(&String, MetadataValue)> = plain
             .into_iter()
             .filter_map(|(name, part)| Some((name.as_ref()?, part)))
             .collect();
@@ -122,11 +122,12 @@ impl MetadataConfig {
             (&self.headers_base64, Spelling::Base64),
         ] {
             match headers {
-                Some(Headers::All(name)) => all.push((name, Part::Headers(spelling))),
-                Some(Headers::Some(some)) => all.extend(
-                    some.iter()
-                        .map(|(header, name)| (name, Part::Header(header.clone(), spelling))),
-                ),
+                Some(Headers::All(name)) => all.push((name, MetadataValue::Headers(spelling))),
+                Some(Headers::Some(some)) => {
+                    all.extend(some.iter().map(|(header, name)| {
+                        (name, MetadataValue::Header(header.clone(), spelling))
+                    }))
+                }
                 None => {}
             }
         }

@@ -16,7 +16,7 @@ use super::{Decoder, Problem};
 use crate::kafka::codes;
 use crate::kafka::config::changes::KeyFormat;
 use crate::kafka::config::{KafkaSourceConfig, ValueFormat};
-use crate::kafka::position::Place;
+use crate::kafka::position::KafkaPosition;
 
 /// Why a record gives no value.
 pub(crate) enum Refusal {
@@ -117,7 +117,7 @@ impl Converter<'_> {
     pub(crate) fn convert(
         &mut self,
         record: &Record<'_>,
-        place: &Place,
+        place: &KafkaPosition,
         version: Option<i64>,
         out: &mut Vec<u8>,
     ) -> Result<(), Refusal> {
@@ -256,7 +256,7 @@ impl Converter<'_> {
 fn truncate(
     config: &KafkaSourceConfig,
     reading: Reading,
-    place: &Place,
+    place: &KafkaPosition,
     version: Option<i64>,
 ) -> Refusal {
     let version = config.metadata.version.as_deref().zip(version);
@@ -272,7 +272,12 @@ fn truncate(
     }
 }
 
-fn incomplete(config: &KafkaSourceConfig, reading: Reading, place: &Place, field: &str) -> Refusal {
+fn incomplete(
+    config: &KafkaSourceConfig,
+    reading: Reading,
+    place: &KafkaPosition,
+    field: &str,
+) -> Refusal {
     let what =
         format!("the change has Debezium's placeholder for the unchanged, large value of {field}");
     if matches!(reading, Reading::Replay(_))

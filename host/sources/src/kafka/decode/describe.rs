@@ -9,7 +9,7 @@ use weir_formats::types::{Clock, Column, Details, Schema, Type};
 
 use crate::kafka::config::KafkaSourceConfig;
 use crate::kafka::config::changes::Changes;
-use crate::kafka::config::metadata::{Part, Spelling};
+use crate::kafka::config::metadata::{MetadataValue, Spelling};
 
 /// A partition rarely mixes more.
 const SCHEMAS_KEPT: usize = 32;
@@ -156,23 +156,24 @@ fn row(config: &KafkaSourceConfig, own: Schema, key: &[Column]) -> Vec<Column> {
         .collect()
 }
 
-fn type_of(part: &Part, key: &[Column]) -> Type {
+fn type_of(part: &MetadataValue, key: &[Column]) -> Type {
     match (part, key) {
-        (Part::Key(Spelling::Text), [Column { name, kind, .. }]) if name.is_empty() => {
+        (MetadataValue::Key(Spelling::Text), [Column { name, kind, .. }]) if name.is_empty() => {
             kind.clone().unwrap_or(Type::String)
         }
-        (Part::Key(Spelling::Text), [_, ..]) | (Part::Headers(_) | Part::Before, _) => Type::Json,
+        (MetadataValue::Key(Spelling::Text), [_, ..])
+        | (MetadataValue::Headers(_) | MetadataValue::Before, _) => Type::Json,
         (
-            Part::Topic
-            | Part::Key(_)
-            | Part::Header(..)
-            | Part::Op
-            | Part::SourceTable
-            | Part::RecordName,
+            MetadataValue::Topic
+            | MetadataValue::Key(_)
+            | MetadataValue::Header(..)
+            | MetadataValue::Op
+            | MetadataValue::SourceTable
+            | MetadataValue::RecordName,
             _,
         ) => Type::String,
-        (Part::Partition, _) => Type::Int,
-        (Part::Offset | Part::Version, _) => Type::Long,
-        (Part::Timestamp | Part::SourceTime, _) => Type::time(Clock::Utc),
+        (MetadataValue::Partition, _) => Type::Int,
+        (MetadataValue::Offset | MetadataValue::Version, _) => Type::Long,
+        (MetadataValue::Timestamp | MetadataValue::SourceTime, _) => Type::time(Clock::Utc),
     }
 }

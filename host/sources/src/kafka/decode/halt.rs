@@ -6,7 +6,7 @@ use weir_records::source::SourceError;
 
 use super::registry::Wanted;
 use crate::kafka::codes;
-use crate::kafka::position::{Place, entry_for_place};
+use crate::kafka::position::{KafkaPosition, entry_for_place};
 
 /// Why the next record is neither a row nor a dead letter.
 #[derive(Debug)]
@@ -22,11 +22,11 @@ pub(crate) fn entry_for_schema(id: SchemaId) -> String {
     format!("schema:{id}")
 }
 
-pub(super) fn entry_for_truncate(place: &Place) -> String {
+pub(super) fn entry_for_truncate(place: &KafkaPosition) -> String {
     format!("truncate:{}", entry_for_place(place))
 }
 
-pub(super) fn entry_for_incomplete(place: &Place) -> String {
+pub(super) fn entry_for_incomplete(place: &KafkaPosition) -> String {
     format!("incomplete:{}", place.partition.topic)
 }
 
@@ -44,7 +44,7 @@ pub(super) fn after_truncate(version: Option<(&str, i64)>) -> String {
     }
 }
 
-pub(crate) fn truncate(place: &Place, version: Option<(&str, i64)>) -> Halt {
+pub(crate) fn truncate(place: &KafkaPosition, version: Option<(&str, i64)>) -> Halt {
     let (entry, afterwards) = (entry_for_truncate(place), after_truncate(version));
     let message = format!(
         "{place}: the table was truncated. To continue, add `abandon: [{entry:?}]` to the source. \
@@ -54,7 +54,7 @@ pub(crate) fn truncate(place: &Place, version: Option<(&str, i64)>) -> Halt {
 }
 
 /// `what` says which field is missing.
-pub(crate) fn incomplete(place: &Place, what: &str) -> Halt {
+pub(crate) fn incomplete(place: &KafkaPosition, what: &str) -> Halt {
     let message = format!(
         "{place}: {what}. Run `ALTER TABLE … REPLICA IDENTITY FULL` at the source. With \
          PostgreSQL or MySQL as the target, `unchanged: omit` lets an update keep the stored \

@@ -14,7 +14,7 @@ use weir_formats::{csv, json};
 use weir_kafka::Partition;
 use weir_kafka::batch::Record;
 
-use crate::kafka::config::metadata::{MetadataConfig, Part, Spelling};
+use crate::kafka::config::metadata::{MetadataConfig, MetadataValue, Spelling};
 
 /// The first millisecond of the year 10000, which RFC 3339 cannot write.
 const END_OF_TIME: u64 = 253_402_300_800_000;
@@ -48,7 +48,7 @@ pub(crate) struct Fields(Vec<Field>);
 #[derive(Debug)]
 struct Field {
     name: String,
-    part: Part,
+    part: MetadataValue,
     clash: Once,
 }
 
@@ -133,7 +133,7 @@ impl Fields {
     }
 }
 
-impl Part {
+impl MetadataValue {
     /// Of several headers with one name, the last counts.
     fn of<'a>(&self, origin: &Origin<'a>) -> Result<Value<'a>, String> {
         let Origin {

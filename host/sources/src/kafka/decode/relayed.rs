@@ -19,7 +19,7 @@ use super::metadata::Origin;
 use super::registry::{Registry, Schemas};
 use crate::kafka::codes::coded;
 use crate::kafka::config::KafkaSourceConfig;
-use crate::kafka::position::{Place, foreign};
+use crate::kafka::position::{KafkaPosition, foreign};
 
 /// How long a batch waits for a schema that only a warning needs.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -93,7 +93,7 @@ impl BatchDecoder {
             return Ok(None);
         }
         let (mut place, wire) = (
-            Place::at(
+            KafkaPosition::at(
                 partition(name).ok_or_else(|| foreign(name))?,
                 batch.first.cast_signed(),
             ),
@@ -148,7 +148,7 @@ impl BatchDecoder {
     fn add(
         &mut self,
         record: &Record<'_>,
-        place: &Place,
+        place: &KafkaPosition,
         index: u32,
         (values, decoded): (&mut ColumnBuilder, &mut Decoded),
     ) -> Result<(), Refusal> {
@@ -198,7 +198,7 @@ impl BatchDecoder {
         Ok(())
     }
 
-    async fn overcome(&self, halt: Halt, place: &Place) -> Result<(), SourceError> {
+    async fn overcome(&self, halt: Halt, place: &KafkaPosition) -> Result<(), SourceError> {
         match (halt, &self.registry) {
             (Halt::Stop(error), _) => Err(error),
             (Halt::NeedsSchema(wanted), Some(registry)) => registry

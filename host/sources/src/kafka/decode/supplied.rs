@@ -9,7 +9,7 @@ use super::convert::{Buffers, Converter, Reading, Refusal};
 use super::halt::Halt;
 use crate::kafka::codes::coded;
 use crate::kafka::config::KafkaSourceConfig;
-use crate::kafka::position::Place;
+use crate::kafka::position::KafkaPosition;
 use crate::kind::Rehearsed;
 
 impl Decoder {
@@ -33,7 +33,7 @@ impl Decoder {
         };
         let topic = config.topics.first().cloned().unwrap_or_default();
         let (mut place, mut done) = (
-            Place::at(
+            KafkaPosition::at(
                 Partition {
                     topic,
                     id: TopicId::default(),

@@ -12,7 +12,7 @@ use super::state::{Ends, State};
 use super::topics::{Fate, Known};
 use crate::kafka::brokers::Client;
 use crate::kafka::codes;
-use crate::kafka::position::{Place, entry_for_place};
+use crate::kafka::position::{KafkaPosition, entry_for_place};
 
 /// Losses that an error describes. It lists the entries of all.
 const LOSSES_DESCRIBED: usize = 3;
@@ -112,7 +112,7 @@ pub(crate) fn behind(
 pub(crate) async fn error(
     shared: &Shared,
     split: &SplitId,
-    place: &Place,
+    place: &KafkaPosition,
     loss: Loss,
 ) -> SourceError {
     let code = loss.code;
@@ -154,7 +154,7 @@ pub(crate) async fn error(
 /// The next generation begins at the decided places, so those are the ones that its entries name.
 pub(crate) async fn at_decided_places(
     shared: &Shared,
-) -> Result<Vec<(SplitId, Place, Loss)>, SourceError> {
+) -> Result<Vec<(SplitId, KafkaPosition, Loss)>, SourceError> {
     let (places, wanted): (Vec<_>, Vec<_>) = {
         let state = shared.state();
         let reachable = state

@@ -11,11 +11,11 @@ use weir_kafka::{Error, Moment, Offsets, Partition, TopicId};
 use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
-use super::state::{Ends, HELD_AFTER, State, Trouble, Watch};
+use super::state::{Ends, HELD_AFTER, PartitionState, State, Trouble};
 use super::{Shared, losses, open_transaction, start, topics};
 use crate::kafka::brokers::Client;
 use crate::kafka::codes::coded;
-use crate::kafka::position::{Place, foreign};
+use crate::kafka::position::{KafkaPosition, foreign};
 
 /// How often the end offsets are fetched, with one request per leader.
 const REFRESH_EVERY: Duration = Duration::from_millis(200);
@@ -190,7 +190,7 @@ async fn refresh_topics(shared: &Shared) -> Result<BTreeMap<SplitId, Partition>,
             let watch = state
                 .watched
                 .entry(split.clone())
-                .or_insert_with(|| Watch::new(real.clone(), *id));
+                .or_insert_with(|| PartitionState::new(real.clone(), *id));
             (watch.partition, watch.is_deleted) = (real.clone(), false);
             new.extend((!state.places.contains_key(&split)).then_some((split, real)));
         }
@@ -232,7 +232,7 @@ fn warn_if_grown(state: &State, topic: &str, id: TopicId, count: i32) {
 /// offset. Fails only if a retry cannot help.
 async fn refresh_ends(
     shared: &Shared,
-    is_chosen: impl Fn(&Watch) -> bool,
+    is_chosen: impl Fn(&PartitionState) -> bool,
     patience: Duration,
 ) -> Result<(), SourceError> {
     let (asked, has_failed): (Vec<Asked>, bool) = {
@@ -243,7 +243,7 @@ async fn refresh_ends(
                 .iter()
                 .filter(|(_, watch)| !watch.is_deleted && is_chosen(watch))
         };
-        let ask = |(split, watch): (&SplitId, &Watch)| Asked {
+        let ask = |(split, watch): (&SplitId, &PartitionState)| Asked {
             split: split.clone(),
             partition: watch.partition.clone(),
             stable: watch.ends.map(|ends| ends.stable),
@@ -283,9 +283,9 @@ async fn refresh_ends(
                     id: watch.id,
                     ..watch.partition.clone()
                 };
-                earliest
-                    .into_iter()
-                    .for_each(|offset| state.begin(&split, Place::at(partition.clone(), offset)));
+                earliest.into_iter().for_each(|offset| {
+                    state.begin(&split, KafkaPosition::at(partition.clone(), offset))
+                });
                 state.set_ends(&split, ends);
             }
             Some(Err(error)) if !error.is_lasting() => {
@@ -357,7 +357,7 @@ fn ends(cluster: &mut Client, asked: &[Asked], patience: Duration) -> Vec<Option
 
 /// Names the transactions that have been open for this long.
 async fn name_holders(shared: &Shared, after: Duration) {
-    let unnamed = |watch: &Watch| {
+    let unnamed = |watch: &PartitionState| {
         watch
             .held
             .as_ref()

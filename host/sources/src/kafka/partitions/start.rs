@@ -11,7 +11,7 @@ use super::{Shared, group};
 use crate::kafka::codes;
 use crate::kafka::config::start::{ByName, Origin};
 use crate::kafka::config::unchecked;
-use crate::kafka::position::Place;
+use crate::kafka::position::KafkaPosition;
 
 /// The offsets that a group had when Weir took over. A rewind needs them after the group has moved
 /// on or expired.
@@ -80,7 +80,7 @@ pub(crate) async fn begin(
             id: watch.id,
             ..watch.partition.clone()
         }) {
-            state.begin(&split, Place::at(partition, offset));
+            state.begin(&split, KafkaPosition::at(partition, offset));
         }
     }
     Ok(())

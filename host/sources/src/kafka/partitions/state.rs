@@ -12,7 +12,7 @@ use weir_records::source::{BlockCause, BlockedSplit, SourceError};
 
 use super::marks::Marks;
 use super::start::GroupOffsets;
-use crate::kafka::position::{Place, foreign, json};
+use crate::kafka::position::{KafkaPosition, foreign, json};
 
 /// An election takes less time, so it raises no warning.
 const DOWN_AFTER: Duration = Duration::from_secs(3);
@@ -24,11 +24,11 @@ const FETCH_PAUSE: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(crate) struct State {
     /// The decided position of each split, or its beginning.
-    pub(crate) places: BTreeMap<SplitId, Place>,
+    pub(crate) places: BTreeMap<SplitId, KafkaPosition>,
     /// Splits whose beginning is not decided yet.
     undecided: BTreeSet<SplitId>,
     /// The partitions to read. One that has never had a leader has no place yet.
-    pub(crate) watched: BTreeMap<SplitId, Watch>,
+    pub(crate) watched: BTreeMap<SplitId, PartitionState>,
     /// The named topics that do not exist yet.
     pub(super) awaited: Vec<String>,
     pub(crate) marks: Marks,
@@ -49,13 +49,13 @@ pub(crate) struct Memory {
 }
 
 /// The state of one partition.
-pub(crate) struct Watch {
+pub(crate) struct PartitionState {
     /// With the id that the brokers know.
     pub(crate) partition: Partition,
     /// The topic's id in positions.
     pub(crate) id: TopicId,
     /// Its position when this generation first saw it.
-    pub(crate) began: Option<Place>,
+    pub(crate) began: Option<KafkaPosition>,
     pub(crate) ends: Option<Ends>,
     /// Why its leader does not tell its ends.
     pub(crate) outage: Option<Trouble>,
@@ -114,7 +114,7 @@ impl Trouble {
     }
 }
 
-impl Watch {
+impl PartitionState {
     pub(crate) fn new(partition: Partition, id: TopicId) -> Self {
         Self {
             partition,
@@ -184,7 +184,7 @@ impl State {
         for (split, position) in positions {
             if !self.marks.take_decided(split, position) {
                 self.places
-                    .insert(split.clone(), Place::decode(split, position)?);
+                    .insert(split.clone(), KafkaPosition::decode(split, position)?);
                 self.undecided.remove(split);
             }
         }
@@ -195,7 +195,7 @@ impl State {
     }
 
     /// Gives a watched partition its first place.
-    pub(crate) fn begin(&mut self, split: &SplitId, place: Place) {
+    pub(crate) fn begin(&mut self, split: &SplitId, place: KafkaPosition) {
         if !self.places.contains_key(split) {
             self.undecided.insert(split.clone());
             self.places.insert(split.clone(), place);
@@ -234,7 +234,7 @@ impl State {
         places.chain(self.marks.undecided()).collect()
     }
 
-    pub(crate) fn place(&self, split: &SplitId) -> Result<Place, SourceError> {
+    pub(crate) fn place(&self, split: &SplitId) -> Result<KafkaPosition, SourceError> {
         self.places
             .get(split)
             .cloned()
@@ -255,14 +255,18 @@ impl State {
     }
 
     /// The splits being read.
-    pub(crate) fn splits(&self) -> impl Iterator<Item = (&SplitId, &Place, &Watch)> {
+    pub(crate) fn splits(
+        &self,
+    ) -> impl Iterator<Item = (&SplitId, &KafkaPosition, &PartitionState)> {
         self.watched
             .iter()
             .filter_map(|(split, watch)| Some((split, self.places.get(split)?, watch)))
     }
 
     /// The splits being read that a decision names.
-    pub(crate) fn decided(&self) -> impl Iterator<Item = (&SplitId, &Place, &Watch)> {
+    pub(crate) fn decided(
+        &self,
+    ) -> impl Iterator<Item = (&SplitId, &KafkaPosition, &PartitionState)> {
         self.splits()
             .filter(|(split, ..)| !self.undecided.contains(split))
     }
@@ -270,7 +274,7 @@ impl State {
     /// Includes a split whose end is before its position. Its reader checks whether the log was
     /// truncated.
     pub(crate) fn unread(&self) -> Vec<SplitId> {
-        let is_read = |place: &Place, watch: &Watch| {
+        let is_read = |place: &KafkaPosition, watch: &PartitionState| {
             watch.trouble().is_none() && watch.ends.is_some_and(|ends| ends.stable == place.offset)
         };
         self.splits()
@@ -280,7 +284,7 @@ impl State {
     }
 
     pub(crate) fn lag(&self) -> Option<u64> {
-        let behind = |(split, place, _): (_, &Place, _)| {
+        let behind = |(split, place, _): (_, &KafkaPosition, _)| {
             self.last_known_end(split)
                 .map_or(0, |end| end - place.offset)
         };
@@ -328,7 +332,8 @@ impl State {
     }
 
     pub(crate) fn first_trouble(&self) -> Option<SourceError> {
-        let Trouble { code, message, .. } = self.watched.values().find_map(Watch::trouble)?;
+        let Trouble { code, message, .. } =
+            self.watched.values().find_map(PartitionState::trouble)?;
         Some(SourceError {
             code: *code,
             message: message.clone(),
@@ -342,8 +347,9 @@ impl State {
             .keys()
             .chain(self.memory.ends.keys())
             .filter_map(|split| Some((split.clone(), self.last_known_end(split)?)));
-        let is_ahead =
-            |place: &Place, end: i64| place.offset < end && !self.marks.is_gone(place.partition.id);
+        let is_ahead = |place: &KafkaPosition, end: i64| {
+            place.offset < end && !self.marks.is_gone(place.partition.id)
+        };
         let ends = ends
             .filter(|(split, end)| {
                 self.places

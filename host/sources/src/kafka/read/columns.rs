@@ -16,7 +16,7 @@ use crate::kafka::decode::convert::{Converter, Refusal};
 use crate::kafka::decode::halt::Halt;
 use crate::kafka::decode::metadata::Origin;
 use crate::kafka::decode::{Decoder, Problem};
-use crate::kafka::position::Place;
+use crate::kafka::position::KafkaPosition;
 
 /// What became of a record.
 pub(super) enum Added {
@@ -154,7 +154,7 @@ impl<'a> Columns<'a> {
 
     /// Adds the record at `place`, if it belongs to this batch.
     #[inline(always)]
-    pub(super) fn add(&mut self, record: &Record<'_>, place: &mut Place) -> Added {
+    pub(super) fn add(&mut self, record: &Record<'_>, place: &mut KafkaPosition) -> Added {
         if !self.has_room(record) {
             return Added::No;
         }
@@ -168,7 +168,7 @@ impl<'a> Columns<'a> {
     }
 
     /// `None`: the record can be added as it is.
-    fn examine(&mut self, record: Record<'_>, place: &mut Place) -> Option<Added> {
+    fn examine(&mut self, record: Record<'_>, place: &mut KafkaPosition) -> Option<Added> {
         match record.value {
             None if self.decoder.skips_tombstones => Some(Added::No),
             None if self.decoder.has_changes => Some(self.add_rewritten(&record, place)),
@@ -185,7 +185,7 @@ impl<'a> Columns<'a> {
     }
 
     #[inline(never)]
-    fn add_rewritten(&mut self, record: &Record<'_>, place: &mut Place) -> Added {
+    fn add_rewritten(&mut self, record: &Record<'_>, place: &mut KafkaPosition) -> Added {
         let (mut scratch, version) = (
             std::mem::take(&mut self.scratch),
             self.decoder.version(record, place),
@@ -244,7 +244,7 @@ impl<'a> Columns<'a> {
         &mut self,
         rewritten: Result<&[u8], Problem>,
         record: &Record<'_>,
-        place: &mut Place,
+        place: &mut KafkaPosition,
     ) -> Added {
         let mut new = *record;
         let checked = rewritten.and_then(|value| {
@@ -293,7 +293,7 @@ impl<'a> Columns<'a> {
 
     /// An undecodable record comes alone, with the bytes that Kafka holds.
     #[cold]
-    fn refuse(&self, record: &Record<'_>, place: &Place, (code, what): Problem) -> Added {
+    fn refuse(&self, record: &Record<'_>, place: &KafkaPosition, (code, what): Problem) -> Added {
         if !self.timestamps.is_empty() {
             return Added::No;
         }

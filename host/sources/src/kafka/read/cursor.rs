@@ -9,7 +9,7 @@ use weir_records::source::Read;
 
 use super::columns::{Added, Columns};
 use crate::kafka::decode::halt::Halt;
-use crate::kafka::position::Place;
+use crate::kafka::position::KafkaPosition;
 
 /// Why reading cannot go on at a position.
 pub(super) enum Obstacle {
@@ -49,7 +49,7 @@ impl Cursor {
     /// `None`: the response has no more records.
     pub(super) fn read(
         &mut self,
-        place: &mut Place,
+        place: &mut KafkaPosition,
         end: i64,
         spans_gaps: bool,
         mut columns: Columns<'_>,
@@ -79,7 +79,7 @@ impl Cursor {
 
     fn collect_runs(
         &mut self,
-        place: &mut Place,
+        place: &mut KafkaPosition,
         end: i64,
         spans_gaps: bool,
         columns: &mut Columns<'_>,
@@ -97,7 +97,7 @@ impl Cursor {
     /// skipped.
     fn collect(
         &mut self,
-        place: &mut Place,
+        place: &mut KafkaPosition,
         end: i64,
         columns: &mut Columns<'_>,
     ) -> Result<Option<Read>, Obstacle> {
@@ -138,7 +138,7 @@ impl Cursor {
     /// it moved.
     fn skip_gap(
         &mut self,
-        place: &mut Place,
+        place: &mut KafkaPosition,
         end: i64,
         columns: &Columns<'_>,
     ) -> Result<bool, Error> {

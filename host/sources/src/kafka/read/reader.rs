@@ -20,9 +20,9 @@ use crate::kafka::decode::convert::{Buffers, Converter, Reading};
 use crate::kafka::decode::halt::Halt;
 use crate::kafka::partitions::Shared;
 use crate::kafka::partitions::losses::{self, Loss};
-use crate::kafka::partitions::state::{Trouble, Watch};
+use crate::kafka::partitions::state::{PartitionState, Trouble};
 use crate::kafka::partitions::topics::{self, Fate};
-use crate::kafka::position::{Place, entry_for_place};
+use crate::kafka::position::{KafkaPosition, entry_for_place};
 
 /// Bytes that the readers of all partitions hold together, unless single batches are larger than
 /// their share.
@@ -54,7 +54,7 @@ pub(crate) struct KafkaReader {
     shared: Arc<Shared>,
     readers: Arc<Readers>,
     split: SplitId,
-    place: Place,
+    place: KafkaPosition,
     purpose: Purpose,
     spans_gaps: bool,
     cursor: Cursor,
@@ -70,7 +70,7 @@ impl KafkaReader {
         shared: Arc<Shared>,
         readers: Arc<Readers>,
         split: SplitId,
-        place: Place,
+        place: KafkaPosition,
         purpose: Purpose,
     ) -> Self {
         let buffers = Buffers::new(&shared.config).map(Box::new);
@@ -95,7 +95,7 @@ impl KafkaReader {
         }
     }
 
-    fn watch<T>(&self, look: impl FnOnce(&mut Watch) -> T) -> Option<T> {
+    fn watch<T>(&self, look: impl FnOnce(&mut PartitionState) -> T) -> Option<T> {
         self.shared.state().watched.get_mut(&self.split).map(look)
     }
 

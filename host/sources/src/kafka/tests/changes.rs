@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::kafka::codes;
-use crate::kafka::position::Place;
+use crate::kafka::position::KafkaPosition;
 
 /// The version of a first record with the timestamp that the cluster gives to all.
 const FIRST: i64 = 1_772_366_400_250 << 20;
@@ -28,10 +28,10 @@ fn versions(run: &Run) -> Vec<i64> {
 /// Reads the first partition of a run again. Without `second_rules`, Weir 0.3.0 has made that run.
 pub(super) async fn replay(cluster: &Cluster, keys: Value, first: &Run, second_rules: bool) -> Run {
     let (split, reader) = first.readers.first_key_value().unwrap();
-    let mut to = Place::decode(split, &reader.position()).unwrap();
+    let mut to = KafkaPosition::decode(split, &reader.position()).unwrap();
     assert!(std::mem::replace(&mut to.second_rules, second_rules));
     let (from, tail) = (
-        Place::at(to.partition.clone(), 0).encode(),
+        KafkaPosition::at(to.partition.clone(), 0).encode(),
         weir_protocol::Hash::of(&[]),
     );
     let records = first.records.len() + first.undecodable.len();

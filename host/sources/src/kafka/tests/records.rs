@@ -3,7 +3,7 @@
 use weir_protocol::{Position, Slice};
 
 use super::*;
-use crate::kafka::position::Place;
+use crate::kafka::position::KafkaPosition;
 
 async fn read(cluster: &Cluster, keys: Value) -> Run {
     Run::to_end(cluster, keys, &Ledger::default())
@@ -69,7 +69,8 @@ async fn a_replay_passes_a_prefix_exactly_if_the_first_read_did() {
         let first = read(&cluster, json!({ "format": first_read })).await;
         let (split, reader) = first.readers.first_key_value().unwrap();
         let to: Position = reader.position();
-        let from = Place::at(Place::decode(split, &to).unwrap().partition, 0).encode();
+        let from =
+            KafkaPosition::at(KafkaPosition::decode(split, &to).unwrap().partition, 0).encode();
         let tail = weir_protocol::Hash::of(&[]);
         let slice = json!({ "split": split, "from": from, "to": to, "first": 0, "records": 2, "bytes": 0, "tail": tail });
         let slice: Slice = serde_json::from_value(slice).unwrap();

@@ -12,7 +12,7 @@ impl FileReader {
     /// more bytes are needed.
     pub(super) fn check_beginning(&mut self, last: bool) -> Result<bool, SourceError> {
         let window = self.window();
-        let path = self.place.path();
+        let path = self.position.path();
         match self.settings.config.format {
             FileFormat::Lines => {
                 if let Some(kind) = sniff::no_text(window)
@@ -75,7 +75,7 @@ impl FileReader {
             && self.tracker.first_time("joined rows".to_owned())
         {
             tracing::warn!(
-                file = %self.place.path, record = self.place.cursor.record + at as u64,
+                file = %self.position.path, record = self.position.cursor.record + at as u64,
                 "quotes enclose tabs and line feeds, so several lines are read as one row. \
                  If quotes are ordinary text in this file, write `quote: none`; if not, write `quote: double`"
             );

@@ -2,35 +2,37 @@
 
 use weir_records::source::SourceError;
 
-use super::{Exhausted, FileReader, Input};
+use super::{Exhausted, FileReader, ReaderInput};
 use crate::codes;
 use crate::common::errors::{self, is_broken, is_of_store};
-use crate::tasks::cut_off;
-use crate::text::blocks::{Blocks, Fetched};
+use crate::tasks::interrupted;
+use crate::text::blocks::{BlockReader, Fetched};
 use crate::text::explain;
 
 impl FileReader {
     /// Returns the file after any running fetch has finished.
-    pub(super) async fn blocks(&mut self) -> Result<&mut Blocks, SourceError> {
+    pub(super) async fn blocks(&mut self) -> Result<&mut BlockReader, SourceError> {
         self.finish_fetch().await?;
         match &mut self.blocks {
-            Input::Here(blocks) => Ok(blocks),
-            Input::Fetching(_) | Input::Gone => Err(SourceError::stop(
+            ReaderInput::Ready(blocks) => Ok(blocks),
+            ReaderInput::Fetching(_) | ReaderInput::Closed => Err(SourceError::stop(
                 codes::UNREADABLE,
-                format!("{}: reading has already ended", self.place.path),
+                format!("{}: reading has already ended", self.position.path),
             )),
         }
     }
 
     /// Reads more bytes, directly from the page cache if possible, or else on a blocking thread.
     pub(super) async fn fetch(&mut self) -> Result<(), SourceError> {
-        if let Input::Here(blocks) = &mut self.blocks
+        if let ReaderInput::Ready(blocks) = &mut self.blocks
             && let Some(fetched) = blocks.fetch_cached()
         {
             return self.apply_fetch(Ok(fetched));
         }
-        if let Input::Here(mut blocks) = std::mem::replace(&mut self.blocks, Input::Gone) {
-            self.blocks = Input::Fetching(tokio::task::spawn_blocking(move || {
+        if let ReaderInput::Ready(mut blocks) =
+            std::mem::replace(&mut self.blocks, ReaderInput::Closed)
+        {
+            self.blocks = ReaderInput::Fetching(tokio::task::spawn_blocking(move || {
                 let fetched = blocks.fetch();
                 (blocks, fetched)
             }));
@@ -40,11 +42,11 @@ impl FileReader {
 
     /// Waits for the running fetch. If this call is cancelled, the next call resumes the wait.
     async fn finish_fetch(&mut self) -> Result<(), SourceError> {
-        let Input::Fetching(job) = &mut self.blocks else {
+        let ReaderInput::Fetching(job) = &mut self.blocks else {
             return Ok(());
         };
-        let (blocks, fetched) = job.await.map_err(|error| cut_off(&error))?;
-        self.blocks = Input::Here(blocks);
+        let (blocks, fetched) = job.await.map_err(|error| interrupted(&error))?;
+        self.blocks = ReaderInput::Ready(blocks);
         self.apply_fetch(fetched)
     }
 
@@ -55,7 +57,7 @@ impl FileReader {
                 codes::UNREADABLE,
                 &format!(
                     "cannot read {} after byte {}",
-                    self.place.path, self.place.cursor.offset
+                    self.position.path, self.position.cursor.offset
                 ),
                 &error,
             )
@@ -71,10 +73,10 @@ impl FileReader {
                 self.exhausted = Some(Exhausted::Replaced { size });
             }
             Fetched::Broken(error) if is_of_store(&error) => {
-                return Err(errors::unreadable(self.place.path(), &error));
+                return Err(errors::unreadable(self.position.path(), &error));
             }
             Fetched::Broken(error) if is_broken(&error) => {
-                return Err(explain::broken(&self.place, &error));
+                return Err(explain::broken(&self.position, &error));
             }
             Fetched::Broken(error) => return Err(unreadable(error)),
         }
@@ -83,11 +85,11 @@ impl FileReader {
 
     /// Records the size on disk. The size of a compressed file is already known.
     fn saw(&mut self, size: u64) {
-        if !self.place.evidence.compressed {
+        if !self.position.evidence.compressed {
             let size = self.tracker.range().clamp(size);
-            if self.place.evidence.largest_size < size {
-                self.place.evidence.largest_size = size;
-                self.place.evidence.has_grown = true;
+            if self.position.evidence.largest_size < size {
+                self.position.evidence.largest_size = size;
+                self.position.evidence.has_grown = true;
                 self.tracker.saw(size);
             }
         }
