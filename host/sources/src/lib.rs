@@ -14,7 +14,8 @@
 //! | `file` | `open` | opens a split of a local text file at its position |
 //! | | `scan` | decides which file on disk belongs to which split, through rotations and edits |
 //! | `layout` | | guesses a file's format, separator and header, for `weir init` alone |
-//! | `objects` | `catalog` | decides which objects of a bucket, or which Parquet files, must be read |
+//! | `objects` | `source` | is the source for buckets, for Parquet files and for files with `metadata` |
+//! | | `catalog` | decides which objects must be read |
 //! | | `reader`, `fields`, `context` | read one split, and add the fields of `metadata` |
 //! | | `position` | defines the id and the position of an object's split |
 //! | | `bucket`, `folder`, `tables` | list and fetch objects, and refuse the folders of table formats |
