@@ -1,14 +1,13 @@
-//! Reads the files that match a pattern. A split is a file, or a byte range of a large file.
+//! Reads the local files that match a pattern. A split is a file, or a byte range of a large file.
 //!
 //! The source reads blocks and scans them only to find record ends; a block's bytes become the
 //! batch. Each position carries a hash of the bytes before it. If a file is truncated, overwritten
 //! or removed before it is fully read, the source stops with an error that names the missing data.
 //! docs/sources.md lists the outcome for every kind of bad input.
 //!
-//! `scan` finds out which file is which, and `read` turns bytes into batches. Both use the
-//! [`config`], the `disk`, a file's `identity`, the `place` in it, and the common `errors`.
-//! [`layout`] serves `weir init`. `objects` is the source for buckets and Parquet, which shares
-//! `read`.
+//! `scan` finds out which file belongs to which split, and `open` opens that file for the reader in
+//! `crate::text`. With `format: parquet` or `metadata`, files are identified by their names
+//! instead, and `crate::objects` reads them.
 
 mod open;
 mod scan;
@@ -188,8 +187,8 @@ impl Source for FileSource {
             let scanner = self.scanner.clone();
             let decided = self.decided.clone();
             let Discovery { splits, wait } = blocking(move || scanner.discover(&decided)).await?;
-            // With `follow`, another scan comes anyway. Without it, this is the only chance to see
-            // how a rotation ends.
+            // With `follow`, another scan comes anyway. Without `follow`, this is the only
+            // discovery, so it must wait for a rotation to end.
             match wait {
                 Some(wait) if self.bounded() => tokio::time::sleep(wait.max(SHORTEST_WAIT)).await,
                 _ => return Ok(splits),
@@ -197,7 +196,8 @@ impl Source for FileSource {
         }
     }
 
-    /// The key `columns` names the fields by their places.
+    /// Accepts files whose headers differ from the first one. This does not apply if `columns` is
+    /// set, because that key names the fields by their order.
     fn allow_other_headers(&mut self) {
         if self.settings.config.columns.is_empty() {
             Arc::make_mut(&mut self.settings).headers = HeaderPolicy::Any;

@@ -1,9 +1,18 @@
 //! Reads Apache Kafka topics. A split is a partition of a topic with a specific id, and a record's
 //! number is its offset. Positions come only from the ledger; Weir joins no consumer group.
 //!
-//! Each module uses only those before it: `codes`; `config` for the keys; `position`; `network` and
-//! `brokers` for connections; `decode` for one record; `partitions` for their state; and `read` for
-//! batches. `probe` serves `check --connect`, and `handover` a move to Flink.
+//! Each module uses only those above it in this table.
+//!
+//! | module | task |
+//! | --- | --- |
+//! | `codes` | lists the error codes of this source |
+//! | `config` | holds the keys, and only data |
+//! | `position` | defines a partition's position, and gives a record its number |
+//! | `network`, `brokers` | connect to the brokers |
+//! | `decode` | turns one record into a value, and knows no broker |
+//! | `partitions` | keeps the state of topics and partitions up to date, and knows no record |
+//! | `read` | fetches one partition, and makes batches |
+//! | `probe`, `handover` | serve `weir check --connect`, and a move to Flink |
 
 mod brokers;
 pub mod codes;

@@ -62,23 +62,24 @@ pub trait SourceKind: Debug + Send + Sync {
         false
     }
 
-    /// The record that today's keys make of a dead letter's value, which has `fields` fields in
-    /// CSV. `is_decoded` says that earlier keys have decoded it. `None` if they cannot.
+    /// Decodes a dead letter's value with the current configuration, and returns the record.
+    /// Returns `None` if the value cannot be decoded. `fields` is the number of fields in a CSV
+    /// row. `is_decoded` says that an earlier configuration has already decoded the value.
     fn decode_again(&self, value: &[u8], _fields: usize, is_decoded: bool) -> Option<Vec<u8>> {
         (is_decoded || !self.rewrites_values()).then(|| value.to_vec())
     }
 
-    /// Whether it waits for new records at its end.
+    /// Whether the source waits for new records when it reaches the end of its input.
     fn follows(&self) -> bool {
         false
     }
 
-    /// Whether its records are changes, with the field `__deleted`.
+    /// Whether the source's records are change events, with the field `__deleted`.
     fn gives_changes(&self) -> bool {
         false
     }
 
-    /// Whether its records can tell their columns.
+    /// Whether the source can attach a schema with typed columns to its records.
     fn has_schemas(&self) -> bool {
         false
     }
@@ -88,12 +89,12 @@ pub trait SourceKind: Debug + Send + Sync {
         false
     }
 
-    /// The field for a record's version, if it adds one.
+    /// The name of the field that holds a record's version, if the source adds such a field.
     fn version_field(&self) -> Option<&str> {
         None
     }
 
-    /// Decodes the input of a test, for `weir test`. Each record has this key.
+    /// Decodes the input values of a test, for `weir test`. All records get the same `key`.
     fn rehearse(
         &self,
         _key: Option<&[u8]>,
@@ -103,12 +104,12 @@ pub trait SourceKind: Debug + Send + Sync {
     }
 }
 
-/// What a source makes of a test's input. `None` is a null record.
+/// The result of decoding the input of `weir test`. A value of `None` is a null record.
 #[derive(Debug, Default)]
 pub struct Rehearsed {
     /// The records that the steps get.
     pub records: Vec<Option<Vec<u8>>>,
-    /// The others, each with the reason.
+    /// The values that cannot be decoded, each with the reason.
     pub undecodable: Vec<(Option<Vec<u8>>, String)>,
 }
 
@@ -151,6 +152,7 @@ pub struct Contradiction {
     pub message: String,
     /// Describes the fix.
     pub help: String,
-    /// Whether the message follows the value as the user wrote it.
+    /// Whether `message` is printed after the value as the user wrote it, and completes that
+    /// sentence.
     pub is_about_value: bool,
 }

@@ -1,5 +1,5 @@
-//! Guesses from the beginning of a file how it is written. Only `weir init` asks; a run never
-//! guesses this much.
+//! Guesses a file's format, separator, title lines and header from its beginning. Only `weir init`
+//! uses this module; a running pipeline never guesses this much.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -19,25 +19,26 @@ use crate::store::{ObjectStore, StoredObject};
 use crate::text::blocks::Fetched;
 use crate::text::{header, sniff};
 
-/// So many bytes are looked at, and of those so many rows.
+/// The number of bytes at the start of a file that are examined.
 const BEGINNING_BYTES: usize = 256 * 1024;
+/// The maximum number of rows that are examined.
 const ROWS: usize = 100;
 
 /// How the first file of a pattern is written.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Layout {
-    /// One value a line.
+    /// One JSON value on each line.
     JsonLines,
-    /// A list, or objects over several lines.
+    /// A JSON list, or JSON objects that span several lines.
     JsonList,
-    /// A list inside a document.
+    /// A JSON list inside an enclosing document.
     JsonDocument {
-        /// The value for the key of this name.
+        /// The path of the list, as the value for the source's key `items`.
         items: String,
     },
-    /// Rows with separators.
+    /// Rows whose fields are divided by a separator.
     Csv(Table),
-    /// Rows with types.
+    /// A Parquet file.
     Parquet,
 }
 
@@ -46,31 +47,31 @@ pub enum Layout {
 pub struct Table {
     /// The character between two fields.
     pub separator: char,
-    /// The lines above the table.
+    /// The number of lines above the table, such as a title.
     pub skip_lines: usize,
-    /// The fields of its first row.
+    /// The fields of the table's first row.
     pub first_row: Vec<String>,
-    /// Whether those are names.
+    /// Whether the first row holds the column names.
     pub header: Header,
 }
 
 /// Whether the first row of a table is its header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Header {
-    /// It has text above numbers or times.
+    /// The first row is a header: it has text above numbers or times.
     Found,
-    /// Nothing speaks for or against it.
+    /// Nothing shows whether the first row is a header, so it is treated as one.
     Assumed,
-    /// It looks like the rows below.
+    /// The first row looks like the rows below, so it is a record.
     Missing,
 }
 
-/// What the first file that is not empty tells.
+/// What `weir init` learns from the first file of a source that is not empty.
 #[derive(Debug)]
 pub struct FirstFile {
-    /// How it is written.
+    /// The file's format and structure.
     pub layout: Layout,
-    /// The names of the folders such as `dt=2026-01-01` in its path.
+    /// The names in partition folders of the file's path, such as `dt` for `dt=2026-01-01`.
     pub folders: Vec<String>,
 }
 
@@ -126,7 +127,8 @@ impl Layout {
     }
 }
 
-/// JSON lines may follow a comment, and their commas would pass for separators.
+/// Whether at least half of the first lines are JSON objects. JSON lines may follow a comment, and
+/// their commas would then be mistaken for CSV separators.
 fn has_mostly_objects(text: &[u8]) -> bool {
     let lines = Vec::from_iter(
         text.split(|byte| *byte == b'\n')
@@ -160,7 +162,7 @@ fn beginning(stored: &StoredObject) -> Result<Vec<u8>, SourceError> {
 }
 
 struct SampleRow {
-    /// The lines before it.
+    /// The number of lines in the file before this row.
     lines_before: usize,
     fields: Vec<String>,
 }
@@ -195,10 +197,11 @@ impl SeparatorTrial {
 }
 
 impl Table {
-    /// The separator that gives most rows the same number of fields wins. `1;2,5` has as many with
-    /// a comma, so that comes last.
+    /// Guesses the layout of CSV text. The separator that gives the most rows the same number of
+    /// fields wins. The comma loses a tie, because it can be a decimal comma, as in `1;2,5`.
+    /// `is_whole` says that `text` is the entire file.
     fn of(text: &[u8], is_whole: bool) -> Option<Self> {
-        // Bytes that are not UTF-8 are reported with their record.
+        // Bytes that are not UTF-8 are tolerated here. A run reports them with their record.
         let text = String::from_utf8_lossy(text);
         let candidates = [
             Separator::Tab,
@@ -235,7 +238,8 @@ impl Table {
     }
 }
 
-/// The first rows. A file that declares another separator has none.
+/// Parses up to [`ROWS`] rows with `separator`. Returns none if the file declares another separator
+/// in a `sep=` line.
 fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<SampleRow> {
     let line_end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
     let mut rows = Vec::new();
@@ -254,7 +258,8 @@ fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<SampleRow> {
                 kind: ProblemKind::OtherSeparator { .. },
                 ..
             }) => break,
-            // A stray quote says nothing against the separator.
+            // A stray quote is no evidence against the separator, so divide this line without
+            // quoting.
             Err(_) => {
                 let line = rest
                     .split_inclusive(|byte| *byte == line_end)
@@ -280,7 +285,8 @@ fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<SampleRow> {
     rows
 }
 
-/// A title or a comment fills few of the table's columns. A spreadsheet pads it with separators.
+/// Whether a row is a title or a comment above a table of `width` columns. Such a row fills few
+/// columns, although a spreadsheet pads it with separators.
 fn is_title(row: &SampleRow, width: usize) -> bool {
     let filled = row
         .fields
@@ -298,8 +304,9 @@ fn is_title(row: &SampleRow, width: usize) -> bool {
     }
 }
 
-/// A record has a number or a time wherever the next rows have one, but a header may have years. In
-/// a table of only text, a record has a value that other rows have, too.
+/// Guesses whether the row `first` is a header. A record has a number or a time wherever the rows
+/// below have one, but a header may consist of years. In a table of only text, a record shares a
+/// value with other rows.
 fn header_in(first: &[String], below: &[SampleRow]) -> Header {
     let is_value = |field: &String| {
         let text = field.trim().replace(',', ".");

@@ -1,10 +1,9 @@
-//! Reads files that are written once and known by their names: the objects of a bucket, and Parquet
-//! files. Design note 46 has the sequences.
+//! Reads files that are written once and identified by their names: the objects of a bucket,
+//! Parquet files, and files with `metadata`. docs/design/0046-objects.md describes the sequences.
 //!
-//! A `store` lists them and gives their bytes; it is a `bucket` or a `folder`. The `catalog`
-//! compares a listing with the `position`s, and `tables` refuses the files of table formats. The
-//! `reader` cuts text with the code of the file source, or decodes `parquet`, and adds the `fields`
-//! of the path.
+//! A store, which is a `bucket` or a local `folder`, lists the objects and fetches their bytes. The
+//! `catalog` compares each listing with the decided `position`s, and `tables` refuses the files of
+//! table formats. The `reader` cuts text or decodes Parquet, and adds the `fields` of the path.
 
 mod bucket;
 mod catalog;

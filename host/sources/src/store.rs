@@ -1,4 +1,4 @@
-//! What buckets and folders have in common. All calls block.
+//! The interface that buckets and local folders share as stores of objects. All calls block.
 
 use std::io;
 use std::ops::Range;
@@ -14,27 +14,31 @@ use crate::text::blocks::{BlockReader, Compression};
 
 /// The most bytes that one request for text fetches.
 const READ_BYTES: u64 = 8 * 1024 * 1024;
-/// The same for a look at the beginning.
+/// The size of a request when only the beginning of an object is needed.
 const PEEK_BYTES: u64 = 256 * 1024;
 
-/// One content of a name.
+/// One content of an object, as a listing shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ObjectEntry {
-    /// As users write it: a URL, or a path.
+    /// The object's name as users write it: a URL or a path.
     pub(crate) name: String,
-    /// It changes with the content.
+    /// A value that changes whenever the content does: the ETag in a bucket, or the inode and the
+    /// modification time in a folder.
     pub(crate) tag: String,
     pub(crate) size: u64,
 }
 
+/// A bucket or a local folder, whose objects are written once and identified by their names.
 pub(crate) trait ObjectStore: Send + Sync {
-    /// See [`Source::identity`](weir_records::source::Source::identity).
+    /// The text that identifies the source in the ledger. See
+    /// [`Source::identity`](weir_records::source::Source::identity).
     fn identity(&self) -> String;
 
-    /// For messages.
+    /// The source's pattern, formatted for messages.
     fn pattern(&self) -> String;
 
-    /// All that the source selects, in the order of their names. It is whole, or an error.
+    /// Lists all objects that the source selects, sorted by name. It fails rather than return a
+    /// partial list.
     fn list(&self) -> Result<Vec<ObjectEntry>, SourceError>;
 
     /// Whether a listing would have an object of this name.
@@ -42,10 +46,11 @@ pub(crate) trait ObjectStore: Send + Sync {
 
     fn find(&self, name: &str) -> Result<Option<ObjectEntry>, SourceError>;
 
-    /// Fails unless it has the whole range, from just this content.
+    /// Fetches a byte range of an object. Fails unless it gets the whole range from exactly the
+    /// content that `entry` describes.
     fn read(&self, entry: &ObjectEntry, range: Range<u64>) -> Result<Bytes, SourceError>;
 
-    /// False if a program may still be writing it.
+    /// Whether an object is complete. Returns false if a program may still be writing it.
     fn is_whole(&self, _entry: &ObjectEntry) -> bool {
         true
     }
@@ -58,7 +63,8 @@ pub(crate) fn gone(name: &str) -> SourceError {
     )
 }
 
-/// The next generation compares the new content with its positions.
+/// The error for an object that was replaced during a read. It allows a retry, because the next
+/// generation compares the new content with the decided positions.
 pub(crate) fn changed(name: &str) -> SourceError {
     SourceError {
         code: codes::STORE_UNAVAILABLE,
@@ -67,6 +73,7 @@ pub(crate) fn changed(name: &str) -> SourceError {
     }
 }
 
+/// One content of an object, together with the store that can fetch it.
 #[derive(Clone)]
 pub(crate) struct StoredObject {
     pub(crate) store: Arc<dyn ObjectStore>,
@@ -78,7 +85,7 @@ impl StoredObject {
         Path::new(&self.entry.name)
     }
 
-    /// The range ends with the content at the latest.
+    /// Fetches a byte range. The part of the range beyond the object's end is ignored.
     pub(crate) fn read(&self, range: Range<u64>) -> Result<Bytes, SourceError> {
         let range = range.start..range.end.min(self.entry.size);
         if range.is_empty() {
@@ -88,12 +95,13 @@ impl StoredObject {
         }
     }
 
-    /// Its decompressed bytes from an offset on.
+    /// Opens the object as text, at `offset` in its decompressed bytes.
     pub(crate) fn text_from(&self, offset: u64) -> Result<BlockReader, SourceError> {
         self.text(offset, READ_BYTES)
     }
 
-    /// The same from the first byte, for a caller that needs only a few.
+    /// Opens the object as text at its first byte, with small requests, for a caller that needs
+    /// only the beginning.
     pub(crate) fn beginning(&self) -> Result<BlockReader, SourceError> {
         self.text(0, PEEK_BYTES)
     }

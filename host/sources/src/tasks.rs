@@ -6,7 +6,7 @@ use weir_records::source::SourceError;
 
 use crate::codes;
 
-/// Runs work that waits for the disk on a thread of its own.
+/// Runs work that blocks, such as disk or network I/O, on a thread outside the async runtime.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, SourceError> + Send + 'static,
 ) -> Result<T, SourceError> {

@@ -24,7 +24,7 @@ pub struct Count(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share(pub u32);
 
-/// A number of tries, or `unlimited`.
+/// A number of attempts. `None` stands for `unlimited`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Attempts(pub Option<u32>);
 
@@ -51,7 +51,7 @@ impl<'de> Deserialize<'de> for NumberOrText {
 }
 
 impl NumberOrText {
-    /// As a whole number, underscores between digits allowed.
+    /// The value as a whole number. Underscores between the digits are allowed.
     fn number(&self) -> Option<u64> {
         match self {
             Self::Number(number) => Some(*number),
@@ -198,8 +198,8 @@ macro_rules! written {
     };
 }
 
-// The title completes "is not …", and `x-weir-write` says what to write instead; a field's own
-// description takes the place of a type's.
+// In each schema, `title` completes the message "is not …", and `x-weir-write` says what to write
+// instead. The schemas have no description, because a field's own description would replace it.
 written!(
     Time,
     "Time",

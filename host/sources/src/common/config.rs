@@ -1,4 +1,5 @@
-//! The configuration of a file source.
+//! The keys of a file source, which the `s3` source shares, and the values derived from them.
+//! Nothing here reads a file or opens a source.
 
 mod separator;
 
@@ -357,7 +358,7 @@ impl FileSourceConfig {
         self.format == FileFormat::Parquet || self.metadata.is_some()
     }
 
-    /// One name in `columns` says that the file has one column.
+    /// Whether the separator is detected from each file's header. It is not if `columns` has exactly one name, because the file then has only one column.
     pub(crate) fn detects_separator(&self) -> bool {
         self.detect == Some(true)
             && self.format == FileFormat::Csv
@@ -370,7 +371,7 @@ impl FileSourceConfig {
         self.detect == Some(true) && self.format == FileFormat::Json
     }
 
-    /// The names that lead to the list of `items`.
+    /// The field names that lead to the JSON list, as the key `items` gives them.
     pub(crate) fn items_path(&self) -> Vec<String> {
         self.items
             .iter()
@@ -411,7 +412,7 @@ impl FileSourceConfig {
         }
     }
 
-    /// `fields` is the number of fields in a CSV row.
+    /// Creates the cutter that finds the records of this format. `fields` is the number of fields in a CSV row.
     pub(crate) fn cutter(&self, fields: usize) -> Cutter {
         match self.format {
             FileFormat::Lines => Cutter::lines(),

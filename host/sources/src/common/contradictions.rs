@@ -1,4 +1,4 @@
-//! The keys that do not fit each other.
+//! Finds keys of a file source or an `s3` source that contradict each other.
 
 use super::config::{FileFormat, FileSourceConfig, Identity, Metadata, Quote, Separator};
 use crate::kind::Contradiction;
@@ -18,7 +18,7 @@ pub(crate) fn contradiction_at(
 }
 
 impl FileSourceConfig {
-    /// For files and buckets.
+    /// Finds the first contradiction among the keys that files and buckets share.
     pub(crate) fn wrong_key(&self) -> Option<Contradiction> {
         let csv_keys = [
             ("separator", self.separator.is_some()),

@@ -1,5 +1,5 @@
-//! The calls that reach a file by its name. A rotation can come before each, and tests put one
-//! there.
+//! The file system calls that reach a file by its path. A log rotation can happen before each of
+//! them, and tests inject one there.
 
 use std::fs::{self, File, Metadata, ReadDir};
 use std::io;
@@ -17,7 +17,7 @@ pub(crate) fn interrupt() {
     ON_INTERRUPT.get()();
 }
 
-/// Follows links.
+/// Reads a file's metadata, following symbolic links.
 pub(crate) fn metadata(path: &Path) -> io::Result<Metadata> {
     interrupt();
     fs::metadata(path)

@@ -1,4 +1,4 @@
-//! The errors that both scanning and reading report.
+//! The errors that scans and readers report when they cannot open, read or decompress a file.
 
 use std::io;
 use std::path::Path;
@@ -8,7 +8,8 @@ use weir_records::source::SourceError;
 
 use crate::codes;
 
-/// An error that needs an operator. The code's remedy follows the description.
+/// Builds an error that stops the source until an operator acts. The code's remedy follows the
+/// description.
 pub(crate) fn stop(code: Code, what: String) -> SourceError {
     SourceError::stop(code, format!("{what}. {}", code.remedy))
 }
@@ -24,7 +25,8 @@ pub(crate) fn unreadable(path: &Path, error: &io::Error) -> SourceError {
     }
 }
 
-/// The error of a store, which has come through a decompressor.
+/// The object store's error inside an I/O error, if there is one. A store wraps its errors so that
+/// they pass through a decompressor.
 fn of_store(error: &io::Error) -> Option<&SourceError> {
     error.get_ref()?.downcast_ref()
 }
@@ -33,7 +35,8 @@ pub(crate) fn is_of_store(error: &io::Error) -> bool {
     of_store(error).is_some()
 }
 
-/// The error of a read that may decompress.
+/// The error for a failed read of a file that may be compressed. It tells corrupt data from an I/O
+/// failure.
 pub(crate) fn failed(path: &Path, error: &io::Error) -> SourceError {
     if is_broken(error) && !is_of_store(error) {
         broken(path, error)

@@ -54,7 +54,7 @@ impl Head {
         bytes.get(..whole).map(Self::of)
     }
 
-    /// Like `first_line`, for a complete file whose only line may lack its line feed.
+    /// The first line of a complete file, whose only line may lack its line feed.
     pub(crate) fn of_whole(bytes: &[u8]) -> Self {
         Self::first_line(bytes).unwrap_or_else(|| Self::of(bytes))
     }
@@ -134,7 +134,7 @@ pub(crate) fn created_nanos(meta: &Metadata) -> Option<u64> {
     u64::try_from(time.as_nanos()).ok()
 }
 
-/// Metadata for a cheap check that a file has not changed since the last scan.
+/// The metadata that shows cheaply whether a file has changed since the last scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FileStamp {
     pub(crate) inode: u64,
@@ -154,7 +154,8 @@ impl FileStamp {
         }
     }
 
-    /// A file system gives the inode of a deleted file to the next one.
+    /// Whether both stamps belong to one file. The creation time must match too, because a file
+    /// system reuses the inode of a deleted file.
     pub(crate) fn is_same_file(&self, other: &Self) -> bool {
         (self.inode, self.created_nanos) == (other.inode, other.created_nanos)
     }
@@ -180,7 +181,7 @@ impl fmt::Display for FileId {
     }
 }
 
-/// The text is not the id of a file's split.
+/// The error for a text that is not the id of a file's split.
 #[derive(Debug)]
 pub(crate) struct NotAFileId;
 
@@ -220,7 +221,7 @@ pub(crate) struct SplitName {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ByteRange {
     pub(crate) from: u64,
-    /// `None`: the end of the file.
+    /// The offset after the range's last byte, or `None` if the range reaches the end of the file.
     pub(crate) to: Option<u64>,
 }
 

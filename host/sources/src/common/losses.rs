@@ -42,7 +42,8 @@ pub(crate) fn edited(code: Code, position: &FilePosition, records: u64) -> Sourc
     SourceError::stop(code, message)
 }
 
-/// The same if the file is surely the old one.
+/// The error for a half-read file whose delivered part has changed, when it is certain that the
+/// file is the old one and not a new file with the same name.
 pub(crate) fn edited_in_place(position: &FilePosition, records: u64) -> SourceError {
     let message = format!(
         "{} has changed within the records that Weir has delivered ({records}), and the sinks \

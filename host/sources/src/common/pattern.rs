@@ -81,14 +81,15 @@ impl FilePattern {
             .filter(|name| *name != "/")
             .map(|name| name.to_string_lossy())
             .collect();
-        // A path's components leave out `.`.
+        // A path's components never include `.`, so drop it from the pattern too.
         names_match(
             &Vec::from_iter(self.parts.iter().filter(|part| part.as_str() != ".")),
             &names,
         )
     }
 
-    /// Whether one of its components has this name's first character, and matches it.
+    /// Whether the pattern asks for `name` explicitly: one of its components matches the name, and
+    /// begins with the same character.
     pub(crate) fn spells_out(&self, name: &str) -> bool {
         self.parts
             .iter()

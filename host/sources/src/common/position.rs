@@ -1,4 +1,4 @@
-//! A file position: the read offset, and the evidence that identifies the file.
+//! The position of a split in a text file, and the JSON form in which the ledger stores it.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -110,12 +110,13 @@ pub(crate) struct CorrectionState {
     pub(crate) ending: Option<FileEnding>,
 }
 
-/// The last bytes that a file had. They tell a file that has grown from one that was edited.
+/// A hash of the last bytes that a file had at some size. It tells a file that has grown from one
+/// that was edited.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FileEnding {
     pub(crate) size: u64,
     hash: String,
-    /// Whether its last line has no line feed.
+    /// Whether the file's last line had no line feed.
     pub(crate) open: bool,
 }
 
@@ -132,7 +133,7 @@ impl FileEnding {
 }
 
 impl FilePosition {
-    /// The beginning of a file.
+    /// The position at the start of a file that has `size` bytes on disk.
     pub(crate) fn beginning(
         path: String,
         size: u64,
@@ -157,7 +158,8 @@ impl FilePosition {
         Path::new(&self.path)
     }
 
-    /// Where reading the split begins.
+    /// The offset at which reading of the split begins, after any NULs and any bytes that another
+    /// split has read.
     pub(crate) fn first_byte(&self) -> u64 {
         self.range
             .start
@@ -182,13 +184,13 @@ impl FilePosition {
         beginning
     }
 
-    /// Of two positions in one split, the newer has the greater value.
+    /// A key that orders the positions of one split: the newer position has the greater key.
     pub(crate) fn progress(&self) -> (u64, u64) {
         (self.correction.edition, self.cursor.offset)
     }
 
-    /// The name with the range that its split has now. A correction can move that, and the split's
-    /// id stays.
+    /// Returns `name` with the byte range that the split has now. A correction can move the range,
+    /// while the split id keeps the original one.
     pub(crate) fn locate(&self, name: SplitName) -> SplitName {
         if self.correction.edition == 0 {
             name
@@ -215,13 +217,13 @@ impl FilePosition {
         }
     }
 
-    /// The number of bytes that the `tail` hash covers.
+    /// The number of bytes that the tail hash covers.
     pub(crate) fn tail_bytes(&self) -> usize {
         hashed_length(self.range.leading_nuls, self.cursor.offset)
     }
 
-    /// The end of the bytes that the mark covers: the largest power of two that is at most half the
-    /// bytes read.
+    /// The end of the bytes that the mark hash covers. Counted from the end of the leading NULs, it
+    /// is the largest power of two that is at most half the bytes read.
     pub(crate) fn mark_end(&self) -> Option<u64> {
         let half = self.cursor.offset.saturating_sub(self.range.leading_nuls) / 2;
         Some(self.range.leading_nuls + (1 << half.checked_ilog2()?))

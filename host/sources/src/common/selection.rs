@@ -10,7 +10,7 @@ use super::errors::stop;
 use super::pattern::{FilePattern, PatternMatches};
 use crate::codes;
 
-/// The endings of files that Hadoop has not finished, and of its stand-ins for folders.
+/// The name endings of files that Hadoop is still writing, and of its placeholders for folders.
 const MARKER_ENDINGS: [&str; 2] = ["._COPYING_", "_$folder$"];
 
 #[derive(Debug)]
@@ -20,7 +20,7 @@ pub(crate) struct FileSelection {
 }
 
 impl FileSelection {
-    /// Relative patterns start at `folder`.
+    /// Compiles the patterns of `path` and `exclude`. Relative patterns start at `folder`.
     pub(crate) fn new(config: &FileSourceConfig, folder: &Path) -> Result<Self, SourceError> {
         let bad = |text: &str, why: String| {
             stop(
@@ -68,9 +68,9 @@ impl FileSelection {
         self.excluded.iter().any(|pattern| pattern.names(path))
     }
 
-    /// Whether the path is selected, and is neither a marker nor unfinished. As in Spark, the names
-    /// of those begin with `.` or `_`. A name that the pattern spells out is neither. It does no
-    /// I/O.
+    /// Whether the path is selected, and is neither a marker nor an unfinished file. As in Spark,
+    /// such names begin with `.` or `_`, unless the pattern asks for them explicitly. This call
+    /// does no I/O.
     pub(crate) fn takes(&self, path: &Path) -> bool {
         let is_marker = |name: &str| {
             name.starts_with('.')
@@ -97,7 +97,8 @@ impl FileSelection {
 }
 
 impl FileSourceConfig {
-    /// Whether it would read a file at this absolute path. It reads nothing.
+    /// Whether the source would read a file at the absolute `path`. Relative patterns start at
+    /// `folder`. This call opens no file.
     pub fn would_read(&self, folder: &Path, path: &Path) -> bool {
         FileSelection::new(self, folder).is_ok_and(|selection| selection.takes(path))
     }

@@ -50,7 +50,8 @@ struct PositionedSplit {
     file: Option<OpenFile>,
 }
 
-/// Finds the file, and the position in it. Its name is used only once, because it can change.
+/// Finds a split's file, and seeks to the position `from` in it. The file is opened by its path
+/// only once, because a rotation can rename it at any time.
 fn seek(
     settings: &Arc<ReadSettings>,
     tracker: &Tracker,

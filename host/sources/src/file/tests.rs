@@ -1,4 +1,4 @@
-//! Whole files, through the source as a driver uses it.
+//! Tests of the file source on real files, which use the source as a pipeline's driver does.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -42,7 +42,7 @@ use crate::codes;
 use weir_protocol::Code;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
 
-/// Longer than anything here takes.
+/// A timeout that is longer than any of these tests needs.
 const PATIENCE: Duration = Duration::from_secs(60);
 const LIMITS: BatchLimits = BatchLimits {
     bytes: 1024 * 1024,
@@ -61,7 +61,7 @@ struct Folder {
     known: Positions,
 }
 
-/// A source that is being read, as a driver does.
+/// One generation of a source, which a test reads as a driver would.
 struct Run {
     source: FileSource,
     limits: BatchLimits,
@@ -93,7 +93,7 @@ impl Folder {
         folder
     }
 
-    /// Uses a host's real waiting times.
+    /// A followed folder whose source uses the real timeouts of a host.
     fn patient(format: FileFormat) -> Self {
         let mut folder = Self::followed(format);
         folder.state.timeouts = ScanTimeouts::default();
@@ -134,7 +134,7 @@ impl Folder {
         fs::remove_file(self.path(name)).unwrap();
     }
 
-    /// A new generation: everything that was read and not decided is forgotten.
+    /// Starts a new generation, which forgets everything that was read but not decided.
     async fn start(&self) -> Result<Run, SourceError> {
         let mut source =
             FileSource::new(self.config.clone(), self.dir.path(), 1, self.state.clone())?;
@@ -147,7 +147,7 @@ impl Folder {
         })
     }
 
-    /// Reads all there is and decides it.
+    /// Reads all available records in a new generation, and decides them.
     async fn read(&mut self) -> Result<Vec<String>, SourceError> {
         let mut run = self.start().await?;
         let records = run.read(&self.known).await?;

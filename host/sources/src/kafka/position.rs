@@ -11,7 +11,7 @@ use crate::codes::BAD_POSITION;
 
 pub(super) const UNKNOWN_EPOCH: i32 = -1;
 
-/// A position, as the ledger keeps it.
+/// The position in one partition, which the ledger stores as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct KafkaPosition {

@@ -1,4 +1,4 @@
-//! A bucket as a store. It only lists and reads.
+//! An S3 bucket as an [`ObjectStore`]. Weir only lists and reads its objects.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -20,20 +20,23 @@ use crate::store::{self, ObjectEntry, ObjectStore};
 pub(super) struct BucketStore {
     client: Client,
     transport: S3Transport,
-    /// `s3://BUCKET/`
+    /// The URL that all object names begin with: `s3://BUCKET/`.
     root: String,
     pattern: String,
-    /// It takes a key behind a slash.
+    /// The patterns that select objects. They match a key with a `/` in front, as if it were an
+    /// absolute path.
     selection: FileSelection,
-    /// The tables that lie around the pattern, which no listing shows.
+    /// The tables whose folders contain the pattern's prefix. A listing of the prefix does not show
+    /// their logs.
     outer_tables: OnceLock<TableFormats>,
 }
 
-/// The format of each table's folder.
+/// The table format, such as Delta, for the folder of each table.
 type TableFormats = BTreeMap<String, &'static str>;
 
 impl BucketStore {
-    /// `bucket` has no path.
+    /// Creates the store. The URL of `bucket` must have no path, because `pattern` starts at the
+    /// bucket's root.
     pub(super) fn new(
         bucket: weir_s3::Bucket,
         transport: S3Transport,
@@ -60,7 +63,8 @@ impl BucketStore {
             .unwrap_or_default()
     }
 
-    /// A name that ends with a slash stands for a folder.
+    /// Whether the source reads the object with this key. A key that ends with a slash stands for a
+    /// folder, and is never read.
     fn takes(&self, key: &str) -> bool {
         !key.ends_with('/') && self.selection.takes(Path::new(&format!("/{key}")))
     }
@@ -80,7 +84,8 @@ impl BucketStore {
             .objects)
     }
 
-    /// A login may lack the right to list the folders above its own.
+    /// Looks for the logs of table formats in each folder above the pattern. A refused listing is
+    /// ignored, because the credentials may lack the privilege to list those folders.
     fn find_outer_tables(&self) -> Result<TableFormats, SourceError> {
         let prefix = self.prefix();
         let mut found = TableFormats::new();
@@ -181,7 +186,7 @@ impl ObjectStore for BucketStore {
                 .map_err(failed)
         };
         let is_short = |piece: &Piece| matches!(piece, Piece::Found(object) if (object.body.len() as u64) < length);
-        // A proxy can pass a broken download off as whole.
+        // A proxy can present a truncated download as complete, so retry a short response once.
         match get().and_then(|piece| if is_short(&piece) { get() } else { Ok(piece) })? {
             Piece::Found(object) if object.etag.trim_matches('"') != tag => {
                 Err(store::changed(name))
@@ -225,7 +230,7 @@ fn failed(error: weir_s3::Error) -> SourceError {
 }
 
 impl S3SourceConfig {
-    /// Whether it would read this object of a bucket.
+    /// Whether the source would read the object `name` in the bucket `other`.
     pub fn would_read(&self, other: &weir_s3::Bucket, name: &str) -> bool {
         let (Ok(own), Ok(key)) = (self.client.check(), other.key(name)) else {
             return false;

@@ -1,5 +1,5 @@
-//! Compares a listing with the decided positions. It never forgets a name, so a short listing loses
-//! nothing.
+//! Compares a listing of objects with the decided positions, to find the splits to read. The
+//! catalog never forgets a name, so an incomplete listing loses nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -15,9 +15,9 @@ use crate::common::errors::stop;
 use crate::store::{ObjectEntry, gone};
 use crate::tasks::blocking;
 
-/// A sighting names so many unread objects.
+/// The maximum number of unread objects whose names the scan state stores.
 const MAX_STORED_NAMES: usize = 10_000;
-/// Weir warns of a file without an end that has not changed for so long.
+/// Weir warns about a Parquet file without a footer after it has been unchanged for this long.
 const WRITER_SILENCE: Duration = Duration::from_secs(60);
 
 /// An object that this generation has listed, and that is not finished.
@@ -26,19 +26,20 @@ struct UnfinishedObject {
     object_splits: Vec<ObjectSplit>,
 }
 
+/// What a generation knows about each object: its decided positions, and whether it is finished.
 pub(super) struct ObjectCatalog {
     pub(super) config: FileSourceConfig,
     summaries: BTreeMap<ObjectSplit, PositionSummary>,
     unfinished: BTreeMap<u128, UnfinishedObject>,
-    /// The places that replace decided ones, until a decision has them: in a new content, or at an
-    /// abandoned end.
+    /// The positions that replace decided ones, until a decision stores them. Each is either in an
+    /// object's new content, or at the end of an abandoned object.
     renewed: BTreeMap<ObjectSplit, ObjectPosition>,
-    /// The names and tags of contents that `replaced: ignore` passes over.
+    /// The hashes of name and tag of each content that `replaced: ignore` skips.
     ignored: BTreeSet<(u128, u128)>,
-    /// Those of files that lack their end, and since when.
+    /// When each Parquet file without a footer was first seen, by the hashes of its name and tag.
     awaiting_footer: BTreeMap<(u128, u128), Instant>,
-    /// The unread objects that an earlier generation has seen, until a listing has been compared
-    /// with them.
+    /// The names of the unread objects that an earlier generation has seen. This becomes `None`
+    /// once a listing has been compared with them.
     seen_earlier: Option<Vec<String>>,
     unread_bytes: u64,
 }
@@ -57,7 +58,7 @@ impl ObjectCatalog {
         }
     }
 
-    /// Whether it has neither read nor seen an object.
+    /// Whether the pipeline has neither read nor seen any object.
     pub(super) fn is_new(&self) -> bool {
         self.summaries.is_empty()
             && self.unfinished.is_empty()
@@ -68,6 +69,8 @@ impl ObjectCatalog {
         self.seen_earlier.is_none()
     }
 
+    /// Takes over the decided positions, unless a newer replacement is still waiting for its
+    /// decision.
     pub(super) fn merge_decided(&mut self, decided: &Positions) -> Result<(), SourceError> {
         for (split, position) in decided {
             let object_split = ObjectSplit::of(split)?;
@@ -102,7 +105,9 @@ impl ObjectCatalog {
         );
     }
 
-    /// An earlier one stays until all its names are accounted for.
+    /// Encodes the names of the unfinished objects as the scan state. Returns `None` before the
+    /// first comparison, so that the ledger keeps the earlier state until all its names are
+    /// accounted for.
     pub(super) fn sighting(&self) -> Option<Vec<u8>> {
         if !self.has_compared() {
             return None;
@@ -120,6 +125,7 @@ impl ObjectCatalog {
         self.unread_bytes
     }
 
+    /// The positions that replace decided ones, as far as `is_wanted` accepts them.
     pub(super) fn renewed(
         &self,
         is_wanted: impl Fn(&SplitId, &ObjectPosition) -> bool,
@@ -133,7 +139,7 @@ impl ObjectCatalog {
             .collect()
     }
 
-    /// Whether its name has a decided position in a later content.
+    /// Whether a later content of the split's object already has a decided position.
     pub(super) fn is_superseded(&self, split: &SplitId) -> bool {
         ObjectSplit::of(split).is_ok_and(|object_split| {
             self.newest(object_split.name)
@@ -152,7 +158,8 @@ impl ObjectCatalog {
         )
     }
 
-    /// Where a reader begins that was asked for this place.
+    /// The position at which a reader of `split` really begins when it is opened at `from`. The two
+    /// differ if the object was replaced by a content with the same delivered records.
     pub(super) fn start(
         &self,
         split: &SplitId,
@@ -173,7 +180,7 @@ impl ObjectCatalog {
         }
     }
 
-    /// Returns the splits to read.
+    /// Compares a listing with the known positions, and returns the splits that are not finished.
     pub(super) async fn compare(
         &mut self,
         listing: Vec<ObjectEntry>,
@@ -216,7 +223,7 @@ impl ObjectCatalog {
         Ok(splits)
     }
 
-    /// The marks of the last content that was read under a name.
+    /// The splits and positions of the last content that was read under the name with this hash.
     fn newest(&self, name: u128) -> Vec<(ObjectSplit, PositionSummary)> {
         let all = self.summaries.range(ObjectSplit::of_name(name));
         let edition = all
@@ -228,8 +235,8 @@ impl ObjectCatalog {
             .collect()
     }
 
-    /// Fails if an object with unread records has vanished since an earlier generation. In this
-    /// one, its reader fails.
+    /// Fails if an object with unread records has vanished since an earlier generation, unless
+    /// `abandon` lists it. If an object vanishes during this generation, its reader fails instead.
     fn refuse_vanished(
         &mut self,
         listing: &[ObjectEntry],
@@ -288,7 +295,8 @@ impl ObjectCatalog {
         Ok(())
     }
 
-    /// `None` if there is nothing to read now.
+    /// Decides whether a listed object continues its last edition or starts a new one, and returns
+    /// that edition. Returns `None` if the object has nothing to read now.
     async fn edition_to_read(
         &mut self,
         entry: &ObjectEntry,
@@ -394,7 +402,7 @@ impl ObjectCatalog {
         self.renewed.insert(object_split, position);
     }
 
-    /// Also drops the objects that are finished now.
+    /// Recomputes the number of unread bytes, and drops the objects that are now finished.
     fn count_unread(&mut self) {
         let mut unread = 0;
         self.unfinished.retain(
@@ -410,7 +418,8 @@ impl ObjectCatalog {
                         .filter(|summary| !summary.is_some_and(|summary| summary.done))
                 };
                 let share = entry.size / object_splits.len() as u64;
-                // The offset in compressed text soon passes the size.
+                // The offset in compressed text soon exceeds the object's size. Such a split counts
+                // as one byte.
                 unread += summaries()
                     .map(|summary| {
                         share

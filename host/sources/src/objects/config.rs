@@ -1,5 +1,5 @@
-//! The keys of an `s3` source: those of the S3 client, and those of the file source that do not
-//! concern logs.
+//! The configuration of an `s3` source. It combines the keys of the S3 client with the keys of the
+//! file source, except for those about growing logs.
 
 use std::borrow::Cow;
 
@@ -19,16 +19,16 @@ const OF_CLIENT: [&str; 6] = [
     "expected_owner",
 ];
 const ONLY_FOR_FILES: [&str; 3] = ["path", "identity", "complete_after"];
-/// Each poll lists all objects, and stores charge for that.
+/// The default for `poll`. It is longer than for files, because each poll lists all objects, and stores charge for that.
 const POLL: &str = "10s";
 
 /// Reads the objects that match a pattern, in name order.
 #[derive(Clone, Debug)]
 pub struct S3SourceConfig {
-    /// Its URL names only the bucket.
+    /// The keys of the S3 client. Its URL names only the bucket, without the pattern.
     pub(super) client: weir_s3::Config,
     pub(super) ca_file: Option<String>,
-    /// Its patterns start at the bucket.
+    /// The keys that this source shares with the file source. Their patterns start at the bucket's root.
     pub files: FileSourceConfig,
 }
 
@@ -62,7 +62,8 @@ impl<'de> Deserialize<'de> for S3SourceConfig {
             .and_then(|file| file.as_str().map(str::to_owned));
         let mut files =
             FileSourceConfig::deserialize(Value::Object(keys)).map_err(D::Error::custom)?;
-        // Messages name an object by its URL, and users copy that.
+        // `exclude` may hold whole URLs, because messages name an object by its URL, and users copy
+        // that.
         for excluded in &mut files.exclude.0 {
             *excluded = excluded
                 .strip_prefix(bucket)

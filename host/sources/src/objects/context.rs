@@ -8,7 +8,7 @@ use crate::store::ObjectStore;
 use crate::tasks::lock;
 use crate::text::settings::ReadSettings;
 
-/// What all readers of a source share.
+/// The store and the settings that all readers of one object source share.
 #[derive(Clone)]
 pub(super) struct ReaderContext {
     pub(super) store: Arc<dyn ObjectStore>,

@@ -1,5 +1,6 @@
-//! Adds the fields of `metadata` to records. A field that a record has itself stays. The spellings
-//! never change, because a repair must give the same bytes.
+//! Adds the fields that the key `metadata` asks for to each record. If a record already has such a
+//! field, it keeps its own value. The way these fields are written must never change, because a
+//! repair must produce the same bytes.
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use super::context::ReaderContext;
 use crate::common::config::{FileSourceConfig, Metadata};
 use crate::text::header;
 
-/// Hive, Spark and Weir write it for null.
+/// The folder value that Hive, Spark and Weir write for null.
 const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
 
 /// The names and values of the folders such as `dt=2026-01-01` in a path.
@@ -33,7 +34,8 @@ pub(crate) fn folders(path: &str) -> impl DoubleEndedIterator<Item = (String, Op
     pairs.map(move |(name, value)| (decode(name), (value != NULL_FOLDER).then(|| decode(value))))
 }
 
-/// The columns of CSV rows with the fields. Rows without names stay so.
+/// The CSV column names `own`, followed by the added fields that they lack. If the rows have no
+/// column names, the result is empty too.
 pub(super) fn columns(config: &FileSourceConfig, own: &[String]) -> Vec<String> {
     let added = config
         .metadata
@@ -47,13 +49,13 @@ pub(super) fn columns(config: &FileSourceConfig, own: &[String]) -> Vec<String> 
 
 struct PathField {
     name: String,
-    /// As it follows the other fields.
+    /// The encoded field with its leading comma, ready to be appended to a record.
     written: Vec<u8>,
-    /// Finds the name in JSON.
+    /// Searches a JSON record quickly for the field's quoted name.
     finder: Finder<'static>,
 }
 
-/// Those of one object.
+/// The fields that `metadata` adds to every record of one object.
 pub(super) struct PathFields {
     all: Vec<PathField>,
     context: ReaderContext,
@@ -103,7 +105,7 @@ impl PathFields {
         })
     }
 
-    /// The limits for the records without the fields.
+    /// Lowers the batch limits, so that the batch still fits them after the fields are added.
     pub(super) fn leave_room(&self, limits: &BatchLimits) -> BatchLimits {
         let added = self
             .all
@@ -195,7 +197,8 @@ impl PathFields {
         }
     }
 
-    /// Anything but an object stays as it is, and the sinks judge it.
+    /// Writes a JSON record with the added fields to `out`. A record that is no JSON object is
+    /// copied unchanged, and the sinks decide what to do with it.
     fn add_to_json(&self, record: &[u8], out: &mut Vec<u8>) {
         let Some(open) = record
             .trim_ascii()

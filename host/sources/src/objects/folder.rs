@@ -1,4 +1,4 @@
-//! Local files as a store. A file's inode and its time of change are its tag.
+//! Local files as an [`ObjectStore`]. A file's tag consists of its inode and its modification time.
 
 use std::collections::BTreeSet;
 use std::fs::Metadata;
@@ -20,7 +20,7 @@ use crate::parquet::footer;
 use crate::store::{self, ObjectEntry, ObjectStore};
 
 pub(crate) struct FolderStore {
-    /// Names start here, so that a project can move.
+    /// The folder that object names are relative to, so that a project can be moved.
     base: PathBuf,
     patterns: String,
     selection: FileSelection,
@@ -48,7 +48,8 @@ impl FolderStore {
         })
     }
 
-    /// `seen` has the folders that are no tables.
+    /// Fails if `file` lies inside the folder of a table format. `seen` holds the folders that were
+    /// already checked.
     fn refuse_table<'a>(file: &'a Path, seen: &mut BTreeSet<&'a Path>) -> Result<(), SourceError> {
         for folder in file
             .ancestors()
@@ -138,15 +139,16 @@ impl ObjectStore for FolderStore {
         let file = disk::open(&self.base.join(name)).map_err(failed)?;
         let mut bytes = vec![0; (range.end - range.start) as usize];
         let read = file.read_exact_at(&mut bytes, range.start);
-        // The tag comes after the read, so that it vouches for the bytes.
+        // The tag is checked after the read, which proves that the bytes came from this content.
         if entry(name.clone(), &file.metadata().map_err(failed)?) != *wanted {
             return Err(store::changed(name));
         }
         read.map(|()| bytes.into()).map_err(failed)
     }
 
-    /// Only Parquet is followed, and its writer ends it with a mark. A reader reports a lasting
-    /// error.
+    /// Whether a followed file is complete. Only Parquet files are followed here, and their writer
+    /// ends them with magic bytes. After a permanent read error this returns true, so that the
+    /// reader reports the error.
     fn is_whole(&self, entry: &ObjectEntry) -> bool {
         if !self.follows {
             return true;

@@ -13,16 +13,17 @@ use crate::common::errors::stop;
 use crate::common::position::{FilePosition, ReadCursor};
 use crate::store::ObjectEntry;
 
-/// A Parquet file has a split for each so many bytes, and at most so many. The ids depend on both.
+/// A Parquet file gets one split per 8 MiB, up to [`MAX_PARTS`]. Split ids depend on both
+/// constants, so they must not change.
 const PART_BYTES: u64 = 8 * 1024 * 1024;
 const MAX_PARTS: u64 = 16;
 
-/// A split, such as `object:HASH:0@2/5`.
+/// The parsed id of one split of an object, such as `object:HASH:0@2/5`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ObjectSplit {
     /// The hash of the object's name.
     pub(super) name: u128,
-    /// How often the name was read as new before.
+    /// The number of earlier contents that were read under the same name.
     pub(super) edition: u32,
     pub(super) number: u16,
     pub(super) count: u16,
@@ -35,7 +36,8 @@ pub(super) fn hash(text: &str) -> u128 {
 }
 
 impl ObjectSplit {
-    /// They do not depend on the lanes, so that no decision must come before the first read.
+    /// All splits of one content of an object. They do not depend on the number of lanes, so
+    /// reading can begin before any decision has stored them.
     pub(super) fn all(
         entry: &ObjectEntry,
         edition: u32,
@@ -55,7 +57,7 @@ impl ObjectSplit {
         })
     }
 
-    /// Encloses the splits of one name.
+    /// The range of map keys that includes all splits of the name with this hash.
     pub(super) fn of_name(name: u128) -> RangeInclusive<Self> {
         Self {
             name,
@@ -104,7 +106,8 @@ impl ObjectSplit {
             .map_err(|error| stop(codes::BAD_POSITION, format!("{error}")))
     }
 
-    /// It has the row groups that begin within these bytes.
+    /// This split's share of a file of `size` bytes. The split reads the row groups that begin
+    /// within the share.
     pub(super) fn bytes(self, size: u64) -> Range<u64> {
         let start = |number: u16| size / u64::from(self.count) * u64::from(number);
         start(self.number)..if self.number + 1 == self.count {
@@ -115,7 +118,7 @@ impl ObjectSplit {
     }
 }
 
-/// A position, stored as JSON.
+/// The position of a split in an object. The ledger stores it as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ObjectPosition {
@@ -124,16 +127,17 @@ pub(super) struct ObjectPosition {
     pub(super) size: u64,
     /// The number of the next record.
     pub(super) record: u64,
-    /// The CRC-32 of all records before it. It recognises the same content under another tag.
+    /// The CRC-32 of all records before this position. It recognises the same content under another
+    /// tag.
     pub(super) sum: u32,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) done: bool,
-    /// Within text.
+    /// The read offset in a text object. It is `None` for Parquet, and after the object's end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) text: Option<TextPosition>,
 }
 
-/// See [`FilePosition`].
+/// The stored form of a [`ReadCursor`] in a text object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TextPosition {
@@ -145,7 +149,7 @@ pub(super) struct TextPosition {
 }
 
 impl ObjectPosition {
-    /// The same place in this content.
+    /// Returns this position with the name, the tag and the size of the content `entry`.
     pub(super) fn within(self, entry: &ObjectEntry) -> Self {
         Self {
             object: entry.name.clone(),
@@ -163,7 +167,8 @@ impl ObjectPosition {
         }
     }
 
-    /// The reader of text takes each stream for a compressed file, whose size it does not know.
+    /// Converts this position for the text reader. It marks every object as compressed, because the
+    /// reader then treats it as a stream of unknown size.
     pub(super) fn in_text(&self) -> FilePosition {
         let text = self.text.unwrap_or_default();
         FilePosition {
@@ -211,7 +216,8 @@ fn foreign(split: &SplitId) -> SourceError {
     )
 }
 
-/// What a decided position says, in few bytes.
+/// The essentials of a decided position. It is small, because the catalog keeps one for every split
+/// ever read.
 #[derive(Clone, Copy)]
 pub(super) struct PositionSummary {
     pub(super) tag: u64,
@@ -219,7 +225,7 @@ pub(super) struct PositionSummary {
     pub(super) record: u64,
     pub(super) sum: u32,
     pub(super) done: bool,
-    /// In text that is not finished.
+    /// The read offset in a text object that is not finished, and otherwise 0.
     pub(super) offset: u64,
 }
 

@@ -23,7 +23,7 @@ use crate::text::progress::ReadProgress;
 use crate::text::reader::FileReader;
 use crate::text::{checksum, header};
 
-/// Its fields, and the column names for the sinks.
+/// The fields of the first CSV row, and the column names for the sinks.
 pub(super) type FirstRow = (Vec<String>, Vec<String>);
 
 impl ReaderContext {
@@ -48,7 +48,8 @@ impl ReaderContext {
                     let columns = header::columns(&found.names, config, stored.name())?;
                     return Ok(Some((found.names, columns)));
                 }
-                // It may have been delivered long ago. Otherwise its reader reports it.
+                // An archived or deleted object may have been delivered long ago, so try the next
+                // one. If it was not delivered, its reader reports the error.
                 Err(error)
                     if [codes::ARCHIVED, codes::OBJECT_GONE].contains(&error.code)
                         && listing.last() != Some(&stored.entry) => {}
@@ -116,8 +117,8 @@ impl ReaderContext {
         )?)))
     }
 
-    /// The places behind the marked records in another content. `None` if that has other records
-    /// there.
+    /// Reads the new content `entry` up to each of the decided positions, and returns the matching
+    /// positions in that content. Returns `None` if its records differ from the delivered ones.
     pub(super) async fn find_in_new_content(
         &self,
         entry: &ObjectEntry,
@@ -172,14 +173,14 @@ enum RecordReader {
 }
 
 pub(super) struct ObjectReader {
-    /// `None` at the end.
+    /// The reader of the object's records, or `None` once the split has ended.
     records: Option<RecordReader>,
     fields: Option<PathFields>,
     position: ObjectPosition,
 }
 
 impl ObjectReader {
-    /// Without the fields of the path.
+    /// Reads the next batch and advances the position, without adding the fields of `metadata`.
     async fn read_plain(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let read = match &mut self.records {
             Some(RecordReader::Text(reader)) => reader
@@ -191,7 +192,8 @@ impl ObjectReader {
         };
         match &read {
             Read::Batch(batch) => self.pass(batch.count, &batch.bytes),
-            // Its bytes depend on the limits, if it is too long.
+            // The kept bytes of an oversized record depend on the batch limits, so the checksum
+            // leaves them out.
             Read::Undecodable(bad) => self.pass(1, if bad.is_cut { &[] } else { &bad.bytes }),
             Read::Skipped | Read::Idle => {}
             Read::End => {

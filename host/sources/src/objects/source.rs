@@ -28,13 +28,14 @@ use crate::tasks::{blocking, interrupted, lock};
 use crate::text::header;
 use crate::text::settings::{HeaderPolicy, ReadSettings};
 
+/// The source for the objects of a bucket, and for local files that are treated like objects.
 pub(crate) struct ObjectSource {
     context: ReaderContext,
     catalog: Mutex<ObjectCatalog>,
     /// A listing that no discovery has used yet.
     listing: Mutex<Option<Vec<ObjectEntry>>>,
-    /// The wait for the next poll, and its listing. It outlives a cancelled call, because a listing
-    /// can take minutes.
+    /// The task that waits for the poll interval and then lists the objects. It outlives a
+    /// cancelled call of `changed`, because a listing can take minutes.
     poll: tokio::sync::Mutex<Option<PollTask>>,
 }
 
@@ -162,7 +163,8 @@ impl Source for ObjectSource {
         );
     }
 
-    /// The key `columns` names the fields by their places.
+    /// Accepts files whose headers differ from the first one. This does not apply if `columns` is
+    /// set, because that key names the fields by their order.
     fn allow_other_headers(&mut self) {
         if self.context.settings.config.columns.is_empty() {
             Arc::make_mut(&mut self.context.settings).headers = HeaderPolicy::Any;
@@ -197,7 +199,8 @@ impl Source for ObjectSource {
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
-        // The scans of a stalled pipeline must not wait for a listing, nor pay for one.
+        // Without a new listing there is nothing to compare. A stalled pipeline calls this
+        // repeatedly, and must neither wait for a listing nor pay for one.
         if self.catalog().has_compared() && lock(&self.listing).is_none() {
             return Ok(Vec::new());
         }
@@ -245,8 +248,8 @@ impl Source for ObjectSource {
         ))
     }
 
-    /// It reads today's content, which may have been uploaded again. The slice's hash tells whether
-    /// that is the same.
+    /// Reads a slice again from the object's current content, which may have been uploaded again.
+    /// The caller compares the slice's hash to find out whether the records are the same.
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
         let store = self.context.store.clone();
         let name = ObjectPosition::decode(&slice.split, &slice.to)?.object;

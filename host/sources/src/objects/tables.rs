@@ -1,18 +1,20 @@
-//! Recognises the folder of a table format by a file of its log.
+//! Recognises the folder of a Delta, Iceberg or Hudi table by a file of its transaction log.
 
 use weir_records::source::SourceError;
 
 use crate::codes;
 use crate::common::errors::stop;
 
-/// Each format, the folder of its log in the table's folder, and the ending of a file there.
+/// For each table format: its name, the subfolder that holds its log, and the suffix of a file in
+/// that log.
 pub(super) const LOGS: [(&str, &str, &str); 3] = [
     ("Delta", "_delta_log", ".json"),
     ("Iceberg", "metadata", ".metadata.json"),
     ("Hudi", ".hoodie", ".properties"),
 ];
 
-/// The table's folder with its last slash, and its format, if this is a file of a log.
+/// If `path` is a file of a table's log, returns the table's folder with its trailing slash, and
+/// the format's name.
 pub(super) fn of_log_file(path: &str) -> Option<(&str, &'static str)> {
     let (folder, _) = path.rsplit_once('/')?;
     let path = path.strip_suffix(".gz").unwrap_or(path);

@@ -1,4 +1,4 @@
-//! Holds some rows of each column, and writes them as JSON.
+//! Buffers the decoded values of each Parquet column, and writes them as JSON rows.
 
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl, get_column_reader};
 use parquet::data_type::{
@@ -48,8 +48,8 @@ macro_rules! with_typed {
 pub(super) struct ColumnBuffer {
     values: ColumnValues,
     meaning: Meaning,
-    /// Each has an entry for every value, null and empty list, unless the schema makes them all
-    /// zero.
+    /// The definition levels. Like `repetitions`, this has an entry for every value, null and empty
+    /// list, unless the schema makes all levels zero.
     definitions: Vec<i16>,
     repetitions: Vec<i16>,
     entries: usize,
@@ -92,7 +92,7 @@ impl ColumnBuffer {
         }
     }
 
-    /// Replaces the rows that it holds by the next ones.
+    /// Replaces the buffered rows with the next `rows` rows of the column.
     pub(super) fn load(&mut self, rows: usize) -> Result<()> {
         self.definitions.clear();
         self.repetitions.clear();
@@ -113,13 +113,14 @@ impl ColumnBuffer {
         }
     }
 
-    /// Whether all that it holds was written.
+    /// Whether all buffered levels and values have been written.
     pub(super) fn is_used_up(&self) -> bool {
         self.next_entry == self.entries
             && self.next_value == with_typed!(&self.values, typed => typed.values.len())
     }
 
-    /// `None` if it has no value left.
+    /// Writes the column's next value as JSON. Returns `None` if no value is left, and an error if
+    /// the value does not fit its type.
     #[inline]
     fn write(&mut self, out: &mut Vec<u8>) -> Option<Result<(), &'static str>> {
         let at = self.next_value;
@@ -175,9 +176,9 @@ impl ColumnBuffer {
 pub(super) struct RowWriter<'a> {
     pub(super) columns: &'a mut [ColumnBuffer],
     pub(super) out: &'a mut Vec<u8>,
-    /// The output is cut here, so that a long row takes no more memory.
+    /// The length at which `out` is truncated, so that an oversized row takes no more memory.
     pub(super) limit: usize,
-    /// The first value that does not fit its type, by its column.
+    /// The column index and the reason for the first value that does not fit its type.
     pub(super) bad_value: Option<(usize, &'static str)>,
 }
 
@@ -244,7 +245,7 @@ impl RowWriter<'_> {
         }
     }
 
-    /// A key that is no text gets quotes.
+    /// Writes one entry of a map. A key that is not a string is quoted, as JSON requires.
     fn write_pair(&mut self, [key, value]: &[PlanNode; 2]) -> Option<()> {
         let start = self.out.len();
         self.write(key)?;

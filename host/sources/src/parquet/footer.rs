@@ -1,4 +1,4 @@
-//! Reads a file's footer, within limits.
+//! Reads the footer of a Parquet file, and limits its size and the depth of its schema.
 
 use bytes::Bytes;
 use parquet::file::metadata::{
@@ -11,16 +11,17 @@ use super::pages::FetchedBytes;
 use super::thrift::Thrift;
 use crate::store::StoredObject;
 
+/// The length of the magic bytes `PAR1`, with which a Parquet file begins and ends.
 pub(crate) const MARK_BYTES: u64 = 4;
-/// The footer's length and the mark.
+/// The size of a file's last bytes, which hold the footer's length and the magic bytes.
 const TRAILER_BYTES: u64 = 8;
 pub(crate) const SMALLEST_BYTES: u64 = MARK_BYTES + TRAILER_BYTES;
 const MAX_FOOTER_BYTES: u64 = 256 * 1024 * 1024;
-/// Of groups in the schema. A list or a map is two.
+/// The maximum nesting of groups in a schema. A list or a map counts as two levels.
 const MAX_DEPTH: usize = 100;
-/// A file of up to so many bytes takes one request.
+/// A file up to this size is fetched whole, with one request.
 const SMALL_FILE_BYTES: u64 = 8 * 1024 * 1024;
-/// Most footers lie within so many last bytes.
+/// The number of bytes fetched first from the end of a larger file. Most footers fit into them.
 const TAIL_BYTES: u64 = 256 * 1024;
 const ENCRYPTED: &[u8] = b"PARE";
 
@@ -28,7 +29,8 @@ pub(crate) fn is_mark(bytes: &[u8]) -> bool {
     bytes == b"PAR1" || bytes == ENCRYPTED
 }
 
-/// Also returns the last bytes of the file.
+/// Reads and decodes the footer. Also returns the bytes that were fetched from the end of the file,
+/// because they may include row groups.
 pub(super) fn read(stored: &StoredObject) -> Result<(ParquetMetaData, FetchedBytes), SourceError> {
     let size = stored.entry.size;
     let refused = |why: &str| refusal(&stored.entry.name, why);
@@ -82,8 +84,9 @@ pub(super) fn read(stored: &StoredObject) -> Result<(ParquetMetaData, FetchedByt
     Ok((metadata.map_err(|error| refused(&error.to_string()))?, tail))
 }
 
-/// The depth of the schema, and whether columns are encrypted. The crate builds the schema by
-/// recursion, so a deep one would overflow the stack.
+/// Returns the depth of the schema, and whether columns are encrypted, or `None` for a damaged
+/// footer. The `parquet` crate builds the schema by recursion, so a deep schema would overflow the
+/// stack.
 fn inspect_schema(footer: &[u8]) -> Option<(usize, bool)> {
     const ENCRYPTION: i64 = 8;
     const SCHEMA: i64 = 2;

@@ -1,4 +1,5 @@
-//! Gives the crate the pages of one column chunk, with few requests and within limits.
+//! Supplies the `parquet` crate with the pages of one column chunk. It needs few requests, and
+//! limits the size of a page.
 
 use std::io;
 use std::ops::Range;
@@ -19,10 +20,11 @@ use crate::tasks::lock;
 
 const MAX_PAGE_BYTES: i64 = 512 * 1024 * 1024;
 const MAX_PAGE_VALUES: u32 = 1 << 28;
-/// A page's header begins with its kind and its two sizes, which lie within so many bytes.
+/// The number of bytes at the start of a page header that surely include the page's kind and its
+/// two sizes.
 const SIZES_BYTES: u64 = 32;
 
-/// Bytes of a file that are in memory.
+/// A range of a file's bytes that has been fetched into memory.
 #[derive(Clone, Default)]
 pub(super) struct FetchedBytes {
     start: u64,
@@ -44,10 +46,10 @@ impl FetchedBytes {
     }
 }
 
-/// What the columns of a row group share.
+/// The Parquet file that all column readers of a split share.
 pub(super) struct ParquetFile {
     pub(super) stored: StoredObject,
-    /// The error of the store, which the crate would turn into text.
+    /// The store's last error. It is kept here because the `parquet` crate would reduce it to text.
     pub(super) failure: Mutex<Option<SourceError>>,
 }
 
@@ -61,13 +63,14 @@ impl ParquetFile {
 struct ColumnChunk {
     file: Arc<ParquetFile>,
     end: u64,
-    /// A request reads at least so many bytes.
+    /// The minimum number of bytes that one request fetches.
     step: u64,
     window: Mutex<FetchedBytes>,
 }
 
 impl ColumnChunk {
-    /// It is shorter at the chunk's end.
+    /// Returns `length` bytes from the file offset `start`, or fewer at the end of the chunk.
+    /// Fetches them unless they are in memory.
     fn get(&self, start: u64, length: u64) -> Result<Bytes> {
         let until = |length: u64| start..start.saturating_add(length).min(self.end).max(start);
         let mut window = lock(&self.window);
@@ -77,7 +80,7 @@ impl ColumnChunk {
         {
             return Ok(bytes);
         }
-        // The next header comes with the page.
+        // Fetch 1 KiB more, so that the next page's header needs no request of its own.
         *window = FetchedBytes::read(&self.file.stored, until(self.step.max(length + 1024)))
             .map_err(|error| self.file.fail(error))?;
         window
@@ -110,7 +113,8 @@ impl ChunkReader for ChunkSource {
     }
 }
 
-/// The crate reads only the headers of pages this way.
+/// The stream from which the `parquet` crate reads one page header. It refuses a page that is too
+/// large, before the crate allocates memory for it.
 struct PageHeaderReader {
     chunk: Arc<ColumnChunk>,
     start: u64,
@@ -149,7 +153,8 @@ fn is_too_large(header: &[u8]) -> bool {
 pub(super) struct ChunkPages(SerializedPageReader<ChunkSource>);
 
 impl ChunkPages {
-    /// `window` may have some of the chunk's bytes.
+    /// Opens a column chunk of `rows` rows. `window` holds bytes that were already fetched, and
+    /// `step` is the minimum size of a further request.
     pub(super) fn new(
         file: &Arc<ParquetFile>,
         column: &ColumnChunkMetaData,
@@ -195,7 +200,8 @@ impl PageReader for ChunkPages {
             Some(page) if page.num_values() > MAX_PAGE_VALUES => {
                 Err(refused("a page has more than 268 million values"))
             }
-            // The crate makes room for all its values at once.
+            // The `parquet` crate allocates memory for all values of a dictionary at once, so their
+            // number must be plausible.
             Some(page)
                 if page.is_dictionary_page()
                     && page.num_values() as usize > 8 * page.buffer().len() =>
@@ -227,14 +233,15 @@ impl Iterator for ChunkPages {
     }
 }
 
-/// Some writers say 0 for a column without one.
+/// The offset of a column's dictionary page, if it has one. Some writers store 0 for a column
+/// without a dictionary.
 fn dictionary(column: &ColumnChunkMetaData) -> Option<i64> {
     column
         .dictionary_page_offset()
         .filter(|offset| *offset != 0)
 }
 
-/// The bytes of a column chunk.
+/// The range of file offsets that a column chunk occupies.
 pub(super) fn extent(column: &ColumnChunkMetaData) -> Range<u64> {
     let start = dictionary(column)
         .unwrap_or(column.data_page_offset())

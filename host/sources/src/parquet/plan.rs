@@ -1,5 +1,5 @@
-//! Says how a schema's columns make up JSON, and gives that its types. The rules for old lists and
-//! maps are those of Parquet's specification.
+//! Derives from a Parquet schema how its columns nest in a JSON row, and which types the row's
+//! fields have. Legacy lists and maps follow the compatibility rules of Parquet's specification.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -14,34 +14,38 @@ use weir_records::schema::{Column, Schema, Type};
 pub(super) struct RowPlan {
     pub(super) row: PlanNode,
     pub(super) schema: Schema,
-    /// For each column.
+    /// How to interpret the stored values of each leaf column.
     pub(super) meanings: Vec<Meaning>,
 }
 
+/// One value in a JSON row, which is filled from one leaf column or from several.
 pub(super) struct PlanNode {
     pub(super) shape: NodeShape,
-    /// If it can be null: the definition level from which it is not.
+    /// The lowest definition level at which this node is not null, or `None` if the node is
+    /// required.
     pub(super) defined_at: Option<i16>,
-    /// Never empty.
+    /// The indexes of the leaf columns below this node. The range is never empty.
     pub(super) columns: Range<usize>,
     kind: Type,
 }
 
 pub(super) enum NodeShape {
     Value,
-    /// Each field with the text before it.
+    /// A struct. Each field comes with the JSON text that precedes its value, which includes its
+    /// name.
     Struct(Vec<(Vec<u8>, PlanNode)>),
     List(Levels, Box<PlanNode>),
-    /// With a key and a value.
+    /// A map, with the nodes of its key and its value.
     Map(Levels, Box<[PlanNode; 2]>),
 }
 
-/// For a list or a map: the levels that say that it has an item, and that another follows.
+/// The levels of a list or a map. The definition level says that it has an item, and the repetition
+/// level says that another item follows.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Levels {
     pub(super) definition: i16,
     pub(super) repetition: i16,
-    /// The lists, maps and structs around.
+    /// The number of enclosing lists, maps and structs.
     depth: usize,
 }
 
@@ -53,7 +57,7 @@ impl RowPlan {
             return Err("it has no columns".to_owned());
         };
         let column = |(field, (_, node)): (&std::sync::Arc<Element>, &(_, PlanNode))| Column {
-            // A document can be `null`.
+            // A JSON column is never required, because its document can be `null`.
             required: node.defined_at.is_none() && node.kind != Type::Json,
             ..Column::new(field.name(), node.kind.clone())
         };
@@ -65,7 +69,8 @@ impl RowPlan {
     }
 }
 
-/// A repeated field outside a list is a list itself.
+/// Plans one field of a group, according to its repetition. A repeated field outside a list is a
+/// list itself.
 fn field(
     element: &Element,
     around: Levels,
@@ -91,7 +96,8 @@ fn field(
     }
 }
 
-/// Ignores the element's own repetition.
+/// Plans the value of a schema element, and ignores whether the element itself is optional or
+/// repeated.
 fn content(
     element: &Element,
     around: Levels,
@@ -234,7 +240,7 @@ pub(super) fn is_half_float(element: &Element) -> bool {
 
 fn plain_kind(element: &Element) -> Type {
     match element.get_physical_type() {
-        // Such a column has only nulls.
+        // A column of the logical type `Unknown` has only nulls, so any type fits.
         _ if element.get_basic_info().logical_type_ref() == Some(&LogicalType::Unknown) => {
             Type::String
         }
@@ -249,7 +255,8 @@ fn plain_kind(element: &Element) -> Type {
     }
 }
 
-/// The crate derives the converted type from a logical one that has such a twin.
+/// How to interpret the stored values of a leaf column. Most cases check the converted type, which
+/// the `parquet` crate derives from the logical type where an equivalent exists.
 fn meaning(element: &Element) -> Meaning {
     let unit = |unit: &TimeUnit| match unit {
         TimeUnit::MILLIS => Unit::Milli,

@@ -1,5 +1,5 @@
-//! Turns the rows of a Parquet file into JSON lines. The `parquet` crate decodes the `footer` and
-//! the `pages`. The `plan` says how the `columns` make up `rows`.
+//! Reads one split of a Parquet file. The decoding runs on a blocking thread, and its panics become
+//! errors.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -17,14 +17,16 @@ use crate::tasks::interrupted;
 
 pub(crate) struct ParquetReader {
     rows: Option<Box<RowReader>>,
-    /// A running read owns the rows. If its call is cancelled, the next one resumes the wait.
+    /// The running read, which owns the row reader meanwhile. If a call of `read` is cancelled, the
+    /// next call resumes the wait.
     reading: Option<JoinHandle<ReadOutcome>>,
 }
 
 type ReadOutcome = (Box<RowReader>, Result<Read, SourceError>);
 
 impl ParquetReader {
-    /// Reads the row groups that begin within `bytes`, from their row `first` on. This call blocks.
+    /// Opens the row groups that begin within `bytes`, and skips their `first` rows. This call
+    /// blocks.
     pub(crate) fn open(
         stored: StoredObject,
         split: SplitId,
@@ -61,7 +63,8 @@ impl ParquetReader {
     }
 }
 
-/// The crate panics at some damaged files. That becomes an error, and prints nothing.
+/// Runs `work`, and turns a panic into an error for the file `name`, without printing anything. The
+/// `parquet` crate panics on some damaged files.
 fn guarded<T>(name: &str, work: impl FnOnce() -> Result<T, SourceError>) -> Result<T, SourceError> {
     thread_local!(static IS_GUARDED: Cell<bool> = const { Cell::new(false) });
     static HOOK: Once = Once::new();

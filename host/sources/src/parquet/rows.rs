@@ -1,4 +1,4 @@
-//! Goes through the row groups of a split, and makes batches. All calls block.
+//! Reads the row groups of one split in order, and makes batches of JSON lines. All calls block.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -22,12 +22,12 @@ use crate::common::errors::stop;
 use crate::store::StoredObject;
 use crate::tasks::lock;
 
-/// One request fetches the row groups that lie within so many bytes. The columns of a larger one
-/// share them.
+/// The size of one request. It fetches as many row groups as fit. For a larger row group, this
+/// budget is divided among the columns.
 const READ_BYTES: u64 = 16 * 1024 * 1024;
 const SMALLEST_READ_BYTES: u64 = 64 * 1024;
-/// The columns hold at most so many rows, and fewer if those would give more than so many bytes of
-/// JSON.
+/// The maximum number of rows that the columns buffer at once. They buffer fewer if the rows would
+/// give more than [`HELD_BYTES`] of JSON.
 const HELD_ROWS: usize = 1024;
 const HELD_BYTES: usize = 1024 * 1024;
 
@@ -38,16 +38,17 @@ pub(super) struct RowReader {
     schema: Option<Arc<Schema>>,
     split: SplitId,
     max_record: usize,
-    /// The split's row groups that are not begun, from the last to the next.
+    /// The indexes of the split's row groups that are still to be read, in reverse order.
     groups: Vec<usize>,
-    /// The end of the split's last one.
+    /// The file offset at which the split's last row group ends.
     end: u64,
     window: FetchedBytes,
     columns: Vec<ColumnBuffer>,
-    /// The rows of the current group that the columns have not loaded, and those that they hold.
+    /// The number of rows in the current row group that the columns have not loaded yet.
     unloaded: usize,
+    /// The number of rows that the columns have loaded and not yet written.
     held: usize,
-    /// The rows of the last load, and the JSON that they have given.
+    /// The size of the last load, from which the next load's size is estimated.
     loaded: LastLoad,
     /// The number of the next record.
     next: u64,
@@ -163,7 +164,8 @@ impl RowReader {
         Ok(Read::Batch(batch).with_schema(self.schema.as_ref()))
     }
 
-    /// `None` after the last row.
+    /// Appends the next row to `out` as JSON, and returns its flaw, if any. Returns `None` after
+    /// the last row.
     #[inline]
     fn write_row(&mut self, out: &mut Vec<u8>) -> Result<Option<ValueFlaw>, ParquetError> {
         if let Some((row, flaw)) = self.waiting.take() {
@@ -247,7 +249,7 @@ impl RowReader {
         Ok(true)
     }
 
-    /// Passes whole groups without a read.
+    /// Skips `rows` rows. Whole row groups are skipped without being fetched.
     fn skip(&mut self, mut rows: u64) -> Result<(), ParquetError> {
         let length = |index: usize| self.metadata.row_group(index).num_rows().unsigned_abs();
         while let Some(passed) = self.groups.pop_if(|index| length(*index) <= rows) {
@@ -307,7 +309,7 @@ impl RowReader {
     }
 }
 
-/// The bytes of a row group.
+/// The range of file offsets that a row group occupies.
 fn extent(group: &RowGroupMetaData) -> Range<u64> {
     let chunks = group.columns().iter().map(pages::extent);
     let start = chunks.clone().map(|chunk| chunk.start).min().unwrap_or(0);

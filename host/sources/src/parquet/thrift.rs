@@ -1,14 +1,15 @@
-//! Just enough of Thrift's compact encoding to check limits before the crate allocates. `None`
-//! means damage.
+//! Parses just enough of Thrift's compact encoding to check limits before the `parquet` crate
+//! allocates memory. Each method returns `None` for damaged input.
 
-/// Of structs and lists, as in the crate.
+/// The maximum nesting of structs and lists. The `parquet` crate has the same limit.
 const MAX_NESTING: u8 = 64;
 
-/// The bytes that are left.
+/// A cursor over Thrift data. It holds the bytes that have not been parsed yet.
 pub(super) struct Thrift<'a>(pub(super) &'a [u8]);
 
 impl Thrift<'_> {
-    /// Calls `read` with the id and the kind of each field of a struct. It must pass the value.
+    /// Calls `read` with the id and the type code of each field of a struct. `read` must consume
+    /// the field's value.
     pub(super) fn fields(
         &mut self,
         mut read: impl FnMut(&mut Self, i64, u8) -> Option<()>,
@@ -33,7 +34,7 @@ impl Thrift<'_> {
             .map(|bits| (bits >> 1).cast_signed() ^ -(bits & 1).cast_signed())
     }
 
-    /// The length of a list, and the kind of its items.
+    /// Reads the header of a list, and returns the list's length and the type code of its items.
     pub(super) fn list(&mut self) -> Option<(u64, u8)> {
         let head = self.byte()?;
         Some((

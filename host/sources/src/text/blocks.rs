@@ -47,7 +47,7 @@ impl Compression {
 
 enum BlockInput {
     Plain(File),
-    /// It can only be read in order.
+    /// A decompressor or a download, which can only be read in order.
     Stream(Box<dyn Read + Send + Sync>),
 }
 
@@ -55,7 +55,7 @@ enum BlockInput {
 pub(crate) struct BlockReader {
     input: BlockInput,
     pub(crate) buffer: ReadBuffer,
-    /// The size of one read.
+    /// The size of one read, in bytes.
     pub(super) block_bytes: usize,
     /// The first byte that has not been read.
     next: u64,
@@ -63,8 +63,8 @@ pub(crate) struct BlockReader {
     pub(super) end: Option<u64>,
     /// The last bytes before `next`, as they were read.
     recent: Vec<u8>,
-    /// The first bytes at `next`. They show that the file was replaced while `recent` is still
-    /// empty.
+    /// The expected bytes at `next`. While `recent` is still empty, they reveal that the file was
+    /// replaced.
     pub(crate) ahead: Vec<u8>,
 }
 
@@ -83,8 +83,8 @@ pub(crate) enum Fetched {
 }
 
 impl BlockReader {
-    /// Opens a file at its beginning. Clones of a compressed file share its cursor, so only the
-    /// newest of their blocks may be read.
+    /// Opens a file at its beginning. Cloned handles of a compressed file share one cursor, so only
+    /// the newest reader of such a file may be used.
     pub(crate) fn open(
         mut file: File,
         compression: Compression,
@@ -100,7 +100,7 @@ impl BlockReader {
         })
     }
 
-    /// Stands `skipped` bytes into the decompressed stream.
+    /// Opens a stream, and skips the first `skipped` bytes of its decompressed data.
     pub(crate) fn of_stream(
         stream: impl Read + Send + Sync + 'static,
         compression: Compression,
@@ -130,7 +130,7 @@ impl BlockReader {
         }
     }
 
-    /// The first bytes.
+    /// Returns up to [`MAX_HEAD_BYTES`] bytes from the start of the decompressed data.
     pub(crate) fn head(mut self) -> io::Result<Vec<u8>> {
         match self.fetch()? {
             Fetched::Broken(error) if is_of_store(&error) => Err(error),
@@ -245,7 +245,8 @@ impl BlockReader {
         } else {
             (self.next, &self.recent)
         };
-        // The size comes first, so that the sample vouches for it.
+        // Read the size before comparing the sample, so that a matching sample also proves that the
+        // size belongs to the same contents.
         let meta = file.metadata()?;
         let size = meta.len();
         if !has_bytes_before(file, end, sample, read_at)? || size < self.next {
@@ -325,7 +326,7 @@ impl BlockReader {
 /// Fills a buffer from an offset, stopping at the end of the file.
 type ReadAt = fn(&File, u64, &mut [u8]) -> io::Result<usize>;
 
-/// Whether the file still has the bytes `before` just before the offset `place`.
+/// Whether the file still has the bytes `before` just before `offset`.
 fn has_bytes_before(file: &File, offset: u64, before: &[u8], read_at: ReadAt) -> io::Result<bool> {
     let mut space = [0; MAX_TAIL_BYTES];
     let space = space.get_mut(..before.len()).unwrap_or_default();

@@ -10,12 +10,13 @@ use crate::common::position::FilePosition;
 /// The smallest size of one read, and the maximum of unconsumed bytes unless one record is longer.
 pub(super) const BLOCK_BYTES: usize = 256 * 1024;
 
-/// With fewer unread bytes, the fresh memory of a larger block costs more than its fewer calls
-/// save.
+/// The number of unread bytes from which blocks grow to the size of a batch. With fewer, allocating
+/// larger blocks costs more than the saved system calls.
 const LONG_READ_BYTES: u64 = 8 * 1024 * 1024;
 
-/// The size of the next read. Each batch has a fixed cost, so a long read takes blocks of a whole
-/// batch. That needs records that fill the batch: the rest of a block is counted and moved again.
+/// The size of the next read. Each batch has a fixed cost, so a long read uses blocks as large as a
+/// whole batch. That pays only if the limit on records lets a batch fill up, because the rest of a
+/// block is scanned and moved again.
 pub(super) fn block_bytes(limits: &CutLimits, position: &FilePosition) -> usize {
     let unread = if position.evidence.compressed {
         u64::MAX
@@ -33,7 +34,8 @@ pub(super) fn block_bytes(limits: &CutLimits, position: &FilePosition) -> usize 
         .unwrap_or(0);
     let is_worth_it = match limits.bytes {
         ..=BLOCK_BYTES => false,
-        // Only a sink whose calls are costly asks for such batches.
+        // Only a sink whose calls are costly asks for batches above `MAX_BATCH_BYTES`, so large
+        // blocks pay off sooner.
         bytes if bytes > MAX_BATCH_BYTES => unread > BLOCK_BYTES as u64,
         bytes => {
             unread > LONG_READ_BYTES

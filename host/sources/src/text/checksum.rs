@@ -1,5 +1,5 @@
-//! The checksum of all bytes that a split has passed. It proves that a correction has left them
-//! alone.
+//! The CRC-32 of all bytes that a split has read. After a user has edited a file, it proves that
+//! those bytes are unchanged.
 
 use std::fs::File;
 use std::io;
@@ -9,14 +9,15 @@ use super::blocks::{BlockReader, Compression, Fetched};
 use super::buffer::BLOCK_BYTES;
 use crate::common::identity::read_at_most;
 
-/// The checksum of the bytes that gave `sum`, and of these. That of no bytes is 0.
+/// Extends the checksum `sum` with `bytes`. The checksum of no bytes is 0.
 pub(crate) fn add(sum: u32, bytes: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new_with_initial(sum);
     hasher.update(bytes);
     hasher.finalize()
 }
 
-/// `None` if the file ends too early. In a compressed file, the range must begin at 0.
+/// Computes the checksum of a range of a file. Returns `None` if the file ends too early. In a
+/// compressed file, the range must begin at 0.
 pub(crate) fn of(
     file: &File,
     compression: Compression,

@@ -12,7 +12,8 @@ use crate::common::config::Quote;
 use crate::common::errors::stop;
 use crate::common::position::{FilePosition, ReadCursor};
 
-/// The error for bytes that cannot be cut into records. `window` begins at `place`.
+/// The error for bytes that cannot be cut into records. `window` holds the bytes from `position`
+/// on.
 pub(super) fn problem(
     problem: &Problem,
     position: &FilePosition,

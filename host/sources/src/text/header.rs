@@ -19,7 +19,8 @@ use crate::common::errors::{failed, stop, unreadable};
 /// Maximum number of header characters in a message.
 const SHOWN: usize = 200;
 
-/// Reads a file's first row. `None`: the row is still incomplete, or the file has no rows.
+/// Reads the first row of a CSV file. Returns `None` if the file has no rows, or if it `grows` and
+/// the row is still incomplete.
 pub(crate) fn read(
     file: &File,
     path: &Path,
@@ -36,7 +37,8 @@ pub(crate) fn read(
     )
 }
 
-/// The same for blocks that stand at their first byte.
+/// Reads the first CSV row from `blocks`, which must be at their first byte. Returns `None` if
+/// there is no complete row.
 pub(crate) fn of(
     mut blocks: BlockReader,
     path: &Path,
@@ -100,8 +102,9 @@ pub(crate) fn columns(
     }
 }
 
-/// Stands in for the first row and the column names when no file has a row. An export without a
-/// header is empty if its query found nothing, and `columns` says all that the sinks need.
+/// Returns a substitute for the first row and the column names when no file has a row. An export
+/// without a header is empty if its query found nothing, and `columns` says all that the sinks
+/// need.
 pub(crate) fn without_rows(
     config: &FileSourceConfig,
     patterns: &str,
@@ -169,7 +172,8 @@ pub(super) fn show(names: &[String], config: &FileSourceConfig) -> String {
     }
 }
 
-/// The settings for a file with this header. It refuses one that the sinks cannot take.
+/// Returns the settings for reading a file with this header. Fails if the header differs from the
+/// first file's in a way that the sinks cannot accept.
 pub(super) fn adopt(
     header: &Header,
     settings: &Arc<ReadSettings>,
@@ -195,7 +199,8 @@ pub(super) fn adopt(
             .any(Option::is_some)
     };
     if settings.headers == HeaderPolicy::Any && is_related() {
-        // A column keeps its first spelling. Otherwise Parquet would get it twice.
+        // A column keeps the spelling of the first file. Otherwise a Parquet sink would get the
+        // column twice.
         let names = columns(&header.names, &settings.config, path)?;
         let known = first
             .pair_header(&names)
@@ -249,7 +254,7 @@ pub(super) fn find(
         is_single,
     );
     if is_doubtful && config.detects_separator() {
-        // Another separator counts only if no third one divides the header, too.
+        // Accept another separator only if it is the only one that divides the header.
         let mut others: Vec<_> = Separator::ALL
             .iter()
             .filter_map(|other| with(other.byte()).ok())

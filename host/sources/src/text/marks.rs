@@ -1,4 +1,5 @@
-//! Marks are hashes of bytes well before a position. They identify a file that has become shorter.
+//! Computes marks, which are hashes of bytes well before the read offset. A mark identifies a file
+//! that has become shorter than that offset.
 
 use std::fs::File;
 use std::io;
@@ -38,8 +39,8 @@ impl MarkHashes {
         })
     }
 
-    /// Takes the mark stored in the position. Recomputing it would require decompressing the file
-    /// again.
+    /// Takes the mark that is stored in the position of a compressed file. Recomputing it would
+    /// require decompressing the file again.
     pub(crate) fn noted(position: &FilePosition) -> Self {
         Self {
             start: position.range.leading_nuls,
@@ -52,7 +53,7 @@ impl MarkHashes {
     pub(crate) fn pass(&mut self, offset: u64, recent: &[u8], bytes: &[u8]) {
         let from = offset.saturating_sub(self.start);
         let to = from + bytes.len() as u64;
-        // Only the two largest count.
+        // Only the two largest powers of two are kept, so skip the smaller ones.
         let newest = to.checked_ilog2().map_or(0, |log| 1_u64 << log);
         let mut power = from
             .checked_ilog2()

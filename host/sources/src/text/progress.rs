@@ -5,32 +5,33 @@ use weir_protocol::SplitId;
 use crate::common::identity::ByteRange;
 use crate::common::position::FilePosition;
 
-/// The source, as a reader sees it. The defaults are those of a file that never changes.
+/// What a reader reports to its source, and asks of it. The default methods suit a file that never
+/// changes.
 pub(crate) trait ReadProgress: Send + Sync {
     fn split(&self) -> &SplitId;
 
-    /// Whether a warning with this key is new.
+    /// Returns true only the first time for each key, so that a warning is logged once.
     fn first_time(&self, key: String) -> bool;
 
     fn range(&self) -> ByteRange {
         ByteRange::WHOLE
     }
 
-    /// The reader has moved.
-    fn advance(&self, _place: &FilePosition) {}
+    /// Reports that the reader has advanced to `position`.
+    fn advance(&self, _position: &FilePosition) {}
 
-    /// The file has grown.
+    /// Reports that the file has grown to `size` bytes.
     fn saw(&self, _size: u64) {}
 
-    /// The reader has nothing more for now.
+    /// Reports that the reader has reached `offset`, and has no further record for now.
     fn paused(&self, _offset: u64) {}
 
     /// Whether a last line without a line feed counts as complete.
-    fn is_complete(&self, _line: &[u8], _place: &FilePosition) -> bool {
+    fn is_complete(&self, _line: &[u8], _position: &FilePosition) -> bool {
         false
     }
 
-    /// Whether no more will be written to the file.
+    /// Whether no more data will be written to the file. `links` is its number of hard links.
     fn has_left(&self, _links: u64) -> bool {
         true
     }

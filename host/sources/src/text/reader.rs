@@ -43,16 +43,16 @@ pub(crate) struct FileReader {
     /// The last bytes before the position.
     tail: Vec<u8>,
     marks: MarkHashes,
-    /// More may come: the file is followed, and not compressed.
+    /// Whether more data may be appended: the file is followed, and not compressed.
     grows: bool,
     /// The last line counts as complete, although it has no line feed yet.
     is_complete: bool,
     /// Without `follow`, an uncompressed file is read up to this offset, plus the rest of a record
     /// that crosses it.
     bound: Option<u64>,
-    /// A CSV file whose header has not been read yet.
+    /// Whether this is a CSV file whose header has not been read yet.
     wants_header: bool,
-    /// Set if the last fetch returned no bytes.
+    /// Why the last fetch returned no bytes, if it returned none.
     exhausted: Option<Exhausted>,
 }
 
@@ -64,7 +64,7 @@ pub(crate) struct OpenFile {
     pub(crate) wants_header: bool,
 }
 
-/// The file, or the running fetch that owns it.
+/// Where a reader's open file is: at hand, or with a fetch that runs on a blocking thread.
 enum ReaderInput {
     Ready(Box<BlockReader>),
     Fetching(JoinHandle<(Box<BlockReader>, std::io::Result<Fetched>)>),
@@ -72,7 +72,7 @@ enum ReaderInput {
     Closed,
 }
 
-/// The next item in the window.
+/// What comes next in the buffered bytes: some records, or one undecodable record.
 enum NextItem {
     Records(Cut),
     Undecodable(Bad, SourceError),
@@ -88,7 +88,8 @@ enum Exhausted {
 }
 
 impl FileReader {
-    /// Without `file`, the split was read to its end before, and its file is gone.
+    /// Creates a reader at `position`. If `file` is `None`, the split was already read to its end
+    /// and its file is gone, so the first read reports the end.
     pub(crate) fn new(
         settings: Arc<ReadSettings>,
         tracker: Box<dyn ReadProgress>,
@@ -125,8 +126,9 @@ impl FileReader {
         }
     }
 
-    /// Reads a stream. `beginning` gives it again from its first byte, if `blocks` stand at a later
-    /// one. This call blocks.
+    /// Creates a reader for a stream, such as an object in a bucket. `blocks` must be at
+    /// `position`. If that is not the first byte, `beginning` opens the stream again to read its
+    /// header. This call blocks.
     pub(crate) fn of_stream(
         mut settings: Arc<ReadSettings>,
         tracker: Box<dyn ReadProgress>,
@@ -330,7 +332,8 @@ impl FileReader {
         Ok(true)
     }
 
-    /// Whether the window holds the last bytes.
+    /// Whether the buffered bytes are the last ones, so that a line without a line feed is
+    /// complete.
     fn is_last(&self) -> bool {
         let bound = self.bound.unwrap_or_default();
         let whole = self

@@ -9,8 +9,9 @@ use weir_records::source::SourceError;
 use super::settings::ReadSettings;
 use super::{header, sniff};
 
-/// The cutter for a file whose reading resumes in the middle. Its header or its `head` tells how it
-/// is written.
+/// Creates the cutter for a file whose reading resumes in the middle. The CSV `header` gives the
+/// dialect, and may replace `settings`. For JSON, the first bytes in `head` give the encoding, and
+/// show whether the file is one list.
 pub(crate) fn resume(
     settings: &mut Arc<ReadSettings>,
     header: Option<Header>,

@@ -4,7 +4,7 @@ use weir_records::schema::Header;
 
 use crate::common::config::FileSourceConfig;
 
-/// What all readers of a source need to know.
+/// The configuration and the CSV header with which a source's readers cut their files.
 #[derive(Clone, Debug)]
 pub(crate) struct ReadSettings {
     pub(crate) config: FileSourceConfig,
@@ -16,14 +16,17 @@ pub(crate) struct ReadSettings {
 /// How the headers of CSV files relate to [`ReadSettings::header`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HeaderPolicy {
+    /// Every file must have the same header as the first file.
     Equal,
+    /// A file may have another header, if it shares a column with the first file's.
     Any,
-    /// The settings are those of one file, whose header differs from the first file's.
+    /// These settings belong to one file, whose header differs from the first file's.
     Own,
 }
 
 impl ReadSettings {
-    /// The header that the sinks do not know from their setup.
+    /// The file's header if it differs from the one that the sinks got at their setup. Each batch
+    /// then carries it.
     pub(crate) fn own_header(&self) -> Option<Header> {
         (self.headers == HeaderPolicy::Own).then(|| self.header.clone())
     }

@@ -28,7 +28,7 @@ pub(super) struct ScanCache {
     pub(super) ignored: BTreeSet<DiskId>,
 }
 
-/// Where a split is.
+/// Where the latest scan found a split's file, and how large the file is.
 #[derive(Clone, Debug)]
 pub(super) struct SplitListing {
     pub(super) path: PathBuf,
@@ -38,12 +38,13 @@ pub(super) struct SplitListing {
     /// The decompressed size of a compressed file, if known.
     pub(super) length: Option<u64>,
     pub(super) compressed: bool,
-    /// The file was fully read, so its reader may close it.
+    /// Whether the file is gone and is listed only once more, so that its reader can finish and
+    /// close it.
     pub(super) vanished: bool,
 }
 
 /// The metadata, identity and match rank of each path at the latest scan.
 pub(super) type LastMatches = BTreeMap<PathBuf, (FileStamp, FileId, MatchRank)>;
 
-/// Device, inode and creation time.
+/// Identifies a file on disk by its device, its inode and its creation time.
 pub(super) type DiskId = (u64, u64, Option<u64>);

@@ -21,7 +21,7 @@ pub(super) struct CandidateIndex {
 
 impl CandidateIndex {
     pub(super) fn of(known: &[KnownFile], found: &[FoundFile]) -> Self {
-        // Most known files can be long gone, so only the names that are there get an entry.
+        // Most known files may be long gone, so only the names that exist on disk get an entry.
         let names = found
             .iter()
             .filter(|found| found.owner.is_none())

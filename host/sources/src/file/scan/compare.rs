@@ -94,7 +94,8 @@ pub(super) fn unchanged_compressed(
         .map(|(known_index, _)| *known_index)
 }
 
-/// Overlayfs copies a file up on the first write, which changes its creation time.
+/// Whether the file system of `path` has reliable creation times. Overlayfs does not: it copies a
+/// file up on the first write, which changes the creation time.
 #[cfg(target_os = "linux")]
 pub(super) fn has_creation_times(path: &Path) -> bool {
     const OVERLAYFS: u32 = 0x794c_7630;

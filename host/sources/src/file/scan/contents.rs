@@ -10,9 +10,10 @@ use crate::common::identity::{FileId, Head, MAX_HEAD_BYTES, read_at_most, short_
 use crate::common::position::{FilePosition, hashed_length};
 use crate::text::blocks::{BlockReader, Compression, Fetched, push_tail};
 
-/// How many bytes are searched at a time for the end of a hole.
+/// The size of one read in the search for the end of a file's leading NULs.
 const SEARCHED_BYTES: usize = 256 * 1024;
 
+/// An open file whose bytes a scan can compare with the hashes of a position.
 #[derive(Debug)]
 pub(super) struct FileContents {
     pub(super) file: File,
@@ -92,7 +93,7 @@ impl FileContents {
         })
     }
 
-    /// Its first bytes, from `start` on.
+    /// Returns up to [`MAX_HEAD_BYTES`] bytes of the contents, from the offset `start` on.
     pub(super) fn first(&self, start: u64) -> io::Result<Vec<u8>> {
         match &self.decoded {
             Some(decoded) if decoded.nuls == start => Ok(decoded.first.clone()),
@@ -101,7 +102,8 @@ impl FileContents {
         }
     }
 
-    /// How many NULs a compressed file begins with.
+    /// The number of NULs at the start of a compressed file's contents. It is 0 for an uncompressed
+    /// file.
     pub(super) fn decompressed_nuls(&self) -> u64 {
         self.decoded.as_ref().map_or(0, |decoded| decoded.nuls)
     }
@@ -177,7 +179,7 @@ impl FileContents {
     }
 }
 
-/// The offsets that a proof checks.
+/// The offsets at which the hashes of `position` end. A compressed file must be sampled there.
 pub(super) fn sampled_offsets(position: &FilePosition) -> impl Iterator<Item = u64> {
     [Some(position.cursor.offset), position.mark_end()]
         .into_iter()

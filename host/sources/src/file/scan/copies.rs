@@ -56,7 +56,8 @@ impl Reconciler<'_> {
         {
             let size = found.stamp.size;
             match found.open(&BTreeSet::new()) {
-                // It was completed after the matching, so it may be a known file.
+                // The compressed file was completed after the matching, so it may still turn out to
+                // be a known file.
                 Ok(()) if found.is_unavailable || found.stamp.size != size => {
                     return Ok(FileTreatment::Rotating);
                 }
@@ -97,7 +98,7 @@ impl Reconciler<'_> {
         let Some(found) = self.scan.found.get(found_index) else {
             return read;
         };
-        // A split whose file is missing may need this one.
+        // If a related known file is missing, this broken file may hold its unread data, so stop.
         let relative = |known_file: &KnownFile| {
             known_file.matched.is_none()
                 && !known_file.is_gone()
@@ -200,7 +201,8 @@ impl Reconciler<'_> {
         let mut originals = originals
             .filter_map(|found_index| Some((*found_index, self.scan.found.get(*found_index)?)))
             .filter(|(_, other)| !other.is_compressed());
-        // One that was too small may have grown since.
+        // Prefer an original that is at least as large as the copy. A smaller one may have grown
+        // since it was listed.
         let original = originals
             .clone()
             .find(|(_, other)| other.stamp.size >= size)

@@ -1,5 +1,8 @@
-//! Lets a half-read file go on after a user has edited it. Its splits keep their ids and their
-//! record numbers. Design note 44 has the sequences. It applies only without `follow`.
+//! Continues a half-read file after a user has edited its unread part. The file's splits keep their
+//! ids and their record numbers. This applies only without `follow`.
+//!
+//! The methods gather facts and act, and [`decide`] chooses the action.
+//! docs/design/0044-corrections-and-ids.md describes the sequences.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -83,7 +86,8 @@ fn decide(facts: CorrectionFacts) -> Correction {
 }
 
 impl Reconciler<'_> {
-    /// Matches each corrected file with its splits. The later steps then find it unchanged.
+    /// Matches each edited file with its splits, and updates their positions. The later steps of
+    /// the scan then see an unchanged file.
     pub(super) fn corrected_files(&mut self) -> Result<(), SourceError> {
         if self.scan.scanner.config.follow {
             return Ok(());
@@ -107,8 +111,8 @@ impl Reconciler<'_> {
         Ok(())
     }
 
-    /// Remembers how a file with unread bytes ends. Without that, a later edit may pass for an
-    /// append.
+    /// Remembers the last bytes of a file that has unread data. Without them, a later edit could be
+    /// mistaken for an append.
     pub(super) fn note_ending(&self, known_index: usize, found_index: usize) {
         let scanner = self.scan.scanner;
         let (Some(known_split), Some(found)) = (
@@ -142,6 +146,8 @@ impl Reconciler<'_> {
         }
     }
 
+    /// Whether a known file must be examined for an edit: it has changed while it had unread data,
+    /// or the ledger lacks an earlier correction.
     fn may_be_corrected(&self, known_index: usize) -> bool {
         let Some((known_file, last)) = self
             .scan
@@ -182,7 +188,8 @@ impl Reconciler<'_> {
         })
     }
 
-    /// The file that has the known one's name. A rotated or compressed copy is no correction.
+    /// The index of the found file that now has the name of a known file. A rotated or compressed
+    /// copy does not count as a correction.
     fn file_in_its_place(&self, known_index: usize) -> Option<usize> {
         let known_file = self.scan.known.get(known_index)?;
         let position = &known_file.last()?.position;
@@ -291,8 +298,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// The decided position of a part. One before its first record counts as the beginning, so that
-    /// a header may change.
+    /// The position up to which a split is delivered. A position before the first record counts as
+    /// the split's beginning, so that a user may still change the header.
     fn delivered(&self, known_split: &KnownSplit) -> FilePosition {
         let mut beginning = match self
             .decided
@@ -308,7 +315,8 @@ impl Reconciler<'_> {
         beginning
     }
 
-    /// Gives the splits their places in the corrected file.
+    /// Gives the splits of a known file their new `positions` in the edited file, under a new
+    /// edition.
     fn adopt(
         &mut self,
         known_index: usize,
@@ -362,8 +370,8 @@ impl Reconciler<'_> {
         found.ambiguity = None;
     }
 
-    /// `sed -i *.csv` also writes the delivered files again, with the same contents. They are no
-    /// new files.
+    /// Matches the files that were written again with the same contents, so that they are not read
+    /// as new files. `sed -i *.csv` does that to the delivered files beside the one that it edits.
     fn keep_rewritten_files(&mut self) {
         for (found_index, found) in self
             .scan
@@ -409,8 +417,8 @@ fn is_cut_off(known: &FilePosition, found: &FoundFile) -> io::Result<bool> {
     )
 }
 
-/// Whether all the samples of a file are where they were, as after an append or an edit that keeps
-/// the length.
+/// Whether all sampled bytes of a file are still at their old offsets, as after an append or an
+/// edit that keeps the length.
 fn has_not_moved(known_file: &KnownFile, found: &FoundFile) -> io::Result<bool> {
     let (Some(last), Some(contents)) = (known_file.last(), &found.contents) else {
         return Ok(false);

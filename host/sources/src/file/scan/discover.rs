@@ -40,7 +40,8 @@ impl Scanner {
         reconciler.new_files()?;
         reconciler.hold_open();
         if reconciler.scan.saw_rotation {
-            // A file that this scan missed can have any age.
+            // The rotation may have hidden a file of any age from this scan, so do not advance
+            // `scanned_until`.
             reconciler.oldest_open = 0;
             reconciler.wait_for(Duration::ZERO);
         }

@@ -15,14 +15,15 @@ const REMEMBERED_NANOS: u64 = 30 * 24 * 3600 * 1_000_000_000;
 /// Maximum number of removed files to remember. A decision has room for about 45,000 file
 /// positions.
 const MAX_GONE: usize = 20_000;
-/// More existing files than this cause a warning.
+/// With more existing files than this, Weir warns that a decision may run out of room for their
+/// positions.
 const MANY_FILES: usize = 25_000;
 
 impl Scanner {
     /// The splits that a decision may omit when it lists every position.
     pub(crate) fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {
         let cache = lock(&self.cache);
-        // If there are no files, the disk may be unmounted.
+        // If the scan found no files, the disk may just be unmounted, so forget nothing.
         if cache.stamps.is_empty() {
             return BTreeSet::new();
         }

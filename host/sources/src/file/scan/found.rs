@@ -21,12 +21,12 @@ use crate::common::identity::{FileStamp, SplitName};
 use crate::common::pattern::PatternMatches;
 use crate::text::blocks::Compression;
 
-/// The same limit as in Linux.
+/// The maximum length of a chain of symbolic links. Linux has the same limit.
 const MAX_LINKS: usize = 40;
 /// Maximum number of direct subfolders to search for rotated files, per folder.
 const MAX_FOLDERS_BELOW: usize = 1000;
 
-/// A file found by a scan.
+/// A file that the current scan has found on disk, and how far it has been matched.
 #[derive(Debug)]
 pub(super) struct FoundFile {
     pub(super) path: PathBuf,
@@ -38,10 +38,10 @@ pub(super) struct FoundFile {
     pub(super) compression: Compression,
     /// The index of the matching known file.
     pub(super) owner: Option<usize>,
-    /// The known files that may match.
+    /// The indexes of the known files that this file may match.
     pub(super) candidates: Vec<usize>,
     pub(super) ambiguity: Option<(Ambiguity, usize)>,
-    /// Present while the scan has the file open.
+    /// The open file and its samples, while the scan keeps the file open.
     pub(super) contents: Option<FileContents>,
     /// The length of the contents when the scan closed the file.
     closed_length: Option<u64>,
@@ -89,7 +89,8 @@ impl FoundFile {
             .or(self.closed_length)
     }
 
-    /// Opens the file. Fails with `NotFound` if it has moved, also if another one has its name.
+    /// Opens the file by its path. Fails with `NotFound` if the file has moved, even if another
+    /// file now has its name.
     pub(super) fn reopen(&self) -> io::Result<(File, FileStamp)> {
         let file = disk::open(&self.path)?;
         let meta = file.metadata()?;
@@ -156,13 +157,14 @@ impl FoundFile {
         self.compression != Compression::None
     }
 
-    /// The path that it had before it was compressed.
+    /// The path that a compressed file had before it was compressed. Returns `None` for an
+    /// uncompressed file.
     pub(super) fn plain_path(&self) -> Option<PathBuf> {
         self.is_compressed().then(|| self.path.with_extension(""))
     }
 }
 
-/// The result of a search.
+/// The files that a search on disk has found.
 pub(super) struct SearchResult {
     pub(super) found: Vec<FoundFile>,
     /// A file was moved or deleted during the search, so the search may have missed some.
@@ -230,7 +232,7 @@ pub(super) fn named(
 pub(super) struct SearchCriteria {
     pub(super) inodes: HashSet<u64>,
     pub(super) families: HashSet<String>,
-    /// Where to look.
+    /// The folders to search, each with its relation to the patterns.
     pub(super) folders: BTreeMap<PathBuf, FileLocation>,
 }
 
@@ -299,7 +301,8 @@ pub(super) fn beside(wanted: &SearchCriteria, named: &[FoundFile]) -> SearchResu
                 found.push(FoundFile::new(path.clone(), &meta, *location, 1));
             }
         }
-        // Links and some file systems always list other inodes, so only a second listing tells.
+        // Symbolic links and some file systems always list a different inode, so only a second
+        // listing shows whether files have moved.
         saw_rotation |= is_doubted && !entries.is_subset(&wanted.entries(folder));
     }
     SearchResult {
@@ -308,7 +311,7 @@ pub(super) fn beside(wanted: &SearchCriteria, named: &[FoundFile]) -> SearchResu
     }
 }
 
-/// Lists what can be read of a folder.
+/// Lists the entries of a folder, and stops silently at the first error.
 fn entries(folder: &Path) -> Vec<DirEntry> {
     disk::entries(folder)
         .into_iter()

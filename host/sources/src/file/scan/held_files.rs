@@ -78,8 +78,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Continues reading through the held open file while it may yield more data. `there` is the
-    /// size of another file that matches the split.
+    /// Continues reading through the held open file while it may yield more data, and returns
+    /// whether it does. `there` is the size of another file that matches the split, or 0.
     pub(super) fn reads_through_handle(&mut self, known_index: usize, there: u64) -> bool {
         let scanner = self.scan.scanner;
         let now = self.scan.now;

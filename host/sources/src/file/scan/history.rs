@@ -3,7 +3,7 @@
 //!
 //! Each split has two positions. Reading continues at the *decided* position. The *farthest*
 //! position ever seen, decided or not, identifies the file and shows how much data it had. The
-//! farthest position is kept here for the life of the process, and in the ledger as the
+//! farthest position is kept here for the life of the process, and in the ledger as part of the
 //! [`ScanState`].
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,12 +28,13 @@ pub struct FileState {
     pub(crate) timeouts: ScanTimeouts,
 }
 
+/// What this process knows about the files of one source, across generations.
 #[derive(Debug, Default)]
 pub(super) struct FileHistory {
     pub(super) files: BTreeMap<SplitId, SplitState>,
     /// Files that have no whole line yet, by inode.
     pub(super) partial: BTreeMap<u64, PartialFile>,
-    /// Changes at or after this time, in nanoseconds since 1970, may be unseen.
+    /// The scans have seen all changes before this time, in nanoseconds since 1970.
     pub(super) scanned_until: Option<u64>,
     /// The newest modification time in the latest scan.
     newest: u64,
@@ -112,12 +113,12 @@ impl SplitState {
 pub(super) struct HeldFile {
     pub(super) file: File,
     pub(super) size: u64,
-    /// When it was last seen to grow.
+    /// When the file was last seen to change its size.
     pub(super) grew: Instant,
 }
 
 impl HeldFile {
-    /// Refreshes and returns the size.
+    /// Reads the file's current size, notes the time if it has changed, and returns the size.
     pub(super) fn refresh(&mut self, now: Instant) -> u64 {
         let size = self.file.metadata().map_or(self.size, |meta| meta.len());
         if size != self.size {
@@ -129,7 +130,8 @@ impl HeldFile {
 }
 
 impl FileHistory {
-    /// Merges the decided positions.
+    /// Merges the decided positions into the history, and drops the splits that a decision has
+    /// forgotten.
     pub(super) fn merge_decided(&mut self, decided: &DecidedPositions, now: Instant) {
         let files = &mut self.files;
         self.offered_to_forget
@@ -153,8 +155,8 @@ impl FileHistory {
         }
     }
 
-    /// Collects the undecided state. Omits less important entries if space runs out; those files
-    /// are then identified by their older metadata.
+    /// Collects the state that the decided positions lack. Omits less important entries if space
+    /// runs out; those files are then identified by their older metadata.
     pub(super) fn scan_state(&self, decided: &DecidedPositions) -> ScanState {
         let mut scan_state = ScanState {
             v: state::VERSION,
@@ -197,7 +199,7 @@ impl FileHistory {
         scan_state
     }
 
-    /// Merges the observations of an earlier process.
+    /// Merges the scan state that an earlier process stored in the ledger.
     pub(super) fn recall(&mut self, scan_state: ScanState, now: Instant) {
         let is_newer = self.scanned_until < scan_state.scanned_until;
         for (split, position) in scan_state.files {

@@ -12,7 +12,7 @@ use crate::common::position::FilePosition;
 #[derive(Debug)]
 pub(super) struct KnownFile {
     pub(super) id: FileId,
-    /// In ascending order.
+    /// The file's splits, in the order of their byte ranges.
     pub(super) splits: Vec<KnownSplit>,
     /// The index and rank of the matching found file.
     pub(super) matched: Option<(usize, MatchRank)>,
@@ -22,7 +22,7 @@ pub(super) struct KnownFile {
     pub(super) is_hidden: bool,
 }
 
-/// One range of a file, or all of it.
+/// One split of a known file: a byte range, or the whole file.
 #[derive(Debug)]
 pub(super) struct KnownSplit {
     pub(super) split: SplitId,
@@ -32,7 +32,7 @@ pub(super) struct KnownSplit {
 }
 
 impl KnownFile {
-    /// The part that reaches to the file's end.
+    /// The split that reaches to the file's end.
     pub(super) fn last(&self) -> Option<&KnownSplit> {
         self.splits.last()
     }

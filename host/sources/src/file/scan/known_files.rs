@@ -19,7 +19,7 @@ use crate::common::losses;
 use crate::common::position::FilePosition;
 
 impl Reconciler<'_> {
-    /// Goes through the files that were read or found before.
+    /// Acts on each file that was read or found before, according to how the scan has matched it.
     pub(super) fn known_files(&mut self) -> Result<(), SourceError> {
         for known_index in 0..self.scan.known.len() {
             let Some(known_file) = self.scan.known.get(known_index) else {
@@ -77,7 +77,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Lists a known file that the scan found.
+    /// Lists the splits of a known file that the scan has found, and records its current path and
+    /// size.
     pub(super) fn found(
         &mut self,
         known_index: usize,
@@ -162,7 +163,7 @@ impl Reconciler<'_> {
         Ok(())
     }
 
-    /// The position at which reading of a part continues.
+    /// The position at which reading of a split continues.
     fn current(&self, known_split: &KnownSplit) -> FilePosition {
         let mut current = self
             .scan
@@ -173,7 +174,7 @@ impl Reconciler<'_> {
         current
     }
 
-    /// The bytes of a part that were seen but not read.
+    /// The bytes of a split that were seen but not read, if there are any.
     fn unread(&self, known_split: &KnownSplit) -> Option<Range<u64>> {
         let position = &known_split.position;
         let current = self.current(known_split);
@@ -207,8 +208,9 @@ impl Reconciler<'_> {
         abandoned
     }
 
-    /// Whether a file was rewritten, without `follow`, before any of it was decided. This is for
-    /// one that `corrections` has not taken, such as an emptied file. It becomes a new split.
+    /// Whether a file was rewritten, without `follow`, before any of it was decided. This covers
+    /// the cases that `corrections` cannot prove, such as an emptied file. The file then becomes a
+    /// new split.
     fn is_rewritten_before_delivery(&self, known_index: usize) -> bool {
         let Some(known_file) =
             self.scan.known.get(known_index).filter(|known_file| {
@@ -359,7 +361,8 @@ impl Reconciler<'_> {
         Ok(())
     }
 
-    /// Handles a file that has lost unread data.
+    /// Handles a file that has become shorter and may have lost unread data. A loss is reported
+    /// after a wait, unless `abandon` lists the split.
     fn shrunk(&mut self, known_index: usize, found_index: usize) -> Result<(), SourceError> {
         let size = self
             .scan

@@ -16,7 +16,7 @@ pub(super) struct FileLookup {
     pub(super) inodes: HashMap<u64, Vec<usize>>,
     /// The found files by name.
     pub(super) names: HashMap<OsString, Vec<usize>>,
-    /// The compressed files, by the path that they had before.
+    /// The compressed found files, by the path that they had before they were compressed.
     pub(super) compressed: HashMap<PathBuf, usize>,
     pub(super) absent: MissingFiles,
     /// The total size of the files that match the patterns.

@@ -32,15 +32,15 @@ pub(super) struct Scan<'a> {
     pub(super) scanner: &'a Scanner,
     pub(super) now: Instant,
     pub(super) is_first: bool,
-    /// In the order of their ids. New files are appended after the matching.
+    /// The known files, sorted by id. New files are appended after the matching.
     pub(super) known: Vec<KnownFile>,
     pub(super) found: Vec<FoundFile>,
     pub(super) listed: PatternMatches,
-    /// Files have moved during this scan, so it may have missed some.
+    /// Whether files have moved during this scan, so that it may have missed some.
     pub(super) saw_rotation: bool,
     /// Whether creation times are reliable, per device.
     reliable_creation_times: BTreeMap<u64, bool>,
-    /// The found files that may be open, oldest first.
+    /// The indexes of the found files that may be open, oldest first.
     kept_open: VecDeque<usize>,
 }
 
@@ -144,7 +144,8 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// A file that is unchanged since the previous scan keeps its match.
+    /// Lets each file that is unchanged since the previous scan keep its match. Only the found
+    /// files from index `from` on are considered.
     fn match_unchanged(&mut self, before: &LastMatches, from: usize) {
         for (found_index, found) in self.found.iter_mut().enumerate().skip(from) {
             let Some((_, id, rank)) = before
@@ -311,7 +312,7 @@ impl<'a> Scan<'a> {
         }
         self.match_pairs(pairs);
         self.mark_cut();
-        // For a truncated file, accept a partial copy too.
+        // A second pass for truncated files, which also accepts a partial copy.
         let mut pairs = Vec::new();
         for found_index in 0..self.found.len() {
             let Some(found) = self
@@ -434,7 +435,7 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// How many bytes of a file are known.
+    /// The farthest offset ever read in a known file. More bytes make a match more certain.
     fn proven(&self, known_index: usize) -> u64 {
         self.known
             .get(known_index)
@@ -474,7 +475,8 @@ impl<'a> Scan<'a> {
                     .is_some_and(|known_split| known_split.position.evidence.compressed)
             })
         {
-            // It may have been renamed.
+            // A compressed file may have been renamed and lost its extension, so check its first
+            // bytes.
             let first = found
                 .reopen()
                 .and_then(|(file, _)| read_at_most(&file, 0, 4));
@@ -544,8 +546,8 @@ impl<'a> Scan<'a> {
         Ok(verdicts)
     }
 
-    /// Call this after each use of a file's contents. It closes the oldest file above the limit. A
-    /// step that needs that file opens it again.
+    /// Notes that a found file is open, and closes the oldest one above [`MAX_OPEN_FILES`]. Call
+    /// this after each use of a file's contents. A step that needs a closed file opens it again.
     pub(super) fn limit_open_files(&mut self, found_index: usize) {
         if self
             .found

@@ -29,8 +29,9 @@ use crate::common::identity::{
 use crate::common::position::{FilePosition, SplitRange, hashed_length};
 use crate::text::blocks::Compression;
 
-/// With more equal-sized files per lane than this, files are not split. The lanes then finish at
-/// about the same time anyway, and one decision could not list all the ranges.
+/// A file is not divided if it is smaller than the total size of all files, divided by this many
+/// files for each lane. With that many files, the lanes finish at about the same time anyway, and
+/// one decision could not list all the ranges.
 const FILES_PER_LANE: u64 = 4;
 
 impl Reconciler<'_> {
@@ -105,6 +106,7 @@ impl Reconciler<'_> {
         Ok(())
     }
 
+    /// Decides how to handle a found file that belongs to no split.
     fn classify(&mut self, found_index: usize) -> Result<FileTreatment, SourceError> {
         let scanner = self.scan.scanner;
         let follow = scanner.config.follow;
@@ -420,7 +422,8 @@ impl Reconciler<'_> {
         Ok(vec![ByteRange::WHOLE])
     }
 
-    /// The head of a new file. `None`: a followed file has no complete line yet.
+    /// The first line of a new file, for its split id. Returns `None` if a followed file has no
+    /// complete line yet.
     fn head(&mut self, found_index: usize, start: u64) -> Result<Option<Head>, SourceError> {
         let scanner = self.scan.scanner;
         let Some(found) = self.scan.found.get(found_index) else {

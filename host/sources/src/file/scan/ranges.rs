@@ -16,7 +16,7 @@ use crate::common::position::{FilePosition, hashed_length};
 use crate::text::sniff;
 
 pub(crate) const MIN_RANGE_BYTES: u64 = 16 * 1024 * 1024;
-/// How many bytes are searched at a time for the end of a record.
+/// The size of one read in the search for the end of a record.
 const SEARCHED_BYTES: usize = 64 * 1024;
 
 /// Whether each line feed ends a record in a file that begins with these bytes. In UTF-16, a line

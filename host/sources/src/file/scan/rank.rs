@@ -18,7 +18,7 @@ const ENOUGH_BYTES: u64 = 256;
 /// Archives round times to one second, and some to two seconds.
 const TIMES_KEPT_WITHIN_NANOS: u64 = 2_000_000_000;
 
-/// A file found by a scan.
+/// The metadata of a found file, as the ranking compares it with a position.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FileFacts<'a> {
     pub(super) path: &'a Path,
@@ -40,23 +40,24 @@ pub(super) struct FileFacts<'a> {
 pub(super) enum FileLocation {
     /// The file matches the pattern.
     Named,
-    /// In a folder that the pattern searches, or directly below one.
+    /// The file is in a folder that the pattern searches, or directly below one.
     Beside,
-    /// In a folder that the pattern no longer reaches.
+    /// The file is in a folder that the pattern no longer reaches.
     Beyond,
 }
 
 /// Which of a position's hashes match a file's contents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct HashMatches {
-    /// The first line matches.
+    /// Whether the file's first line matches.
     pub(super) begins: bool,
-    /// The bytes before the position match.
+    /// Whether the bytes before the read offset match.
     pub(super) tail: bool,
-    /// The bytes before the position's mark match.
+    /// Whether the bytes before the position's mark, in the first half of the data read, match.
     pub(super) mark: bool,
 }
 
+/// The configuration and the circumstances that influence a ranking.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RankContext<'a> {
     pub(super) identity: Identity,
@@ -73,25 +74,25 @@ pub(super) struct RankContext<'a> {
 /// Kinds of match, from the least to the most certain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum MatchRank {
-    /// The same file, which has lost unread data.
+    /// The split's original file, which has lost unread data.
     Shrunk,
-    /// The same file in a folder that the pattern no longer reaches.
+    /// The split's original file in a folder that the pattern no longer reaches.
     Beyond,
-    /// The same file, which has lost already read data at its end, as in a power cut.
+    /// The split's original file, which has lost already read data at its end, as in a power cut.
     EndLost,
-    /// A copy that is shorter than the part already read.
+    /// A rotated copy of the split's file that is shorter than the part already read.
     ReadAlready,
-    /// A replacement that continues where the file ended.
+    /// A new file under the old name that continues where the split's file ended.
     Successor,
-    /// A copy made by rotation.
+    /// A copy of the split's file that a rotation has made.
     Rotated,
-    /// A copy with the same modification time.
+    /// A copy of the split's file with the same modification time.
     Kept,
-    /// The same file under a name that does not match the pattern.
+    /// The split's original file under a name that does not match the pattern.
     Beside,
-    /// A copy with the same name and modification time.
+    /// A copy of the split's file with the same name and modification time.
     Restored,
-    /// The same file.
+    /// The split's original file.
     Itself,
 }
 
@@ -114,9 +115,9 @@ pub(super) enum Ambiguity {
 /// The result of comparing a file with a split.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct MatchVerdict {
-    /// It is the split's file.
+    /// How certain it is that this is the split's file. `None` means that it is not.
     pub(super) rank: Option<MatchRank>,
-    /// It was the split's file and holds something else now.
+    /// Whether this was the split's file, but now holds other contents.
     pub(super) was_overwritten: bool,
     pub(super) ambiguity: Option<Ambiguity>,
 }
@@ -146,7 +147,7 @@ impl MatchVerdict {
     }
 }
 
-/// Compares a found file with the split that was read up to `place`.
+/// Compares a found file with the split that was read up to `position`.
 pub(super) fn rank(
     id: &FileId,
     position: &FilePosition,

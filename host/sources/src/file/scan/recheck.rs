@@ -1,9 +1,10 @@
 //! Keeps a scan from acting on a rotation that happened while it ran.
 //!
-//! A scan looks at one file after the other. It can see a log before a rotation, and its copy after
-//! it. The copy would then count as a new file, and be read a second time. So once all files are
-//! collected, the scan looks again at those that could be mistaken for each other. A file that has
-//! moved or was emptied is left to the next scan, and so is any file that may be its copy.
+//! A scan examines one file after the other. It can see a log before a rotation, and the log's copy
+//! after it. The copy would then count as a new file, and be read a second time. To prevent that,
+//! the scan collects all files and then checks again those that could be mistaken for each other. A
+//! file that has moved or was emptied is left to the next scan, and so is any file that may be its
+//! copy.
 
 use std::collections::HashSet;
 
@@ -16,8 +17,8 @@ use crate::common::disk;
 use crate::common::identity::FileStamp;
 
 impl Scan<'_> {
-    /// Looks again at the relatives of new and of missing files, and undoes the matches that no
-    /// longer hold. Call it after the last file is collected.
+    /// Checks again the files whose names are related to new or missing files, and undoes the
+    /// matches that no longer hold. Call this after the last file is collected.
     pub(super) fn recheck(&mut self) {
         let new = self
             .found
@@ -46,7 +47,8 @@ impl Scan<'_> {
             match disk::metadata(&found.path).map(|meta| FileStamp::of(&meta)) {
                 Ok(now) if now == found.stamp => {}
                 Ok(now) if now.is_same_file(&found.stamp) && self.has_only_grown(found_index) => {
-                    // It may be a copy that was completed meanwhile.
+                    // An unmatched file may be a copy that was completed meanwhile, so discard what
+                    // was read of it.
                     if let Some(found) = self
                         .found
                         .get_mut(found_index)

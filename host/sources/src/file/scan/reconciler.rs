@@ -22,8 +22,7 @@ pub(super) struct Reconciler<'a> {
     /// Splits that may have unread data, with their sort keys.
     pub(super) order: Vec<(ReadOrder, Vec<SplitId>)>,
     wait: Option<Duration>,
-    /// Paths and inodes of awaited files. A file that now has one of them is not read until the
-    /// wait ends.
+    /// The paths of awaited files. A file that now has one of them is not read until the wait ends.
     pub(super) withheld_paths: BTreeSet<PathBuf>,
     /// The inodes of awaited files. A file that now has one of them is not read until the wait
     /// ends.
@@ -52,13 +51,13 @@ pub(crate) struct Discovery {
 /// How to handle a file that belongs to no split.
 #[derive(Debug)]
 pub(super) enum FileTreatment {
-    /// Read it from offset `after`. `start` is the number of leading NULs.
+    /// Read the file from the offset `after`. `start` is the number of leading NULs.
     Read { after: u64, start: u64 },
-    /// Leave it for a later scan.
+    /// Leave the file for a later scan.
     Later,
-    /// Ignore it permanently.
+    /// Ignore the file permanently, because it is older than the pipeline or not selected.
     Old,
-    /// Conclude nothing, because it has changed during the scan.
+    /// Conclude nothing, because the file has changed during the scan.
     Rotating,
 }
 

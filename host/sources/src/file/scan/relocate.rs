@@ -13,8 +13,8 @@ use crate::common::position::{FilePosition, hashed_length};
 use crate::text::blocks::{Compression, push_tail};
 use crate::text::checksum;
 
-/// Most places at which one part is read whole. Only a file of equal lines has many that look
-/// alike.
+/// The maximum number of offsets at which the checksum of one delivered range is tried. Only a file
+/// of identical lines has many offsets that look alike.
 const MAX_CHECKSUM_ATTEMPTS: usize = 16;
 
 /// The positions of a file's ranges in its new contents, in the same order. `None` if a delivered
@@ -74,17 +74,18 @@ pub(super) fn relocate(
     Ok(Some(moved))
 }
 
-/// Looks for the beginning of a range that is not the first.
+/// The search for the new start of a range that is not the file's first.
 struct RangeSearch<'a> {
     file: &'a File,
     old: &'a FilePosition,
-    /// The end of the delivered part before it.
+    /// The lowest possible start, which is the end of the previous range's delivered bytes.
     lowest: u64,
 }
 
 impl RangeSearch<'_> {
-    /// `shift` is that of the range before, and `growth` that of the whole file. Most edits give
-    /// one of the two.
+    /// Finds the range's start in the edited file. `shift` is how far the previous range has moved,
+    /// and `growth` is how much the whole file has grown. Most edits move this range by one of the
+    /// two, so those are tried before a search line by line.
     fn find(&self, shift: i64, growth: i64) -> io::Result<Option<u64>> {
         for begins in [shift, growth]
             .into_iter()
@@ -110,7 +111,8 @@ impl RangeSearch<'_> {
         let mut end = self.lowest;
         let mut tries = 0;
         while end <= highest + length && tries < MAX_CHECKSUM_ATTEMPTS {
-            // The hash before a short part also covers other bytes, which may have changed.
+            // The tail hash of a short range also covers bytes before the range, which may have
+            // changed. So try every line.
             let is_short = (1..MAX_TAIL_BYTES as u64).contains(&length);
             let candidate = if is_short {
                 Some(end)
@@ -149,8 +151,8 @@ impl RangeSearch<'_> {
         )? == self.old.correction.checksum)
     }
 
-    /// A range without a delivered record can begin at any line. It stays near its place if no
-    /// delivered part follows.
+    /// Chooses a start for a range without delivered records, which can begin at any line. The
+    /// range stays near its old offset if `is_free` says that no delivered range follows.
     fn choose(&self, is_free: bool) -> io::Result<Option<u64>> {
         if is_free
             && let Some(begins) = ranges::record_end(

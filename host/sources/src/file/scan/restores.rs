@@ -19,11 +19,13 @@ use crate::common::identity::FileStamp;
 /// The wait restarts when the file has grown by this many bytes. A live log usually grows more
 /// slowly than a copy.
 const COPIED_BYTES: u64 = 1024 * 1024;
-/// A file that has been unchanged for this long does not wait.
+/// A file that has been unchanged for this long is not being restored, so the source does not wait
+/// for it.
 const AT_REST: Duration = Duration::from_secs(60);
 
 impl Reconciler<'_> {
-    /// Whether a new file, which must be open, is left to a later scan.
+    /// Whether a new file may be a restore in progress, and is therefore left to a later scan. The
+    /// file must be open.
     pub(super) fn awaits_restore(&mut self, found_index: usize) -> Result<bool, SourceError> {
         let scanner = self.scan.scanner;
         let Some(found) = self

@@ -20,7 +20,8 @@ use crate::common::position::FilePosition;
 use crate::common::selection::FileSelection;
 use crate::tasks::lock;
 
-/// Scans the files for one generation.
+/// Scans the files of one source for one generation, and holds what the scans share with the
+/// readers.
 #[derive(Debug)]
 pub(crate) struct Scanner {
     pub(super) config: FileSourceConfig,
@@ -28,7 +29,7 @@ pub(crate) struct Scanner {
     /// A large file is split into at most one range per lane.
     pub(super) lanes: u32,
     pub(super) state: FileState,
-    /// Locked for the length of a scan.
+    /// The results of earlier scans. A scan holds this lock from start to end.
     pub(super) cache: Mutex<ScanCache>,
     /// How far each split has been read in this generation, decided or not.
     pub(super) progress: Mutex<BTreeMap<SplitId, FilePosition>>,
@@ -91,7 +92,8 @@ impl Scanner {
         lock(&self.cache).beginnings.clone()
     }
 
-    /// See [`Source::corrections`](weir_records::source::Source::corrections).
+    /// The positions in edited files that must replace the decided ones. See
+    /// [`Source::corrections`](weir_records::source::Source::corrections).
     pub(crate) fn corrections(&self) -> Positions {
         lock(&self.cache).corrections.clone()
     }
@@ -113,7 +115,7 @@ impl Scanner {
             .map(|state| state.position.clone())
     }
 
-    /// Whether the file is kept open.
+    /// Whether the source keeps this file open, in case it is unlinked.
     pub(super) fn holds(&self, file: &FileId) -> bool {
         self.history().held.contains_key(file)
     }
@@ -155,7 +157,7 @@ impl Scanner {
 }
 
 impl Scanner {
-    /// Restores the decided positions, and the sighting of an earlier generation.
+    /// Restores the decided positions, and the scan state of an earlier generation.
     pub(crate) fn recall(&self, decided: &DecidedPositions, scan_state: Option<&[u8]>) {
         let mut history = self.history();
         let now = self.state.timeouts.now();

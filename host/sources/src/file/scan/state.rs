@@ -1,5 +1,5 @@
-//! File observations that the ledger stores in addition to positions, so that they survive a
-//! restart.
+//! The scan state: what the ledger stores about files in addition to positions, so that it survives
+//! a restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,11 +11,11 @@ use crate::common::position::FilePosition;
 
 pub(super) const VERSION: u32 = 1;
 
-/// Observations that the decided positions do not contain.
+/// What the scans have observed beyond the decided positions. The ledger stores it as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ScanState {
     pub(super) v: u32,
-    /// Changes at or after this time, in nanoseconds since 1970, may be unseen.
+    /// The scans have seen all changes before this time, in nanoseconds since 1970.
     #[serde(rename = "looked")]
     pub(super) scanned_until: Option<u64>,
     /// The farthest positions, if they differ from the decided ones.
@@ -49,8 +49,8 @@ impl ScanState {
             .filter(|bytes| bytes.len() <= MAX_SIGHTING_BYTES)
     }
 
-    /// Returns `None` for another version or invalid data. A sighting is only evidence, so the
-    /// source continues without it.
+    /// Decodes a stored scan state. Returns `None` for another version or invalid data. The state
+    /// is only evidence, so the source can continue without it.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         serde_json::from_slice(bytes)
             .ok()

@@ -57,7 +57,7 @@ impl ScanTimeouts {
 
 #[cfg(test)]
 impl ScanTimeouts {
-    /// Acts on observations at once, and keeps no file open.
+    /// Timeouts for tests: the source acts on each observation at once, and keeps no file open.
     pub(crate) fn none() -> Self {
         let none = Duration::ZERO;
         let never = Duration::from_secs(1 << 30);

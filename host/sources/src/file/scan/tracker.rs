@@ -25,7 +25,8 @@ use crate::text::progress::ReadProgress;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// A reader's only link to the scans.
+/// The link between one split's reader and the scans. It finds the file, and records the reader's
+/// progress.
 pub(crate) struct Tracker {
     scanner: Arc<Scanner>,
     pub(crate) split: SplitId,
@@ -118,7 +119,8 @@ impl Tracker {
         Err(unread(code, what, &from, from.cursor.offset..largest))
     }
 
-    /// Tries the listed path, then the held open file, then a new scan.
+    /// Finds and opens the split's file. Tries the listed path, then the held open file, then a new
+    /// scan.
     fn find(
         &self,
         listing: Option<&SplitListing>,
@@ -288,14 +290,14 @@ impl ReadProgress for Tracker {
         }
     }
 
-    /// Records that the reader found at most an incomplete line after `offset`.
+    /// Records that the reader waits at `offset`, because no complete line follows yet.
     fn paused(&self, offset: u64) {
         if let Some(state) = self.scanner.history().files.get_mut(&self.split) {
             state.partial_line = Some(offset);
         }
     }
 
-    /// Whether the last line of a growing file, which begins at `place`, counts as complete. It
+    /// Whether the last line of a growing file, which begins at `position`, counts as complete. It
     /// must have been idle long enough, or have been accepted before.
     fn is_complete(&self, line: &[u8], position: &FilePosition) -> bool {
         let state = self
@@ -348,9 +350,10 @@ fn is_done(from: &FilePosition, farthest: Option<&FilePosition>) -> bool {
     from.cursor.offset > 0 && is_at_end
 }
 
-/// What a reader starts with.
+/// Where a split's reader finds its data.
 pub(crate) enum SplitLocation {
-    /// `size` is the size that the scan listed, and `farthest` the farthest position ever read.
+    /// The split's file is open. `size` is the size that the scan listed, and `farthest` is the
+    /// farthest position ever read.
     File {
         file: SplitFile,
         size: Option<u64>,

@@ -90,7 +90,7 @@ fn start<'p>(
     Ok(watcher)
 }
 
-/// Ignores events caused by reading.
+/// Whether an event may mean that a file has changed. Events caused by reading do not.
 fn matters(kind: EventKind) -> bool {
     match kind {
         EventKind::Access(AccessKind::Close(AccessMode::Write)) => true,

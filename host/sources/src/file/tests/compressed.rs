@@ -1,4 +1,4 @@
-//! gzip and zstd.
+//! Tests of files that are compressed with gzip or zstd.
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -146,7 +146,7 @@ async fn a_file_that_grew_goes_on() {
 #[tokio::test]
 async fn a_file_that_grew_and_holds_something_else_is_another() {
     let mut folder = Folder::new(FileFormat::Lines);
-    // Without what compresses it, so that the first bytes stay the same.
+    // Store the data without compressing it, so that the file's first bytes stay the same.
     let first = b"1\n".repeat(1000);
     let stored = |data: &[u8]| {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::none());
@@ -174,7 +174,7 @@ async fn a_file_that_was_renamed_before_its_turn_is_still_decompressed() {
             let mut splits = run.source.discover(&folder.known).await.unwrap();
             folder.rename(&name, "in.done");
             if found_again {
-                // The header is looked for in files by their names.
+                // The source looks for the header in the files in name order.
                 folder.write("in", "id\n");
                 run = folder.start().await.unwrap();
                 splits = run.source.discover(&folder.known).await.unwrap();

@@ -19,8 +19,8 @@ async fn start(folder: &Folder) -> Run {
     run
 }
 
-/// Each range has delivered so many records, and has read on. Returns the file's lines, and those
-/// records.
+/// Prepares a file in which each range has delivered the number of records in `counts`, and has
+/// read further. Returns the folder, the file's lines and the delivered records.
 async fn half_read(counts: [u32; 4]) -> (Folder, Vec<String>, Records) {
     let filler = "x".repeat(LINE_BYTES as usize);
     let lines = Vec::from_iter(

@@ -12,7 +12,7 @@ async fn following(format: FileFormat, data: &str) -> (Folder, Run) {
     (folder, run)
 }
 
-/// Waits for changes until something comes.
+/// Waits until the source returns new records, and returns them.
 async fn next(run: &mut Run, known: &Positions) -> Vec<String> {
     timeout(PATIENCE, async {
         loop {
@@ -303,7 +303,8 @@ async fn copy_and_truncate_of_what_was_read_and_not_decided_is_named_after_the_p
     folder.append("in", "2\n3\n");
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["2", "3"]);
     folder.write("in", "4\n");
-    // The epoch that holds 2 and 3 may still be decided: they are not lost, and reading goes on.
+    // The epoch that holds 2 and 3 may still be decided, so they are not lost, and reading
+    // continues.
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["4"]);
     // The epoch has failed, and 2 and 3 are gone.
     assert_error(

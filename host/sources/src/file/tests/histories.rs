@@ -48,11 +48,11 @@ fn step() -> impl Strategy<Value = Step> {
 struct History {
     folder: Folder,
     run: Run,
-    /// Read since the last decision.
+    /// The records that were read since the last decision.
     undecided: Records,
     decided: Records,
     written: Vec<String>,
-    /// The part of a line at the end of the file.
+    /// The incomplete line at the end of the file.
     part: String,
     rotated: Vec<String>,
     rotations: usize,

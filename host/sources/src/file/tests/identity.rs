@@ -14,7 +14,7 @@ fn log(timeouts: ScanTimeouts) -> Folder {
 }
 
 impl Folder {
-    /// One process after another: reads all there is, decides it, and ends.
+    /// Runs one process, which reads all available records, decides them, and ends.
     async fn day(&mut self) -> Vec<String> {
         let mut run = self.start().await.unwrap();
         let mut lines = texts(&run.read(&self.known).await.unwrap());
@@ -24,7 +24,7 @@ impl Folder {
         lines
     }
 
-    /// As `gzip` does.
+    /// Compresses a file as `gzip` does.
     fn pack(&self, name: &str) {
         let packed = format!("{name}.gz");
         self.write(
@@ -46,7 +46,7 @@ impl Folder {
             .unwrap();
     }
 
-    /// As `cp -a` does.
+    /// Copies a file with its modification time, as `cp -a` does.
     fn copy(&self, from: &str, to: &str) {
         fs::copy(self.path(from), self.path(to)).unwrap();
         self.copy_times(from, to);
@@ -148,7 +148,7 @@ async fn a_file_that_is_written_again_with_the_same_words_is_read_again_unless_t
         folder.write("in.json", "{\"status\":\"ok\"}\n");
         assert_eq!(folder.day().await.len(), 1);
         folder.remove("in.json");
-        // A different inode or creation time.
+        // Make sure that the next file gets a different inode or creation time.
         folder.write("other", "takes the inode");
         tokio::time::sleep(Duration::from_millis(20)).await;
         folder.write("in.json", "{\"status\":\"ok\"}\n");
@@ -359,7 +359,7 @@ async fn what_is_long_gone_is_forgotten_and_its_name_is_not_used_again() {
     assert!(run.read(&folder.known).await.unwrap().is_empty());
     assert!(run.source.forgettable(&folder.known).is_empty());
     folder.forget(&run);
-    // Names differ by the second in which a file was made.
+    // Split ids include the second in which a file was created, so wait for the next one.
     tokio::time::sleep(Duration::from_millis(1100)).await;
     folder.write("in-new", "id\n2\n");
     assert_eq!(folder.day().await, ["2"]);

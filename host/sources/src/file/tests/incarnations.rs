@@ -1,4 +1,4 @@
-//! Which file is which split.
+//! Tests of which split a file gets when its name or its inode is used again.
 
 use super::*;
 
@@ -53,10 +53,10 @@ async fn a_file_that_grew_goes_on_and_one_that_was_overwritten_begins_anew() {
     folder.append("in", "3\n");
     assert_eq!(folder.read().await.unwrap(), ["3"]);
     assert_eq!(ids(&folder), first);
-    // In place: the same inode, the same first line, and shorter.
+    // Overwrite the file in place: it keeps its inode and its first line, but becomes shorter.
     folder.write("in", "a\n4\n");
     assert_eq!(folder.read().await.unwrap(), ["4"]);
-    // The same again, and longer.
+    // Overwrite the file in place again, now with longer contents.
     folder.write("in", "a\n5\n6\n7\n8\n9\n");
     assert_eq!(folder.read().await.unwrap(), ["5", "6", "7", "8", "9"]);
     let (name, made) = first[0].rsplit_once(':').unwrap();

@@ -1,4 +1,4 @@
-//! `detect` and `skip_lines`.
+//! Tests of the keys `detect` and `skip_lines`.
 
 use super::*;
 

@@ -18,7 +18,7 @@ use std::env;
 use folder::LogFolder;
 use host::Host;
 
-/// Lives that an ordinary test run plays.
+/// The number of simulated lives in an ordinary test run.
 const LIVES: u64 = 100;
 /// One in this many lives may silently lose a banner.
 const LIVES_A_LOST_BANNER: usize = 50;
@@ -94,7 +94,7 @@ impl Chance {
     }
 }
 
-/// Plays one life. The error says what went wrong.
+/// Simulates the life of one log folder. The error says what went wrong.
 fn live(seed: u64) -> Result<(), String> {
     let mut chance = Chance(seed);
     let mut folder = LogFolder::new(chance.below(2) == 0);

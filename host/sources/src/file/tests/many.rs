@@ -1,4 +1,4 @@
-//! Thousands of files.
+//! Tests with thousands of files.
 
 use super::*;
 

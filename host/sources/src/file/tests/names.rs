@@ -1,4 +1,4 @@
-//! Pattern matching.
+//! Tests of which file names a pattern matches.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;

@@ -50,7 +50,7 @@ enum Step {
     Remove(String),
 }
 
-/// The steps of a life with one of logrotate's ways, as in its options.
+/// The steps of one simulated life, with a rotation method that is named after logrotate's option.
 fn script(chance: &mut Chance) -> VecDeque<Step> {
     let habit = [
         "create",
@@ -111,7 +111,7 @@ struct Logs {
     folder: PathBuf,
     log: File,
     chance: Chance,
-    /// One in so many calls is interrupted.
+    /// On average, one in this many file system calls is interrupted.
     rarity: usize,
     steps: VecDeque<Step>,
     written: Vec<String>,
@@ -200,7 +200,7 @@ async fn live(
     Ok(read)
 }
 
-/// Plays one life. The error says what went wrong.
+/// Simulates the life of one rotated log. The error says what went wrong.
 fn play(seed: u64) -> Result<(), String> {
     let mut folder = Folder::patient(FileFormat::Json);
     let mut chance = Chance(seed);
@@ -257,7 +257,7 @@ fn play(seed: u64) -> Result<(), String> {
 #[test]
 fn a_rotation_in_the_middle_of_a_scan_or_a_read_loses_and_doubles_nothing() {
     let seeds: Vec<u64> = seeds(LIVES).collect();
-    // A life mostly waits for the clock.
+    // A simulated life mostly waits for the clock, so run several in parallel.
     let wrong: Vec<String> = std::thread::scope(|scope| {
         let play_all = |some: &[u64]| {
             some.iter()

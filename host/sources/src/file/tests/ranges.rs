@@ -171,7 +171,7 @@ async fn a_file_that_is_written_anew_in_place_before_anything_of_it_is_decided_i
             .len(),
         2
     );
-    // The same first line, and then lines of another length.
+    // Rewrite the file with its old first line, followed by lines of another length.
     let first = text.lines().next().unwrap();
     let text = format!(
         "{first}\n{}",
@@ -198,7 +198,7 @@ async fn a_file_that_is_written_anew_in_place_before_anything_of_it_is_decided_i
 async fn a_file_that_is_little_beside_the_others_is_left_whole() {
     let text = lines(2);
     let folder = folder(&text);
-    // Without a line feed, so that it is not cut itself.
+    // The large file has no line feed, so that it is not divided into ranges itself.
     fs::File::create(folder.path("in-much-more.txt"))
         .unwrap()
         .set_len(8 * text.len() as u64)
@@ -321,7 +321,7 @@ async fn a_position_of_some_ranges_only_is_refused() {
     run.source.discover(&folder.known).await.unwrap();
     let (split, begins) = run.source.beginnings().pop_first().unwrap();
     folder.known = [(split, begins)].into();
-    // In another process, which remembers nothing of the other range.
+    // Continue in a new process, which remembers nothing of the other range.
     folder.state.restart();
     let error = start(&folder, 2)
         .await

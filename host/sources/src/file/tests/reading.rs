@@ -181,7 +181,7 @@ async fn a_read_that_was_dropped_loses_nothing() {
     let mut reader = run.source.open(&splits[0], None).await.unwrap();
     let mut records = Records::new();
     loop {
-        // Polled once and dropped, over and over, until it is ready at once.
+        // Poll the read once and cancel it, repeatedly, until it is ready at the first poll.
         let read = loop {
             tokio::select! {
                 biased;

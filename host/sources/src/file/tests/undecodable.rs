@@ -13,7 +13,7 @@ use weir_records::source::{MAX_UNDECODABLE_BYTES, Undecodable};
 /// error code.
 type Found = Result<Vec<u8>, (Vec<u8>, bool, Code)>;
 
-/// Reads a split from a position on; after each read the position, too.
+/// Reads a split from a position to its end, and also returns the position after each read.
 async fn read_on(
     run: &Run,
     split: &SplitId,
@@ -64,7 +64,7 @@ async fn read_on(
     }
 }
 
-/// Everything in the one file of a folder.
+/// Reads all records of the only file in a folder, and returns them with the positions.
 async fn read_all(folder: &Folder) -> (BTreeMap<u64, Found>, Vec<Position>) {
     let mut run = folder.start().await.unwrap();
     let mut found = BTreeMap::new();
@@ -181,7 +181,7 @@ async fn read_with(mut keys: serde_json::Value, data: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn rewriting_a_row_does_not_hide_a_misplaced_quote() {
-    // Long enough for the search with vector instructions.
+    // The data is long enough to reach the search that uses vector instructions.
     let data = format!(
         "id,title\n1,\"Blue\n2,Plain\n3,\"Green\n4,\"Weird\" Al\n{}",
         "5,\"Last\"\n".repeat(20)

@@ -65,6 +65,7 @@ enum Headers {
     Some(BTreeMap<String, String>),
 }
 
+/// The fact about a Kafka record that one field of `metadata` holds.
 #[derive(Clone, Debug)]
 pub(crate) enum MetadataValue {
     Topic,

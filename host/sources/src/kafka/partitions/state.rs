@@ -48,21 +48,22 @@ pub(crate) struct Memory {
     pub(crate) handover: Option<GroupOffsets>,
 }
 
-/// The state of one partition.
+/// What this generation knows about one partition: its ends, and why it may be unreadable.
 pub(crate) struct PartitionState {
-    /// With the id that the brokers know.
+    /// The partition, with the topic id that the brokers use.
     pub(crate) partition: Partition,
-    /// The topic's id in positions.
+    /// The topic id that the stored positions use.
     pub(crate) id: TopicId,
-    /// Its position when this generation first saw it.
+    /// The partition's position when this generation first saw it.
     pub(crate) began: Option<KafkaPosition>,
     pub(crate) ends: Option<Ends>,
-    /// Why its leader does not tell its ends.
+    /// Why the partition's leader does not report the end offsets.
     pub(crate) outage: Option<Trouble>,
-    /// Why its records cannot be fetched.
+    /// Why the partition's records cannot be fetched.
     pub(crate) failed_fetch: Option<Trouble>,
     pub(super) held: Option<Held>,
-    /// Its topic was deleted, and records that were read may still wait for their decision.
+    /// Whether the partition's topic was deleted. Records that were read may still wait for their
+    /// decision.
     pub(crate) is_deleted: bool,
     /// Whether Weir has looked for another program's offset in `group`, and may overwrite it.
     pub(super) is_announced: bool,

@@ -55,7 +55,8 @@ impl FileReader {
                 }
                 self.cutter.set_encoding(encoding);
             }
-            // Already checked with the header.
+            // The beginning of a CSV file was checked with its header, and Parquet never reaches
+            // this reader.
             FileFormat::Csv | FileFormat::Tsv | FileFormat::Parquet => {}
         }
         Ok(true)

@@ -50,7 +50,8 @@ impl FileReader {
         self.apply_fetch(fetched)
     }
 
-    /// Applies the result of a fetch.
+    /// Records the file size and the end of data that a fetch has found, or turns its failure into
+    /// an error.
     fn apply_fetch(&mut self, fetched: std::io::Result<Fetched>) -> Result<(), SourceError> {
         let unreadable = |error| {
             SourceError::io(

@@ -15,9 +15,10 @@ use super::{Chance, Step};
 pub(super) struct LogFolder {
     _dir: TempDir,
     base: PathBuf,
-    /// The program's clock: two writes in one tick would look alike.
+    /// The simulated clock of the program that writes the log. With the real clock, two writes in
+    /// one tick would look alike.
     now: SystemTime,
-    /// Each log begins with the same line.
+    /// Whether each log begins with the same line.
     has_banner: bool,
     /// The program's open file, and the one that it wrote to before the newest rotation.
     log: File,
@@ -28,7 +29,8 @@ pub(super) struct LogFolder {
     written: Vec<String>,
     /// The names of all files that ever contained each line.
     names: BTreeMap<String, BTreeSet<String>>,
-    /// Lines written since the latest scan, or since the sighting was saved.
+    /// The lines written since the latest scan. `unkept` has those whose scan state is not yet
+    /// saved.
     unseen: Vec<String>,
     unkept: Vec<String>,
     /// Lines that may be lost silently, because the source could not have seen them.
@@ -94,7 +96,7 @@ impl LogFolder {
         &self.history
     }
 
-    /// Records the end of a scan, whose sighting may not be in the ledger yet.
+    /// Records the end of a scan. `is_kept` says whether its scan state is in the ledger.
     pub(super) fn looked(&mut self, is_kept: bool) {
         self.unseen.clear();
         self.cut_short.clear();
@@ -150,7 +152,7 @@ impl LogFolder {
         self.names.entry(line.to_owned()).or_default().insert(name);
     }
 
-    /// Notes under which names lines are now.
+    /// Records, for each line, the names of the files that contain it now.
     fn note_names(&mut self) {
         for path in self.all() {
             for line in lines_of(&path) {
@@ -159,7 +161,7 @@ impl LogFolder {
         }
     }
 
-    /// Every file.
+    /// The paths of all files in the folder and in `old/`.
     fn all(&self) -> Vec<PathBuf> {
         let folders = [self.base.clone(), self.base.join("old")];
         let entries = folders
@@ -396,7 +398,7 @@ impl LogFolder {
         self.note(format!("PowerCut of {lost} lines: {}", self.shown()));
     }
 
-    /// `cp -a` to another place, and the old one is removed.
+    /// Copies the folder to another path as `cp -a` does, and removes the old one.
     pub(super) fn move_project(&mut self) {
         self.moves += 1;
         let new = self.base.with_file_name(format!("project-{}", self.moves));
@@ -415,7 +417,8 @@ impl LogFolder {
     }
 }
 
-/// A file that reuses an inode within one clock tick gets the same creation time.
+/// Waits for the file system's clock. A file that reuses an inode within one tick gets the same
+/// creation time.
 fn wait_a_tick() {
     std::thread::sleep(Duration::from_millis(5));
 }
@@ -432,7 +435,7 @@ fn copy(from: &Path, to: &Path) {
         .unwrap();
 }
 
-/// As `gzip` does: the times are kept, and the plain file goes.
+/// Compresses a file as `gzip` does: the times are kept, and the uncompressed file is removed.
 fn compress(path: &Path) {
     let mut packed = path.as_os_str().to_owned();
     packed.push(".gz");

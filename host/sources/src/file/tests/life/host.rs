@@ -18,10 +18,10 @@ pub(super) struct Host {
     warnings: Warnings,
     config: FileSourceConfig,
     state: FileState,
-    /// The ledger.
+    /// The positions in the simulated ledger.
     decided: Positions,
     sighting: Option<Vec<u8>>,
-    /// `None` while the host is down.
+    /// The running source, or `None` while the host is down.
     running: Option<Running>,
     delivered: Vec<String>,
 }
@@ -30,7 +30,7 @@ struct Running {
     source: FileSource,
     positions: Positions,
     readers: BTreeMap<SplitId, Box<dyn SplitReader>>,
-    /// Read and not decided.
+    /// The lines that were read but not yet decided.
     pending: Vec<String>,
 }
 
@@ -96,7 +96,8 @@ impl Host {
         });
     }
 
-    /// Scans the folder and reads the available data. Optionally saves the sighting in the ledger.
+    /// Scans the folder and reads the available data. If `keeps` is set, also saves the scan state
+    /// in the ledger.
     pub(super) fn look(&mut self, folder: &mut LogFolder, keeps: bool) {
         self.state.timeouts.advance(Duration::from_secs(1));
         if !self.is_up() {
@@ -164,7 +165,7 @@ impl Host {
                 decided,
             )
             .unwrap();
-            // On this thread, whose warnings are collected.
+            // Scan on this thread, because only its warnings are collected.
             let found = running.source.scanner.discover(&running.source.decided);
             let splits = match found {
                 Ok(found) => found.splits,
