@@ -11,7 +11,8 @@
 //! | `corrections`, `relocate` | continue a half-read file after a user has edited it |
 //! | `known_files` | continues, awaits or reports each known file |
 //! | `held_files` | keeps followed files open, in case they are unlinked |
-//! | `new_files`, `copies`, `restores` | create splits for the found files that are really new |
+//! | `new_files`, `copies`, `restores` | decide which found files are really new |
+//! | `new_splits` | creates the splits of a new file |
 //! | `reconciler`, `lookup` | hold the state that those steps share |
 //! | `recheck` | postpones the files that were rotated during the scan |
 //! | `matching`, `candidates`, `compare` | pair the found files with the known ones |
@@ -41,6 +42,7 @@ mod lookup;
 mod matching;
 mod names;
 mod new_files;
+mod new_splits;
 pub(super) mod ranges;
 mod rank;
 mod recheck;
