@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use weir_protocol::invariants::Violation;
+use weir_protocol::notes::Note;
 use weir_protocol::{
-    Confirmation, Decision, Epoch, Hash, Head, Label, MAX_HANDLE_BYTES, PreparedHandle,
+    Confirmation, Decision, Epoch, Hash, Head, Label, MAX_HANDLE_BYTES, PipelineId, PreparedHandle,
     ProtocolError, Replacement, Verdict,
 };
 
@@ -114,4 +115,12 @@ pub(crate) fn unnamed(label: &Label) -> LedgerError {
         label: label.clone(),
     }
     .into()
+}
+
+/// Reads a stored note. An unreadable note is an error, because it may be a split or a withdrawal,
+/// and to ignore one of those can duplicate or lose records.
+pub(crate) fn note(pipeline: &PipelineId, text: &str) -> Result<Note, LedgerError> {
+    Note::from_stored(text).ok_or_else(|| LedgerError::Corrupt {
+        message: format!("pipeline {pipeline} has the unreadable note {text:?}"),
+    })
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
+use weir_protocol::notes::Note;
 use weir_protocol::{
     AttemptRecord, Confirmation, Decision, Durable, Generation, Label, LedgerId, Manifest,
     PipelineFacts, PipelineId, Positions, Replacement, Resolution, SplitId,
@@ -285,8 +286,8 @@ impl<D: Database> Ledger for D {
         &self,
         pipeline: &PipelineId,
         generation: Generation,
-        added: &[String],
-        removed: &[String],
+        added: &[Note],
+        removed: &[Note],
     ) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Write(pipeline)).await?;
         let written =
@@ -294,7 +295,7 @@ impl<D: Database> Ledger for D {
         session.finish(written, Step::WriteNotes).await
     }
 
-    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<Note>, LedgerError> {
         let mut session = self.begin(Work::Read).await?;
         let notes = rows::notes(session.conn(), pipeline).await?;
         session.end_with(Ok(notes)).await

@@ -62,6 +62,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
+use weir_protocol::notes::Note;
 use weir_protocol::pieces::Withdrawal;
 use weir_protocol::{
     AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, LedgerId, Manifest,
@@ -242,30 +243,32 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// The last sighting that [`Ledger::save_sighting`] wrote.
     async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
 
-    /// Adds and removes notes, which are short texts in the pipeline's own format. Fenced by the
+    /// Removes some notes and then adds others, in one write. The write is fenced by the
     /// generation, and durable on return.
     async fn write_notes(
         &self,
         pipeline: &PipelineId,
         generation: Generation,
-        added: &[String],
-        removed: &[String],
+        added: &[Note],
+        removed: &[Note],
     ) -> Result<(), LedgerError>;
 
-    /// Adds the note that lets this generation abort a decided transaction.
+    /// Writes the [note of a withdrawal](Withdrawal::note), which lets this generation abort a
+    /// decided transaction.
     async fn withdraw(
         &self,
         pipeline: &PipelineId,
         generation: Generation,
         withdrawal: Withdrawal,
-        note: String,
     ) -> Result<Durable<Withdrawal>, LedgerError> {
-        self.write_notes(pipeline, generation, &[note], &[]).await?;
+        self.write_notes(pipeline, generation, &[withdrawal.note()], &[])
+            .await?;
         Ok(durable::vouch(withdrawal))
     }
 
-    /// All notes, sorted. After a generation is raised, no earlier one can add to them.
-    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError>;
+    /// All notes of a pipeline, sorted by their stored text. After a generation is raised, no
+    /// earlier one can add to them. Fails with [`LedgerError::Corrupt`] if any note is unreadable.
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<Note>, LedgerError>;
 
     /// The next positions of [finished](Decision::finished) splits, in the order of their ids. It
     /// is empty after the last.

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use weir_protocol::notes::Note;
 use weir_protocol::{
     Answer, AttemptRecord, Confirmation, Decision, Durable, Epoch, Generation, Head, Label, Labels,
     LedgerId, Manifest, PipelineFacts, PipelineId, Positions, ProtocolError, Replacement,
@@ -65,6 +66,13 @@ struct Pipeline {
 }
 
 impl MemoryLedger {
+    /// Stores any text as a note of a known pipeline. Tests use this to imitate a damaged ledger.
+    pub fn insert_note_text(&self, pipeline: &PipelineId, text: &str) {
+        if let Some(known) = self.lock().pipelines.get_mut(pipeline) {
+            known.notes.insert(text.to_owned());
+        }
+    }
+
     /// An empty ledger.
     pub fn new(id: LedgerId) -> Self {
         Self {
@@ -670,13 +678,15 @@ impl Ledger for MemoryLedger {
         &self,
         pipeline: &PipelineId,
         generation: Generation,
-        added: &[String],
-        removed: &[String],
+        added: &[Note],
+        removed: &[Note],
     ) -> Result<(), LedgerError> {
         let mut store = self.lock();
         let notes = &mut store.fenced(pipeline, generation)?.notes;
-        notes.retain(|note| !removed.contains(note));
-        notes.extend(added.iter().cloned());
+        for note in removed {
+            notes.remove(&note.to_stored());
+        }
+        notes.extend(added.iter().map(Note::to_stored));
         Ok(())
     }
 
@@ -695,14 +705,14 @@ impl Ledger for MemoryLedger {
         Ok(all)
     }
 
-    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {
-        Ok(self
-            .lock()
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<Note>, LedgerError> {
+        self.lock()
             .pipelines
             .get(pipeline)
             .into_iter()
-            .flat_map(|known| known.notes.clone())
-            .collect())
+            .flat_map(|known| &known.notes)
+            .map(|text| check::note(pipeline, text))
+            .collect()
     }
 
     async fn discharge(

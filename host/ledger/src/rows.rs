@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use serde::de::DeserializeOwned;
+use weir_protocol::notes::Note;
 use weir_protocol::{
     Answer, AttemptRecord, Confirmation, Decision, Epoch, Generation, Hash, Head, Label, LedgerId,
     Manifest, PipelineFacts, PipelineId, Replacement, Resolution, SweepDebt, Verdict,
@@ -244,7 +245,7 @@ pub(crate) async fn standing(sql: &mut impl Sql) -> Result<Option<Vec<u8>>, Ledg
 pub(crate) async fn notes(
     sql: &mut impl Sql,
     pipeline: &PipelineId,
-) -> Result<Vec<String>, LedgerError> {
+) -> Result<Vec<Note>, LedgerError> {
     let rows = sql
         .rows(
             "SELECT body FROM note WHERE pipeline = $1 ORDER BY body",
@@ -252,7 +253,7 @@ pub(crate) async fn notes(
         )
         .await?;
     rows.iter()
-        .map(|row| row.text("body").map(str::to_owned))
+        .map(|row| crate::check::note(pipeline, row.text("body")?))
         .collect()
 }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::collections::btree_map::{BTreeMap, Entry};
 
 use serde::Serialize;
+use weir_protocol::notes::Note;
 use weir_protocol::{
     Answer, AttemptRecord, Confirmation, Decision, Epoch, Generation, Hash, Head, Label, Labels,
     LedgerId, Manifest, PipelineId, ProtocolError, Replacement, Resolution,
@@ -432,21 +433,21 @@ pub(crate) async fn write_notes(
     sql: &mut impl Sql,
     pipeline: &PipelineId,
     generation: Generation,
-    added: &[String],
-    removed: &[String],
+    added: &[Note],
+    removed: &[Note],
 ) -> Result<(), LedgerError> {
     fenced(sql, pipeline, generation).await?;
     for note in removed {
         sql.run(
             "DELETE FROM note WHERE pipeline = $1 AND body = $2",
-            &[pipeline.into(), Value::Text(note)],
+            &[pipeline.into(), Value::Text(&note.to_stored())],
         )
         .await?;
     }
     for note in added {
         sql.run(
             "INSERT INTO note (pipeline, body) VALUES ($1, $2) ON CONFLICT DO NOTHING",
-            &[pipeline.into(), Value::Text(note)],
+            &[pipeline.into(), Value::Text(&note.to_stored())],
         )
         .await?;
     }

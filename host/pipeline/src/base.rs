@@ -7,7 +7,7 @@ pub mod codes;
 pub mod faults;
 pub mod lease;
 pub mod letter_limits;
-pub(crate) mod note;
+
 pub(crate) mod observed;
 pub mod settings;
 pub(crate) mod shortening;

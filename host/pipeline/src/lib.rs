@@ -10,7 +10,7 @@ mod running;
 pub use running::{host, moving, rewind};
 
 mod recovery;
-pub use recovery::{filled, ids, missing, reconfigured, rewrite};
+pub use recovery::{filled, ids, missing, reconfigured};
 
 mod writing;
 pub use writing::{dead_letters, deferred, window};

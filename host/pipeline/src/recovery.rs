@@ -7,7 +7,7 @@ pub mod missing;
 pub mod reconfigured;
 pub(crate) mod repair;
 pub(crate) mod restored;
-pub mod rewrite;
+
 pub(crate) mod settling;
 pub(crate) mod sweep;
 mod unsettled;

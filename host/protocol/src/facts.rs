@@ -678,3 +678,16 @@ impl Durable<PipelineFacts> {
             .collect()
     }
 }
+
+/// The handle format of a deferred sink's transactions. The host writes these handles itself.
+pub const PARTS_FORMAT: &str = "weir-parts/1";
+
+impl SinkManifest {
+    /// Whether the sink is deferred, so that its plugin only sends records that are already
+    /// decided.
+    pub fn is_deferred(&self) -> bool {
+        self.handle_formats
+            .iter()
+            .any(|format| format == PARTS_FORMAT)
+    }
+}

@@ -12,9 +12,10 @@
 //! Modules in reading order: [`ids`] (names and labels), [`facts`] (durable values), [`window`]
 //! (those of a window), [`past`] (earlier configurations), [`permit`] (rights to commit and abort),
 //! [`delivery`] (rights of the weaker deliveries), [`pieces`] (rewriting a transaction in smaller
-//! ones), [`requested`] (rights of a worker), `older` (detecting a restored ledger), [`state`]
-//! (state derived from facts), [`decide`] (the next step), [`invariants`] (a monitor for EO-1 to
-//! EO-10), [`error`], and [`code`] (error codes).
+//! ones), [`notes`] (small durable facts beside the decisions), [`rewrite`] and [`record_ids`]
+//! (decisions that depend on notes), [`requested`] (rights of a worker), `older` (detecting a
+//! restored ledger), [`state`] (state derived from facts), [`decide`] (the next step),
+//! [`invariants`] (a monitor for EO-1 to EO-10), [`error`], and [`code`] (error codes).
 //!
 //! This crate must never panic or miss a case. So extra lints forbid indexing, arithmetic that can
 //! overflow, ignored results, and wildcard match arms on enums.
@@ -37,11 +38,14 @@ pub mod error;
 pub mod facts;
 pub mod ids;
 pub mod invariants;
+pub mod notes;
 mod older;
 pub mod past;
 pub mod permit;
 pub mod pieces;
+pub mod record_ids;
 pub mod requested;
+pub mod rewrite;
 pub mod state;
 #[cfg(test)]
 mod tests;

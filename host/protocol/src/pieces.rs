@@ -7,6 +7,7 @@ use crate::decide::check_replacement;
 use crate::error::ProtocolError;
 use crate::facts::{PreparedHandle, Replacement, Slice};
 use crate::ids::{SplitId, Transaction};
+use crate::notes::Note;
 use crate::permit::{AbortPermit, Durable};
 
 /// The most pieces of one transaction. All are prepared at the same time.
@@ -25,14 +26,31 @@ pub struct Piece {
     pub records: u64,
 }
 
-/// The ledger's note that the running generation may abort a decided transaction.
+/// The announcement that the running generation will abort a decided transaction and rewrite it.
 #[derive(Debug)]
-pub struct Withdrawal(pub Transaction);
+pub struct Withdrawal {
+    /// The transaction to abort.
+    pub transaction: Transaction,
+    /// The most records in each transaction that replaces it.
+    pub max_records: u64,
+}
+
+impl Withdrawal {
+    /// The note that tells later generations of this withdrawal. It must be durable before the
+    /// abort.
+    pub fn note(&self) -> Note {
+        Note::Withdrawn {
+            label: self.transaction.label.clone(),
+            max_records: self.max_records,
+            epoch: self.transaction.epoch,
+        }
+    }
+}
 
 impl Durable<Withdrawal> {
-    /// The right to abort it. An earlier commit may have succeeded.
+    /// The right to abort the withdrawn transaction. An earlier commit may have succeeded.
     pub fn permit(&self) -> AbortPermit {
-        AbortPermit::for_perhaps_committed(self.get().0.clone())
+        AbortPermit::for_perhaps_committed(self.get().transaction.clone())
     }
 }
 

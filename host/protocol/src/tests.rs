@@ -17,6 +17,7 @@ mod deliveries;
 mod histories;
 mod labels;
 mod monitor;
+mod notes;
 mod older;
 mod past;
 mod pieces;

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use weir_ledger::Ledger as _;
+use weir_protocol::notes::Note;
 use weir_protocol::{Answer, Decision, PipelineState, Resolution, SplitId};
 
 use crate::dice::Dice;
@@ -50,7 +51,7 @@ pub(crate) struct Deferred {
     /// It refuses every request with "stored nothing", and the notes of the splits stay on their
     /// way to the ledger.
     pub(crate) holds_splits: bool,
-    pub(crate) held_notes: Vec<String>,
+    pub(crate) held_notes: Vec<Note>,
     /// The key of each `send`, and what it was told of earlier ones.
     pub(crate) ages: Vec<(String, Option<Duration>)>,
     /// It takes no new part once it holds so many records.

@@ -8,8 +8,8 @@ use async_trait::async_trait;
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use weir_ledger::{Decided, Holder, LeaseAnswer, Ledger, LedgerError, PipelineSummary};
-use weir_pipeline::deferred::Note;
 use weir_protocol::invariants::Event;
+use weir_protocol::notes::{Note, PartFact};
 use weir_protocol::{
     AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, Labels, LedgerId,
     Manifest, PipelineFacts, PipelineId, PipelineState, Positions, Replacement, Resolution,
@@ -324,8 +324,8 @@ impl Ledger for HostLedger {
         &self,
         pipeline: &PipelineId,
         generation: Generation,
-        added: &[String],
-        removed: &[String],
+        added: &[Note],
+        removed: &[Note],
     ) -> Result<(), LedgerError> {
         let world = &self.host.world;
         if world.sabotages(Sabotage::NotesNoSplit) || world.sabotages(Sabotage::NotesNoWithdrawal) {
@@ -336,31 +336,26 @@ impl Ledger for HostLedger {
                 .ledger
                 .write_notes(pipeline, generation, added, removed));
         }
-        if self.host.world.deferred.borrow().holds_splits
-            && added.iter().any(|note| note.starts_with("split"))
-        {
+        if self.host.world.deferred.borrow().holds_splits && added.iter().any(is_split) {
             self.host.world.deferred.borrow_mut().held_notes = added.to_vec();
             return Err(unavailable());
         }
-        let (what, pipeline, added, removed) = (
-            format!("note {added:?}"),
-            pipeline.clone(),
-            added.to_vec(),
-            removed.to_vec(),
-        );
+        let texts: Vec<String> = added.iter().map(Note::to_stored).collect();
+        let what = format!("note {texts:?}");
+        let pipeline = pipeline.clone();
+        let added = added.to_vec();
+        let removed = removed.to_vec();
         let written = call(&self.host, what, move |world| {
-            added
-                .iter()
-                .filter(|note| note.starts_with("split"))
-                .for_each(|_| world.count(Kind::PartSplit));
+            for _ in added.iter().filter(|note| is_split(note)) {
+                world.count(Kind::PartSplit);
+            }
             now(world
                 .ledger
                 .write_notes(&pipeline, generation, &added, &removed))?;
-            for (label, _) in added
-                .iter()
-                .filter_map(|note| note.strip_prefix("withdrawn ")?.split_once('/'))
-            {
-                world.observe(&Event::Withdrawn(&label.to_owned().try_into()?));
+            for note in &added {
+                if let Note::Withdrawn { label, .. } = note {
+                    world.observe(&Event::Withdrawn(label));
+                }
             }
             Ok(())
         });
@@ -386,7 +381,7 @@ impl Ledger for HostLedger {
         Ok(table)
     }
 
-    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<Note>, LedgerError> {
         let (world, pipeline) = (&self.host.world, pipeline.clone());
         if !notes_matter(world) {
             return now(world.ledger.notes(&pipeline));
@@ -396,10 +391,10 @@ impl Ledger for HostLedger {
         })
         .await?;
         let invented = [
-            (Sabotage::SplitsWhatAnotherHostSent, Note::Waits),
-            (Sabotage::RekeysUnasked, Note::Rekeyed),
+            (Sabotage::SplitsWhatAnotherHostSent, PartFact::Waits),
+            (Sabotage::RekeysUnasked, PartFact::Rekeyed),
         ];
-        if let Some((_, note)) = invented
+        if let Some((_, fact)) = invented
             .iter()
             .find(|(sabotage, _)| world.sabotages(*sabotage))
         {
@@ -409,7 +404,7 @@ impl Ledger for HostLedger {
                     .borrow()
                     .bodies
                     .keys()
-                    .map(|key| note.text(key, weir_protocol::Epoch(u64::MAX))),
+                    .map(|key| fact.note(key, weir_protocol::Epoch(u64::MAX))),
             );
         }
         Ok(notes)
@@ -643,4 +638,14 @@ fn draw(world: &World) -> (Option<Millis>, Option<Millis>) {
 /// Other runs spend no faults on notes.
 fn notes_matter(world: &World) -> bool {
     world.has_deferred.get() || world.limit.get().is_some()
+}
+
+fn is_split(note: &Note) -> bool {
+    matches!(
+        note,
+        Note::Part {
+            fact: PartFact::Split,
+            ..
+        }
+    )
 }

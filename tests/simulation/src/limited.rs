@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use weir_ledger::Ledger as _;
-use weir_pipeline::rewrite::{self, Noted};
+use weir_protocol::rewrite::{self, RewriteNotes};
 use weir_protocol::{Answer, Label, PipelineState, Resolution, Transaction};
 
 use crate::dice::Dice;
@@ -102,9 +102,7 @@ pub(crate) async fn person(world: Arc<World>, limit: Limit) {
             }
             if world.calm.get()
                 && !world.is_confirmed(&label)
-                && Noted::read(&world.pipeline, &notes, &label)
-                    .unwrap()
-                    .was_unknown
+                && RewriteNotes::of(&notes, &label).was_unknown
             {
                 let resolution = Resolution {
                     label,

@@ -7,6 +7,7 @@ use weir_ledger::{
     Decided, Holder, LeaseAnswer, Ledger, LedgerError, MemoryLedger, PostgresLedger, PostgresUrl,
     SqliteLedger,
 };
+use weir_protocol::notes::PartFact;
 use weir_protocol::{
     Answer, Confirmation, Epoch, Generation, Head, LedgerId, PipelineState, ProtocolError,
     Resolution, Verdict,
@@ -298,11 +299,12 @@ suite! {
         }
         assert_eq!(new.ledger.sighting(&pipeline()).await.unwrap().as_deref(), Some(b"last".as_slice()));
         assert_eq!(new.ledger.sighting(&"other".parse().unwrap()).await.unwrap(), None);
-        let notes = ["b", "a", "c"].map(String::from);
-        is_fenced(ledger.write_notes(&pipeline(), Generation(1), &["late".to_owned()], &[]).await, 1, 2);
+        let note = |key| PartFact::Split.note(key, Epoch(1));
+        let notes = ["b", "a", "c"].map(note);
+        is_fenced(ledger.write_notes(&pipeline(), Generation(1), &[note("late")], &[]).await, 1, 2);
         new.ledger.write_notes(&pipeline(), Generation(2), &notes, &[]).await.unwrap();
         new.ledger.write_notes(&pipeline(), Generation(2), &notes[..1], &notes[2..]).await.unwrap();
-        assert_eq!(new.ledger.notes(&pipeline()).await.unwrap(), ["a", "b"]);
+        assert_eq!(new.ledger.notes(&pipeline()).await.unwrap(), ["a", "b"].map(note));
         // A sighting grows with the number of the source's files.
         let large = vec![7; 9 << 20];
         new.ledger.save_sighting(&pipeline(), Generation(2), &large, false).await.unwrap();

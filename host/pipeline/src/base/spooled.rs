@@ -5,9 +5,7 @@ use weir_records::sink::PARTS_FORMAT;
 
 /// Whether a sink of a manifest is deferred.
 pub fn is_deferred(sink: &SinkManifest) -> bool {
-    sink.handle_formats
-        .iter()
-        .any(|format| format == PARTS_FORMAT)
+    sink.is_deferred()
 }
 
 /// Whether a transaction's records are in a spool, and not at its target.

@@ -5,16 +5,9 @@ use std::ops::Range;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use twox_hash::XxHash3_64;
+use weir_protocol::notes::SentRecords;
 use weir_protocol::{Decision, PipelineId, ProtocolError, SinkId, SplitId};
 use weir_records::Batch;
-
-/// Records of one split that were sent, without a refused one among them.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Sent {
-    pub(crate) numbers: Range<u64>,
-    /// The sum of their [hashes](hash), so it does not depend on where batches end.
-    pub(crate) sum: u64,
-}
 
 /// Of a record's number and value. The batch must have `ends`.
 pub(crate) fn hash(batch: &Batch, index: u32) -> u64 {
@@ -30,7 +23,7 @@ pub(crate) struct Ids {
     prefix: Option<PipelineId>,
     /// The first that gets records.
     of_records: Option<SinkId>,
-    undecided: Mutex<BTreeMap<SplitId, VecDeque<Sent>>>,
+    undecided: Mutex<BTreeMap<SplitId, VecDeque<SentRecords>>>,
 }
 
 impl Ids {
@@ -103,23 +96,21 @@ impl Ids {
         let mut undecided = self.lock();
         for slice in decision.prepared().flat_map(|handle| &handle.slices) {
             if let Some(all) = undecided.get_mut(&slice.split) {
-                all.retain(|sent| sent.numbers.end > slice.end());
+                all.retain(|sent| sent.end > slice.end());
             }
         }
         undecided.retain(|_, all| !all.is_empty());
     }
 
     /// The records that no decision names. Neighbours are joined.
-    pub(crate) fn take_undecided(&self) -> Vec<(SplitId, Sent)> {
-        let mut joined: Vec<(SplitId, Sent)> = Vec::new();
+    pub(crate) fn take_undecided(&self) -> Vec<(SplitId, SentRecords)> {
+        let mut joined: Vec<(SplitId, SentRecords)> = Vec::new();
         for (split, all) in std::mem::take(&mut *self.lock()) {
             for next in all {
                 match joined.last_mut() {
-                    Some((of, last)) if *of == split && last.numbers.end == next.numbers.start => {
-                        *last = Sent {
-                            numbers: last.numbers.start..next.numbers.end,
-                            sum: last.sum.wrapping_add(next.sum),
-                        };
+                    Some((of, last)) if *of == split && last.end == next.first => {
+                        last.end = next.end;
+                        last.sum = last.sum.wrapping_add(next.sum);
                     }
                     _ => joined.push((split.clone(), next)),
                 }
@@ -128,17 +119,17 @@ impl Ids {
         joined
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SplitId, VecDeque<Sent>>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SplitId, VecDeque<SentRecords>>> {
         self.undecided
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn sent(batch: &Batch, indexes: Range<u32>) -> Option<Sent> {
-    let numbers = batch.number(indexes.clone().next()?)..batch.number(indexes.end - 1) + 1;
-    Some(Sent {
-        numbers,
+fn sent(batch: &Batch, indexes: Range<u32>) -> Option<SentRecords> {
+    Some(SentRecords {
+        first: batch.number(indexes.clone().next()?),
+        end: batch.number(indexes.end - 1) + 1,
         sum: indexes.fold(0, |sum, index| sum.wrapping_add(hash(batch, index))),
     })
 }

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use weir_ledger::{Ledger, LedgerError};
+use weir_protocol::notes::Note;
 use weir_protocol::{
     Epoch, Hash, PipelineFacts, PipelineState, PreparedHandle, SinkId, SinkManifest,
 };
 
 use crate::base::ask;
-use crate::base::note::{FOR_EVER, Note};
+
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::context::Context;
@@ -48,7 +49,7 @@ pub fn by_decisions(facts: &PipelineFacts) -> BTreeSet<SinkId> {
 /// For a rewind to the beginning.
 pub(crate) async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<(), LedgerError> {
     let mut notes = ledger.notes(&facts.pipeline).await?;
-    notes.retain(|text| text.starts_with(&Note::Filled.name("")));
+    notes.retain(|note| matches!(note, Note::Filled { .. }));
     if notes.is_empty() {
         Ok(())
     } else {
@@ -141,6 +142,9 @@ impl Unfilled {
     }
 }
 
-fn note(sink: &SinkId, target: &str) -> String {
-    Note::Filled.text(&format!("{sink}/{}", Hash::of(target.as_bytes())), FOR_EVER)
+fn note(sink: &SinkId, target: &str) -> Note {
+    Note::Filled {
+        sink: sink.clone(),
+        target: Hash::of(target.as_bytes()),
+    }
 }

@@ -5,20 +5,21 @@
 //! at other pipelines.
 
 mod compare;
-mod notes;
+
 pub(crate) mod rivals;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use weir_ledger::{Ledger, LedgerError};
-use weir_protocol::{Epoch, Hash, PipelineFacts, Positions, SinkId, SplitId};
+use weir_protocol::notes::Note;
+use weir_protocol::record_ids::{IdAction, IdCheck, RecordsToCompare};
+use weir_protocol::{Epoch, Hash, PipelineFacts, PipelineId, Positions, SinkId, SplitId};
 
 use crate::base::codes;
-use crate::base::note::EPOCHS_KEPT;
+
 use crate::base::stop::{Stop, Then};
 use crate::effects::context::Context;
 use compare::Found;
-use notes::{IdNote, Kind};
 
 /// What `weir resolve` takes in the place of a label.
 pub const SUBJECT: &str = "ids";
@@ -27,18 +28,13 @@ const SPLITS_NAMED: usize = 5;
 
 /// Forgets what the idempotent sinks may hold. Returns whether the ledger knew of any such record.
 pub async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<bool, LedgerError> {
-    let texts = Vec::from_iter(
-        notes::read(ledger, &facts.pipeline)
-            .await?
-            .iter()
-            .map(IdNote::text),
-    );
-    if !texts.is_empty() {
+    let notes = read_notes(ledger, &facts.pipeline).await?;
+    if !notes.is_empty() {
         ledger
-            .write_notes(&facts.pipeline, facts.generation, &[], &texts)
+            .write_notes(&facts.pipeline, facts.generation, &[], &notes)
             .await?;
     }
-    Ok(!texts.is_empty())
+    Ok(!notes.is_empty())
 }
 
 /// Runs before a generation writes. `positions` are those from which it reads, and `corrected`
@@ -59,67 +55,88 @@ pub(crate) async fn open(
         effects,
         ..
     } = context;
-    let (numbering, is_correctable) = (
-        numbering(context),
-        context.replay.source.read().await.is_correctable(),
-    );
-    let stored = notes::read(&**ledger, pipeline)
+    let numbering = numbering(context);
+    let is_correctable = context.replay.source.read().await.is_correctable();
+    let check = IdCheck {
+        numbering: &numbering,
+        head,
+        is_correctable,
+    };
+    let is_finished = |split: &SplitId| {
+        context.finishes_splits && !positions.contains_key(split) && !listed.contains(split)
+    };
+    let stored = read_notes(&**ledger, pipeline)
         .await
         .map_err(Stop::from_ledger)?;
-    let mut due: BTreeMap<&SplitId, Vec<&IdNote>> = BTreeMap::new();
+
+    let mut to_compare: BTreeMap<&SplitId, Vec<RecordsToCompare<'_>>> = BTreeMap::new();
     let mut kept = Vec::new();
     for note in &stored {
-        let is_old = note.epoch.0.saturating_add(EPOCHS_KEPT) < head.0;
-        match &note.kind {
-            // It is finished, and has left the decisions.
-            Kind::Sent(split, _)
-                if context.finishes_splits
-                    && !positions.contains_key(split)
-                    && !listed.contains(split) => {}
-            Kind::Sent(split, _) if is_correctable || note.numbering != numbering && !is_old => {
-                due.entry(split).or_default().push(note)
-            }
-            Kind::Open(_) => kept.push(IdNote::unknown(&note.numbering, head)),
-            Kind::Sent(..) | Kind::Unknown if is_old => {}
-            Kind::Sent(..) | Kind::Unknown => kept.push(note.clone()),
+        match check.action(note, is_finished) {
+            IdAction::Delete => {}
+            IdAction::Keep(note) => kept.push(note),
+            IdAction::Compare(sent) => to_compare.entry(sent.split).or_default().push(sent),
         }
     }
-    let mut moved = Vec::new();
-    for (split, notes) in due {
-        for (note, found) in notes
-            .iter()
-            .zip(compare::all(context, split, positions.get(split), &notes).await?)
+    kept.extend(verify_sent(context, sink, &numbering, positions, to_compare).await?);
+
+    for note in &kept {
+        if let Note::IdsUnknown {
+            numbering: earlier, ..
+        } = note
         {
-            match found {
+            let steps_differ = *earlier != numbering;
+            if steps_differ || !corrected.is_empty() {
+                return Err(
+                    may_have_moved(context, sink, positions, corrected, steps_differ).await,
+                );
+            }
+        }
+    }
+    kept.push(Note::IdsOpen {
+        numbering,
+        generation: effects.generation,
+    });
+    replace_notes(context, &stored, &kept)
+        .await
+        .map_err(Stop::from_ledger)
+}
+
+/// Reads sent records again, and fails if any of their ids now names another record. Returns the
+/// notes that are still needed. `numbering` is that of the starting generation.
+async fn verify_sent(
+    context: &Context,
+    sink: &SinkId,
+    numbering: &str,
+    positions: &Positions,
+    to_compare: BTreeMap<&SplitId, Vec<RecordsToCompare<'_>>>,
+) -> Result<Vec<Note>, Stop> {
+    let mut kept = Vec::new();
+    let mut moved = Vec::new();
+    for (split, of_split) in to_compare {
+        let records: Vec<_> = of_split.iter().map(|sent| sent.records).collect();
+        let results = compare::all(context, split, positions.get(split), &records).await?;
+        for (sent, result) in of_split.into_iter().zip(results) {
+            match result {
                 Found::Decided => {}
-                Found::Same => kept.push(IdNote {
-                    numbering: numbering.clone(),
-                    ..IdNote::clone(note)
+                Found::Same => kept.push(Note::IdsSent {
+                    numbering: numbering.to_owned(),
+                    split: split.clone(),
+                    records: sent.records,
+                    epoch: sent.epoch,
                 }),
-                Found::PartlyDecided => kept.push(IdNote::unknown(&note.numbering, note.epoch)),
-                Found::Other => moved.push(IdNote::clone(note)),
+                Found::PartlyDecided => kept.push(Note::IdsUnknown {
+                    numbering: sent.numbering.to_owned(),
+                    epoch: sent.epoch,
+                }),
+                Found::Other => moved.push(sent),
             }
         }
     }
     if !moved.is_empty() {
         return Err(has_moved(context, sink, &moved).await);
     }
-    if let Some(unknown) = kept.iter().find(|note| {
-        note.kind == Kind::Unknown && (note.numbering != numbering || !corrected.is_empty())
-    }) {
-        return Err(may_have_moved(
-            context,
-            sink,
-            positions,
-            corrected,
-            unknown.numbering != numbering,
-        )
-        .await);
-    }
-    kept.push(IdNote::open(&numbering, effects.generation));
-    notes::replace(context, &stored, &kept)
-        .await
-        .map_err(Stop::from_ledger)
+    Ok(kept)
 }
 
 /// Runs when a generation ends in order, so that it knows what it has sent. `is_done` says that it
@@ -135,22 +152,53 @@ pub(crate) async fn close(
         effects,
         ..
     } = context;
-    let stored = notes::read(&**ledger, pipeline).await?;
-    let (numbering, sent) = (numbering(context), effects.ids.take_undecided());
-    let reached = BTreeMap::from_iter(sent.iter().map(|(split, sent)| (split, sent.numbers.end)));
-    let is_needed = |note: &&IdNote| match &note.kind {
+    let stored = read_notes(&**ledger, pipeline).await?;
+    let numbering = numbering(context);
+    let sent = effects.ids.take_undecided();
+    let sent_up_to = BTreeMap::from_iter(sent.iter().map(|(split, records)| (split, records.end)));
+    let is_needed = |note: &&Note| match note {
         _ if is_done => false,
-        Kind::Open(generation) => *generation != effects.generation,
-        Kind::Sent(split, old) => reached.get(split).is_none_or(|end| *end < old.numbers.end),
-        Kind::Unknown => true,
+        Note::IdsOpen { generation, .. } => *generation != effects.generation,
+        Note::IdsSent { split, records, .. } => {
+            sent_up_to.get(split).is_none_or(|end| *end < records.end)
+        }
+        _ => true,
     };
     let mut kept = Vec::from_iter(stored.iter().filter(is_needed).cloned());
-    kept.extend(sent.iter().map(|(split, sent)| IdNote {
+    kept.extend(sent.iter().map(|(split, records)| Note::IdsSent {
         numbering: numbering.clone(),
-        kind: Kind::Sent(split.clone(), sent.clone()),
+        split: split.clone(),
+        records: *records,
         epoch: head,
     }));
-    notes::replace(context, &stored, &kept).await
+    replace_notes(context, &stored, &kept).await
+}
+
+/// Reads the ledger's notes about the undecided records in idempotent sinks.
+async fn read_notes(ledger: &dyn Ledger, pipeline: &PipelineId) -> Result<Vec<Note>, LedgerError> {
+    let mut notes = ledger.notes(pipeline).await?;
+    notes.retain(Note::is_about_ids);
+    Ok(notes)
+}
+
+/// Replaces the notes `old` with the notes `new`, in one durable write.
+async fn replace_notes(context: &Context, old: &[Note], new: &[Note]) -> Result<(), LedgerError> {
+    let old: BTreeSet<Note> = old.iter().cloned().collect();
+    let new: BTreeSet<Note> = new.iter().cloned().collect();
+    if old == new {
+        return Ok(());
+    }
+    let added: Vec<Note> = new.difference(&old).cloned().collect();
+    let removed: Vec<Note> = old.difference(&new).cloned().collect();
+    context
+        .ledger
+        .write_notes(
+            &context.pipeline,
+            context.effects.generation,
+            &added,
+            &removed,
+        )
+        .await
 }
 
 /// A hash of the settings that give records their ids.
@@ -167,13 +215,15 @@ fn numbering(context: &Context) -> String {
     format!("{:.16}", Hash::of(settings.as_bytes()).to_string())
 }
 
-async fn has_moved(context: &Context, sink: &SinkId, moved: &[IdNote]) -> Stop {
+async fn has_moved(context: &Context, sink: &SinkId, moved: &[RecordsToCompare<'_>]) -> Stop {
     let mut splits: BTreeMap<&SplitId, (u64, u64)> = BTreeMap::new();
-    for (split, sent) in moved.iter().filter_map(IdNote::sent) {
+    for sent in moved {
+        let records = sent.records;
         let (first, end) = splits
-            .entry(split)
-            .or_insert((sent.numbers.start, sent.numbers.end));
-        (*first, *end) = (sent.numbers.start.min(*first), sent.numbers.end.max(*end));
+            .entry(sent.split)
+            .or_insert((records.first, records.end));
+        *first = records.first.min(*first);
+        *end = records.end.max(*end);
     }
     let source = context.replay.source.read().await;
     let lines = splits.iter().map(|(split, (first, end))| {

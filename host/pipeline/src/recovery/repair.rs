@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use weir_ledger::LedgerError;
 use weir_protocol::invariants::Event;
 use weir_protocol::pieces::MAX_PIECES;
+use weir_protocol::rewrite::RewriteNotes;
 use weir_protocol::{
     Durable, Epoch, Lane, PreparedHandle, ProtocolError, Replacement, SinkId, Transaction,
 };
@@ -18,7 +19,7 @@ use crate::base::stop::Stop;
 use crate::effects::context::Context;
 use crate::effects::effect::{EffectError, Fill};
 use crate::recovery::held::{self, Held};
-use crate::recovery::rewrite::Noted;
+
 use crate::writing::lane::close;
 use crate::writing::window;
 
@@ -109,14 +110,16 @@ async fn sizes(context: &Context, lost: &PreparedHandle) -> Result<Vec<u64>, Sto
     let notes = ask::until_answered(&effects.lease, "a rewrite is wanted", || {
         ledger.notes(pipeline)
     })
-    .await?;
-    let noted = notes
-        .and_then(|notes| Noted::read(pipeline, &notes, &lost.transaction.label))
-        .map_err(Stop::from_ledger)?;
+    .await?
+    .map_err(Stop::from_ledger)?;
+    let requested = Bounds {
+        records: RewriteNotes::of(&notes, &lost.transaction.label).max_records,
+        bytes: None,
+    };
     let bounds = committers
         .profile(&lost.transaction.sink)
         .map_or(Bounds::default(), |profile| profile.bounds)
-        .and(noted.bounds);
+        .and(requested);
     if held::fits(lost, bounds) {
         return Ok(whole);
     }

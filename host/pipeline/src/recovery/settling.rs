@@ -7,14 +7,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 use weir_protocol::decide::AbortAnswer;
 use weir_protocol::invariants::Event;
+use weir_protocol::notes::Note;
 use weir_protocol::pieces::Withdrawal;
+use weir_protocol::rewrite::{RewriteCandidate, RewriteNotes};
 use weir_protocol::{
-    Code, CommitPermit, Confirmation, PreparedHandle, SinkManifest, Transaction, Verdict,
+    Code, CommitPermit, Confirmation, PreparedHandle, Retry, SinkManifest, Transaction, Verdict,
 };
 use weir_records::{Bounds, Cause, PluginError, codes as plugin_codes};
 
 use crate::base::clock::{self, Age, Backoff};
-use crate::base::note::{EPOCHS_KEPT, Note, StoredNote};
+
 use crate::base::settings::LONGEST_COMMIT_PAUSE;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
@@ -22,12 +24,11 @@ use crate::base::{ask, codes};
 use crate::effects::commit::{FIRST_PAUSE, Outcome, Tried, Tries};
 use crate::effects::context::Context;
 use crate::recovery::held;
-use crate::recovery::rewrite::{self, Candidate, Noted};
 
 pub(crate) struct Settling {
     pub(crate) context: Arc<Context>,
     pub(crate) handle: PreparedHandle,
-    pub(crate) noted: Noted,
+    pub(crate) noted: RewriteNotes,
     /// Whether an operator has resolved it as lost.
     pub(crate) found_lost: bool,
     pub(crate) age: Age,
@@ -85,7 +86,7 @@ impl Settling {
                     let own = clock::now() + Duration::from_millis(self.sink()?.settle_ms.into());
                     tokio::time::sleep_until(own.max(self.quiet_at.unwrap_or(own))).await;
                     if self.candidate().check(self.sink()?).is_ok() {
-                        self.noted.bounds = bounds;
+                        self.noted.max_records = bounds.records;
                         return Ok(None);
                     }
                 }
@@ -114,8 +115,12 @@ impl Settling {
         let Some(profile) = context.committers.profile(&handle.transaction.sink) else {
             return Ok(Plan::Retry);
         };
-        let is_commanded = !noted.bounds.is_unbounded();
-        let bounds = noted.bounds.and(rewrite::bounds_after(
+        let is_commanded = noted.max_records.is_some();
+        let requested = Bounds {
+            records: noted.max_records,
+            bytes: None,
+        };
+        let bounds = requested.and(bounds_after(
             error,
             profile.bounds,
             context
@@ -134,7 +139,7 @@ impl Settling {
             Err(stop) => return Ok(Plan::Refused(stop.to_string())),
         };
         Ok(
-            match (Candidate {
+            match (RewriteCandidate {
                 pieces,
                 ..self.candidate()
             })
@@ -160,19 +165,13 @@ impl Settling {
         let Ok(mut notes) = ledger.notes(pipeline).await else {
             return;
         };
-        let Ok(noted) = Noted::read(pipeline, &notes, label) else {
-            return;
-        };
-        self.noted.bounds = noted.bounds;
-        let added = (self.noted.was_unknown && !noted.was_unknown)
-            .then(|| Note::Unknown.text(label.as_str(), *epoch));
-        notes.retain(|text| {
-            let is_own = |note: &StoredNote<'_>| {
-                matches!(note.kind, Note::Rewrite | Note::Withdrawn | Note::Unknown)
-            };
-            StoredNote::read(pipeline, text)
-                .is_ok_and(|note| is_own(&note) && note.epoch.saturating_add(EPOCHS_KEPT) < epoch.0)
+        let noted = RewriteNotes::of(&notes, label);
+        self.noted.max_records = noted.max_records;
+        let added = (self.noted.was_unknown && !noted.was_unknown).then(|| Note::Unknown {
+            label: label.clone(),
+            epoch: *epoch,
         });
+        notes.retain(|note| note.is_about_rewrite() && note.is_expired(*epoch));
         if (added.is_some() || !notes.is_empty())
             && let Err(error) = ledger
                 .write_notes(pipeline, effects.generation, added.as_slice(), &notes)
@@ -192,18 +191,13 @@ impl Settling {
             ..
         } = &*self.context;
         let transaction @ Transaction { sink, label, .. } = &self.handle.transaction;
-        let note = rewrite::note(
-            Note::Withdrawn,
-            transaction,
-            self.noted.bounds.records.unwrap_or(self.handle.records()),
-        );
+        let max_records = self.noted.max_records.unwrap_or(self.handle.records());
         let write = || {
-            ledger.withdraw(
-                pipeline,
-                effects.generation,
-                Withdrawal(transaction.clone()),
-                note.clone(),
-            )
+            let withdrawal = Withdrawal {
+                transaction: transaction.clone(),
+                max_records,
+            };
+            ledger.withdraw(pipeline, effects.generation, withdrawal)
         };
         let permit = ask::until_answered(&effects.lease, &format!("{label} is withdrawn"), write)
             .await?
@@ -324,8 +318,8 @@ impl Settling {
         }
     }
 
-    fn candidate(&self) -> Candidate {
-        Candidate {
+    fn candidate(&self) -> RewriteCandidate {
+        RewriteCandidate {
             age: self.age.now(),
             was_unknown: self.noted.was_unknown,
             found_lost: self.found_lost,
@@ -339,5 +333,18 @@ impl Settling {
             .manifest
             .sink(sink)
             .ok_or_else(|| Stop::internal(format!("sink {sink} is unknown")))
+    }
+}
+
+/// The bounds that a transaction must fit after this commit error, even if no operator asks for a
+/// rewrite. A larger transaction is rewritten in pieces. An outage sets no bounds.
+fn bounds_after(error: &PluginError, of_sink: Bounds, epoch_records: Option<u64>) -> Bounds {
+    match (error.known_cause(), error.retry()) {
+        (Some(Cause::EpochTooLarge), _) => of_sink.and(Bounds {
+            records: epoch_records,
+            bytes: None,
+        }),
+        (_, Retry::Never) => of_sink,
+        (_, Retry::Later) => Bounds::default(),
     }
 }

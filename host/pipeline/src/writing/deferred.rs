@@ -19,7 +19,6 @@ mod spool;
 mod tests;
 mod verdict;
 
-pub use crate::base::note::Note;
 pub use crate::base::spooled::is_deferred;
 pub use crate::ports::endpoints::{DeferredSink, SetAside};
 pub use crate::ports::folder::{Folder, NewFile, OpenFile};

@@ -10,7 +10,7 @@ use crate::batch::{Batch, Input};
 use crate::error::PluginError;
 
 /// The format of a deferred sink's handles. The host writes them, not the plugin.
-pub const PARTS_FORMAT: &str = "weir-parts/1";
+pub use weir_protocol::PARTS_FORMAT;
 
 /// The arguments of `send`.
 #[derive(Clone, Copy, Debug)]

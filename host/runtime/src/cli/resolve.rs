@@ -6,12 +6,13 @@ use std::sync::Arc;
 use serde_json::json;
 use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_ledger::{Ledger, LedgerError, Times};
-use weir_pipeline::deferred::{Note, is_deferred};
+use weir_pipeline::deferred::is_deferred;
 use weir_pipeline::ids;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::owed::{Owed, OwedState, OwedTransaction};
 use weir_pipeline::progress::PipelineState;
 use weir_pipeline::standing::HostStatus;
+use weir_protocol::notes::PartFact;
 use weir_protocol::{Answer, Label, PipelineFacts, PipelineId, ProtocolError, Resolution};
 use weir_service::units::grouped;
 
@@ -155,16 +156,16 @@ async fn resolve_part(
     output: Output,
 ) -> Result<Exit, Failure> {
     let key = args.label.as_str();
-    let (note, text) = match args.found {
+    let (fact, text) = match args.found {
         FoundAs::Committed => (
-            Note::Found,
+            PartFact::Found,
             format!(
                 "Part {key} will not be sent again. If the target lacks its records, they stay \
                  missing."
             ),
         ),
         FoundAs::Lost => (
-            Note::Missing,
+            PartFact::Missing,
             format!(
                 "Part {key} and the later parts of its transaction will be sent. If the target \
                  holds any of them, they will be duplicated."
@@ -172,7 +173,7 @@ async fn resolve_part(
         ),
     };
     confirm(&text, args.yes)?;
-    note_of_part(config, &args.pipeline, note, key, output).await
+    note_of_part(config, &args.pipeline, fact, key, output).await
 }
 
 /// Records that the target holds nothing under a part's key, and will not take it.
@@ -193,25 +194,26 @@ pub(super) async fn rekey(
         ),
         yes,
     )?;
-    note_of_part(&config, &pipeline, Note::Rekeyed, &key, output).await
+    note_of_part(&config, &pipeline, PartFact::Rekeyed, &key, output).await
 }
 
 async fn note_of_part(
     config: &LedgerConfig,
     pipeline: &PipelineId,
-    note: Note,
+    fact: PartFact,
     key: &str,
     output: Output,
 ) -> Result<Exit, Failure> {
     let facts = history(look(config).await?.as_ref(), pipeline).await?;
     // A newer answer replaces an older one.
-    let older = [Note::Found, Note::Missing].map(|answer| answer.text(key, facts.head.epoch));
+    let older =
+        [PartFact::Found, PartFact::Missing].map(|answer| answer.note(key, facts.head.epoch));
     open(config)
         .await?
         .write_notes(
             pipeline,
             facts.generation,
-            &[note.text(key, facts.head.epoch)],
+            &[fact.note(key, facts.head.epoch)],
             &older,
         )
         .await

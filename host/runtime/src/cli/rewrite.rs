@@ -8,7 +8,7 @@ use serde_json::json;
 use weir_config::{Draft, ProcessVariables};
 use weir_pipeline::codes::REWRITE_REFUSED;
 use weir_pipeline::owed::{Owed, OwedState, OwedTransaction};
-use weir_pipeline::rewrite::{self, Candidate, Noted};
+use weir_protocol::rewrite::{self, RewriteCandidate, RewriteNotes};
 use weir_protocol::{Label, PipelineId, Transaction};
 use weir_service::units::grouped;
 
@@ -73,11 +73,9 @@ pub(super) async fn rewrite(
             ..
         } = found.clone();
         let most = wish.map_or(records.div_ceil(2).max(1), NonZeroU64::get);
-        let candidate = Candidate {
+        let candidate = RewriteCandidate {
             age: since.map_or(Duration::MAX, |since| since.age),
-            was_unknown: Noted::read(&pipeline, &notes, &label)
-                .map_err(refused)?
-                .was_unknown,
+            was_unknown: RewriteNotes::of(&notes, &label).was_unknown,
             found_lost: state == OwedState::Replay,
             pieces: records.div_ceil(most),
         };

@@ -1,6 +1,7 @@
 //! A commit that is too large, and the guards of its way out.
 
 use weir_ledger::Ledger as _;
+use weir_protocol::notes::Note;
 use weir_protocol::{Answer, PipelineState, Resolution, Transaction};
 
 use super::rig::{ROWS_SINK, Rig, play};
@@ -100,7 +101,7 @@ fn a_commit_that_the_abort_finds_counts() {
                 .await
                 .unwrap()
                 .iter()
-                .any(|note| note.starts_with("withdrawn"))
+                .any(|note| matches!(note, Note::Withdrawn { .. }))
         );
         assert!(rig.world.is_confirmed(&transaction.label));
     });

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use weir_protocol::notes::SentRecords;
 use weir_protocol::{Position, SplitId};
 use weir_records::source::{BatchLimits, Read, SourceError, SplitReader};
 
-use super::notes::IdNote;
 use crate::base::clock;
 use crate::base::stop::Stop;
 use crate::effects::context::Context;
-use crate::effects::ids::{Sent, hash};
+use crate::effects::ids::hash;
 
 /// A source that follows may need a moment for records that it has.
 const IDLE_PAUSE: Duration = Duration::from_millis(100);
@@ -32,10 +32,9 @@ pub(super) async fn all(
     context: &Context,
     split: &SplitId,
     from: Option<&Position>,
-    notes: &[&IdNote],
+    sent: &[SentRecords],
 ) -> Result<Vec<Found>, Stop> {
-    let sent = Vec::from_iter(notes.iter().filter_map(|note| Some(note.sent()?.1)));
-    match compare(context, split, from, &sent).await {
+    match compare(context, split, from, sent).await {
         Err(error) if error.retry => Err(Stop::from_source(split, error)),
         found => Ok(found.unwrap_or_else(|_| vec![Found::Other; sent.len()])),
     }
@@ -45,18 +44,14 @@ async fn compare(
     context: &Context,
     split: &SplitId,
     from: Option<&Position>,
-    sent: &[&Sent],
+    sent: &[SentRecords],
 ) -> Result<Vec<Found>, SourceError> {
     let mut reader = context.replay.source.read().await.open(split, from).await?;
     let next = reader.next_record();
-    let undecided = || {
-        sent.iter()
-            .map(|sent| &sent.numbers)
-            .filter(|numbers| numbers.start >= next)
-    };
+    let undecided = || sent.iter().filter(|records| records.first >= next);
     let mut sums = BTreeMap::from_iter(
         undecided()
-            .flat_map(|numbers| [numbers.start, numbers.end])
+            .flat_map(|records| [records.first, records.end])
             .map(|number| (number, None)),
     );
     add_up(
@@ -69,15 +64,20 @@ async fn compare(
     )
     .await?;
     // A newer note that begins at the position covers the rest of an older one.
-    let covered = undecided().map(|numbers| numbers.end).max().unwrap_or(next);
+    let covered = undecided().map(|records| records.end).max().unwrap_or(next);
     let sum_before = |number: u64| sums.get(&number).copied().flatten();
-    let judge = |Sent { numbers, sum }: &&Sent| match sum_before(numbers.end)
-        .zip(sum_before(numbers.start))
-    {
-        _ if numbers.start < next && numbers.end <= covered => Found::Decided,
-        _ if numbers.start < next => Found::PartlyDecided,
-        Some((to, from)) if to.wrapping_sub(from) == *sum => Found::Same,
-        _ => Found::Other,
+    let judge = |&SentRecords { first, end, sum }: &SentRecords| {
+        if first < next {
+            return if end <= covered {
+                Found::Decided
+            } else {
+                Found::PartlyDecided
+            };
+        }
+        match (sum_before(first), sum_before(end)) {
+            (Some(from), Some(to)) if to.wrapping_sub(from) == sum => Found::Same,
+            _ => Found::Other,
+        }
     };
     Ok(sent.iter().map(judge).collect())
 }

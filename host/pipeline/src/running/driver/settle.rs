@@ -7,6 +7,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use weir_protocol::decide::{AfterCommit, after_commit};
 use weir_protocol::invariants::Event;
+use weir_protocol::rewrite::RewriteNotes;
 use weir_protocol::{
     AbortPermit, CommitPermit, Confirmation, Durable, Epoch, Label, PipelineState, PreparedHandle,
     Replacement, SinkId, Transaction, Verdict,
@@ -18,7 +19,7 @@ use crate::base::stop::Stop;
 use crate::effects::commit::{Aborted, Outcome};
 use crate::effects::context::Context;
 use crate::recovery::repair::{self, Cause, MAX_REPAIRS, RepairCounts};
-use crate::recovery::rewrite::Noted;
+
 use crate::recovery::settling::{Settled, Settling};
 use crate::status::budget::{self, Ages};
 
@@ -45,7 +46,7 @@ pub(super) struct Commits {
 pub(super) struct Inherited {
     /// Replacements that they may have written, if this ledger is an older copy.
     pub(super) unheard_of: BTreeMap<Label, Vec<AbortPermit>>,
-    pub(super) noted: BTreeMap<Label, Noted>,
+    pub(super) noted: BTreeMap<Label, RewriteNotes>,
     /// When none of their requests can arrive any more.
     pub(super) quiet_at: Instant,
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::RwLock;
 use weir_ledger::LedgerError;
 use weir_protocol::decide::Owed;
+use weir_protocol::rewrite::RewriteNotes;
 use weir_protocol::{
     Answer, Durable, Generation, Label, Labels, Manifest, PipelineFacts, PipelineState, Resolution,
     SinkId,
@@ -37,7 +38,7 @@ use crate::effects::spools::Spools;
 use crate::recovery::filled::Unfilled;
 use crate::recovery::reconfigured::{self, Changes};
 use crate::recovery::restored;
-use crate::recovery::rewrite::Noted;
+
 use crate::recovery::sweep::Sweeper;
 use crate::status::budget::{self, Ages};
 use crate::writing::deferred::{self, Notes, Surroundings};
@@ -198,7 +199,7 @@ async fn recall_finished(setup: &mut GenerationSetup<'_>) -> Result<(), Stop> {
 async fn noted(
     setup: &GenerationSetup<'_>,
     state: &PipelineState,
-) -> Result<BTreeMap<Label, Noted>, LedgerError> {
+) -> Result<BTreeMap<Label, RewriteNotes>, LedgerError> {
     let labels: Vec<&Label> = state
         .unconfirmed()
         .filter(|handle| !is_spooled(handle))
@@ -209,10 +210,10 @@ async fn noted(
     } else {
         setup.ledger.notes(setup.pipeline).await?
     };
-    labels
+    Ok(labels
         .into_iter()
-        .map(|label| Ok((label.clone(), Noted::read(setup.pipeline, &notes, label)?)))
-        .collect()
+        .map(|label| (label.clone(), RewriteNotes::of(&notes, label)))
+        .collect())
 }
 
 /// A generation owes its targets a sweep, so a wrong address must show before it. Older debts come

@@ -15,11 +15,11 @@ use weir_records::{Call, Cause, Committer, PluginError, Profile, Sender, Writer}
 use super::instance::Instance;
 use super::sending::Sending;
 use super::spool::{Cut, Handle};
-use super::{DeferredSink, Keys, Note, Notes, PartLimits};
+use super::{DeferredSink, Keys, Notes, PartLimits};
 use crate::base::clock::Age;
 use crate::base::codes;
 use crate::base::lease::Lease;
-use crate::base::note::FOR_EVER;
+
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::spools::Spools;
@@ -137,9 +137,9 @@ impl Adapted {
         let profile = self.sender_profile().await?;
         let target = self.keys.of_text(&self.sink.manifest(&profile).target);
         let is_first = !self.has_writers.swap(true, Ordering::Relaxed);
-        if !self.notes.has(Note::Reached, &target) {
+        if !self.notes.is_reached(&target) {
             self.sink.reach().await?;
-            self.notes.add(Note::Reached, &target, FOR_EVER);
+            self.notes.add_reached(&target);
         } else if is_first && profile.table.follows {
             // Without new records, no `send` would notice that the table is gone.
             self.sink.reach().await.or_else(|error| {

@@ -1,15 +1,15 @@
 //! What the ledger notes about deferred sinks. A note binds this
 //! generation at once, and [`Notes::sync`] makes it bind all later ones.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use weir_ledger::letters::Refused;
 use weir_ledger::{Ledger, LedgerError};
+use weir_protocol::notes::{Note, PartFact};
 use weir_protocol::{Epoch, Generation, PipelineId};
 
 use super::verdict::{Later, Noted};
-use crate::base::note::{EPOCHS_KEPT, FOR_EVER, Note, StoredNote};
 
 /// The notes that one generation knows.
 pub(crate) struct Notes {
@@ -22,12 +22,28 @@ pub(crate) struct Notes {
 
 #[derive(Default)]
 struct Known {
-    epochs: BTreeMap<String, u64>,
-    /// The changes that the ledger may lack.
-    added: Vec<String>,
-    removed: Vec<String>,
-    /// No note is of an earlier epoch.
-    horizon: u64,
+    /// The notes that the ledger had at the start, with this generation's changes.
+    notes: BTreeSet<Note>,
+    /// New notes that the ledger may not have yet.
+    added: Vec<Note>,
+    /// Expired notes that the ledger may still have.
+    removed: Vec<Note>,
+    /// The newest epoch for which expired notes were looked for.
+    pruned_in: u64,
+}
+
+impl Known {
+    /// The notes that state `fact` about the part with this key, whatever their epochs are.
+    fn matching(&self, fact: PartFact, key: &str) -> impl Iterator<Item = &Note> + use<'_> {
+        self.notes
+            .range(fact.note(key, Epoch::GENESIS)..=fact.note(key, Epoch(u64::MAX)))
+    }
+
+    fn insert(&mut self, note: Note) {
+        if self.notes.insert(note.clone()) {
+            self.added.push(note);
+        }
+    }
 }
 
 impl Notes {
@@ -46,14 +62,8 @@ impl Notes {
         generation: Generation,
         decided: Epoch,
     ) -> Result<(), LedgerError> {
-        for text in self.ledger.notes(&self.pipeline).await? {
-            let StoredNote {
-                kind,
-                subject,
-                epoch,
-            } = StoredNote::read(&self.pipeline, &text)?;
-            self.lock().epochs.insert(kind.name(subject), epoch);
-        }
+        let notes = self.ledger.notes(&self.pipeline).await?;
+        self.lock().notes.extend(notes);
         self.start.get_or_init(|| (generation, decided));
         Ok(())
     }
@@ -68,40 +78,47 @@ impl Notes {
 
     /// `sent_key` differs from `key` if an operator has given the piece a new one.
     pub(super) fn about(&self, key: &str, sent_key: &str) -> Noted {
-        if self.has(Note::Split, key) {
+        if self.has(PartFact::Split, key) {
             Noted::Split
-        } else if self.has(Note::SetAside, sent_key) {
+        } else if self.has(PartFact::SetAside, sent_key) {
             Noted::SetAside
-        } else if self.has(Note::Found, sent_key) {
+        } else if self.has(PartFact::Found, sent_key) {
             Noted::Found
         } else {
             Noted::Nothing
         }
     }
 
-    pub(super) fn has(&self, note: Note, subject: &str) -> bool {
-        self.lock().epochs.contains_key(&note.name(subject))
+    /// Whether a note states `fact` about the part with this key.
+    pub(super) fn has(&self, fact: PartFact, key: &str) -> bool {
+        self.lock().matching(fact, key).next().is_some()
     }
 
-    /// Also drops the notes of old epochs.
-    pub(super) fn add(&self, note: Note, subject: &str, epoch: Epoch) {
-        let Known {
-            epochs,
-            added,
-            removed,
-            horizon,
-        } = &mut *self.lock();
-        if epoch != FOR_EVER && epoch.0.saturating_sub(EPOCHS_KEPT) > *horizon {
-            *horizon = epoch.0 - EPOCHS_KEPT;
-            removed.extend(
-                epochs
-                    .extract_if(.., |_, epoch| epoch < horizon)
-                    .map(|(name, epoch)| format!("{name} {epoch}")),
-            );
+    /// Notes a fact about a part of `epoch`, and drops all notes that have expired by that epoch.
+    pub(super) fn add(&self, fact: PartFact, key: &str, epoch: Epoch) {
+        let known = &mut *self.lock();
+        if epoch.0 > known.pruned_in {
+            known.pruned_in = epoch.0;
+            let expired = known.notes.extract_if(.., |note| note.is_expired(epoch));
+            known.removed.extend(expired);
         }
-        if epochs.insert(note.name(subject), epoch.0).is_none() {
-            added.push(note.text(subject, epoch));
+        if known.matching(fact, key).next().is_none() {
+            known.insert(fact.note(key, epoch));
         }
+    }
+
+    /// Whether the target with this key has ever responded.
+    pub(super) fn is_reached(&self, target_key: &str) -> bool {
+        self.lock().notes.contains(&Note::Reached {
+            target_key: target_key.to_owned(),
+        })
+    }
+
+    /// Notes that the target with this key has responded.
+    pub(super) fn add_reached(&self, target_key: &str) {
+        self.lock().insert(Note::Reached {
+            target_key: target_key.to_owned(),
+        });
     }
 
     /// On success, every earlier [`Notes::add`] is durable.
@@ -114,23 +131,24 @@ impl Notes {
             self.ledger
                 .write_notes(&self.pipeline, self.generation(), &added, &removed)
                 .await?;
-            self.lock().added.retain(|text| !added.contains(text));
+            self.lock().added.retain(|note| !added.contains(note));
         }
         Ok(())
     }
 
     /// Removes a note durably. Returns whether there was one.
-    pub(super) async fn take(&self, note: Note, subject: &str) -> Result<bool, LedgerError> {
-        let name = note.name(subject);
-        if !self.has(note, subject) {
+    pub(super) async fn take(&self, fact: PartFact, key: &str) -> Result<bool, LedgerError> {
+        if !self.has(fact, key) {
             return Ok(false);
         }
-        let mut texts = self.ledger.notes(&self.pipeline).await?;
-        texts.retain(|text| text.starts_with(&name));
+        let is_taken = |note: &Note| matches!(note, Note::Part { fact: noted, key: of, .. } if *noted == fact && of == key);
+        // An operator may have repeated the note in a later epoch, so read the ledger again.
+        let mut notes = self.ledger.notes(&self.pipeline).await?;
+        notes.retain(is_taken);
         self.ledger
-            .write_notes(&self.pipeline, self.generation(), &[], &texts)
+            .write_notes(&self.pipeline, self.generation(), &[], &notes)
             .await?;
-        self.lock().epochs.remove(&name);
+        self.lock().notes.retain(|note| !is_taken(note));
         Ok(true)
     }
 

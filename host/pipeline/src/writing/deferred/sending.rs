@@ -4,16 +4,17 @@
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 
+use weir_protocol::notes::{EPOCHS_KEPT, PartFact};
 use weir_protocol::{Label, Transaction, Verdict};
 use weir_records::{Batch, Call, PluginError, SendCall, Sender, codes};
 
 use super::adapter::Adapted;
+use super::mark;
 use super::parts::halves;
 use super::spool::{Handle, Spool, Unreadable};
 use super::verdict::{AfterError, Begin, Later, Stored};
-use super::{Note, mark};
 use crate::base::clock::Age;
-use crate::base::note::EPOCHS_KEPT;
+
 use crate::effects::effect::{self, EffectError};
 use crate::effects::spools::{mark_name, spool_name};
 
@@ -167,12 +168,12 @@ impl Adapted {
         let key = self.keys.of(transaction.epoch.0, piece);
         self.deliver(sender, transaction, sending, &key, piece)
             .await?;
-        if self.notes.has(Note::Waits, &key) && !self.notes.has(Note::WentOn, &key) {
-            self.notes.add(Note::WentOn, &key, transaction.epoch);
+        if self.notes.has(PartFact::Waits, &key) && !self.notes.has(PartFact::WentOn, &key) {
+            self.notes.add(PartFact::WentOn, &key, transaction.epoch);
             sending.stored = sending.stored.having_waited();
         }
         self.sync_notes(Call::Commit).await?;
-        if self.notes.has(Note::Split, &key) {
+        if self.notes.has(PartFact::Split, &key) {
             let whole = || {
                 self.error(
                     Call::Commit,
@@ -203,7 +204,7 @@ impl Adapted {
         piece: &[Batch],
     ) -> Result<(), PluginError> {
         let mut sent_key = key.to_owned();
-        while self.notes.has(Note::Rekeyed, &sent_key) {
+        while self.notes.has(PartFact::Rekeyed, &sent_key) {
             sent_key = self.keys.of_text(&sent_key);
         }
         let answer = match stored.begin(self.notes.about(key, &sent_key)) {
@@ -228,7 +229,7 @@ impl Adapted {
             Begin::Send => {
                 let is_missing = self
                     .notes
-                    .take(Note::Missing, &sent_key)
+                    .take(PartFact::Missing, &sent_key)
                     .await
                     .map_err(|error| self.note_error(Call::Commit, &error))?;
                 let is_new = is_missing || matches!(stored, Stored::Nothing);
@@ -268,7 +269,7 @@ impl Adapted {
         match step {
             AfterError::Retry => Err(error),
             AfterError::Split => {
-                self.notes.add(Note::Split, key, transaction.epoch);
+                self.notes.add(PartFact::Split, key, transaction.epoch);
                 Ok(())
             }
             AfterError::Refuse {
@@ -285,7 +286,7 @@ impl Adapted {
                     )
                     .await;
                 if set_aside.is_err() && may_note_wait {
-                    self.notes.add(Note::Waits, key, transaction.epoch);
+                    self.notes.add(PartFact::Waits, key, transaction.epoch);
                     self.sync_notes(Call::Commit).await?;
                 }
                 set_aside

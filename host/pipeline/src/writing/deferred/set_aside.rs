@@ -1,11 +1,12 @@
 //! A part that its target refuses waits, or goes into a file where the user allows that.
 
 use weir_ledger::letters::{Refused, short_reason};
+use weir_protocol::notes::PartFact;
 use weir_protocol::{Epoch, Transaction};
 use weir_records::{Batch, Call, Cause, Input, PluginError};
 
+use super::SetAside;
 use super::adapter::Adapted;
-use super::{Note, SetAside};
 use crate::base::codes;
 use crate::effects::effect;
 use crate::writing::dead_letters::{Details, lines_of};
@@ -114,11 +115,11 @@ impl Adapted {
                 aside.at_most
             ));
         }
-        if self.notes.has(Note::SetAside, key) && names.contains(&name) {
+        if self.notes.has(PartFact::SetAside, key) && names.contains(&name) {
             return Ok(format!("{folder}/{name}"));
         }
         if let Some(epoch) = final_in {
-            self.notes.add(Note::SetAside, key, epoch);
+            self.notes.add(PartFact::SetAside, key, epoch);
             self.sync_notes(Call::Commit)
                 .await
                 .map_err(|error| failed(&error))?;

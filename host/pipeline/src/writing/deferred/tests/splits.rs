@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use weir_ledger::{Ledger, LedgerError, MemoryLedger};
+use weir_protocol::notes::PartFact;
 use weir_protocol::{Delivery, Epoch, Generation, Manifest, Past, PipelineId};
 use weir_records::{Call, Cause, PluginError, codes};
 
+use crate::writing::deferred::Notes;
 use crate::writing::deferred::verdict::{AfterError, Begin, Later, Noted, Stored};
-use crate::writing::deferred::{Note, Notes};
 
 const EPOCH: Epoch = Epoch(1);
 const STAYS_WHOLE: AfterError = AfterError::Refuse {
@@ -118,7 +119,7 @@ async fn all_pieces_of_an_earlier_host_count_as_sent() {
 async fn a_later_host_never_sends_a_split_piece_whole() {
     let ledger = ledger();
     let first = host(&ledger, 1).await.unwrap();
-    first.add(Note::Split, "key", EPOCH);
+    first.add(PartFact::Split, "key", EPOCH);
     first.sync().await.unwrap();
     let second = host(&ledger, 2).await.unwrap();
     for sent_key in ["key", "new-key"] {
@@ -134,7 +135,7 @@ async fn a_replaced_host_cannot_split() {
     let ledger = ledger();
     let replaced = host(&ledger, 1).await.unwrap();
     host(&ledger, 2).await.unwrap();
-    replaced.add(Note::Split, "key", EPOCH);
+    replaced.add(PartFact::Split, "key", EPOCH);
     for _retry in 0..2 {
         assert!(matches!(
             replaced.sync().await,
@@ -174,12 +175,10 @@ async fn an_unreadable_note_stops_the_pipeline() {
         "split key -1",
         "quartered key 1",
     ] {
-        let ledger = ledger();
+        let memory = MemoryLedger::new("aaaaaaaaaaaaa".to_owned().try_into().unwrap());
+        let ledger: Arc<dyn Ledger> = Arc::new(memory.clone());
         host(&ledger, 1).await.unwrap();
-        ledger
-            .write_notes(&pipeline(), Generation(1), &[text.to_owned()], &[])
-            .await
-            .unwrap();
+        memory.insert_note_text(&pipeline(), text);
         assert!(
             matches!(host(&ledger, 2).await, Err(LedgerError::Corrupt { message }) if message.contains(text)),
             "{text}"
