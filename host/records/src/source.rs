@@ -250,6 +250,28 @@ pub trait SplitReader: Send {
     fn event_times(&self) -> Option<&EventTimes> {
         None
     }
+
+    /// The stage at which the record of the last read was refused, if that read returned
+    /// [`Read::Undecodable`]. A reader that applies steps or wraps another reader must override
+    /// this.
+    fn refusal_stage(&self) -> Stage {
+        Stage::Undecoded
+    }
+}
+
+/// How far a record had come when it was refused. The stage says which form its dead letter's value
+/// has, and so where `weir replay` must put the value back into the pipeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Stage {
+    /// The source could not decode the record. The value is the bytes that the source has found.
+    Undecoded,
+    /// A step or the window rejected the record. The value is the input of the steps, or of the
+    /// window.
+    BeforeSteps,
+    /// A sink refused the record, or it was too long for the sinks. The value is the output of the
+    /// steps.
+    AfterSteps,
 }
 
 /// Event times in milliseconds since 1970 UTC.

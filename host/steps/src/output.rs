@@ -5,11 +5,14 @@ use serde::{Deserialize, Serialize};
 use weir_protocol::SplitId;
 use weir_records::BatchBuilder;
 use weir_records::batch::Metadata;
-use weir_records::source::{BatchLimits, MAX_UNDECODABLE_BYTES, Read, SourceError, Undecodable};
+use weir_records::source::{
+    BatchLimits, MAX_UNDECODABLE_BYTES, Read, SourceError, Stage, Undecodable,
+};
 
 use crate::codes;
 
-/// Begins the reason for rejecting an output, and not an input.
+/// Begins the reason for refusing an output of the steps that is too long. `weir replay` searches
+/// dead letters without a stage for this text, so it must not change.
 pub const TOO_LONG: &str = "the steps made a record of";
 
 /// One numbered record of the output. A window's output files hold these, so the fields and their
@@ -24,6 +27,18 @@ pub struct Entry<'a> {
     pub metadata: Option<Metadata<'a>>,
     /// Why a step rejected it, if one did.
     pub rejected: Option<&'a str>,
+}
+
+impl Entry<'_> {
+    /// The stage of this entry's dead letter, if [`cut`] refuses it. An entry that no step has
+    /// rejected is an output, which is refused only if it is too long.
+    pub fn refusal_stage(&self) -> Stage {
+        if self.rejected.is_some() {
+            Stage::BeforeSteps
+        } else {
+            Stage::AfterSteps
+        }
+    }
 }
 
 /// Makes one read of the first entries, and returns how many it took. `first` is the number of the

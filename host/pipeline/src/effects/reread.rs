@@ -11,7 +11,9 @@ use weir_records::Batch;
 use crate::base::slice::GrowingSlice;
 use crate::base::stop::Stop;
 use crate::effects::effect::Effects;
-use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Undecodable};
+use weir_records::source::{
+    BatchLimits, Read, Source, SourceError, SplitReader, Stage, Undecodable,
+};
 
 /// Reads slices of decided or filled epochs again.
 #[derive(Clone)]
@@ -30,7 +32,7 @@ pub(crate) struct ReplayCursor<'a> {
 
 pub(crate) enum Reread {
     Batch(Batch),
-    Undecodable(Undecodable),
+    Undecodable(Undecodable, Stage),
 }
 
 /// A slice whose records are being read.
@@ -49,7 +51,7 @@ impl ReplayCursor<'_> {
         loop {
             match self.next_of_any().await? {
                 Some(Reread::Batch(batch)) => return Ok(Some(batch)),
-                Some(Reread::Undecodable(_)) => {}
+                Some(Reread::Undecodable(..)) => {}
                 None => return Ok(None),
             }
         }
@@ -129,7 +131,7 @@ impl Replay {
                 }
                 Ok(Read::Undecodable(bad)) => {
                     found.add(bad.record, 1, &bad.bytes);
-                    return Ok(Some(Reread::Undecodable(bad)));
+                    return Ok(Some(Reread::Undecodable(bad, reader.refusal_stage())));
                 }
                 // The comparison shows whether this gap was there the first time.
                 Ok(Read::Skipped) => {}

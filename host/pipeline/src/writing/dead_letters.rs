@@ -23,8 +23,9 @@ use crate::base::stop::Stop;
 use crate::effects::context::Context;
 
 pub(crate) use details::Details;
-pub use details::Stage;
+pub use details::stage_from_message;
 pub(crate) use lines::{LetterBatches, lines_of};
+pub use weir_records::source::Stage;
 
 /// Dead letters of one lane after which its epoch ends, so that neither memory nor a decision grows
 /// with them.
@@ -80,6 +81,9 @@ pub(crate) struct Value {
     envelope: Envelope,
     /// See [`Batch::header`].
     header: Option<weir_records::schema::Header>,
+    /// How far the record had come when it was refused. A record of a batch has passed the steps,
+    /// unless the code that refuses it says otherwise.
+    pub(crate) stage: Stage,
 }
 
 impl Value {
@@ -88,6 +92,7 @@ impl Value {
             bytes,
             is_cut,
             header: None,
+            stage: Stage::AfterSteps,
             envelope: if size_of_envelope(&envelope) > MAX_ENVELOPE_BYTES {
                 Envelope::default()
             } else {
@@ -96,8 +101,9 @@ impl Value {
         }
     }
 
-    pub(crate) fn of_undecodable(bad: &Undecodable) -> Self {
+    pub(crate) fn of_undecodable(bad: &Undecodable, stage: Stage) -> Self {
         Self {
+            stage,
             header: bad.header.clone(),
             ..Self::new(Some(bad.bytes.clone()), bad.is_cut, bad.envelope.clone())
         }
@@ -220,9 +226,9 @@ impl Letters {
 
     /// Whether any letter has a stage or columns to show.
     pub(crate) fn need_details(&self, context: &Context) -> bool {
-        self.all
-            .values()
-            .any(|(_, refusals)| Details::of(context, refusals) != Details::default())
+        self.all.values().any(|(value, refusals)| {
+            Details::of(context, value.stage, refusals) != Details::default()
+        })
     }
 
     /// Whether any shows a key that an older table of letters may lack.

@@ -382,7 +382,9 @@ impl Worker {
                         .take(&self.setup, part, &batch, start, times)
                         .await?
                 }
-                Read::Undecodable(bad) => part.take_undecodable(&self.setup, bad, start)?,
+                Read::Undecodable(bad) => {
+                    part.take_undecodable(&self.setup, bad, reader.refusal_stage(), start)?
+                }
                 // The next record may begin a slice, which needs the position.
                 Read::Skipped => {
                     part.log.end_slice_at_gap(split);

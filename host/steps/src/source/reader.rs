@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use weir_protocol::{Position, SplitId};
 use weir_records::source::{
     BatchLimits, EventTimes, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, Read, SourceError, SplitReader,
-    Undecodable,
+    Stage, Undecodable,
 };
 use weir_records::{Batch, Column, Framing};
 
@@ -26,6 +26,8 @@ pub(super) struct SteppedReader {
     end: Option<u64>,
     pending: Option<Pending>,
     times: Option<EventTimes>,
+    /// The stage of the last record that was refused.
+    refusal_stage: Stage,
 }
 
 /// What one input batch became, as far as it is not handed out.
@@ -64,6 +66,7 @@ impl SteppedReader {
             end,
             pending: None,
             times: None,
+            refusal_stage: Stage::Undecoded,
         }
     }
 
@@ -129,7 +132,7 @@ impl SteppedReader {
             left,
             times,
         } = self.pending.as_mut()?;
-        let entries = left.iter().map(|(origin, output)| match output {
+        let mut entries = left.iter().map(|(origin, output)| match output {
             Ok(index) => Entry {
                 value: values.value(*index),
                 metadata: input.metadata(*origin),
@@ -142,9 +145,14 @@ impl SteppedReader {
             },
         });
         let record = input.number(left.front()?.0);
-        let (read, count) = output::cut(entries, (&input.split, self.next), limits, || {
+        let (read, count) = output::cut(entries.clone(), (&input.split, self.next), limits, || {
             format!("record {record} of {}", self.place)
         });
+        if matches!(read, Read::Undecodable(_))
+            && let Some(refused) = entries.next()
+        {
+            self.refusal_stage = refused.refusal_stage();
+        }
         let read = read.with_schema(input.schema.as_ref());
         self.next += count as u64;
         let passed = left
@@ -196,6 +204,7 @@ impl SplitReader for SteppedReader {
                     }
                 }
                 Read::Undecodable(bad) => {
+                    self.refusal_stage = self.inner.refusal_stage();
                     self.next += 1;
                     return Ok(Read::Undecodable(Undecodable {
                         record: self.next - 1,
@@ -236,5 +245,9 @@ impl SplitReader for SteppedReader {
 
     fn event_times(&self) -> Option<&EventTimes> {
         self.times.as_ref()
+    }
+
+    fn refusal_stage(&self) -> Stage {
+        self.refusal_stage
     }
 }

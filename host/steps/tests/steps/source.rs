@@ -5,7 +5,7 @@ use std::sync::Arc;
 use fastrand::Rng;
 use weir_protocol::{Hash, Position, Slice};
 use weir_records::Format;
-use weir_records::source::{BatchLimits, Read, Source, SplitReader};
+use weir_records::source::{BatchLimits, Read, Source, SplitReader, Stage};
 use weir_records::step::Step;
 use weir_steps::{Stepped, Steps, WindowStep, position};
 
@@ -347,5 +347,32 @@ async fn an_error_names_its_step() {
             .unwrap_err()
             .message
             .starts_with("format: JSON has no fixed columns")
+    );
+}
+
+#[tokio::test]
+async fn the_reader_says_at_which_stage_each_record_was_refused() {
+    let mut reader = open(
+        &["no!", BAD, "fine", "far too long for the sinks", "no!"],
+        &[filter()],
+        None,
+    )
+    .await;
+    let mut stages = Vec::new();
+    loop {
+        match reader.read(&limits(10)).await.unwrap() {
+            Read::Undecodable(_) => stages.push(reader.refusal_stage()),
+            Read::Batch(_) | Read::Skipped => {}
+            Read::Idle | Read::End => break,
+        }
+    }
+    assert_eq!(
+        stages,
+        [
+            Stage::BeforeSteps,
+            Stage::Undecoded,
+            Stage::AfterSteps,
+            Stage::BeforeSteps
+        ]
     );
 }

@@ -8,7 +8,7 @@ use weir_ledger::codes::LEDGER_UNAVAILABLE;
 use weir_ledger::queues::{Queue, Queues};
 use weir_protocol::{Position, Positions, SplitId};
 use weir_records::batch::Metadata;
-use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
+use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Stage};
 use weir_records::{Format, Input};
 use weir_steps::output::{self, Entry};
 
@@ -165,5 +165,10 @@ impl SplitReader for Reader {
 
     fn skipped(&self) -> u64 {
         self.skipped
+    }
+
+    /// A queued record has passed the steps, and is refused only if it is too long for the sink.
+    fn refusal_stage(&self) -> Stage {
+        Stage::AfterSteps
     }
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use weir_protocol::{DeadLetter, PreparedHandle, SplitId};
+use weir_protocol::{DeadLetter, PreparedHandle, Refusal, SplitId};
 use weir_records::{Batch, Profile};
 
-use super::Value;
 use super::lines::LetterBatches;
+use super::{Stage, Value, stage_from_message};
 use crate::base::stop::Stop;
 use crate::effects::context::Context;
 use crate::effects::reread::{Replay, Reread};
@@ -28,12 +28,14 @@ impl Replay {
         let mut places: BTreeMap<SplitId, String> = BTreeMap::new();
         let mut making = LetterBatches::within(context, &lost.transaction.sink, profile);
         let mut batches = Vec::new();
+        let has_window = context.settings.steps.window.is_some();
         let mut again = self.again(&lost.slices);
         while let Some(read) = again.next_of_any().await? {
-            for (name, value) in values(&read, &due) {
+            for (name, mut value) in values(&read, &due) {
                 let Some(letter) = due.remove(&name) else {
                     continue;
                 };
+                value.stage = stage_in_repair(&read, &letter.refusals, has_window);
                 let split = &letter.split;
                 let place = match places.get(split) {
                     Some(place) => place,
@@ -62,16 +64,90 @@ fn values(
 ) -> Vec<((SplitId, u64), Value)> {
     let (split, first, count) = match read {
         Reread::Batch(batch) => (&batch.split, batch.first, u64::from(batch.count)),
-        Reread::Undecodable(bad) => (&bad.split, bad.record, 1),
+        Reread::Undecodable(bad, _) => (&bad.split, bad.record, 1),
     };
     let value = |record: u64| match read {
         Reread::Batch(batch) => {
             Value::of(batch, u32::try_from(record.checked_sub(batch.first)?).ok()?)
         }
-        Reread::Undecodable(bad) => Some(Value::of_undecodable(bad)),
+        Reread::Undecodable(bad, stage) => Some(Value::of_undecodable(bad, *stage)),
     };
     let named = due.range((split.clone(), first)..(split.clone(), first.saturating_add(count)));
     named
         .filter_map(|(name, _)| Some((name.clone(), value(name.1)?)))
         .collect()
+}
+
+/// The stage of a dead letter that a repair writes again. A decision does not store the stage,
+/// because the second read meets the same refusal as the first one.
+fn stage_in_repair(read: &Reread, refusals: &[Refusal], has_window: bool) -> Stage {
+    if refusals.iter().all(|refusal| refusal.sink.is_some()) {
+        return Stage::AfterSteps;
+    }
+    match read {
+        Reread::Undecodable(_, stage) => *stage,
+        // Apart from the sinks, only a window refuses a record of a batch.
+        Reread::Batch(_) if has_window => Stage::BeforeSteps,
+        // The configuration has changed, and accepts the record now. Only the message is left.
+        Reread::Batch(_) => stage_from_message(refusals),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use weir_records::source::{SourceError, Undecodable};
+    use weir_records::{BatchBuilder, Envelope};
+
+    use super::*;
+
+    #[test]
+    fn a_repair_takes_the_stage_from_the_second_read() {
+        let split = SplitId::try_from("a".to_owned()).unwrap();
+        let batch = || Reread::Batch(BatchBuilder::default().finish(split.clone(), 0));
+        let refused = |stage| {
+            let bad = Undecodable {
+                split: split.clone(),
+                record: 0,
+                bytes: "x".into(),
+                is_cut: false,
+                envelope: Envelope::default(),
+                header: None,
+                error: SourceError::stop(crate::base::codes::INTERNAL, String::new()),
+            };
+            Reread::Undecodable(bad, stage)
+        };
+        let misleading = "record 0 of step-rejected.jsonl: not JSON";
+        // The columns: the read, the refusing sink, the reason, `has_window`, the stage.
+        for (read, sink, reason, has_window, stage) in [
+            (
+                refused(Stage::Undecoded),
+                None,
+                misleading,
+                true,
+                Stage::Undecoded,
+            ),
+            (
+                refused(Stage::BeforeSteps),
+                None,
+                "no",
+                false,
+                Stage::BeforeSteps,
+            ),
+            (batch(), Some("doris"), misleading, true, Stage::AfterSteps),
+            (batch(), None, "no", true, Stage::BeforeSteps),
+            (batch(), None, "not JSON", false, Stage::Undecoded),
+        ] {
+            let refusals = [Refusal {
+                sink: sink.map(|name| name.parse().unwrap()),
+                reason: reason.to_owned(),
+            }];
+            assert_eq!(
+                stage_in_repair(&read, &refusals, has_window),
+                stage,
+                "{reason}"
+            );
+        }
+    }
 }

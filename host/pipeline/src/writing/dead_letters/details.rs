@@ -1,35 +1,32 @@
 //! What a letter says about its value, so that `weir replay` can deliver it.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use weir_protocol::Refusal;
+use weir_records::source::Stage;
 use weir_steps::codes::STEP_REJECTED;
 
 use crate::effects::context::Context;
 
-/// How far a value had come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Stage {
-    /// It is as the source has found it.
-    Undecoded,
-    /// The first step got it.
-    BeforeSteps,
-    /// The sinks got it.
-    AfterSteps,
+/// Derives the stage of a dead letter from the text of its refusals. Use this only for a line
+/// without the key `stage`, such as one that an earlier release has written.
+pub fn stage_from_message(refusals: &[Refusal]) -> Stage {
+    let Some(Refusal { reason, .. }) = refusals.iter().find(|refusal| refusal.sink.is_none())
+    else {
+        return Stage::AfterSteps;
+    };
+    if !reason.contains(STEP_REJECTED.text) {
+        Stage::Undecoded
+    } else if reason.contains(weir_steps::output::TOO_LONG) {
+        Stage::AfterSteps
+    } else {
+        Stage::BeforeSteps
+    }
 }
 
-impl Stage {
-    /// That of a letter with these refusals.
-    pub fn of(refusals: &[Refusal]) -> Self {
-        match refusals.iter().find(|refusal| refusal.sink.is_none()) {
-            None => Self::AfterSteps,
-            Some(Refusal { reason, .. }) if !reason.contains(STEP_REJECTED.text) => Self::Undecoded,
-            Some(Refusal { reason, .. }) if reason.contains(weir_steps::output::TOO_LONG) => {
-                Self::AfterSteps
-            }
-            Some(_) => Self::BeforeSteps,
-        }
-    }
+/// The value of a line's key `stage`. A pipeline without steps leaves the key out, unless
+/// [`stage_from_message`] would then give `weir replay` a wrong stage.
+fn stage_to_show(stage: Stage, refusals: &[Refusal], has_steps: bool) -> Option<Stage> {
+    (has_steps || stage_from_message(refusals) != stage).then_some(stage)
 }
 
 /// The default adds no key to a line.
@@ -49,9 +46,10 @@ impl<'a> Details<'a> {
         Context {
             settings, inputs, ..
         }: &'a Context,
+        stage: Stage,
         refusals: &[Refusal],
     ) -> Self {
-        let (stage, steps) = (Stage::of(refusals), &settings.steps);
+        let steps = &settings.steps;
         let input = match (stage, &steps.window) {
             // It may come from either side of the window.
             (Stage::BeforeSteps, Some(_)) => return Self::default(),
@@ -64,9 +62,79 @@ impl<'a> Details<'a> {
             _ => &inputs.source,
         };
         Self {
-            stage: (!steps.is_empty()).then_some(stage),
+            stage: stage_to_show(stage, refusals, !steps.is_empty()),
             columns: &input.columns,
             stored_nothing: false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    fn refusals(sink: Option<&str>, reason: &str) -> [Refusal; 1] {
+        [Refusal {
+            sink: sink.map(|name| name.parse().unwrap()),
+            reason: reason.to_owned(),
+        }]
+    }
+
+    #[test]
+    fn a_line_without_a_stage_gets_the_stage_of_its_message() {
+        for (sink, reason, stage) in [
+            (Some("doris"), "no [step-rejected]", Stage::AfterSteps),
+            (None, "not JSON [source-bad-record]", Stage::Undecoded),
+            (
+                None,
+                "record 1 of a: map: no [step-rejected]",
+                Stage::BeforeSteps,
+            ),
+            (None, "window: no time [step-rejected]", Stage::BeforeSteps),
+            (
+                None,
+                "a: the steps made a record of 9 bytes [step-rejected]",
+                Stage::AfterSteps,
+            ),
+        ] {
+            let refusals = refusals(sink, reason);
+            assert_eq!(stage_from_message(&refusals), stage, "{reason}");
+            assert_eq!(stage_to_show(stage, &refusals, false), None, "{reason}");
+            assert_eq!(
+                stage_to_show(stage, &refusals, true),
+                Some(stage),
+                "{reason}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_misleading_message_does_not_change_the_stage_of_a_line() {
+        for (reason, stage) in [
+            (
+                "record 1 of step-rejected.jsonl: not JSON",
+                Stage::Undecoded,
+            ),
+            (
+                "map: the steps made a record of it [step-rejected]",
+                Stage::BeforeSteps,
+            ),
+            (
+                "map: a reason so long that its code was cut off",
+                Stage::BeforeSteps,
+            ),
+        ] {
+            let refusals = refusals(None, reason);
+            assert_ne!(stage_from_message(&refusals), stage, "{reason}");
+            for has_steps in [false, true] {
+                assert_eq!(
+                    stage_to_show(stage, &refusals, has_steps),
+                    Some(stage),
+                    "{reason}"
+                );
+            }
         }
     }
 }

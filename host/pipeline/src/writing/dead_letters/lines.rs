@@ -222,7 +222,7 @@ impl<'a> LetterBatches<'a> {
         let mut details = self
             .context
             .filter(|_| letter.has_details)
-            .map(|context| Details::of(context, &letter.refusals));
+            .map(|context| Details::of(context, value.stage, &letter.refusals));
         if let Some(header) = &value.header {
             // A replay would swap its columns.
             let why = "its file has its own header, so the letter needs the key `columns`, which \

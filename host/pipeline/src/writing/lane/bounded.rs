@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
 use weir_protocol::{Position, SplitId};
-use weir_records::source::{BatchLimits, Read, SourceError, SplitReader};
+use weir_records::source::{BatchLimits, Read, SourceError, SplitReader, Stage};
 use weir_records::{Bounds, Size};
 
 use super::LaneSetup;
@@ -86,6 +86,10 @@ pub(super) struct BoundedReader {
     taken: VecDeque<Read>,
     /// The most records to ask for. It shrinks if steps multiply them.
     most: u32,
+    /// The stage of each undecodable record in `held` or `taken`, in order.
+    waiting_stages: VecDeque<Stage>,
+    /// The stage of the last undecodable record that was handed out.
+    refusal_stage: Stage,
 }
 
 impl BoundedReader {
@@ -106,6 +110,8 @@ impl BoundedReader {
             held: None,
             taken: VecDeque::new(),
             most: u32::MAX,
+            waiting_stages: VecDeque::new(),
+            refusal_stage: Stage::Undecoded,
         }
     }
 
@@ -144,8 +150,13 @@ impl BoundedReader {
                 ..*limits
             };
             let mut reads = VecDeque::new();
+            self.waiting_stages.clear();
             while reads.is_empty() || inner.has_pending() {
-                reads.push_back(inner.read(&limits).await?);
+                let read = inner.read(&limits).await?;
+                if matches!(read, Read::Undecodable(_)) {
+                    self.waiting_stages.push_back(inner.refusal_stage());
+                }
+                reads.push_back(read);
             }
             let size = size_of_all(&reads);
             if bounds.allow(size) || records == 1 {
@@ -193,7 +204,17 @@ impl SplitReader for BoundedReader {
                 self.setup.counts.end_early();
             }
         }
-        Ok(self.taken.pop_front().unwrap_or(Read::Skipped))
+        let read = self.taken.pop_front().unwrap_or(Read::Skipped);
+        if matches!(read, Read::Undecodable(_))
+            && let Some(stage) = self.waiting_stages.pop_front()
+        {
+            self.refusal_stage = stage;
+        }
+        Ok(read)
+    }
+
+    fn refusal_stage(&self) -> Stage {
+        self.refusal_stage
     }
 
     fn position(&self) -> Position {

@@ -322,7 +322,7 @@ impl<'a> RangeReader<'a> {
     async fn next(&mut self, search: &Search) -> Result<Option<Vec<(u64, Batch)>>, Stop> {
         let batch = match self.again.next_of_any().await? {
             Some(Reread::Batch(batch)) => batch,
-            Some(Reread::Undecodable(_)) => {
+            Some(Reread::Undecodable(..)) => {
                 self.next += 1;
                 return Ok(Some(Vec::new()));
             }

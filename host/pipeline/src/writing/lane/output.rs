@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use weir_protocol::{SinkId, SplitId};
-use weir_records::source::{EventTimes, SourceError};
+use weir_records::source::{EventTimes, SourceError, Stage};
 use weir_records::{Batch, Rejection};
 use weir_steps::codes::STEP_REJECTED;
 
@@ -182,13 +182,16 @@ async fn refuse(
             };
             return Err(stop.without_dead_letters());
         }
-        let reason = if sink.is_some() {
-            reason
-        } else {
-            format!("window: {reason} [{STEP_REJECTED}]")
+        let (reason, stage) = match sink {
+            Some(_) => (reason, Stage::AfterSteps),
+            None => (
+                format!("window: {reason} [{STEP_REJECTED}]"),
+                Stage::BeforeSteps,
+            ),
         };
-        let value = Value::of(&batch, index)
+        let mut value = Value::of(&batch, index)
             .ok_or_else(|| Stop::internal(format!("a batch of {split} cannot be cut")))?;
+        value.stage = stage;
         part.refuse(
             sink.as_ref(),
             split,

@@ -6,7 +6,7 @@ use super::LaneSetup;
 use super::read_log::{ReadLog, Reading, TurnStart};
 use crate::base::stop::Stop;
 use crate::writing::dead_letters::{Letters, Value};
-use weir_records::source::Undecodable;
+use weir_records::source::{Stage, Undecodable};
 
 /// One lane's part of an epoch.
 pub(crate) struct EpochPart {
@@ -51,9 +51,10 @@ impl EpochPart {
         &mut self,
         setup: &LaneSetup,
         bad: Undecodable,
+        stage: Stage,
         start: &TurnStart,
     ) -> Result<(), Stop> {
-        let value = Value::of_undecodable(&bad);
+        let value = Value::of_undecodable(&bad, stage);
         let Undecodable {
             split,
             record,

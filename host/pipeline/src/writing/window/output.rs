@@ -9,7 +9,7 @@ use tokio::sync::RwLock;
 use weir_protocol::{Position, Positions, PreparedHandle, SplitId};
 use weir_records::Input;
 use weir_records::schema::Schema;
-use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
+use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Stage};
 use weir_steps::output::{self, Entry};
 
 use super::{FileKind, FileName, Files};
@@ -89,6 +89,7 @@ impl OutputFiles {
             schema,
             starts,
             next,
+            refusal_stage: Stage::AfterSteps,
         })
     }
 }
@@ -160,18 +161,25 @@ struct Reader {
     /// Where each entry begins. All of them were decoded once.
     starts: Vec<usize>,
     next: u64,
+    /// The stage of the last entry that was refused.
+    refusal_stage: Stage,
 }
 
 #[async_trait]
 impl SplitReader for Reader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
-        let entries = self
+        let mut entries = self
             .starts
             .iter()
             .skip(self.next as usize)
             .map_while(|start| postcard::from_bytes(self.entries.get(*start..)?).ok());
         let place = || format!("record {} of {}", self.next, describe(&self.split));
-        let (read, count) = output::cut(entries, (&self.split, self.next), limits, place);
+        let (read, count) = output::cut(entries.clone(), (&self.split, self.next), limits, place);
+        if matches!(read, Read::Undecodable(_))
+            && let Some(refused) = entries.next()
+        {
+            self.refusal_stage = refused.refusal_stage();
+        }
         self.next += count as u64;
         Ok(read.with_schema(self.schema.as_ref()))
     }
@@ -182,5 +190,9 @@ impl SplitReader for Reader {
 
     fn next_record(&self) -> u64 {
         self.next
+    }
+
+    fn refusal_stage(&self) -> Stage {
+        self.refusal_stage
     }
 }

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use weir_config::hints::Hint;
 use weir_ledger::queues::{Entry, Queue, Queues};
 use weir_pipeline::Endpoints as _;
-use weir_pipeline::dead_letters::Stage;
+use weir_pipeline::dead_letters::{Stage, stage_from_message};
 use weir_pipeline::queue::{self, QueueSource, Records};
 use weir_protocol::{PipelineId, SinkId};
 use weir_records::{Format, Input};
@@ -211,7 +211,9 @@ impl Planner<'_> {
             &self.ends.config.settings.steps,
             self.ends.config.source.kind(),
         );
-        let mut stage = letter.stage.unwrap_or_else(|| Stage::of(&letter.refusals));
+        let mut stage = letter
+            .stage
+            .unwrap_or_else(|| stage_from_message(&letter.refusals));
         let before_steps = stage != Stage::AfterSteps || self.has_passed_no_step(open, letter);
         if self.args.reprocess && stage == Stage::AfterSteps {
             stage = if before_steps {
