@@ -1,4 +1,4 @@
-//! What the operator sees of a pipeline.
+//! Reports the state of pipelines to the operator.
 
 pub mod budget;
 pub(crate) mod letters;

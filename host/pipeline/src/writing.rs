@@ -1,4 +1,4 @@
-//! The way of records from a source into prepared transactions.
+//! Moves records from a source into prepared transactions.
 
 pub mod dead_letters;
 pub mod deferred;

@@ -10,16 +10,17 @@ use crate::base::clock::{self, Backoff};
 use crate::base::lease::Lease;
 use crate::base::stop::Stop;
 
-/// Pauses between tries.
+/// The first pause between two attempts of a ledger call.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-/// Their cap.
+/// The longest pause between two attempts of a ledger call.
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
-/// A call of the ledger.
+/// The future of one ledger call.
 type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, LedgerError>> + Send + 'a>>;
 
 /// Retries a call while it returns [`LedgerError::Unavailable`]. Each attempt waits for the lease,
-/// and losing the lease ends the retries.
+/// and losing the lease ends the retries. `what` completes the log line "it is unknown whether
+/// ...".
 pub(crate) async fn until_answered<'a, T>(
     lease: &Lease,
     what: &str,
@@ -49,7 +50,7 @@ pub(crate) async fn until_answered_or<'a, T>(
         match call().await {
             Err(LedgerError::Unavailable { message }) => {
                 tracing::warn!(%message, "it is unknown whether {what}; asking again");
-                // A lost lease ends the host, so it comes first.
+                // A lost lease ends the host, so that branch has priority.
                 tokio::select! {
                     biased;
                     lost = lease.lost() => return Err(Stop::from_lease(lost)),

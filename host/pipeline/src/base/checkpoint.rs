@@ -8,20 +8,20 @@ use weir_protocol::{Epoch, PipelineId};
 
 use crate::base::stop::Stop;
 
-/// Requests that a pipeline has not taken yet; more wait where they are made.
+/// The capacity of a pipeline's request channel. Further callers wait until there is space.
 const QUEUED_REQUESTS: usize = 16;
 
-/// Asks for checkpoints. Cheap to clone.
+/// A handle for requesting checkpoints from the pipelines of a host. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Checkpoints {
     queues: Arc<Mutex<BTreeMap<PipelineId, Queue>>>,
 }
 
-/// The requests for one pipeline.
+/// The channel for the checkpoint requests of one pipeline.
 #[derive(Debug)]
 struct Queue {
     sender: mpsc::Sender<Request>,
-    /// The receiving end, until the pipeline starts.
+    /// The receiving end of the channel. The pipeline takes it when it starts.
     receiver: Option<CheckpointRequests>,
 }
 
@@ -36,10 +36,10 @@ fn channel() -> (mpsc::Sender<Request>, CheckpointRequests) {
     )
 }
 
-/// Why there is no checkpoint.
+/// Why a requested checkpoint was not completed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheckpointError {
-    /// This host does not run such a pipeline.
+    /// This host does not run a pipeline with that name.
     #[error("this host does not run a pipeline `{0}`")]
     NoPipeline(PipelineId),
     /// The pipeline has ended.
@@ -55,8 +55,8 @@ struct Request {
     reply: oneshot::Sender<Result<Epoch, CheckpointError>>,
 }
 
-/// One pipeline's requests. It outlives generations, so the next one answers requests made during a
-/// restart.
+/// The receiver of one pipeline's checkpoint requests. It outlives generations, so the next
+/// generation answers the requests that were made during a restart.
 #[derive(Debug)]
 pub(crate) struct CheckpointRequests {
     requests: mpsc::Receiver<Request>,
@@ -66,13 +66,13 @@ pub(crate) struct CheckpointRequests {
 #[derive(Debug)]
 struct Waiting {
     reply: oneshot::Sender<Result<Epoch, CheckpointError>>,
-    /// The epoch that holds everything read before the request. `None`: the epoch under way then is
-    /// still under way.
+    /// The epoch that holds everything read before the request. It is `None` until the epoch that
+    /// was open at the time of the request has ended.
     epoch: Option<Epoch>,
 }
 
 impl Checkpoints {
-    /// Accepts requests for these pipelines, also before they start.
+    /// Creates a handle that accepts requests for these pipelines, even before they start.
     pub fn new<'a>(pipelines: impl IntoIterator<Item = &'a PipelineId>) -> Self {
         let queue = |id: &PipelineId| {
             let (sender, receiver) = channel();
@@ -89,12 +89,12 @@ impl Checkpoints {
         }
     }
 
-    /// The pipelines that can be asked.
+    /// The pipelines that accept checkpoint requests.
     pub fn pipelines(&self) -> Vec<PipelineId> {
         self.lock().keys().cloned().collect()
     }
 
-    /// The receiving end for a pipeline that starts now.
+    /// Returns the request receiver for a pipeline that starts now.
     pub(crate) fn receiver(&self, pipeline: &PipelineId) -> CheckpointRequests {
         let mut queues = self.lock();
         queues
@@ -140,7 +140,7 @@ impl Checkpoints {
 }
 
 impl CheckpointRequests {
-    /// Waits for a request, for ever if all senders are gone. Cancel-safe.
+    /// Waits for the next checkpoint request, and for ever if all senders are gone. Cancel-safe.
     pub(crate) async fn asked(&mut self) {
         match self.requests.recv().await {
             Some(Request { reply }) => self.waiting.push(Waiting { reply, epoch: None }),
@@ -157,7 +157,7 @@ impl CheckpointRequests {
         for done in self.waiting.extract_if(.., |waiting| {
             waiting.epoch.is_some_and(|epoch| epoch <= visible)
         }) {
-            // The caller may have gone.
+            // The caller may have stopped waiting for the answer.
             let _ = done.reply.send(Ok(done.epoch.unwrap_or(visible)));
         }
     }

@@ -6,31 +6,33 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Now, on the monotonic clock: for deadlines. A wall clock that is stepped changes nothing here.
+/// The current time on the monotonic clock, for deadlines. A jump of the wall clock does not affect
+/// it.
 pub fn now() -> Instant {
     Instant::now()
 }
 
-/// Waits.
+/// Sleeps on the monotonic clock.
 pub async fn sleep(time: Duration) {
     tokio::time::sleep(time).await;
 }
 
-/// A clock that keeps running while the machine is suspended, unlike [`now`]. The lease needs it,
-/// because other hosts keep counting.
+/// A clock that keeps running while the machine is suspended, unlike [`now`]. The lease needs such
+/// a clock, because other hosts keep counting during the suspend.
 pub trait BootClock: Debug + Send + Sync {
     /// The time since the machine was started.
     fn now(&self) -> Duration;
 }
 
-/// The time of day. It keeps a record from the future from closing windows, and never closes one.
+/// The time of day. A window uses it to ignore event times in the future. The wall clock never
+/// closes a window.
 pub trait WallClock: Send + Sync {
     /// Milliseconds since 1970 UTC.
     fn now_ms(&self) -> i64;
 }
 
-/// Growing pauses between tries: doubled each time up to a cap, and each shortened at random by up
-/// to a quarter, so that pipelines that failed together do not come back together.
+/// Exponential backoff with jitter. Each pause doubles up to a cap, and is shortened at random by
+/// up to a quarter, so that pipelines that failed together do not retry together.
 #[derive(Clone, Debug)]
 pub(crate) struct Backoff {
     first: Duration,
@@ -39,7 +41,7 @@ pub(crate) struct Backoff {
 }
 
 impl Backoff {
-    /// Pauses from `first` up to `cap`.
+    /// Creates a backoff whose pauses grow from `first` to `cap`.
     pub(crate) fn new(first: Duration, cap: Duration) -> Self {
         Self {
             first,
@@ -48,14 +50,14 @@ impl Backoff {
         }
     }
 
-    /// The pause to make now; the one after it is longer.
+    /// Returns the pause before the next retry, and doubles the one after it.
     pub(crate) fn pause(&mut self) -> Duration {
         let pause = self.next.min(self.cap);
         self.next = pause.saturating_mul(2).min(self.cap);
         pause.mul_f64(1.0 - fastrand::f64() / 4.0)
     }
 
-    /// It worked: begin with short pauses again.
+    /// Starts again with the shortest pause. Call this after a success.
     pub(crate) fn reset(&mut self) {
         self.next = self.first;
     }
@@ -69,12 +71,12 @@ pub(crate) struct Age {
 }
 
 impl Age {
-    /// Of something that happens now.
+    /// The age of an event that happens now.
     pub(crate) fn zero() -> Self {
         Self::of(Some(Duration::ZERO))
     }
 
-    /// An age that is not known exceeds every limit.
+    /// Continues counting from a known age. An unknown age exceeds every limit.
     pub(crate) fn of(known: Option<Duration>) -> Self {
         Self {
             seen: now(),

@@ -24,12 +24,13 @@ use trouble::{HeartbeatErrors, LogAction};
 use crate::base::clock::{self, BootClock};
 use crate::base::observed::Observed;
 
-/// How long a holder may be silent before another host takes its place, where the config does not
-/// say.
+/// The default lease period: how long a holder may send no heartbeat before another host takes
+/// over.
 pub const LEASE_PERIOD: Duration = Duration::from_secs(10);
-/// The shortest period that a config may ask for: a host that is merely busy must not seem dead.
+/// The shortest lease period that a configuration may set. With less, a host that is merely busy
+/// could seem dead.
 pub const SHORTEST_LEASE_PERIOD: Duration = Duration::from_secs(1);
-/// Heartbeats in a period, so that some may fail before the lease does.
+/// The number of heartbeats in each lease period. Several may fail before the lease expires.
 const HEARTBEATS_IN_A_PERIOD: u32 = 5;
 
 /// A lease that is held and kept alive by a task.
@@ -40,22 +41,22 @@ pub struct Lease(Arc<Held>);
 struct Held {
     state: Arc<Observed<State>>,
     clock: Arc<dyn BootClock>,
-    /// Ends with the last [`Lease`].
+    /// The task that sends heartbeats. It is cancelled when the last [`Lease`] is dropped.
     _renewing: JoinSet<()>,
 }
 
 #[derive(Clone, Debug)]
 enum State {
-    /// No call may be started after this time since the machine was started.
+    /// The lease is valid until this time on the [`BootClock`]. No call may start after it.
     Until(Duration),
-    /// For good.
+    /// The lease is lost permanently.
     Lost(LeaseLost),
 }
 
-/// Why no call may be started any more.
+/// Why this host has lost its lease, and may start no further calls.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LeaseLost {
-    /// Another host took it, or it was given back.
+    /// Another host has taken the lease, or the lease was released. The text names the holder.
     #[error("this host no longer holds the ledger's lease: {0} does")]
     Taken(String),
     /// The ledger has changed, and would no longer record this host's work.
@@ -66,7 +67,7 @@ pub enum LeaseLost {
         /// The ledger error's message.
         message: String,
     },
-    /// The task that renews it is gone: the host is ending.
+    /// The task that renews the lease has ended, because the host is shutting down.
     #[error("this host's lease on the ledger is no longer renewed")]
     NotRenewed,
 }
@@ -109,7 +110,7 @@ impl Lease {
         ready.await
     }
 
-    /// Returns when the lease is lost for good.
+    /// Returns when the lease is lost permanently.
     pub async fn lost(&self) -> LeaseLost {
         let lost = self.0.state.wait_for(|state| match state {
             State::Until(_) => None,
@@ -136,7 +137,7 @@ impl Drop for Renewal {
     }
 }
 
-/// Beats until the lease is lost.
+/// Sends heartbeats to the ledger until the lease is lost.
 async fn renew(
     ledger: Arc<dyn Ledger>,
     holder: Holder,
@@ -147,7 +148,8 @@ async fn renew(
     let mut trouble = HeartbeatErrors::default();
     loop {
         clock::sleep(period / HEARTBEATS_IN_A_PERIOD).await;
-        // Counted from before it was sent: the ledger may have written it at any time after.
+        // The lease counts from before the heartbeat is sent, because the ledger may write the
+        // heartbeat at any time after that.
         let (sent, began) = (boot_clock.now(), clock::now());
         match ledger.heartbeat(&holder).await {
             Ok(()) => {

@@ -7,60 +7,63 @@ use std::time::Duration;
 use tokio::time::Instant;
 use weir_protocol::{Decision, Lane};
 
-/// The approximate maximum number of parts in a window, however many epochs it has.
+/// The approximate maximum number of buckets in the limits' time window, however many epochs it
+/// has.
 const PARTS: u32 = 1000;
-/// The share limit applies once the window has this many records. Among fewer, one dead letter may
-/// be a large share.
+/// `stop_at_share` applies only once the time window has this many records. Among fewer, a single
+/// dead letter may be a large share.
 pub(crate) const RECORDS_FOR_A_SHARE: u64 = 1000;
-/// Hundredths of a percent in a whole.
+/// 100 percent, in the unit of `stop_at_share`: hundredths of a percent.
 const WHOLE: u64 = 10_000;
 
 /// How many dead letters a pipeline allows.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// The pipeline stops if the window has more dead letters than this.
+    /// The pipeline stops if it has more dead letters than this within `window`.
     pub stop_after: u64,
-    /// A larger share than this of the records read within the window stops the pipeline; in
-    /// hundredths of a percent, from 1 to 10,000.
+    /// The pipeline stops if a larger share of the records read within `window` are dead letters.
+    /// The unit is hundredths of a percent, from 1 to 10,000.
     pub stop_at_share: Option<u32>,
-    /// The window of both limits; more than zero.
+    /// The sliding time window of `stop_after` and `stop_at_share`. It is longer than zero.
     pub window: Duration,
     /// The most records to search for per epoch, sink and lane when a target refuses records
     /// without naming them; at least 1.
     pub narrow_at_most: u64,
-    /// The counts of recently decided epochs.
+    /// The numbers of records and dead letters in recently decided epochs.
     pub recent: Recent,
 }
 
-/// The counts of recently decided epochs. Clones share them, so they outlive a generation.
+/// The numbers of records and dead letters in recently decided epochs. Clones share them, so they
+/// outlive a generation.
 #[derive(Clone, Debug, Default)]
 pub struct Recent(Arc<Mutex<VecDeque<Part>>>);
 
-/// Epochs decided shortly after each other.
+/// The combined counts of epochs that were decided shortly after each other.
 #[derive(Clone, Copy, Debug)]
 struct Part {
     since: Instant,
     counted: LetterCount,
 }
 
-/// Records, and how many of them are dead letters.
+/// A number of records, and how many of them are dead letters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LetterCount {
     pub(crate) records: u64,
     pub(crate) letters: u64,
 }
 
-/// The limit that was exceeded.
+/// The limit on dead letters that an epoch would exceed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TooMany {
-    /// `stop_after`, by this count.
+    /// This number of dead letters exceeds `stop_after`.
     Count(u64),
-    /// `stop_at_share`, by this count.
+    /// This share of dead letters exceeds `stop_at_share`.
     Share(LetterCount),
 }
 
 impl LetterCount {
-    /// Counts an epoch. Every sink gets all records, so one sink's count is enough.
+    /// Counts the records and dead letters of an epoch. Every sink gets all records, so one sink's
+    /// count is enough.
     pub(crate) fn of(decision: &Decision) -> Self {
         let mut lanes: BTreeMap<Lane, Self> = BTreeMap::new();
         for handle in decision.prepared() {
@@ -136,7 +139,7 @@ impl Limits {
         Ok(())
     }
 
-    /// Notes an epoch that was decided.
+    /// Adds the counts of a decided epoch to the time window.
     pub(crate) fn decided(&self, epoch: LetterCount, now: Instant) {
         self.recent.add(epoch, self.window, now);
     }

@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-/// A value that tasks look at and wait for.
+/// A shared value that tasks can read, change and wait for.
 #[derive(Debug, Default)]
 pub(crate) struct Observed<T> {
     value: Mutex<T>,

@@ -17,7 +17,7 @@ pub(crate) const LONGEST_COMMIT_PAUSE: Duration = Duration::from_secs(30);
 /// The settings of one pipeline.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The number of parallel workers; at least 1.
+    /// The number of lanes, which read and write in parallel. At least 1.
     pub lanes: u32,
     /// What happens to records between the source and the sinks.
     pub steps: Steps,
@@ -27,35 +27,38 @@ pub struct Settings {
     pub delivery: Delivery,
     /// The restart policy.
     pub restart: RestartConfig,
-    /// How many dead letters are too many; absent: a record that cannot be decoded, or that a sink
-    /// can never take, stops the pipeline.
+    /// The limits on dead letters. Without them, the pipeline has no dead-letter sink, and stops at
+    /// a record that cannot be decoded or that a sink can never take.
     pub dead_letters: Option<Limits>,
     /// The old and the new name of each renamed target.
     pub same_target: Vec<(String, String)>,
-    /// Targets that are gone for good, with the sink that wrote there.
+    /// Targets that the user has given up permanently, each with the sink that wrote there.
     pub abandon: Vec<Abandoned>,
-    /// The file that names the pipeline, as later starts know it.
+    /// The configuration file that defines the pipeline. The ledger stores it, so that a later
+    /// start notices if the pipeline was removed from that file.
     pub file: String,
-    /// Which ids idempotent sinks see.
+    /// Whether the record ids that idempotent sinks see include the pipeline's name.
     pub record_ids: RecordIds,
-    /// For `weir reset`: the pipeline settles its transactions, and reads nothing.
+    /// Whether the pipeline only settles its transactions and reads nothing, as for `weir reset`.
     pub settles_only: bool,
 }
 
-/// Whether the id of a record names its pipeline.
+/// Whether the id of a record includes the name of its pipeline.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RecordIds {
-    /// It does if the pipeline had steps at its first start, unless that was under Weir 0.4.0.
+    /// Ids include the pipeline's name if the pipeline had steps at its first start, unless that
+    /// start was under Weir 0.4.0.
     #[default]
     Auto,
-    /// It does not.
+    /// Ids consist only of the source's split and the record's number.
     Source,
-    /// It does.
+    /// Ids always include the pipeline's name.
     Pipeline,
 }
 
 impl Settings {
-    /// The lanes that sinks see: the configured ones, and those of a window's output.
+    /// The number of lanes that sinks see: the configured lanes, plus those that write a window's
+    /// output.
     pub fn all_lanes(&self) -> u32 {
         self.lanes
             + if self.steps.window.is_some() {
@@ -65,7 +68,8 @@ impl Settings {
             }
     }
 
-    /// False for `weir close`, which only writes what the steps hold.
+    /// Whether the pipeline reads its source. `weir close` does not, because it only writes out the
+    /// open windows.
     pub(crate) fn reads_source(&self) -> bool {
         self.steps
             .window
@@ -73,7 +77,8 @@ impl Settings {
             .is_none_or(|window| !window.close_only)
     }
 
-    /// Whether sinks get records in the order in which a lane reads them. A window collects them.
+    /// Whether sinks get records in the order in which a lane reads them. With a window they do
+    /// not, because it aggregates the records.
     pub(crate) fn passes_records_on(&self) -> bool {
         self.steps.window.is_none()
     }
@@ -89,14 +94,14 @@ impl Settings {
     }
 }
 
-/// When an epoch ends: whichever comes first.
+/// The limits of an epoch. The epoch ends when it reaches the first of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CheckpointConfig {
-    /// After this time; more than zero.
+    /// An epoch ends after this time, which is longer than zero.
     pub interval: Duration,
-    /// After this many records, of all lanes together; at least 1.
+    /// An epoch ends after this many records, counted over all lanes. At least 1.
     pub records: Option<u64>,
-    /// After this many bytes of records, of all lanes together; at least 1.
+    /// An epoch ends after this many bytes of records, counted over all lanes. At least 1.
     pub bytes: Option<u64>,
 }
 
@@ -105,8 +110,8 @@ pub struct CheckpointConfig {
 pub struct RestartConfig {
     /// The wait before the first restart; it doubles with every failure in a row. More than zero.
     pub backoff: Duration,
-    /// The longest wait; at least `backoff`.
+    /// The longest wait before a restart. It is at least `backoff`.
     pub max_backoff: Duration,
-    /// How many restarts in a row without a decision between them; `None`: as many as it takes.
+    /// The most restarts in a row without a decision between them. `None` means no limit.
     pub attempts: Option<u32>,
 }

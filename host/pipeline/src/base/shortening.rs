@@ -3,9 +3,9 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Weir itself does not end an epoch before so many records.
+/// The lowest limit on an epoch's records that Weir sets by itself.
 const SHORTEST_EPOCH: u64 = 500;
-/// So many epochs must reach the limit before it doubles.
+/// The number of epochs that must reach the limit before the limit doubles for the first time.
 const FIRST_PATIENCE: u64 = 16;
 
 #[derive(Debug, Default)]
@@ -16,21 +16,21 @@ struct State {
     records: Option<u64>,
     full_epochs: u64,
     has_grown: bool,
-    /// How often the limit has grown too far. Each time costs a restart, so it doubles the
-    /// patience.
+    /// How often the limit has grown too far. Each time costs a restart, so each doubles the number
+    /// of epochs before the next growth.
     setbacks: u32,
 }
 
 impl Shortening {
-    /// The lower of its own limit and the configured one.
+    /// The current limit on an epoch's records: the lower of the adaptive and the configured limit.
     pub(crate) fn records(&self, configured: Option<u64>) -> Option<u64> {
         self.lock().records.into_iter().chain(configured).min()
     }
 
-    /// Returns the new limit, unless epochs are short already. The failed one had at most `read`
-    /// records.
+    /// Halves the limit after an epoch of at most `read` records was too large. Returns the new
+    /// limit, or `None` if it would fall below [`SHORTEST_EPOCH`].
     pub(crate) fn halve(&self, configured: Option<u64>, read: u64) -> Option<u64> {
-        // The batch that failed may not count as read.
+        // `read` may lack the batch that failed, so a very small count is not trusted.
         let most = self
             .records(configured)
             .unwrap_or(u64::MAX)

@@ -7,17 +7,17 @@ use tokio::time::Instant;
 use crate::base::clock;
 use crate::base::observed::Observed;
 
-/// How far stopping has come.
+/// How far a shutdown has progressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Running,
-    /// Finish the epoch under way, commit it, and end.
+    /// Pipelines finish their current epoch, commit it, and end.
     Finishing,
-    /// End now; the next start settles the rest.
+    /// Pipelines end at once. The next start settles what they leave.
     Now,
 }
 
-/// The requested stage, and the time of the first request.
+/// The state of a shutdown request: its stage, and the time of the first request.
 #[derive(Clone, Copy, Debug)]
 struct Asked {
     stage: Stage,
@@ -53,7 +53,7 @@ pub fn channel() -> (Stopper, Shutdown) {
 }
 
 impl Stopper {
-    /// Asks every pipeline to finish its epoch. A second time: to end without waiting.
+    /// Asks every pipeline to finish its epoch. A second call asks them to end without waiting.
     pub fn ask(&self) {
         self.reach(|stage| match stage {
             Stage::Running => Stage::Finishing,
@@ -66,7 +66,7 @@ impl Stopper {
         self.reach(|stage| stage.max(Stage::Finishing));
     }
 
-    /// Says that a changed pipeline will take over the work.
+    /// Announces that a reload will start a changed pipeline, which takes over the unfinished work.
     pub(crate) fn announce_successor(&self) {
         self.asked.change(|asked| asked.has_successor = true);
     }
@@ -88,7 +88,7 @@ impl Stopper {
 }
 
 impl Shutdown {
-    /// Has a stop been asked for?
+    /// Whether a shutdown has been requested.
     pub fn asked(&self) -> bool {
         self.asked.see(|asked| asked.stage >= Stage::Finishing)
     }
@@ -102,7 +102,7 @@ impl Shutdown {
         self.asked.see(|asked| asked.since)
     }
 
-    /// Returns when a stop is asked for.
+    /// Returns when a shutdown is requested.
     pub async fn wait(&self) {
         self.reached(Stage::Finishing).await;
     }

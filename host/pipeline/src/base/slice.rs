@@ -5,19 +5,21 @@ use std::hash::Hasher as _;
 use twox_hash::XxHash3_64;
 use weir_protocol::{Hash, Slice, TAIL_BYTES};
 
-/// A slice that grows.
+/// A slice that is being built, record by record.
 #[derive(Clone)]
 pub(crate) struct GrowingSlice {
-    /// Without its hashes.
+    /// The slice so far. Its hashes are not filled in until [`GrowingSlice::done`].
     pub(crate) slice: Slice,
-    /// Its last bytes.
+    /// The last [`TAIL_BYTES`] bytes of the slice.
     tail: Vec<u8>,
-    /// The hash of all its bytes and of its gaps, if it is given every record.
+    /// The running hash of the slice's bytes and gaps. It is present only if the slice has a
+    /// content hash.
     content: Option<Box<XxHash3_64>>,
 }
 
 impl GrowingSlice {
-    /// One without records, at the place of `slice`. It gets a hash of its content if that has one.
+    /// Starts an empty slice at the position of `slice`. The new slice hashes its content if
+    /// `slice` has a content hash.
     pub(crate) fn new(slice: Slice) -> Self {
         Self {
             tail: Vec::new(),
@@ -31,7 +33,7 @@ impl GrowingSlice {
         }
     }
 
-    /// Adds consecutive records, which may come behind a gap.
+    /// Adds consecutive records, which may follow a gap in the record numbers.
     pub(crate) fn add(&mut self, first: u64, records: u64, bytes: &[u8]) {
         if self.slice.records == 0 {
             self.slice.first = first;
@@ -55,7 +57,7 @@ impl GrowingSlice {
             .drain(..self.tail.len().saturating_sub(TAIL_BYTES));
     }
 
-    /// Adds the slice that follows. Only for slices without a hash of their content.
+    /// Appends the slice `next`, which directly follows this one. Neither may have a content hash.
     pub(crate) fn join(&mut self, next: &Self) {
         self.add(next.slice.first, next.slice.records, &next.tail);
         self.slice.gaps += next.slice.gaps;

@@ -19,7 +19,7 @@ use crate::base::spooled::is_spooled;
 /// The consequence of a [`Stop`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Then {
-    /// Rewind to the last decision and go on, under the pipeline's restart policy.
+    /// The pipeline restarts from the last decision, under its restart policy.
     Restart,
     /// This pipeline ends and needs an operator. Other pipelines continue.
     EndPipeline,
@@ -27,14 +27,14 @@ pub enum Then {
     EndHost,
 }
 
-/// Why a pipeline does not go on.
+/// An error that stops a pipeline's generation, with its consequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stop {
-    /// `weir explain <code>` describes it.
+    /// The error code, which `weir explain <code>` describes.
     pub code: Code,
     /// What happened, where, and what to do.
     pub message: String,
-    /// The consequence.
+    /// Whether the pipeline restarts, the pipeline ends, or the host ends.
     pub then: Then,
     /// The cause of a writer's error, if its sink has named one.
     pub(crate) cause: Option<Cause>,
@@ -49,7 +49,7 @@ impl fmt::Display for Stop {
 impl std::error::Error for Stop {}
 
 impl Stop {
-    /// One without a cause.
+    /// Creates a stop that has no [`Cause`] from a sink.
     pub fn new(code: Code, then: Then, message: String) -> Self {
         Self {
             code,
@@ -59,7 +59,8 @@ impl Stop {
         }
     }
 
-    /// Ending the host outranks ending the pipeline, which outranks a restart.
+    /// Returns the more severe of two stops, or `self` if they are equal. Ending the host outranks
+    /// ending the pipeline, which outranks a restart.
     pub(crate) fn more_severe(self, other: Option<Self>) -> Self {
         let severity = |stop: &Self| match stop.then {
             Then::Restart => 0,
@@ -107,18 +108,19 @@ impl Stop {
         .contains(&self.code)
     }
 
-    /// The pipeline waits out a ledger outage, whatever the restart policy says.
+    /// Whether the ledger is temporarily unavailable. The pipeline waits out such an outage,
+    /// whatever its restart policy says.
     pub(crate) fn is_ledger_outage(&self) -> bool {
         self.code == ledger_codes::LEDGER_UNAVAILABLE && self.then == Then::Restart
     }
 
-    /// The restart policy's tries are used up.
+    /// Adds to the message that the restart policy allows no further attempt.
     pub(crate) fn gave_up(mut self, tries: u32) -> Self {
         self.message = format!("{}; given up after {tries} tries", self.message);
         self
     }
 
-    /// A bug of the host.
+    /// The stop for a bug in the host.
     pub fn internal(message: String) -> Self {
         Self::new(
             codes::INTERNAL,
@@ -127,8 +129,8 @@ impl Stop {
         )
     }
 
-    /// A plugin call failed before the decision. `conflict` on `begin` means that a host with a
-    /// newer ledger used the label.
+    /// The stop for a plugin call that failed before the decision. `conflict` on `begin` means that
+    /// a host with a newer ledger used the label.
     pub fn from_plugin(sink: &SinkId, error: PluginError) -> Self {
         let then = match error.retry() {
             Retry::Later => Then::Restart,
@@ -171,7 +173,8 @@ impl Stop {
         self
     }
 
-    /// A record stopped the pipeline that a sink of dead letters could have taken.
+    /// Adds the advice to configure a dead-letter sink, which could have taken the record that
+    /// stopped the pipeline.
     pub(crate) fn without_dead_letters(mut self) -> Self {
         self.message.push_str(
             "\n    To set such records aside and continue, give the pipeline a `dead_letter` sink",
@@ -179,7 +182,7 @@ impl Stop {
         self
     }
 
-    /// Reading failed.
+    /// The stop for an error while reading a split.
     pub(crate) fn from_source(split: &SplitId, error: SourceError) -> Self {
         let then = if error.retry {
             Then::Restart
@@ -193,7 +196,7 @@ impl Stop {
         )
     }
 
-    /// The source as a whole failed.
+    /// The stop for an error of the source as a whole, as when it lists its splits.
     pub fn from_discovery(error: SourceError) -> Self {
         let then = if error.retry {
             Then::Restart
@@ -203,8 +206,8 @@ impl Stop {
         Self::new(error.code, then, error.message)
     }
 
-    /// A sink rejected a record, and there is nowhere else to put it. `idempotent` is a sink that
-    /// shows undecided records.
+    /// The stop for a record that a sink rejects in a pipeline without a dead-letter sink.
+    /// `idempotent` is a sink that already shows undecided records, if there is one.
     pub(crate) fn rejected(
         sink: &SinkId,
         place: &str,
@@ -228,7 +231,7 @@ impl Stop {
         Self::new(codes::RECORD_REJECTED, Then::EndPipeline, message)
     }
 
-    /// A target keeps losing a transaction after repeated repairs.
+    /// The stop for a target that keeps losing a transaction after repeated repairs.
     pub(crate) fn lost_again(lost: &PreparedHandle, repairs: u32) -> Self {
         let transaction = &lost.transaction;
         let cause = match is_spooled(lost) {
@@ -250,7 +253,7 @@ impl Stop {
         )
     }
 
-    /// Records that have to be read again are no longer there.
+    /// The stop for records that must be read again, but that the source no longer has.
     pub(crate) fn range_gone(slice: &Slice, place: &str, error: &SourceError) -> Self {
         Self::new(
             codes::RANGE_GONE,
@@ -267,7 +270,7 @@ impl Stop {
         )
     }
 
-    /// Records that must be replayed have changed.
+    /// The stop for records that must be read again, but that have changed in the source.
     pub(crate) fn range_changed(slice: &Slice, found: &Slice, place: &str) -> Self {
         let differ = if (found.first, found.records, found.gaps)
             != (slice.first, slice.records, slice.gaps)
@@ -296,7 +299,7 @@ impl Stop {
         )
     }
 
-    /// A sink rejects a record that it took before.
+    /// The stop for a sink that rejects a record in a repair, although it took the record before.
     pub(crate) fn rejected_again(
         sink: &SinkId,
         split: &SplitId,
@@ -314,7 +317,7 @@ impl Stop {
         )
     }
 
-    /// Adds that the error happened during a repair.
+    /// Adds to the message that the error happened during the repair of `lost`.
     pub(crate) fn in_repair_of(mut self, lost: &PreparedHandle) -> Self {
         let Transaction { label, epoch, .. } = &lost.transaction;
         let which = if is_spooled(lost) {
@@ -329,8 +332,8 @@ impl Stop {
         self
     }
 
-    /// An operator resolved a transaction as committed during its repair. The next generation
-    /// aborts the replacement.
+    /// The stop for a transaction that an operator resolved as committed during its repair. The
+    /// next generation aborts the replacement.
     pub(crate) fn answered_meanwhile(label: &Label) -> Self {
         Self::new(
             codes::TRANSACTION_NOT_OPEN,
@@ -341,7 +344,7 @@ impl Stop {
         )
     }
 
-    /// A target cannot say whether a decided transaction is visible.
+    /// The stop for a target that cannot say whether a decided transaction is visible.
     pub(crate) fn unknown(transaction: &Transaction) -> Self {
         Self::new(
             codes::TRANSACTION_UNKNOWN,
@@ -355,7 +358,8 @@ impl Stop {
         )
     }
 
-    /// Under at-least-once, a target has lost or forgotten an undecided transaction.
+    /// The stop for an undecided transaction that its target has lost or forgotten, under
+    /// at-least-once. `has` is the verb of the message, such as "has lost".
     pub(crate) fn read_again(transaction: &Transaction, has: &str) -> Self {
         Self::new(
             codes::TRANSACTION_READ_AGAIN,
@@ -368,7 +372,7 @@ impl Stop {
         )
     }
 
-    /// A target shows a transaction that this ledger never decided.
+    /// The stop for a target that shows a transaction which this ledger never decided.
     pub(crate) fn ledger_is_older(transaction: &Transaction) -> Self {
         Self::new(
             ledger_codes::LEDGER_IS_OLDER,
@@ -382,8 +386,8 @@ impl Stop {
         )
     }
 
-    /// A sink that opened late writes to a different target than its obligations name. The next
-    /// start compares all targets.
+    /// The stop for a sink that opened late and writes to a different target than its obligations
+    /// name. The next start compares all targets.
     pub(crate) fn writes_elsewhere(sink: &SinkId, owed: &str, found: &str) -> Self {
         Self::new(
             codes::UNSETTLED_OBLIGATIONS,
@@ -392,15 +396,15 @@ impl Stop {
         )
     }
 
-    /// The generation is already raised. This host holds the lease, so most likely the answer to
-    /// its own last attempt was lost.
+    /// The stop for a generation that turns out to be raised already. This host holds the lease, so
+    /// most likely the answer to its own last attempt was lost.
     pub(crate) fn raised_unheard(generation: Generation) -> Self {
         let message =
             format!("generation {generation} is raised already: the ledger's answer was lost");
         Self::new(ledger_codes::LEDGER_UNAVAILABLE, Then::Restart, message)
     }
 
-    /// Another generation was raised.
+    /// The stop for a decision that the ledger refused, because another generation was raised.
     pub(crate) fn fenced(epoch: Epoch, found: weir_protocol::Generation) -> Self {
         Self::new(
             ledger_codes::FENCED,
@@ -412,7 +416,8 @@ impl Stop {
         )
     }
 
-    /// Whether a decision was written is not known, and there is no time to find out.
+    /// The stop for a decision whose outcome is unknown when there is no time left to ask the
+    /// ledger again.
     pub(crate) fn outcome_unknown(epoch: Epoch) -> Self {
         Self::new(
             ledger_codes::LEDGER_UNAVAILABLE,
@@ -424,7 +429,7 @@ impl Stop {
         )
     }
 
-    /// Another host holds the lease, and this one does not wait for it.
+    /// The stop for a host that finds the lease held by another, and does not wait for it.
     pub fn lease_held(ledger: &str, other: &Holder) -> Self {
         Self::new(
             codes::LEASE_HELD,
@@ -436,7 +441,7 @@ impl Stop {
         )
     }
 
-    /// The lease is gone.
+    /// The stop for a lost lease.
     pub(crate) fn from_lease(lost: LeaseLost) -> Self {
         let code = match lost {
             LeaseLost::Taken(_) | LeaseLost::NotRenewed => ledger_codes::LEASE_LOST,
@@ -445,7 +450,7 @@ impl Stop {
         Self::new(code, Then::EndHost, lost.to_string())
     }
 
-    /// A ledger call failed.
+    /// The stop for a failed ledger call.
     pub fn from_ledger(error: LedgerError) -> Self {
         let then = match error {
             LedgerError::Unavailable { .. } => Then::Restart,
@@ -481,7 +486,7 @@ impl From<Violation> for Stop {
     }
 }
 
-/// A slice, for people.
+/// Describes a slice for an error message.
 fn range(slice: &Slice, place: &str) -> String {
     format!(
         "{} records of {place}, from record {} on",
@@ -489,7 +494,7 @@ fn range(slice: &Slice, place: &str) -> String {
     )
 }
 
-/// The plugin's last log lines, indented.
+/// The plugin's last log lines, indented for an error message.
 fn last_lines(error: &PluginError) -> String {
     error
         .log()

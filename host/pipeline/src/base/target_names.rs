@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use weir_protocol::{PipelineFacts, SinkManifest};
 use weir_records::secrets::hide_in_name;
 
-/// The name as it is stored and compared today. The names of the open `sinks` hold no passwords, so
-/// their spelling wins.
+/// Returns a target's name without its password, as the ledger stores and compares it. If one of
+/// the open `sinks` has the same name, its spelling is used, because those names hold no passwords.
 pub(crate) fn clean(name: &str, sinks: &[SinkManifest]) -> String {
     let (current, hidden) = (
         || sinks.iter().flat_map(SinkManifest::names),
@@ -19,7 +19,8 @@ pub(crate) fn clean(name: &str, sinks: &[SinkManifest]) -> String {
     same.map_or(hidden, str::to_owned)
 }
 
-/// Cleans every name in the facts. Returns the old names that have changed, each with its new one.
+/// Removes the passwords from all target names in the facts. Returns the old names that have
+/// changed, each with its new one.
 pub fn clean_facts(facts: &mut PipelineFacts, sinks: &[SinkManifest]) -> BTreeMap<String, String> {
     let mut changed = BTreeMap::new();
     let manifests = facts

@@ -5,11 +5,11 @@ use std::sync::{Mutex, PoisonError};
 
 use weir_protocol::{Attempt, Epoch, Label, Lane, SinkId};
 
-/// Transactions of one generation other than the first of their sink, lane and epoch. Each is
-/// durable in the ledger before it begins, so that a sweep knows of it.
+/// Numbers one generation's extra transactions: all except the first of each sink, lane and epoch.
+/// Each is recorded in the ledger before it begins, so that a sweep knows of it.
 #[derive(Default)]
 pub(crate) struct Attempts {
-    /// The newest attempt of each sink, lane and epoch that has one beside the first.
+    /// The newest attempt number of each sink, lane and epoch that has an extra transaction.
     newest: Mutex<BTreeMap<(SinkId, Lane, Epoch), Attempt>>,
     /// Attempts aborted since the last one was recorded. The next record removes them from the
     /// ledger. Otherwise frequent searches would leave thousands a day to abort again after a
@@ -18,8 +18,8 @@ pub(crate) struct Attempts {
 }
 
 impl Attempts {
-    /// Notes an aborted attempt of this generation. It was prepared or refused with `bad-data`, so
-    /// it has no request in flight.
+    /// Notes an aborted attempt of this generation. The attempt was prepared or refused with
+    /// `bad-data`, so it has no request in flight.
     pub(crate) fn aborted(&self, label: &Label) {
         self.aborted
             .lock()
@@ -27,7 +27,7 @@ impl Attempts {
             .push(label.clone());
     }
 
-    /// The aborted attempts that the ledger still has.
+    /// Takes the labels of the aborted attempts that the ledger still lists.
     pub(crate) fn take_aborted(&self) -> Vec<Label> {
         std::mem::take(&mut *self.aborted.lock().unwrap_or_else(PoisonError::into_inner))
     }

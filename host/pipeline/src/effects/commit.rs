@@ -30,12 +30,12 @@ pub(crate) use timer::Timers;
 pub(crate) use tries::{Tried, Tries};
 use trouble::CommitErrors;
 
-/// The first pause between tries of one commit or abort.
+/// The first pause between attempts of one commit or abort.
 pub(crate) const FIRST_PAUSE: Duration = Duration::from_millis(200);
-/// The longest pause that a plugin can ask for between tries of a commit.
+/// The longest pause that a plugin can ask for between attempts of a commit.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 
-/// Every sink's committers.
+/// The committer instances of all sinks, for one generation.
 #[derive(Clone)]
 pub(crate) struct Committers {
     sinks: Arc<BTreeMap<SinkId, SinkCommitters>>,
@@ -44,7 +44,7 @@ pub(crate) struct Committers {
     pub(crate) trouble: CommitErrors,
 }
 
-/// Committers of a generation that is not raised yet.
+/// The committers that were opened for a generation which is not raised yet.
 #[derive(Default)]
 pub(crate) struct Opened {
     committers: BTreeMap<SinkId, SinkCommitters>,
@@ -75,24 +75,24 @@ impl Opened {
 /// The outcome of committing a handle.
 #[derive(Debug)]
 pub(crate) enum Outcome {
-    /// It is visible.
+    /// The transaction is visible at its target.
     Visible(Confirmation),
-    /// It never was and never will be.
+    /// The transaction is not visible, and never will be.
     Lost(Transaction),
-    /// Its target no longer remembers.
+    /// The target no longer remembers the transaction.
     Unknown(Transaction),
 }
 
 /// The outcome of an abort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Aborted {
-    /// It is not visible and never will be.
+    /// The transaction is not visible, and never will be.
     Gone,
-    /// It is visible, which its delivery allows.
+    /// The transaction was already committed, which its delivery guarantee allows.
     WasCommitted,
 }
 
-/// A pool of instances that grows to the number of concurrent calls.
+/// The pool of one sink's committer instances. It grows to the number of concurrent calls.
 struct SinkCommitters {
     sink: Arc<dyn Sink>,
     /// The target that every instance must write to.
@@ -161,7 +161,7 @@ impl Committers {
         Ok(opened)
     }
 
-    /// The generation is raised, and these act for it.
+    /// Activates the opened committers, once their generation is raised.
     pub(crate) fn acting(opened: Opened, effects: Effects) -> Self {
         Self {
             sinks: Arc::new(opened.committers),
@@ -177,17 +177,19 @@ impl Committers {
             .ok_or_else(|| Stop::internal(format!("sink {id} has obligations and no committer")))
     }
 
-    /// Opening a committer is a call, too, although it changes nothing at the target.
+    /// Waits until the lease allows a call. Opening a committer counts as a call, although it
+    /// changes nothing at the target.
     async fn may_call(&self) -> Result<(), Stop> {
         self.effects.lease.ready().await.map_err(Stop::from_lease)
     }
 
-    /// That of the first instance, if it has opened.
+    /// The profile that a sink's first committer reported, or `None` if that committer failed to
+    /// open.
     pub(crate) fn profile(&self, id: &SinkId) -> Option<&Profile> {
         self.profiles.get(id)
     }
 
-    /// One try of an abort.
+    /// Makes one attempt to abort a transaction.
     pub(crate) async fn abort_once(&self, permit: &AbortPermit) -> Result<AbortAnswer, Stop> {
         self.may_call().await?;
         self.sink(&permit.transaction().sink)?
@@ -216,7 +218,7 @@ impl Committers {
 }
 
 impl SinkCommitters {
-    /// One try.
+    /// Makes one attempt to abort a transaction, with an instance from this pool.
     async fn abort_once(
         &self,
         effects: &Effects,
@@ -275,7 +277,7 @@ fn abort_failed(permit: &AbortPermit, error: PluginError) -> Result<AbortAnswer,
     Ok(AbortAnswer::Failed)
 }
 
-/// Gives the error back, unless it stops the pipeline.
+/// Returns the error if the call may be retried, and a [`Stop`] otherwise.
 fn to_retry(sink: &SinkId, error: PluginError) -> Result<PluginError, Stop> {
     if error.ends_retries() {
         Err(Stop::from_plugin(sink, error))
@@ -284,7 +286,7 @@ fn to_retry(sink: &SinkId, error: PluginError) -> Result<PluginError, Stop> {
     }
 }
 
-/// The pause that the plugin asks for.
+/// The pause that the plugin asks for before a retry, up to [`LONGEST_RETRY_AFTER`].
 fn retry_after(error: &PluginError) -> Duration {
     error
         .retry_after()

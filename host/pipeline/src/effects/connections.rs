@@ -1,5 +1,6 @@
-//! A pipeline's share of its servers' connections. It takes those of a whole epoch at once, because
-//! a lane that waited for one would keep the others from giving theirs back.
+//! Reserves a pipeline's connections at servers that have too few for all pipelines. The
+//! connections of a whole epoch are taken at once, because a lane that waited for one would keep
+//! the other lanes from releasing theirs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ const TURN: Duration = Duration::from_secs(2);
 pub(crate) struct Share {
     servers: BTreeMap<SinkId, Arc<Server>>,
     lanes: u32,
-    /// Those of the open epoch, and since when.
+    /// The connections of the open epoch, and when they were taken.
     held: Mutex<Option<(Vec<Connections>, Instant)>>,
 }
 
@@ -32,7 +33,8 @@ impl Share {
         }
     }
 
-    /// If so, an epoch begins only when the one before has ended.
+    /// Whether any server has too few connections for all sinks. In that case, an epoch begins only
+    /// when the previous one has ended.
     pub(crate) fn is_rationed(&self) -> bool {
         self.servers.values().any(|server| server.is_rationed())
     }
@@ -57,7 +59,7 @@ impl Share {
         }
     }
 
-    /// All lanes have prepared the epoch.
+    /// Releases the epoch's connections. Call this when all lanes have prepared the epoch.
     pub(crate) fn release_epoch(&self) {
         if let Ok(mut held) = self.held.try_lock() {
             *held = None;
@@ -68,7 +70,7 @@ impl Share {
         Some(self.held.try_lock().ok()?.as_ref()?.1)
     }
 
-    /// Whether the epoch should end for the sake of other pipelines.
+    /// Whether the epoch should end now, because other pipelines wait for its connections.
     pub(crate) fn must_give_way(&self) -> bool {
         self.servers.values().any(|server| server.is_awaited())
             && self

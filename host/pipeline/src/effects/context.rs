@@ -1,4 +1,4 @@
-//! What the driver, the lanes, the repairs and the sweep of one generation share.
+//! The context that the driver, the lanes, the repairs and the sweep of one generation share.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -65,7 +65,8 @@ impl Context {
             .ok_or_else(|| Stop::internal(format!("sink {id} is unknown")))
     }
 
-    /// Records the next attempt. Waits for an unreachable ledger until the lease is lost.
+    /// Creates an extra transaction for a sink, lane and epoch, and records it in the ledger. Waits
+    /// for an unreachable ledger until the lease is lost.
     pub(crate) async fn next_attempt(
         &self,
         sink: &SinkId,
@@ -97,7 +98,7 @@ impl Context {
         Ok((transaction, attempt))
     }
 
-    /// Aborts a transaction, and tells the monitor.
+    /// Aborts a transaction, and reports that to the invariants' monitor.
     pub(crate) async fn abort(&self, permit: &AbortPermit) -> Result<Aborted, Stop> {
         let found = self.committers.abort(permit).await?;
         self.effects

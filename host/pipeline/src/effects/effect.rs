@@ -1,6 +1,6 @@
 //! Makes every call that changes a target, the state store or a spool folder. The crate's clippy
 //! settings forbid these calls in other files, so each passes the lease check, the invariants'
-//! monitor and two fault points. Marks and the removal of spools need only the points.
+//! monitor and two fault points. Writing a mark and removing a spool pass only the fault points.
 
 use std::io;
 use std::time::Duration;
@@ -28,9 +28,9 @@ use crate::ports::state_store::{StateStore, patiently};
 pub enum Effect {
     /// An epoch's transaction begins.
     Begin,
-    /// A batch is written to it.
+    /// A batch is written to an epoch's transaction.
     Invoke,
-    /// It is prepared.
+    /// An epoch's transaction is prepared.
     Precommit,
     /// A transaction of replayed records begins, for a repair or a search for refused records.
     RefillBegin,
@@ -42,17 +42,17 @@ pub enum Effect {
     Commit,
     /// An undecided transaction is aborted.
     Abort,
-    /// A sink works on records that it has committed.
+    /// A sink's timer is called, so that the sink can work on records that it has committed.
     Tick,
     /// A window's rows or late records are written to a file.
     WriteOutput,
     /// A window's state is written to a file.
     WriteState,
-    /// A file that is no longer needed is removed.
+    /// A window's file that is no longer needed is removed.
     RemoveFile,
     /// A deferred sink sends one part, within a commit.
     Send,
-    /// The number of accepted parts is noted.
+    /// The number of a spool's accepted parts is written to its mark file.
     WriteMark,
     /// A refused part is written to a file.
     SetAside,
@@ -81,7 +81,8 @@ impl Effect {
         Effect::RemoveSpool,
     ];
 
-    /// Its two fault points: immediately before the call, and before its answer is handled.
+    /// The effect's two fault points: immediately before the call, and before its answer is
+    /// handled.
     pub fn points(self) -> [&'static str; 2] {
         match self {
             Effect::Begin => ["sink.begin.before", "sink.begin.after"],
@@ -141,7 +142,7 @@ impl Fill {
 
 #[derive(Debug)]
 pub(crate) enum EffectError {
-    /// It was not started: this host may not, or an invariant forbids it.
+    /// The call was not made, because the lease is lost or an invariant forbids it.
     Forbidden(Stop),
     /// The plugin was called and failed.
     Plugin(PluginError),
@@ -157,7 +158,8 @@ impl EffectError {
     }
 }
 
-/// The lease and the invariants' monitor of the acting generation.
+/// Makes the calls of one generation that change a target or a state store, under its lease and its
+/// invariants' monitor.
 #[derive(Clone, Debug)]
 pub(crate) struct Effects {
     pub(crate) lease: Lease,
@@ -227,8 +229,8 @@ impl Effects {
         answer.map_err(EffectError::Plugin)
     }
 
-    /// The outer error means that the call was not made. It drops the permit, because no retry
-    /// follows.
+    /// Calls `commit` once. The outer error means that the call was not made. In that case the
+    /// permit is dropped, because no retry follows.
     pub(crate) async fn commit<P: RightToCommit>(
         &self,
         committer: &mut Committer,
@@ -244,7 +246,7 @@ impl Effects {
         Ok(answer)
     }
 
-    /// The outer error means that the call was not made.
+    /// Commits several transactions in one call. The outer error means that the call was not made.
     pub(crate) async fn commit_all(
         &self,
         committer: &mut Committer,
@@ -367,7 +369,8 @@ impl Effects {
     }
 }
 
-/// Sends one part. The monitor has seen the commit that it belongs to.
+/// Sends one part of a deferred sink. The monitor is not asked, because it has already seen the
+/// commit that the part belongs to.
 #[expect(
     clippy::disallowed_methods,
     reason = "this is the place where the calls are made"
@@ -386,7 +389,7 @@ pub(crate) async fn send(
         .map_err(EffectError::Plugin)
 }
 
-/// The outer error means that the call was not made.
+/// Writes a refused part to a file. The outer error means that the write was not attempted.
 #[expect(
     clippy::disallowed_methods,
     reason = "this is the place where the calls are made"
@@ -401,7 +404,7 @@ pub(crate) async fn set_aside(
     Ok(between_points(Effect::SetAside, folder.publish(name, lines)).await)
 }
 
-/// A mark is true whichever host writes it.
+/// Writes a spool's mark. This needs no lease, because a mark is true whichever host writes it.
 #[expect(
     clippy::disallowed_methods,
     reason = "this is the place where the calls are made"
@@ -410,7 +413,8 @@ pub(crate) async fn write_mark(folder: &dyn Folder, name: &str, mark: Bytes) -> 
     between_points(Effect::WriteMark, folder.overwrite(name, mark)).await
 }
 
-/// No later generation needs these files, so a replaced host may remove them, too.
+/// Removes a spool and its mark. This needs no lease: no later generation needs these files, so a
+/// replaced host may remove them too.
 #[expect(
     clippy::disallowed_methods,
     reason = "this is the place where the calls are made"

@@ -1,4 +1,4 @@
-//! The ids that idempotent sinks see, and the undecided records that they may hold under them.
+//! The record ids that idempotent sinks see, and the undecided records that those sinks may hold.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
@@ -9,19 +9,20 @@ use weir_protocol::notes::SentRecords;
 use weir_protocol::{Decision, PipelineId, ProtocolError, SinkId, SplitId};
 use weir_records::Batch;
 
-/// Of a record's number and value. The batch must have `ends`.
+/// The hash of one record's number and value. The batch must have `ends`.
 pub(crate) fn hash(batch: &Batch, index: u32) -> u64 {
     XxHash3_64::oneshot_with_seed(batch.number(index), batch.value(index).unwrap_or_default())
 }
 
-/// Those of one generation.
+/// Gives records their ids for idempotent sinks, and tracks the undecided records that one
+/// generation has sent to them.
 #[derive(Debug)]
 pub(crate) struct Ids {
-    /// The idempotent sinks, with that of dead letters.
+    /// The idempotent sinks, including the dead-letter sink if it is idempotent.
     sinks: BTreeSet<SinkId>,
-    /// They see it before the name of each split.
+    /// The pipeline's name, if idempotent sinks see it before the name of each split.
     prefix: Option<PipelineId>,
-    /// The first that gets records.
+    /// The first idempotent sink that gets records, as opposed to dead letters.
     of_records: Option<SinkId>,
     undecided: Mutex<BTreeMap<SplitId, VecDeque<SentRecords>>>,
 }
@@ -40,8 +41,8 @@ impl Ids {
         }
     }
 
-    /// An idempotent sink of records, if the pipeline has one. Only then are the sent records
-    /// noted.
+    /// An idempotent sink that gets records, if the pipeline has one. Only then are the sent
+    /// records tracked.
     pub(crate) fn keeper(&self) -> Option<&SinkId> {
         self.of_records.as_ref()
     }
@@ -54,7 +55,8 @@ impl Ids {
         )
     }
 
-    /// The batch as this sink sees it, if that differs.
+    /// Returns the batch with the split name that this sink sees, or `None` if the name is
+    /// unchanged.
     #[inline]
     pub(crate) fn rename(
         &self,
@@ -70,7 +72,7 @@ impl Ids {
         })))
     }
 
-    /// Call it before the sinks get the batch, which must have `ends`.
+    /// Tracks a batch as sent. Call this before the sinks get the batch, which must have `ends`.
     pub(crate) fn sending(&self, batch: &Batch) {
         self.lock()
             .entry(batch.split.clone())
@@ -78,7 +80,7 @@ impl Ids {
             .extend(sent(batch, 0..batch.count));
     }
 
-    /// A user may correct the refused records of the last batch.
+    /// Stops tracking the refused records of the last batch, because a user may correct them.
     pub(crate) fn refused(&self, batch: &Batch, indexes: BTreeSet<u32>) {
         let mut undecided = self.lock();
         let Some(all) = undecided.get_mut(&batch.split) else {
@@ -102,7 +104,7 @@ impl Ids {
         undecided.retain(|_, all| !all.is_empty());
     }
 
-    /// The records that no decision names. Neighbours are joined.
+    /// Takes the sent records that no decision covers. Adjacent ranges are merged.
     pub(crate) fn take_undecided(&self) -> Vec<(SplitId, SentRecords)> {
         let mut joined: Vec<(SplitId, SentRecords)> = Vec::new();
         for (split, all) in std::mem::take(&mut *self.lock()) {

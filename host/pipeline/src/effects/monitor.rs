@@ -10,7 +10,7 @@ use weir_protocol::{AbortPermit, PipelineFacts, Transaction};
 pub(crate) struct SharedMonitor(Arc<Mutex<Monitor>>);
 
 impl SharedMonitor {
-    /// Watches from the facts that a start has read.
+    /// Creates a monitor that begins with the facts that a start has read.
     pub(crate) fn new(facts: &PipelineFacts) -> Self {
         Self(Arc::new(Mutex::new(Monitor::from_facts(facts))))
     }

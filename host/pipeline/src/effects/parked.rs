@@ -1,5 +1,5 @@
-//! The splits that wait before a schema for which a table must change. Design note 42 has the
-//! protocol.
+//! The splits that are paused because their next batch has a schema for which a table must change.
+//! Design note 42 has the protocol.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -19,9 +19,9 @@ pub(crate) struct Parked {
 #[derive(Debug, Default)]
 struct State {
     splits: Vec<Split>,
-    /// The shape that each `begin` sees.
+    /// The schema that the tables may change for. Each `begin` call announces it to the sink.
     admitted: Option<Shape>,
-    /// Whether no lane has taken a batch of it yet.
+    /// Whether no lane has taken a batch with the admitted schema yet.
     is_unused: bool,
 }
 
@@ -34,7 +34,8 @@ pub(crate) struct Split {
 }
 
 impl Parked {
-    /// Notes what the sinks say about a split's next batch. Returns whether they may get it now.
+    /// Records how a split's next batch fits the sinks' tables. Returns true if the sinks may get
+    /// the batch now, and parks the split otherwise.
     pub(crate) fn pass(&self, split: Split) -> bool {
         let state = &mut *self.lock();
         let is_admitted = state.admitted.as_ref() == Some(&split.shape);
@@ -62,8 +63,9 @@ impl Parked {
         self.is_due.store(true, Relaxed);
     }
 
-    /// Call it only when all transactions are confirmed. A shape that stops the pipeline comes
-    /// last. All splits try again.
+    /// Admits the schema of one parked split, and returns all parked splits so that they can try
+    /// again. A schema that would stop the pipeline is chosen last. Call this only when all
+    /// transactions are confirmed.
     pub(crate) fn admit(&self) -> Vec<Split> {
         let state = &mut *self.lock();
         state.admitted = state
@@ -80,7 +82,8 @@ impl Parked {
         self.lock().admitted.clone()
     }
 
-    /// An epoch with records is decided, so a `begin` has dealt with a shape that a lane has taken.
+    /// Forgets the admitted schema if a lane has used it. Call this when an epoch is decided,
+    /// because a `begin` call has then dealt with that schema.
     pub(crate) fn forget_used(&self) {
         let state = &mut *self.lock();
         state.admitted.take_if(|_| !state.is_unused);

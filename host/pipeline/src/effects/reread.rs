@@ -57,7 +57,7 @@ impl ReplayCursor<'_> {
         }
     }
 
-    /// The same, with the records that cannot be decoded.
+    /// Like [`ReplayCursor::next`], but also returns the records that cannot be decoded.
     pub(crate) async fn next_of_any(&mut self) -> Result<Option<Reread>, Stop> {
         loop {
             let mut current = match self.under_way.take() {
@@ -77,7 +77,7 @@ impl ReplayCursor<'_> {
 }
 
 impl Replay {
-    /// Everything that the slices hold.
+    /// Returns a cursor over all records of these slices.
     pub(crate) fn again<'a>(&'a self, slices: &'a [Slice]) -> ReplayCursor<'a> {
         ReplayCursor {
             replay: self,
@@ -112,7 +112,8 @@ impl Replay {
         }: &mut SliceReplay<'_>,
     ) -> Result<Option<Reread>, Stop> {
         while let left @ 1.. = slice.records.saturating_sub(found.slice.records) {
-            // Records may have to be taken out, so a batch has to say where each ends.
+            // Rejected records may have to be removed from the batch, so it must say where each
+            // record ends.
             let records = self
                 .limits
                 .records
@@ -133,7 +134,7 @@ impl Replay {
                     found.add(bad.record, 1, &bad.bytes);
                     return Ok(Some(Reread::Undecodable(bad, reader.refusal_stage())));
                 }
-                // The comparison shows whether this gap was there the first time.
+                // The final comparison of the slice shows whether the first read had this gap too.
                 Ok(Read::Skipped) => {}
                 Ok(Read::Idle | Read::End) => break,
                 Err(error) => return Err(self.gone(slice, error).await),

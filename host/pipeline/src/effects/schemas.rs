@@ -1,4 +1,5 @@
-//! The schemas that sinks see, and those that wait for DDL. Design note 35 has the protocol.
+//! Chooses the schema that each sink sees, and remembers the schemas that wait for DDL. Design note
+//! 35 has the protocol.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,7 +9,7 @@ use weir_records::schema::{self, Header, Memo, Schema};
 use weir_records::{Batch, Cause, Format, Input, PluginError};
 use weir_steps::{Inputs, Steps};
 
-/// What tells the columns of a batch.
+/// The schema and the CSV header of a batch, which together determine its columns.
 #[derive(Clone, Debug)]
 pub(crate) struct Shape {
     schema: Option<Arc<Schema>>,
@@ -40,7 +41,7 @@ pub struct Declared {
 }
 
 impl Declared {
-    /// `None` if the sink has none.
+    /// Returns the declared types for a sink, or `None` if none apply to it.
     pub fn new(steps: &Steps, inputs: &Inputs, sink: &SinkId) -> Option<Self> {
         let is_late = steps
             .window
@@ -61,7 +62,7 @@ impl Declared {
         })
     }
 
-    /// Adds them to the records' own schema.
+    /// Returns the records' own schema with the declared types applied.
     pub fn over(&self, own: Option<&Schema>) -> Option<Arc<Schema>> {
         lock(&self.memo).get(own.unwrap_or(&Schema::default()), |own| {
             let all = own.with_declared(&self.types);
@@ -73,13 +74,14 @@ impl Declared {
         })
     }
 
-    /// Those of a CSV file with its own header.
+    /// Returns the schema of a CSV file that has its own header, with the declared types applied.
     pub fn under(&self, header: &[String]) -> Arc<Schema> {
         schema::of_header(&self.types, header).into()
     }
 }
 
-/// The schemas at which sinks have asked for a new beginning. It outlasts generations.
+/// The schemas for which a sink has failed a transaction, because it must see them in `begin` to
+/// add columns. The set outlives generations.
 #[derive(Debug, Default)]
 pub(crate) struct Awaited(Mutex<BTreeMap<(SinkId, u64), Entry>>);
 
@@ -91,7 +93,7 @@ struct Entry {
 }
 
 impl Awaited {
-    /// Whether one was added since the last call.
+    /// Whether a schema was added since the last call of this method.
     pub(crate) fn take_news(&self) -> bool {
         lock(&self.0)
             .values_mut()
@@ -101,7 +103,7 @@ impl Awaited {
     }
 }
 
-/// The schemas of one generation.
+/// Chooses the schemas that the sinks of one generation see.
 #[derive(Debug)]
 pub(crate) struct Schemas {
     pub(crate) declared: BTreeMap<SinkId, Declared>,
@@ -109,7 +111,7 @@ pub(crate) struct Schemas {
     pub(crate) fixed: BTreeMap<SinkId, Arc<Schema>>,
     pub(crate) awaited: Arc<Awaited>,
     pub(crate) generation: Generation,
-    /// Whether a sink has asked for those of the records.
+    /// Whether any sink has asked for the schemas of the records.
     pub(crate) are_wanted: bool,
 }
 
@@ -142,7 +144,8 @@ impl Schemas {
         of_sink.chain(self.fixed.get(sink)).cloned().collect()
     }
 
-    /// Awaits the schema of a failed call, if the sink says so.
+    /// Remembers the schema of a failed call for the sink's next `begin`, if the error asks for new
+    /// columns.
     pub(crate) fn failed(&self, sink: &SinkId, schema: Option<Arc<Schema>>, error: &PluginError) {
         if let Some(schema) = schema.filter(|_| needs_columns(error)) {
             let (since, mut all) = (self.generation, lock(&self.awaited.0));
@@ -156,7 +159,8 @@ impl Schemas {
         }
     }
 
-    /// That transaction's `begin` has seen the schemas of earlier generations.
+    /// Forgets the schemas that a sink has awaited since earlier generations. Call this when the
+    /// sink prepares a transaction, whose `begin` has seen them.
     pub(crate) fn prepared(&self, sink: &SinkId) {
         lock(&self.awaited.0).retain(|(id, _), entry| id != sink || entry.since == self.generation);
     }

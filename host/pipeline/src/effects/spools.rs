@@ -19,7 +19,7 @@ const MARK_SUFFIX: &str = ".mark";
 pub(crate) struct Spools {
     pub(crate) folder: Arc<dyn Folder>,
     progress: Publisher,
-    /// The transactions that may have files.
+    /// The transactions that may have a spool or a mark in the folder.
     labels: Mutex<BTreeSet<Label>>,
 }
 
@@ -57,13 +57,13 @@ impl Spools {
         }
     }
 
-    /// A transaction is about to get a spool.
+    /// Registers a transaction that is about to get a spool.
     pub(crate) fn add(&self, label: &Label) {
         self.lock().insert(label.clone());
     }
 
-    /// Removes the files of transactions whose confirmation or replacement is in the ledger. They
-    /// may be those of any sink.
+    /// Removes the files of transactions whose confirmation or replacement is in the ledger. The
+    /// labels may belong to any sink, including one without spools.
     pub(crate) async fn remove_settled(&self, labels: Vec<Label>) {
         for label in labels {
             let has_files = self.lock().contains(&label);
@@ -73,7 +73,8 @@ impl Spools {
         }
     }
 
-    /// A file that cannot be removed costs only space, and the next start tries again.
+    /// Removes a transaction's spool and mark. A failure is only logged: the files cost nothing but
+    /// space, and the next start tries again.
     pub(crate) async fn remove(&self, label: &Label) {
         self.lock().remove(label);
         if let Err(error) =
@@ -83,7 +84,8 @@ impl Spools {
         }
     }
 
-    /// Reports a failure that stops nothing, once. `what` continues "cannot ".
+    /// Logs a harmless failure in the spool folder, once. `what` completes the phrase "cannot ...
+    /// the spool folder".
     pub(crate) fn warn(&self, what: &str, error: &io::Error) {
         let text = format!(
             "cannot {what} the spool folder {}: {error}",
@@ -114,7 +116,7 @@ fn label_of(file: &str) -> Option<Label> {
     Label::try_from(label.to_owned()).ok()
 }
 
-/// A label ends in `-g<generation>-e<epoch>-l<lane>-a<attempt>`.
+/// The generation in a label, which ends in `-g<generation>-e<epoch>-l<lane>-a<attempt>`.
 pub(crate) fn generation_of(label: &Label) -> Option<Generation> {
     label
         .as_str()

@@ -47,67 +47,69 @@ pub trait Endpoints: Send + Sync {
     /// Every sink for these formats, including the dead-letter sink.
     fn sinks(&self, inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>>;
 
-    /// The place of a window's files. No other pipeline or ledger uses it.
+    /// The store for a window's files. No other pipeline or ledger uses it.
     fn state_store(&self, ledger: LedgerId) -> Arc<dyn StateStore>;
 
-    /// Whether a host on another machine may use the same ledger, and find other files in that
-    /// place.
+    /// Whether a host on another machine may use the same ledger, and find other files in its state
+    /// store.
     fn state_may_be_elsewhere(&self) -> bool {
         false
     }
 
-    /// The place of its spools, which a deferred sink needs. No other pipeline or ledger uses it.
+    /// The folder for the pipeline's spools, which a deferred sink needs. No other pipeline or
+    /// ledger uses it.
     fn spool_folder(&self, _ledger: LedgerId) -> Option<Arc<dyn Folder>> {
         None
     }
 
-    /// The endpoints of the pipeline that delivers a queue: only the queue's sink, and that of dead
-    /// letters. `None` if it lacks that sink.
+    /// The endpoints of the pipeline that delivers a replay queue: only the queue's sink, and the
+    /// dead-letter sink. Returns `None` if this pipeline lacks the queue's sink.
     fn for_queue(&self, _source: QueueSource) -> Option<Arc<dyn Endpoints>> {
         None
     }
 
-    /// For the pipeline that delivers a queue: the one whose records these are.
+    /// If these endpoints deliver a replay queue, the pipeline whose dead letters the queue holds.
     fn replayed_pipeline(&self) -> Option<&PipelineId> {
         None
     }
 
-    /// The other pipelines that might give its ids to other records in one of its sinks.
+    /// The other pipelines that might give this pipeline's record ids to other records in one of
+    /// its sinks.
     fn rivals(&self) -> &[PipelineId] {
         &[]
     }
 
-    /// The clock that limits a window's time.
+    /// The wall clock, beyond which a window's watermark never advances.
     fn wall_clock(&self) -> Arc<dyn WallClock>;
 }
 
 /// One sink of a pipeline. It opens instances, all under the same configuration.
 #[async_trait]
 pub trait Sink: Send + Sync {
-    /// Its name.
+    /// The sink's name.
     fn id(&self) -> &SinkId;
 
-    /// Whether it gets the dead letters, and nothing else.
+    /// Whether this is the dead-letter sink, which gets nothing else.
     fn takes_dead_letters(&self) -> bool;
 
-    /// The format of the handles that its writers prepare.
+    /// The format of the handles that the sink's writers prepare.
     fn written_format(&self) -> &str;
 
-    /// Whether its target shows records as soon as they are written.
+    /// Whether the sink's target shows records as soon as they are written.
     fn shows_at_once(&self) -> bool;
 
-    /// Whether its target stores each record under its id, also before the decision.
+    /// Whether the sink's target stores each record under its id, even before the decision.
     fn is_idempotent(&self) -> bool {
         false
     }
 
-    /// The columns of all its records, whatever the source says. A sink that creates a table for
-    /// dead letters has some.
+    /// The schema of all records that this sink gets, whatever the source says. A sink that creates
+    /// a table for dead letters has one.
     fn fixed_schema(&self) -> Option<Arc<Schema>> {
         None
     }
 
-    /// Whether its plugin exports a timer. Known without opening an instance.
+    /// Whether the sink's plugin exports a timer. This is known without opening an instance.
     fn exports_timer(&self) -> bool {
         false
     }
@@ -118,45 +120,48 @@ pub trait Sink: Send + Sync {
         None
     }
 
-    /// Itself, if its plugin only sends. The pipeline then uses it through an adapter.
+    /// Returns this sink as a [`DeferredSink`], if its plugin only sends. The pipeline then uses it
+    /// through an adapter.
     fn deferred(self: Arc<Self>) -> Option<Arc<dyn DeferredSink>> {
         None
     }
 
-    /// The limits of such an adapter's parts, once a committer has opened.
+    /// The limits of a part, if this is the adapter of a deferred sink and a committer has opened.
     fn part_limits(&self) -> Option<PartLimits> {
         None
     }
 
-    /// The server whose connections it shares with other sinks.
+    /// The server whose connections this sink shares with other sinks.
     fn server(&self) -> Option<Arc<Server>> {
         None
     }
 
-    /// Tells all its instances that the ledger has delivered records to its target.
+    /// Tells all instances of the sink that the pipeline has delivered records to its target.
     fn note_filled(&self) {}
 
-    /// Its entry in the pipeline's manifest, given an instance's profile.
+    /// The sink's entry in the pipeline's manifest, given an instance's profile.
     fn manifest(&self, profile: &Profile) -> SinkManifest;
 
-    /// An instance that writes one lane's records.
+    /// Opens an instance that writes one lane's records.
     async fn open_writer(&self, lane: Lane) -> Result<Writer, PluginError>;
 
-    /// An instance that writes the records of a lost transaction again.
+    /// Opens an instance that writes the records of a lost transaction again.
     async fn open_writer_like(&self, lost: &PreparedHandle) -> Result<Writer, PluginError> {
         self.open_writer(lost.transaction.lane).await
     }
 
-    /// An instance that commits and aborts.
+    /// Opens an instance that commits and aborts.
     async fn open_committer(&self) -> Result<Committer, PluginError>;
 
-    /// Fails if nothing listens at its target's address. A committer may open without any contact.
+    /// Fails if nothing listens at the target's address. This check is separate because a committer
+    /// may open without contacting the target.
     async fn try_address(&self, _target: &str) -> Result<(), PluginError> {
         Ok(())
     }
 }
 
-/// A sink whose plugin only sends. The pipeline opens no writer or committer of it.
+/// A sink whose plugin only sends decided records. The pipeline opens no writer or committer of
+/// that plugin.
 #[async_trait]
 pub trait DeferredSink: Sink {
     /// The plugin's name, for messages.
@@ -168,18 +173,18 @@ pub trait DeferredSink: Sink {
     /// Where refused parts go, if the user allows that.
     fn set_aside(&self) -> Option<SetAside>;
 
-    /// Opens the plugin as a probe.
+    /// Opens the plugin as a probe, to check that its target responds.
     async fn reach(&self) -> Result<(), PluginError>;
 
-    /// An instance that sends parts.
+    /// Opens an instance that sends parts.
     async fn open_sender(&self) -> Result<Sender, PluginError>;
 }
 
 /// Where a sink's refused parts go.
 #[derive(Clone)]
 pub struct SetAside {
-    /// It gets one file for each part, named after its key.
+    /// The folder that gets one file for each refused part, named after the part's key.
     pub folder: Arc<dyn Folder>,
-    /// With so many files in the folder, a refused part waits.
+    /// The most files in the folder. Once it has that many, a refused part waits.
     pub at_most: u64,
 }

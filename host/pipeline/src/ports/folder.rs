@@ -8,10 +8,10 @@ use bytes::Bytes;
 /// One pipeline's spool folder, or one sink's folder of refused parts.
 #[async_trait]
 pub trait Folder: Send + Sync {
-    /// Its path, for messages.
+    /// The folder's path, for messages.
     fn describe(&self) -> String;
 
-    /// Begins a file, in the place of any with this name.
+    /// Creates a file, and replaces any file with this name.
     async fn create(&self, name: &str) -> io::Result<Box<dyn NewFile>>;
 
     /// Opens a file; `None` only if it does not exist.
@@ -20,11 +20,11 @@ pub trait Folder: Send + Sync {
     /// Writes the beginning of a file, which it creates if needed. A crash can tear or undo that.
     async fn overwrite(&self, name: &str, contents: Bytes) -> io::Result<()>;
 
-    /// Writes a whole file in the place of any with this name. The name never shows a part of it,
-    /// and on success the file survives a power cut.
+    /// Writes a whole file atomically, and replaces any file with this name. On success, the file
+    /// survives a power cut.
     async fn publish(&self, name: &str, contents: Bytes) -> io::Result<()>;
 
-    /// The names of all files. A folder that has never had one has none.
+    /// The names of all files. The list is empty if the folder does not exist yet.
     async fn list(&self) -> io::Result<Vec<String>>;
 
     /// Removes a file, if it exists.
@@ -37,7 +37,7 @@ pub trait NewFile: Send {
     /// Appends these bytes, in order.
     async fn append(&mut self, pieces: Vec<Bytes>) -> io::Result<()>;
 
-    /// On success, its contents and its name survive a power cut.
+    /// Syncs the file. On success, its contents and its name survive a power cut.
     async fn sync(&mut self) -> io::Result<()>;
 }
 

@@ -8,23 +8,24 @@ use crate::base::settings::CheckpointConfig;
 
 const MAX_PART_BYTES: u32 = 64 * 1024 * 1024;
 const MAX_PART_RECORDS: u32 = 1_000_000;
-/// An epoch ends at this many times either limit of a part. That bounds what a repair repeats.
+/// An epoch ends at this multiple of a part's limit on records or bytes. That bounds how many parts
+/// a repair sends again.
 const PARTS_PER_EPOCH: u64 = 1_000;
-/// It also ends at this many bytes, which bounds the spools.
+/// An epoch of a deferred sink ends at this many bytes, which bounds the size of the spools.
 const BYTES_PER_EPOCH: u64 = 256 * 1024 * 1024;
 
-/// The most that a part holds. A longer record goes alone.
+/// The maximum size of a part. A record that exceeds `bytes` gets a part of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartLimits {
-    /// At least 1.
+    /// The most records in a part. At least 1.
     pub records: u32,
-    /// The bytes of values, keys and headers, without line feeds.
+    /// The most bytes of values, keys and headers in a part, without line feeds.
     pub bytes: usize,
 }
 
 impl PartLimits {
-    /// The plugin's wishes, within the host's limits. Those are the limits of a batch, unless it
-    /// asks for large parts.
+    /// The limits that a plugin asks for, capped by the host's limits. The host's limits are those
+    /// of a batch, unless the plugin asks for large parts.
     pub fn of(profile: &Profile) -> Self {
         let (most_records, bytes) = match profile.max_part_bytes {
             Some(wish) => (MAX_PART_RECORDS, wish.min(MAX_PART_BYTES) as usize),
@@ -38,7 +39,7 @@ impl PartLimits {
         }
     }
 
-    /// Adds the limits that such parts put on an epoch.
+    /// Returns the limits of an epoch, lowered to what parts of this size allow.
     pub(crate) fn shorten(self, checkpoint: CheckpointConfig) -> CheckpointConfig {
         let at_most =
             |limit: Option<u64>, most: u64| Some(limit.map_or(most, |limit| limit.min(most)));

@@ -1,5 +1,5 @@
-//! A queue of `weir replay`. An ordinary pipeline delivers it, with its own name and decisions.
-//! Design note 34 says why each record arrives once.
+//! A queue holds the records that `weir replay` has put into the ledger. An ordinary pipeline
+//! delivers it, with its own name and decisions. Design note 34 says why each record arrives once.
 
 mod source;
 
@@ -15,22 +15,23 @@ const HASH_DIGITS: usize = 10;
 /// The format of a queue's records.
 #[derive(Serialize, Deserialize)]
 pub struct Records {
-    /// As the sink gets them.
+    /// The format in which the sink gets the records.
     #[serde(flatten)]
     pub input: Input,
-    /// Whether they are known to have passed no step.
+    /// Whether the records are known to have passed no step.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub before_steps: bool,
 }
 
 impl Records {
-    /// `None` if the ledger is damaged.
+    /// Reads the format of a queue's records. Returns `None` if the ledger is damaged.
     pub fn of(queue: &Queue) -> Option<Self> {
         serde_json::from_str(&queue.format).ok()
     }
 }
 
-/// An empty queue. Its name is durable.
+/// Describes an empty queue. The ledger stores its name, so the way to derive the name must not
+/// change.
 pub fn new(
     pipeline: &PipelineId,
     sink: &SinkId,
@@ -54,12 +55,12 @@ pub fn new(
     })
 }
 
-/// The name of the source of each of a pipeline's queues.
+/// The source identity that all replay queues of a pipeline share.
 pub fn identity(pipeline: &PipelineId) -> String {
     format!("dead letters of {pipeline}")
 }
 
-/// Whether a name has the form of this pipeline's queues.
+/// Whether `name` has the form of the name of a replay queue of `pipeline`.
 pub fn is_of(name: &str, pipeline: &str) -> bool {
     let hash = name
         .strip_prefix(&prefix(pipeline))

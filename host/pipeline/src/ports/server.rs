@@ -5,23 +5,24 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Any server is taken to spare so many, until a sink has asked it.
+/// The number of spare connections that a server is assumed to have, until a sink has asked it.
 const FEW: u32 = 16;
-/// So many calls run at once meanwhile.
+/// The number of concurrent calls that are allowed until a server's spare connections are known.
 const FIRST_CALLS: u32 = 2;
-/// One connection in so many is kept for `open`, `commit` and `abort`.
+/// One in this many connections is reserved for `open`, `commit` and `abort`.
 const RESERVE: u32 = 4;
 
-/// Hands out connections, if the sinks want more than it can spare.
+/// Rations the connections of one server, if the sinks want more than the server can spare.
 #[derive(Debug)]
 pub struct Server {
-    /// Pipelines take connections in the order of these addresses.
+    /// The server's address. Pipelines take connections in the order of these addresses, which
+    /// avoids deadlocks.
     pub address: String,
     wanted: AtomicU32,
     spare: OnceLock<u32>,
     for_calls: Arc<Semaphore>,
     for_epochs: Arc<Semaphore>,
-    /// The number of epochs that wait.
+    /// The number of epochs that wait for connections.
     waiting: AtomicU32,
 }
 
@@ -29,7 +30,7 @@ pub struct Server {
 pub type Connections = Option<OwnedSemaphorePermit>;
 
 impl Server {
-    /// One that no sink has asked yet.
+    /// Creates a server whose number of spare connections is not known yet.
     pub fn new(address: String) -> Self {
         Self {
             address,
@@ -41,17 +42,18 @@ impl Server {
         }
     }
 
-    /// Takes the number that the configured sinks could hold.
+    /// Sets the number of connections that all configured sinks together could hold.
     pub fn want(&self, connections: u32) {
         self.wanted.store(connections, Relaxed);
     }
 
-    /// That number.
+    /// The number of connections that all configured sinks together could hold.
     pub fn wanted(&self) -> u32 {
         self.wanted.load(Relaxed)
     }
 
-    /// Takes a sink's answer. The first counts.
+    /// Sets the number of connections that the server can spare, as a sink has reported it. Only
+    /// the first report counts.
     pub fn spares(&self, connections: u32) {
         if self.spare.set(connections).is_ok() {
             self.for_calls
@@ -69,7 +71,7 @@ impl Server {
         self.waiting.load(Relaxed) > 0
     }
 
-    /// Waits for one connection of the reserve.
+    /// Waits for one of the connections that are reserved for `open`, `commit` and `abort`.
     pub async fn admit_call(&self) -> Connections {
         if self.is_rationed() {
             self.for_calls.clone().acquire_owned().await.ok()
@@ -78,7 +80,8 @@ impl Server {
         }
     }
 
-    /// Waits for the connections of so many writers. If there are not so many, they run alone.
+    /// Waits for one connection for each of `writers` writers. If the server has fewer, the writers
+    /// take all of its connections for epochs, and so run alone.
     pub(crate) async fn admit_writers(&self, writers: u32) -> Connections {
         let spare = self.spare.get().filter(|_| self.is_rationed())?;
         self.waiting.fetch_add(1, Relaxed);
@@ -99,7 +102,7 @@ fn for_epochs(spare: u32) -> u32 {
     spare.saturating_sub(reserve(spare)).max(1)
 }
 
-/// Ends the wait, also if that is cancelled.
+/// A guard that decrements the number of waiting epochs, even if the wait is cancelled.
 struct Waiting<'a>(&'a AtomicU32);
 
 impl Drop for Waiting<'_> {

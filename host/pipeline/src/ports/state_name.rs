@@ -4,10 +4,10 @@ use std::fmt;
 
 use weir_protocol::{Epoch, Generation, SplitId};
 
-/// Begins the id of a split that is an output file.
+/// The prefix of the id of a split that is a window's output file.
 pub(crate) const SPLIT_PREFIX: &str = "window:";
 
-/// What a file holds.
+/// What a window's file holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
     /// The open windows, or a change to them.
@@ -28,24 +28,25 @@ impl FileKind {
     }
 }
 
-/// A name such as `e12-g3-5f0c9a1be2d47788.state`, or for a change
+/// The name of a window's file, such as `e12-g3-5f0c9a1be2d47788.state`, or for a change file
 /// `e12-g3-5f0c9a1be2d47788-on7.state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileName {
     /// The epoch that wrote the file.
     pub epoch: Epoch,
-    /// The generation that wrote it.
+    /// The generation that wrote the file.
     pub generation: Generation,
-    /// What it holds.
+    /// What the file holds.
     pub kind: FileKind,
-    /// For a change: the epoch of the file before it in its chain.
+    /// For a change file, the epoch of the previous file in its chain.
     pub builds_on: Option<Epoch>,
-    /// A restored ledger repeats epochs and generations, and must not repeat names.
+    /// A random number that keeps names unique, because a restored ledger repeats epochs and
+    /// generations.
     pub(crate) random: u64,
 }
 
 impl FileName {
-    /// `None` for a name that Weir did not make.
+    /// Parses a file's name. Returns `None` for a name that Weir did not make.
     pub fn parse(name: &str) -> Option<Self> {
         let (stem, extension) = name.strip_prefix('e')?.split_once('.')?;
         let (epoch, rest) = stem.split_once("-g")?;
@@ -65,7 +66,7 @@ impl FileName {
         })
     }
 
-    /// The file behind a split, if the split is a window's output.
+    /// The file that a split reads, if the split is a window's output.
     pub fn of_split(split: &SplitId) -> Option<Self> {
         Self::parse(split.as_str().strip_prefix(SPLIT_PREFIX)?)
     }

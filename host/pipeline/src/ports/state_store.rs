@@ -11,30 +11,31 @@ use crate::base::lease::Lease;
 use crate::base::stop::{Stop, Then};
 use crate::base::{ask, codes};
 
-/// One pipeline's immutable files. Every use of them goes through this trait.
+/// The store for the immutable files of one pipeline's window. Every use of them goes through this
+/// trait.
 ///
 /// An error that wraps a [`LedgerError`] counts as the ledger's, so a host waits out an outage.
 #[async_trait]
 pub trait StateStore: Send + Sync {
-    /// The place, for messages: `the state folder /var/lib/weir/…`.
+    /// Describes the store for messages, such as `the state folder /var/lib/weir/…`.
     fn describe(&self) -> String;
 
     /// Creates a new file. On success, its contents and its name survive a power cut. A crash can
-    /// leave a part of it.
+    /// leave a partial file.
     async fn create(&self, name: &str, contents: Bytes) -> io::Result<()>;
 
-    /// A file's contents; `None` only if it does not exist.
+    /// Reads a file. Returns `None` only if the file does not exist.
     async fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>>;
 
-    /// The names of all files. A store that has never had one has none.
+    /// The names of all files. The list is empty if the store has never had a file.
     async fn list(&self) -> io::Result<Vec<String>>;
 
     /// Removes a file, if it exists.
     async fn remove(&self, name: &str) -> io::Result<()>;
 }
 
-/// Makes a call of a store, and repeats it while the ledger is unavailable. `what` continues
-/// "cannot ".
+/// Calls a state store, and retries while the ledger that backs it is unavailable. `what` completes
+/// the phrase "cannot ..." in an error message.
 pub(crate) async fn patiently<'a, T: Send + 'a>(
     lease: &Lease,
     store: &dyn StateStore,

@@ -1,4 +1,5 @@
-//! Remembers the tables that a pipeline has filled, so that no sink makes one of them again, empty.
+//! Remembers the tables to which a pipeline has delivered records. If such a table disappears, its
+//! sink must not create it again as an empty table.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::context::Context;
 
-/// The sinks whose targets have records by the decisions that the ledger still lists.
+/// The sinks whose targets hold records, according to the decisions that the ledger still lists.
 pub fn by_decisions(facts: &PipelineFacts) -> BTreeSet<SinkId> {
     let Ok(state) = PipelineState::from_facts(facts) else {
         return BTreeSet::new();
@@ -46,7 +47,7 @@ pub fn by_decisions(facts: &PipelineFacts) -> BTreeSet<SinkId> {
         .collect()
 }
 
-/// For a rewind to the beginning.
+/// Removes the notes of all filled tables. A rewind to the beginning calls this.
 pub(crate) async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<(), LedgerError> {
     let mut notes = ledger.notes(&facts.pipeline).await?;
     notes.retain(|note| matches!(note, Note::Filled { .. }));
@@ -59,13 +60,15 @@ pub(crate) async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result
     }
 }
 
-/// The sinks that follow their tables, and have no note yet.
+/// The sinks that manage their tables' schemas, and for which the ledger has no [`Note::Filled`]
+/// yet.
 pub(crate) struct Unfilled(Vec<SinkManifest>);
 
 impl Unfilled {
-    /// Tells the other sinks that they have filled their tables.
+    /// Finds the sinks that have not filled their tables yet, and tells the other sinks that they
+    /// have.
     pub(crate) async fn find(context: &Context, facts: &PipelineFacts) -> Result<Self, Stop> {
-        // Users drop a table of dead letters when they have seen them.
+        // A table of dead letters does not count, because users drop it once they have read it.
         let follows = |sink: &&SinkManifest| {
             !sink.dead_letters
                 && context
@@ -109,7 +112,7 @@ impl Unfilled {
         Ok(unfilled)
     }
 
-    /// These sinks have delivered records.
+    /// Records in the ledger that these sinks have delivered records, and tells the sinks.
     pub(crate) async fn note(
         &mut self,
         context: &Context,
@@ -130,7 +133,7 @@ impl Unfilled {
             return Ok(());
         }
         let write = || ledger.write_notes(pipeline, effects.generation, &notes, &[]);
-        // The next start writes a note that a stop has cut off.
+        // If a shutdown interrupts this write, the next start writes the note.
         let written = ask::until_answered_or(
             &effects.lease,
             "a table is noted as filled",

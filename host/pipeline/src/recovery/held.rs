@@ -1,4 +1,5 @@
-//! Reads again what a handle holds: its records without the rejected ones, or its dead letters.
+//! Reads the contents of a prepared transaction again: its records without the rejected ones, or
+//! its dead letters.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -15,12 +16,13 @@ pub(super) struct Held<'a> {
     cursor: ReplayCursor<'a>,
     rejected: BTreeSet<(&'a SplitId, u64)>,
     waiting: VecDeque<Batch>,
-    /// How many records of the slices it has passed.
+    /// The number of the slices' records that this reader has returned or skipped.
     passed: u64,
 }
 
 impl<'a> Held<'a> {
-    /// `profile` limits the batches of dead letters.
+    /// Opens a reader at the first record of `handle`. `profile` limits the size of batches of dead
+    /// letters.
     pub(super) async fn open(
         context: &Context,
         replay: &'a Replay,
@@ -52,7 +54,7 @@ impl<'a> Held<'a> {
         Ok(held)
     }
 
-    /// The next batch of at most `left` records, which it subtracts.
+    /// Returns the next batch of at most `left` records, and subtracts its size from `left`.
     pub(super) async fn next(&mut self, left: &mut u64) -> Result<Option<Batch>, Stop> {
         let uncuttable =
             |batch: &Batch| Stop::internal(format!("a batch of {} cannot be cut", batch.split));
@@ -80,7 +82,8 @@ impl<'a> Held<'a> {
         Ok(None)
     }
 
-    /// Reads to the end of the slices. Only that shows that they are unchanged (EO-8).
+    /// Reads to the end of the slices. Only a complete read proves that the slices are unchanged
+    /// (EO-8).
     pub(super) async fn finish(&mut self) -> Result<(), Stop> {
         let mut all = u64::MAX;
         while self.next(&mut all).await?.is_some() {}
@@ -105,7 +108,8 @@ impl<'a> Held<'a> {
     }
 }
 
-/// Whether a handle is surely within the bounds. The size of dead letters is not stored.
+/// Whether a transaction is certainly within `bounds`. The size of dead letters is not stored, so
+/// they never fit a limit on bytes.
 pub(super) fn fits(handle: &PreparedHandle, bounds: Bounds) -> bool {
     let bytes = if handle.dead_letters.is_empty() {
         handle.slices.iter().map(|slice| slice.bytes).sum()
@@ -118,8 +122,8 @@ pub(super) fn fits(handle: &PreparedHandle, bounds: Bounds) -> bool {
     })
 }
 
-/// The number of records in each of the fewest pieces that keep to the bounds. Fails unless the
-/// source still has them all.
+/// Cuts a transaction into the fewest pieces that fit `bounds`, and returns the number of records
+/// in each. Fails unless the source still has all the records.
 pub(super) async fn measure(
     context: &Context,
     handle: &PreparedHandle,

@@ -1,8 +1,9 @@
-//! Keeps an id from naming two records. An idempotent sink holds undecided records, and an edit of
-//! a file or a step can give their numbers to others. Design note 44 has the sequences.
+//! Prevents one record id from naming two different records. An idempotent sink holds undecided
+//! records, and an edit of a file or a step can give their numbers to others. Design note 44 has
+//! the sequences.
 //!
-//! `notes` says what such a sink may hold, `compare` reads those records again, and `rivals` looks
-//! at other pipelines.
+//! The ledger's notes say what the sink may hold, `compare` reads those records again, and
+//! `conflicts` checks other pipelines.
 
 mod compare;
 
@@ -21,12 +22,12 @@ use crate::base::stop::{Stop, Then};
 use crate::effects::context::Context;
 use compare::Found;
 
-/// What `weir resolve` takes in the place of a label.
+/// The word that `weir resolve` takes in place of a label, to resolve changed record ids.
 pub const SUBJECT: &str = "ids";
-/// A message names so many splits.
+/// The most splits that an error message names.
 const SPLITS_NAMED: usize = 5;
 
-/// Forgets what the idempotent sinks may hold. Returns whether the ledger knew of any such record.
+/// Removes the notes about undecided records in idempotent sinks. Returns whether there were any.
 pub async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<bool, LedgerError> {
     let notes = read_notes(ledger, &facts.pipeline).await?;
     if !notes.is_empty() {
@@ -37,8 +38,11 @@ pub async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<bool, 
     Ok(!notes.is_empty())
 }
 
-/// Runs before a generation writes. `positions` are those from which it reads, and `corrected`
-/// those among them that lie in edited files. `listed` are the splits that it will read.
+/// Checks that the ids in idempotent sinks still name the same records, and notes that this
+/// generation writes. Call this before the generation writes.
+///
+/// `positions` are the positions from which the generation reads, and `corrected` are those among
+/// them that lie in edited files. `listed` are the splits that it will read.
 pub(crate) async fn open(
     context: &Context,
     head: Epoch,
@@ -139,8 +143,9 @@ async fn verify_sent(
     Ok(kept)
 }
 
-/// Runs when a generation ends in order, so that it knows what it has sent. `is_done` says that it
-/// has delivered all that earlier ones can have read.
+/// Notes which undecided records this generation has sent to idempotent sinks. Call this when the
+/// generation ends cleanly. `is_done` says that it has delivered everything that earlier
+/// generations can have read.
 pub(crate) async fn close(
     context: &Context,
     head: Epoch,

@@ -12,21 +12,22 @@ use crate::recovery::unsettled;
 use crate::status::owed::Owed;
 use crate::status::progress::{PipelineState, Publisher};
 
-/// The ledger's record of a pipeline.
+/// A pipeline's facts and timestamps, or `None` if the ledger does not know the pipeline.
 pub type Known = Option<(PipelineFacts, Times)>;
 
 /// A pipeline that is missing from the configuration.
 #[derive(Debug)]
 pub struct Missing {
-    /// Its name.
+    /// The name of the pipeline.
     pub pipeline: PipelineId,
-    /// The configuration file that it ran with last, where the ledger knows it.
+    /// The configuration file that the pipeline last ran with, if the ledger knows it.
     ran_with: Option<String>,
     owed: Owed,
     decided: u64,
-    /// New pipelines with the same source.
+    /// New pipelines that read the same source, and so may be this pipeline under another name.
     begun_anew: Vec<PipelineId>,
-    /// It was taken out of this very file, so no other configuration will run it.
+    /// Whether the pipeline was removed from the very file that this host runs, so that no other
+    /// configuration will run it.
     taken_out: bool,
 }
 
@@ -83,7 +84,7 @@ pub fn judge(
     }))
 }
 
-/// The identity of a pipeline's source. Opens nothing.
+/// The identity of a pipeline's source. The source is not opened for this.
 fn reads(pipeline: &Pipeline) -> Option<String> {
     pipeline
         .endpoints
@@ -99,7 +100,8 @@ impl Missing {
         (self.taken_out && !self.owed.transactions.is_empty()).then(|| Stop::missing(&self.shown()))
     }
 
-    /// Warnings for the operator.
+    /// Warnings for the operator about what the missing pipeline owes, and about new pipelines that
+    /// read its source again.
     pub fn warnings(&self) -> Vec<String> {
         let owes = !self.owed.is_nothing();
         let owing = (owes && self.refusal().is_none()).then(|| self.shown().to_string());

@@ -22,24 +22,25 @@ use crate::recovery::unsettled::Owing;
 pub struct Changes {
     /// Obligations that the configuration neither settles nor abandons. They prevent the start.
     pub open: Vec<Obligation>,
-    /// Abandoned obligations.
+    /// Obligations that the configuration gives up under `abandon`.
     pub given_up: Vec<Obligation>,
-    /// The lines under `abandon`, and whether each gives up something.
+    /// The entries under `abandon`, each with whether it gives up any obligation.
     abandoned: Vec<(Abandoned, bool)>,
-    /// Records that sinks do not get, with those of them that the ledger still names.
+    /// The ranges of epochs that a sink misses, each with the records that the ledger still lists
+    /// for it.
     gaps: Vec<(Gap, Missing)>,
-    /// Present if open windows hold the output of other steps.
+    /// A warning, if the open windows hold the output of steps that have changed since.
     mixed_windows: Option<Warning>,
-    /// Present if the pipeline has moved to a cluster.
+    /// The error that refuses the start, if the pipeline has moved to a Flink cluster.
     moved: Option<Stop>,
 }
 
-/// The records read in the epochs of a gap.
+/// The records that were read in the epochs which a sink misses.
 #[derive(Debug)]
 struct Missing {
-    /// One slice for each split, over all the epochs.
+    /// One slice for each split, summed over all missed epochs.
     slices: Vec<Slice>,
-    /// Whether the ledger still names all of them.
+    /// Whether the ledger still lists all missed epochs, so that `slices` is complete.
     all: bool,
 }
 
@@ -48,7 +49,7 @@ struct Missing {
 pub struct Warning {
     /// Identifies the finding across starts.
     pub about: String,
-    /// The message; `None` if the finding needs no action.
+    /// The warning's message, or `None` if the finding needs no action.
     pub text: Option<String>,
 }
 
@@ -233,7 +234,7 @@ impl Missing {
     }
 }
 
-/// Which records a sink does not get, and what to do.
+/// The warning that says which records a sink does not get, and what to do about that.
 fn misses(gap: &Gap, missing: &Missing, times: &Times, source: &dyn Source) -> String {
     let Gap {
         sink,

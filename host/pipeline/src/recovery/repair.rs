@@ -29,13 +29,14 @@ pub(crate) const MAX_REPAIRS: u32 = 3;
 /// Why a transaction is repaired.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cause {
-    /// Its commit did not find it. The replacement is written like it.
+    /// The transaction's commit did not find it. The replacement is written with the same settings.
     Lost,
-    /// An operator resolved it as lost. The replacement follows the current configuration.
+    /// An operator resolved the transaction as lost. The replacement follows the current
+    /// configuration.
     Resolved,
 }
 
-/// The number of repairs in this generation.
+/// The number of repairs that this generation has made for each sink, lane and epoch.
 #[derive(Default)]
 pub(crate) struct RepairCounts(BTreeMap<(SinkId, Lane, Epoch), u32>);
 
@@ -51,22 +52,24 @@ impl RepairCounts {
         *made <= MAX_REPAIRS
     }
 
-    /// A piece is visible, so the count of its lane begins again.
+    /// Resets the count for a transaction's sink, lane and epoch, because one of its pieces is
+    /// visible.
     pub(crate) fn reset(&mut self, piece: &Transaction) {
         self.0
             .remove(&(piece.sink.clone(), piece.lane, piece.epoch));
     }
 
-    /// Forgets the epochs before the oldest one that is not visible.
+    /// Forgets the counts of all epochs before `oldest`, the oldest epoch that is not yet visible.
+    /// `None` forgets all counts.
     pub(crate) fn keep_from(&mut self, oldest: Option<Epoch>) {
         self.0
             .retain(|(_, _, epoch), _| oldest.is_some_and(|oldest| *epoch >= oldest));
     }
 }
 
-/// Prepares the replacement of a lost handle, and sends it until it is known to be durable. A
-/// failure leaves an undecided transaction for the sweep, and the next attempt first asks for the
-/// lost one's verdict again.
+/// Prepares the replacement of a lost handle, and retries its ledger write until it is known to be
+/// durable. A failure leaves an undecided transaction for the sweep, and the next attempt first
+/// asks for the lost one's verdict again.
 pub(crate) async fn replace(
     context: &Context,
     lost: &PreparedHandle,
@@ -94,7 +97,7 @@ pub(crate) async fn replace(
     Ok(durable)
 }
 
-/// The number of records in each new transaction.
+/// The number of records in each transaction that replaces `lost`.
 async fn sizes(context: &Context, lost: &PreparedHandle) -> Result<Vec<u64>, Stop> {
     let Context {
         pipeline,
@@ -131,7 +134,8 @@ async fn sizes(context: &Context, lost: &PreparedHandle) -> Result<Vec<u64>, Sto
     })
 }
 
-/// Prepares new transactions with so many records of a lost one.
+/// Writes the records of `lost` into new transactions, and prepares them. `sizes` has the number of
+/// records for each.
 pub(crate) async fn prepare(
     context: &Context,
     lost: &PreparedHandle,

@@ -1,5 +1,7 @@
-//! Targets reveal a ledger that was restored from an older copy, because they know labels that it
-//! never used. That check fails once a target has forgotten those labels.
+//! Warns if a ledger that was restored from a backup could go unnoticed.
+//!
+//! Targets normally reveal such a ledger, because they know labels that it never used. That check
+//! fails once a target has forgotten those labels.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,9 +30,9 @@ pub(crate) async fn unused_for(ledger: &Arc<dyn Ledger>) -> Result<Option<Durati
     Ok(unusual(ages))
 }
 
-/// The least of some ages, if it is more than one and a half times the longest pause between two of
-/// them. A job that runs every night pauses for a day each time; a copy that lacks one of its runs
-/// is two days old.
+/// Returns the age of the ledger's newest write, if it is more than 1.5 times the longest pause
+/// between two writes. For example, a nightly job always pauses for a day, but a copy that lacks
+/// one of its runs is two days old.
 fn unusual(mut ages: Vec<Duration>) -> Option<Duration> {
     ages.sort_unstable();
     let pauses = ages
@@ -86,7 +88,7 @@ mod tests {
 
     use super::*;
 
-    /// One sink, whose target remembers labels for so many seconds.
+    /// A manifest with one sink, whose target remembers labels for `kept` seconds.
     fn manifest(sink: &str, kept: Option<u64>) -> Manifest {
         let sink = json!({
             "sink": sink, "plugin": "p", "version": "1", "digest": "0".repeat(64), "target": "t", "handle_formats": [], "settle_ms": 0, "labels_kept_s": kept,

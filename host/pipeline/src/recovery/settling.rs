@@ -29,25 +29,25 @@ pub(crate) struct Settling {
     pub(crate) context: Arc<Context>,
     pub(crate) handle: PreparedHandle,
     pub(crate) noted: RewriteNotes,
-    /// Whether an operator has resolved it as lost.
+    /// Whether an operator has resolved the transaction as lost.
     pub(crate) found_lost: bool,
     pub(crate) age: Age,
-    /// When no request of an earlier generation can arrive any more. `None` if this one has no
-    /// source to rewrite from.
+    /// The time after which no request of an earlier generation can reach the target. It is `None`
+    /// if this generation has no source, and so cannot rewrite.
     pub(crate) quiet_at: Option<Instant>,
 }
 
 pub(crate) enum Settled {
     Answered(Outcome),
-    /// It was withdrawn, and needs its replacement.
+    /// The transaction was withdrawn and aborted, and needs a replacement.
     Aborted(Transaction),
 }
 
-/// What follows a failed commit.
+/// What to do after a failed commit.
 enum Plan {
     Retry,
     Rewrite(Bounds),
-    /// A rewrite is wanted, but this speaks against it.
+    /// A rewrite is wanted but not safe, for this reason. The commit is retried.
     Refused(String),
 }
 
@@ -68,7 +68,8 @@ impl Settling {
         settled
     }
 
-    /// `None`: it is to be withdrawn, and no commit is on its way any more.
+    /// Retries the commit until it has an outcome. Returns `None` if the transaction must be
+    /// withdrawn instead. By then, no commit request is in flight any more.
     async fn commit(
         &mut self,
         tries: &mut Tries<'_, CommitPermit>,
@@ -152,8 +153,8 @@ impl Settling {
         )
     }
 
-    /// Reads the operator's commands, and tells later hosts of an `unknown`. If the ledger fails,
-    /// the next try does that.
+    /// Reads the operator's rewrite requests from the ledger, records an `unknown` answer for later
+    /// hosts, and removes expired notes. If the ledger fails, the next retry repeats this.
     async fn exchange_notes(&mut self) {
         let Context {
             pipeline,
@@ -181,7 +182,7 @@ impl Settling {
         }
     }
 
-    /// Notes the withdrawal, and aborts the transaction.
+    /// Writes the withdrawal to the ledger, and then aborts the transaction.
     async fn withdraw(&self, tries: &mut Tries<'_, CommitPermit>) -> Result<Settled, Stop> {
         let Context {
             pipeline,
@@ -228,7 +229,8 @@ impl Settling {
         Ok(Settled::Answered(Outcome::Unknown(transaction.clone())))
     }
 
-    /// A host can stand still between its check and the abort, so it checks again afterwards.
+    /// Whether the target still remembers the label, so that the answer to an abort can be trusted.
+    /// A host can be paused between its check and the abort, so it checks again afterwards.
     fn is_remembered(&self) -> Result<bool, Stop> {
         Ok(self.found_lost
             || self
@@ -237,8 +239,8 @@ impl Settling {
                 .is_none_or(|kept| self.age.now() < Duration::from_secs(kept)))
     }
 
-    /// The abort has found it committed. A commit of several steps may have stopped after its
-    /// first, so it is repeated.
+    /// Repeats the commit of a transaction that an abort has found committed. A commit of several
+    /// steps may have stopped after its first step.
     async fn finish_commit(&self, tries: &mut Tries<'_, CommitPermit>) -> Result<Outcome, Stop> {
         let Transaction {
             sink, epoch, label, ..
@@ -274,8 +276,9 @@ impl Settling {
         tracing::warn!(%sink, %label, %error, "commit failed; the decision is final, so the commit is retried");
     }
 
-    /// Most sinks cannot tell a slow commit from an outage. So any commit gets the advice once it
-    /// has had the time of a call.
+    /// Returns the code and the message for a failed commit, with advice on `weir rewrite`. Most
+    /// sinks cannot tell a slow commit from an outage, so every transaction gets that advice once
+    /// it is older than the time limit of one call.
     fn explain(&self, error: &PluginError, plan: &Plan) -> (Code, String) {
         let Self {
             context, handle, ..

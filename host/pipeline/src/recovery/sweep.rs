@@ -18,12 +18,12 @@ use crate::base::{ask, clock};
 use crate::effects::commit::Aborted;
 use crate::effects::context::Context;
 
-/// A message to the driver.
+/// A message from the sweep to the driver.
 #[derive(Debug)]
 pub(crate) enum Report {
-    /// Every label of every debt has been aborted once. This removes the prepared transactions of
-    /// earlier hosts, and detects visible transactions that were never decided. The driver may now
-    /// decide epochs.
+    /// Every transaction that an earlier generation may have left has been aborted once. This
+    /// removes the prepared transactions of earlier hosts, and detects visible transactions that
+    /// were never decided. The driver may now decide epochs.
     FirstPass,
     /// An at-most-once transaction that was prepared when its host ended is lost, or its outcome
     /// can no longer be determined.
@@ -31,23 +31,24 @@ pub(crate) enum Report {
         once: Box<PreparedHandle>,
         reason: &'static str,
     },
-    /// A debt is paid and removed from the ledger.
+    /// This generation's pending aborts are complete, and its sweep debt is removed from the
+    /// ledger.
     Paid(Generation),
 }
 
 /// The reason reported for a lost transaction that a sweep aborts.
 const LEFT_BY_A_HOST: &str =
     "its host ended before it was known to be committed, and its target does not show it";
-/// The same where `abandon` names the target.
+/// The reason reported for a lost transaction whose target is listed under `abandon`.
 const GIVEN_UP: &str =
     "its host ended before it was known to be committed, and its target is given up";
 
-/// How long after a lane was cut off a blocking call of its instances may still take effect on this
-/// machine.
+/// How long a blocking call of a plugin may still take effect on this machine after its lane was
+/// cancelled.
 const CUT_OFF_SETTLE: Duration = Duration::from_secs(5);
 
-/// Concurrent aborts per debt. After repeated crashes, a host has many to make before it can
-/// continue.
+/// The most concurrent aborts in the sweep of one generation. After repeated crashes, a host has
+/// many aborts to make before it can continue.
 const ABORTS_AT_ONCE: usize = 8;
 
 /// The times at which earlier generations stopped sending requests.
@@ -55,14 +56,16 @@ const ABORTS_AT_ONCE: usize = 8;
 pub(crate) struct QuietTimes {
     /// When this process took the lease.
     earlier_processes: Instant,
-    /// The state of the previous process at that time.
+    /// Whether the previous holder of the lease was gone, or only silent, when this process took
+    /// over.
     predecessor: Predecessor,
-    /// When each generation of this process closed, and whether it cut off a call.
+    /// For each ended generation of this process: when it ended, and whether it cancelled a running
+    /// call.
     ours: BTreeMap<Generation, (Instant, bool)>,
 }
 
 impl QuietTimes {
-    /// This process has run none yet.
+    /// The times for a process that has just taken the lease, and has run no generation yet.
     pub(crate) fn since(lease_taken: Instant, predecessor: Predecessor) -> Self {
         Self {
             earlier_processes: lease_taken,
@@ -71,7 +74,8 @@ impl QuietTimes {
         }
     }
 
-    /// A generation of this process has been closed now.
+    /// Records that a generation of this process has ended now. `cut_off` says whether it cancelled
+    /// a running call.
     pub(crate) fn add(&mut self, generation: Generation, cut_off: bool) {
         self.ours.insert(generation, (clock::now(), cut_off));
     }
@@ -115,7 +119,7 @@ impl QuietTimes {
 
 /// The driver's side of a running sweep.
 pub(crate) struct Sweeper {
-    /// Generations whose debt is unpaid.
+    /// The earlier generations that still have pending aborts.
     debts: BTreeSet<Generation>,
     has_passed_once: bool,
     task: JoinHandle<()>,
@@ -159,12 +163,12 @@ impl Sweeper {
         self.debts.len()
     }
 
-    /// Whether every leftover was aborted once.
+    /// Whether every transaction that earlier generations may have left was aborted once.
     pub(crate) fn has_passed_once(&self) -> bool {
         self.has_passed_once
     }
 
-    /// The next report. Pending for ever once the sweep is done. Cancel-safe.
+    /// Waits for the sweep's next report, and for ever once the sweep is done. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Result<Report, Stop> {
         if self.has_passed_once && self.debts.is_empty() {
             return std::future::pending().await;
@@ -195,17 +199,20 @@ struct Sweep {
     context: Arc<Context>,
     facts: Durable<PipelineFacts>,
     gone: QuietTimes,
-    /// There is at most one report for each transaction of a debt.
+    /// The channel to the driver. It can be unbounded, because each swept transaction gives at most
+    /// one report.
     reports: mpsc::UnboundedSender<Result<Report, Stop>>,
 }
 
 impl Sweep {
-    /// The driver may be gone, and then the debt simply stays.
+    /// Sends a report to the driver. If the driver has ended, the report is dropped and the sweep
+    /// debt stays in the ledger.
     fn report(&self, report: Result<Report, Stop>) {
         let _ = self.reports.send(report);
     }
 
-    /// Makes the first pass, and another one when everything must have settled.
+    /// Aborts the leftovers of each earlier generation. If late requests of a generation could
+    /// still arrive, aborts them a second time once that is no longer possible.
     async fn run(&self) -> Result<(), Stop> {
         let mut settling = Vec::new();
         for debt in &self.facts.get().debts {
@@ -253,7 +260,8 @@ impl Sweep {
                     self.context.committers.abort(&permit).await?,
                     LEFT_BY_A_HOST,
                 ),
-                // The start would have been refused if this was not given up.
+                // The sink no longer writes to that target. The start was only allowed because
+                // `abandon` gives the target up.
                 false => (Aborted::Gone, GIVEN_UP),
             };
         self.context

@@ -1,4 +1,4 @@
-//! Stops for obligations of earlier runs that the configuration cannot settle.
+//! The errors for obligations of earlier runs that the configuration cannot settle.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use crate::base::stop::{Stop, Then};
 use crate::status::owed::{self, OwedTransaction};
 
 impl Stop {
-    /// `past` lists the obligations that the configuration abandons.
+    /// The stop for obligations that the configuration cannot settle, with the ways out. `past`
+    /// lists the obligations that the configuration abandons.
     pub(crate) fn unsettled(obligations: &[Obligation], past: &Past) -> Self {
         let owed = obligations
             .iter()
@@ -32,8 +33,8 @@ impl Stop {
                  `same_target: [{{ was: \"{was}\", now: \"{now}\" }}]`"
             ));
         }
-        // The newest of them all, so that one start with the line gives up everything that is named
-        // here. No configuration has an epoch 0.
+        // Suggest the newest epoch of all obligations, so that one `abandon` entry gives up
+        // everything that is named here. A configuration cannot name epoch 0.
         let newest = obligations
             .iter()
             .map(|obligation| obligation.epoch)
@@ -82,7 +83,7 @@ impl Stop {
         Self::new(codes::UNSETTLED_OBLIGATIONS, Then::EndPipeline, message)
     }
 
-    /// The config does not have a pipeline that owes commits.
+    /// The stop for a pipeline that still owes commits, but is missing from the configuration.
     pub(crate) fn missing(missing: &Missing<'_>) -> Self {
         Self::new(
             codes::UNSETTLED_OBLIGATIONS,
@@ -92,7 +93,7 @@ impl Stop {
     }
 }
 
-/// The target that the config has left.
+/// The target of an obligation, if the problem is that the configuration no longer writes there.
 fn left_target(obligation: &Obligation) -> Option<&str> {
     match &obligation.problem {
         Unsettled::SinkGone { from } | Unsettled::TargetMoved { from, .. } => Some(from),
@@ -100,7 +101,7 @@ fn left_target(obligation: &Obligation) -> Option<&str> {
     }
 }
 
-/// An obligation as a sentence.
+/// Displays an obligation as a sentence.
 pub(crate) struct Owing<'a>(pub(crate) &'a Obligation);
 
 impl fmt::Display for Owing<'_> {
@@ -138,7 +139,7 @@ impl fmt::Display for Owing<'_> {
 /// Describes the obligations of a pipeline that is missing from the configuration.
 pub(crate) struct Missing<'a> {
     pub(crate) pipeline: &'a PipelineId,
-    /// The configuration file that it ran with last, where the ledger knows it.
+    /// The configuration file that the pipeline last ran with, if the ledger knows it.
     pub(crate) ran_with: Option<&'a str>,
     pub(crate) owed: &'a owed::Owed,
 }
@@ -182,7 +183,7 @@ impl fmt::Display for Missing<'_> {
     }
 }
 
-/// A decided transaction that no running pipeline will commit.
+/// Displays a decided transaction that no running pipeline will commit.
 struct Waiting<'a>(&'a OwedTransaction);
 
 impl fmt::Display for Waiting<'_> {

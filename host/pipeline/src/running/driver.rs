@@ -3,8 +3,8 @@
 //!
 //! This file has the loop, and `phase` its state. `start` raises the generation, `open` opens the
 //! source and writers, `lanes` begins and ends epochs, `decide` writes decisions, and `settle`
-//! commits, repairs and confirms. `delivery` handles the two weaker deliveries, `sighting` saves
-//! the source's scans, and `show` publishes progress.
+//! commits, repairs and confirms. `delivery` handles the two weaker deliveries, `scan_state` saves
+//! the source's scan state, and `show` publishes progress.
 
 mod decide;
 mod delivery;
@@ -55,9 +55,9 @@ use sighting::SightingSaver;
 pub(crate) const COMMIT_GRACE: Duration = Duration::from_secs(30);
 /// The longest interval between progress updates of a busy pipeline.
 const SHOW_EVERY: Duration = Duration::from_millis(200);
-/// How long a lane may take to close before it is cut off.
+/// How long a lane may take to close before it is cancelled.
 const CLOSE_WAIT: Duration = Duration::from_secs(15);
-/// How long a generation that ends waits for the ledger to take a note or a sighting.
+/// How long an ending generation waits for the ledger to store a note or the source's scan state.
 const NOTE_WAIT: Duration = Duration::from_secs(5);
 
 /// How a generation ended without a problem.
@@ -65,19 +65,19 @@ const NOTE_WAIT: Duration = Duration::from_secs(5);
 pub(crate) enum Ending {
     /// The source has ended, and everything read is visible.
     EndOfInput,
-    /// A stop was asked for; everything decided is visible.
+    /// A shutdown was requested, and everything decided is visible.
     ShutDown,
-    /// A stop was asked for, and there was no time to finish the epoch or to see it visible. The
-    /// next start goes on with it.
+    /// A shutdown was requested, and there was no time to finish the epoch or to commit it. The
+    /// next start continues that work.
     Outstanding,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// To read and write.
+    /// The generation reads the source and writes to the sinks.
     Run,
-    /// Only to settle earlier generations, because the pipeline has failed or its source has not
-    /// answered yet.
+    /// The generation only settles earlier generations, because the pipeline has failed or its
+    /// source has not answered yet.
     SettleOnly,
 }
 
@@ -95,20 +95,20 @@ pub(crate) struct GenerationSetup<'a> {
     pub(crate) progress: Publisher,
     /// When earlier generations stopped sending requests.
     pub(crate) gone: QuietTimes,
-    /// How long nothing had been written to the ledger when this process took it over, if that is
-    /// unusual and nothing vouches for the ledger.
+    /// How long the ledger had been unused when this process took it over. It is set only if that
+    /// time is unusual, and nothing proves that the ledger is current.
     pub(crate) unused_for: Option<Duration>,
     pub(crate) purpose: Purpose,
     pub(crate) awaited: Arc<crate::effects::schemas::Awaited>,
     pub(crate) shortening: Arc<crate::base::shortening::Shortening>,
 }
 
-/// A generation's end.
+/// How a generation has ended.
 pub(crate) struct GenerationResult {
     pub(crate) result: Result<Ending, Stop>,
     /// The generation, if one was raised and has worked.
     pub(crate) generation: Option<Generation>,
-    /// Whether a lane had to be cut off in the middle of a call.
+    /// Whether a lane had to be cancelled in the middle of a call.
     pub(crate) cut_off: bool,
     /// Whether every timer has answered that it needs no further call.
     pub(crate) timers_done: bool,
@@ -124,7 +124,8 @@ pub(crate) async fn run(
     let started = tokio::select! {
         biased;
         started = Driver::start(setup, requests) => started,
-        // Nothing has begun, so there is nothing to finish.
+        // The shutdown's grace period is over. No transaction has begun, so there is nothing to
+        // finish.
         () = out_of_time(&shutdown) => return GenerationResult { result: Ok(Ending::Outstanding), generation: None, cut_off: false, timers_done: false },
     };
     let mut driver = match started {
@@ -147,8 +148,8 @@ pub(crate) async fn run(
     driver.context.replay.source.read().await.close().await;
     let result = match result {
         Ok(ending) => driver.step_down().await.map(|()| ending),
-        // A pipeline that cannot read is started again and again, and each of its generations would
-        // owe a sweep.
+        // Step down even after this error. A pipeline that cannot read restarts again and again,
+        // and each of its generations would otherwise need a sweep.
         Err(stop) if !driver.lanes.have_filled() && stop.then != Then::EndHost => {
             driver.step_down().await.and(Err(stop))
         }
@@ -164,11 +165,11 @@ pub(crate) async fn run(
     }
 }
 
-/// A generation at work.
+/// The event loop of one generation, with its state.
 struct Driver<'a> {
     context: Arc<Context>,
     purpose: Purpose,
-    /// Whether reading comes to an end.
+    /// Whether reading comes to an end, as it does for a bounded source.
     bounded: bool,
     /// Whether the lanes have once read all that the source had.
     has_caught_up: bool,
@@ -184,12 +185,12 @@ struct Driver<'a> {
     ages: Ages,
     sighting: SightingSaver,
     figures: SourceFigures,
-    /// They start once the decisions of earlier runs are committed.
+    /// The sinks' timers. They start once the decisions of earlier runs are committed.
     timers: Option<Timers>,
 }
 
 impl Driver<'_> {
-    /// Goes on until the source ends, a stop is asked for, or something fails.
+    /// Runs the event loop until the source ends, a shutdown is requested, or something fails.
     async fn drive(&mut self) -> Result<Ending, Stop> {
         loop {
             self.commits.start_due(self.decisions.state(), &self.ages)?;
@@ -261,8 +262,8 @@ impl Driver<'_> {
                 Event::Opened(window, splits) => {
                     self.window = window;
                     self.sighting.save_first().await?;
-                    // Without it, the next start would take logs that were rotated meanwhile for
-                    // old ones.
+                    // Save the scan state. Without it, the next start would mistake logs that were
+                    // rotated meanwhile for old ones.
                     if !self.bounded {
                         self.sighting.scanned().await;
                     }
@@ -276,7 +277,7 @@ impl Driver<'_> {
                 }
             },
             step = self.commits.next() => match self.commits.take(step?, &mut self.decisions, &mut self.ages)? {
-                // The other commits may still finish.
+                // End the pipeline gracefully, because the other commits may still finish.
                 Some(stop) if stop.then == Then::EndPipeline => self.phase.fail(stop),
                 failure => failure.map_or(Ok(()), Err)?,
             },
@@ -352,12 +353,12 @@ impl Driver<'_> {
             since: clock::now(),
         };
         self.lanes.fill(epoch).await;
-        // A drained lane reports that only once.
+        // Check again here, because a lane reports only once that it is drained.
         self.end_if_drained().await;
     }
 
-    /// Ends the epoch that is being filled, if one is. The lanes go on with the next one as soon as
-    /// it may begin, while their sinks prepare this one.
+    /// Ends the epoch that is being filled, if one is. The lanes continue with the next one as soon
+    /// as it may begin, while their sinks prepare this one.
     async fn barrier(&mut self) {
         let Some((epoch, since)) = self.phase.filling() else {
             return;
@@ -388,7 +389,7 @@ impl Driver<'_> {
     }
 
     /// Discovers and assigns splits. A split whose beginning is undecided waits for the next
-    /// decision, and the source lists it again. So do the splits behind it, if their order matters.
+    /// decision, and the source lists it again. So do the splits after it, if their order matters.
     async fn discover(&mut self) -> Result<(), Stop> {
         let decided = self.decisions.state().positions();
         let (listed, beginnings) = open::discover(&self.context, decided).await?;
@@ -422,7 +423,8 @@ impl Driver<'_> {
         else {
             return Ok(None);
         };
-        // A refused commit may need the new configuration, such as its token.
+        // A refused commit may need the reloaded configuration, such as a new token, so it is left
+        // to the successor.
         let is_refused = || {
             self.context
                 .committers
@@ -442,10 +444,11 @@ impl Driver<'_> {
             && !self.commits.are_running()
             && self.commits.owe_repairs()
             && self.sweeper.debts() == 0;
-        // Pay the debts before reporting success. A requested stop skips that wait, unless this
-        // generation only settles.
+        // Finish the pending aborts before reporting success. A requested stop skips that wait,
+        // unless this generation only settles.
         let owes_sweeps = self.sweeper.debts() > 0 && (deadline.is_none() || settles_only);
-        // A repair begins after the first sweep, and needs no lane.
+        // Wait for a repair even if the lanes failed to open. It begins after the first sweep, and
+        // needs no lane.
         let awaits_repair = !settles_only
             && !self.lanes.are_open()
             && self.commits.owe_repairs()
@@ -466,8 +469,8 @@ impl Driver<'_> {
         result.map(Some)
     }
 
-    /// Ends the lanes and waits for them. Returns true if it cut off a lane's call, a repair, or a
-    /// commit of a weaker delivery.
+    /// Ends the lanes and waits for them. Returns true if it cancelled a lane's call, a repair, or
+    /// a commit of a weaker delivery.
     async fn close(&mut self) -> bool {
         let last_reports = self.sweeper.close();
         let repair_cut_off = self.commits.close().await;
@@ -483,7 +486,7 @@ impl Driver<'_> {
     }
 
     /// Notes which undecided records the idempotent sinks may hold. Without the note, the next
-    /// start assumes any.
+    /// start assumes that they may hold any record.
     async fn note_sent_ids(&self, result: &Result<Ending, Stop>) {
         if self.context.effects.ids.keeper().is_none() || self.purpose == Purpose::SettleOnly {
             return;
@@ -512,7 +515,7 @@ impl Driver<'_> {
         let timers = self
             .timers
             .get_or_insert_with(|| Timers::start(&self.context.committers, &self.context.progress));
-        // Finished work counts, also when the time is up.
+        // A finished timer has priority, even if the grace period is over too.
         tokio::select! {
             biased;
             finished = timers.finish() => {
@@ -540,7 +543,7 @@ impl Driver<'_> {
         } = &*self.context;
         effects.monitor.finish()?;
         match ledger.step_down(pipeline, effects.generation).await {
-            // It only spares the next start a sweep.
+            // This failure is harmless, because stepping down only spares the next start a sweep.
             Err(LedgerError::Unavailable { message }) => {
                 tracing::warn!(%pipeline, %message, "cannot record that nothing is left to sweep");
                 Ok(())
@@ -552,7 +555,7 @@ impl Driver<'_> {
 
 /// Returns on an immediate stop, or after the grace period of a normal stop.
 async fn out_of_time(shutdown: &Shutdown) {
-    // Either order would do.
+    // The order of the branches does not matter.
     tokio::select! {
         biased;
         () = shutdown.wait_now() => {}
@@ -560,7 +563,7 @@ async fn out_of_time(shutdown: &Shutdown) {
     }
 }
 
-/// Returns at that time; never, if there is none.
+/// Sleeps until `time`, and for ever if it is `None`.
 async fn until(time: Option<Instant>) {
     match time {
         Some(time) => tokio::time::sleep_until(time).await,
@@ -568,7 +571,7 @@ async fn until(time: Option<Instant>) {
     }
 }
 
-/// The result of the next task that ends. Pending for ever while there is none.
+/// Waits for the result of the next task that ends, and for ever if there is no task.
 async fn next_ended<T: 'static>(tasks: &mut JoinSet<T>) -> Result<T, Stop> {
     match tasks.join_next().await {
         Some(ended) => {

@@ -1,5 +1,5 @@
-//! One process: takes the ledger's lease, runs its pipelines beside each other, and ends when all
-//! have ended or when it is asked to.
+//! A host is one `weir run` process. It takes the ledger's lease, runs its pipelines concurrently,
+//! and ends when all have ended or a shutdown is requested.
 
 mod queues;
 mod running;
@@ -33,16 +33,16 @@ pub type Pipelines = BTreeMap<PipelineId, Pipeline>;
 /// The pipelines of a process, and the resources that they share.
 #[derive(Debug)]
 pub struct Host {
-    /// Where the durable facts are.
+    /// The ledger that stores the durable facts of all pipelines.
     pub ledger: Arc<dyn Ledger>,
     /// The ledger's name in messages.
     pub ledger_name: String,
-    /// This process, with its [`Holder::lease_ms`].
+    /// The identity of this process as a lease holder, with its [`Holder::lease_ms`].
     pub holder: Holder,
     /// The clock that measures the lease's expiry.
     pub boot_clock: Arc<dyn BootClock>,
-    /// Every pipeline that the configuration has. A reload sends them again: one whose `endpoints`
-    /// are the same allocation is unchanged.
+    /// Every pipeline that the configuration has. A reload sends them again: a pipeline whose
+    /// `endpoints` are the same allocation is unchanged.
     pub pipelines: watch::Receiver<Pipelines>,
     /// The pipelines to run; empty means all.
     pub only: Vec<PipelineId>,
@@ -50,20 +50,20 @@ pub struct Host {
     pub progress: watch::Sender<Progress>,
     /// Whether to wait while another host holds the lease.
     pub wait: Wait,
-    /// Checkpoint requests.
+    /// The checkpoint requests for the host's pipelines.
     pub checkpoints: Checkpoints,
 }
 
 /// How a host ended, other than by a fatal error.
 #[derive(Debug)]
 pub enum Outcome {
-    /// Every pipeline has ended its source or finished its epoch, and everything decided is
-    /// visible.
+    /// Every pipeline has reached the end of its source or finished its epoch, and everything
+    /// decided is visible.
     Done,
-    /// Stopped as asked, before these pipelines could finish their epoch or see it visible. The
-    /// next start goes on with it.
+    /// The host shut down on request, before some pipelines could finish or commit their epoch. The
+    /// next start continues that work.
     Outstanding {
-        /// Those pipelines.
+        /// The pipelines with unfinished work.
         pipelines: Vec<PipelineId>,
     },
     /// These pipelines stopped with a coded error; the others have ended.
@@ -71,7 +71,8 @@ pub enum Outcome {
         /// Each pipeline with its error.
         pipelines: Vec<(PipelineId, Stop)>,
     },
-    /// Stopped as asked while another host held the ledger's lease: this one has done nothing.
+    /// The host shut down on request while another host held the ledger's lease, so it has done
+    /// nothing.
     StoodBy,
 }
 

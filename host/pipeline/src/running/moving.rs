@@ -49,22 +49,22 @@ pub fn require_settled(facts: &PipelineFacts) -> Result<(), Stop> {
     ))
 }
 
-/// The pipeline, as the holder of the lease has read it.
+/// A pipeline that moves to or from Flink, as the holder of the lease has read it.
 #[derive(Debug)]
 pub struct Moving<'a> {
-    /// Its ledger.
+    /// The pipeline's ledger.
     pub ledger: &'a Arc<dyn Ledger>,
     /// The ledger's lease.
     pub lease: &'a Lease,
-    /// Its name.
+    /// The name of the pipeline.
     pub pipeline: &'a PipelineId,
-    /// `None` if it has never run.
+    /// The pipeline's facts, or `None` if it has never run.
     pub known: Option<&'a PipelineFacts>,
 }
 
 impl Moving<'_> {
-    /// Raises a generation with `manifest`, decides where these splits begin, and steps down. So
-    /// every later job or host starts at the same records.
+    /// Raises a generation with `manifest`, decides where these splits begin, and steps down. As a
+    /// result, every later job or host starts at the same records.
     pub async fn record(self, manifest: &Manifest, beginnings: Positions) -> Result<(), Stop> {
         let Self {
             ledger,
@@ -76,7 +76,8 @@ impl Moving<'_> {
         if let Some(facts) = known {
             require_settled(facts)?;
             if facts.undecided_may_exist {
-                // An earlier move was cut off. It must not become a debt.
+                // An earlier move was interrupted. It began no transaction, so it must not leave a
+                // pending sweep.
                 ledger
                     .step_down(pipeline, facts.generation)
                     .await
@@ -119,7 +120,7 @@ impl Moving<'_> {
 }
 
 impl Stop {
-    /// The ledger says that the pipeline runs on a cluster.
+    /// The stop for a pipeline that has moved to a Flink cluster, according to the ledger.
     pub fn moved(pipeline: &PipelineId) -> Self {
         let message = format!(
             "pipeline {pipeline} has moved to Flink, so a host would write its records a second \

@@ -16,12 +16,12 @@ use crate::recovery::{filled, ids};
 /// How long to retry a decision whose answer was lost.
 const LONGEST: Duration = Duration::from_secs(10);
 
-/// Why a pipeline was not set back.
+/// Why a pipeline was not rewound.
 #[derive(Debug)]
 pub enum RewindError {
     /// The rewind is not allowed.
     Cannot(CannotRewind),
-    /// The ledger did not do it, or the protocol's own rules are broken.
+    /// A ledger call failed, or an invariant of the protocol is violated.
     Stop(Stop),
 }
 
@@ -31,15 +31,16 @@ impl From<Stop> for RewindError {
     }
 }
 
-/// Raises the generation, decides the older epoch's positions, and steps down. `history`: every
-/// decision that is kept, as read before; if the pipeline has gone on since, the ledger refuses.
+/// Rewinds a pipeline: raises the generation, decides the positions of the epoch `to`, and steps
+/// down. `history` holds every decision that the ledger keeps. If the pipeline has continued since
+/// it was read, the rewind fails.
 pub async fn set_back(
     ledger: &Arc<dyn Ledger>,
     lease: &Lease,
     history: &PipelineFacts,
     to: Epoch,
 ) -> Result<Rewind, RewindError> {
-    // Asked first, so that a refusal leaves the generation as it is.
+    // Check first, so that a refused rewind does not raise the generation.
     rewind(history, to).map_err(RewindError::Cannot)?;
     let raised = ledger
         .raise_generation(&history.pipeline, history.generation, &history.manifest)
@@ -140,7 +141,7 @@ async fn skip_replays(ledger: &Arc<dyn Ledger>, pipeline: &PipelineId) -> Result
     Ok(())
 }
 
-/// Sends the decision until its outcome is known.
+/// Writes a decision to the ledger, and retries for up to [`LONGEST`] while the outcome is unknown.
 pub(crate) async fn decide(
     ledger: &Arc<dyn Ledger>,
     lease: &Lease,

@@ -23,7 +23,7 @@ use crate::status::progress::{PipelineState, Publisher};
 
 /// How long to wait for the source's format before committing decided transactions without it.
 const SOURCE_PATIENCE: Duration = Duration::from_secs(1);
-/// The longest wait between two such attempts.
+/// The longest wait for the source between two attempts to commit decided transactions without it.
 const LONGEST_SOURCE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Runs one pipeline, generation after generation.
@@ -36,10 +36,11 @@ pub(crate) struct Supervisor {
     pub(crate) publisher: Publisher,
     pub(crate) requests: CheckpointRequests,
     pub(crate) gone: QuietTimes,
-    /// How long nothing had been written to the ledger when this process took it over, if that is
-    /// unusual and nothing vouches for the ledger.
+    /// How long the ledger had been unused when this process took it over. It is set only if that
+    /// time is unusual, and nothing proves that the ledger is current.
     pub(crate) unused_for: Option<Duration>,
-    /// Whether the timers of the last generation finished. False at first: it may have crashed.
+    /// Whether the timers of the last generation finished. It is false at first, because an earlier
+    /// process may have crashed.
     pub(crate) timers_done: bool,
     pub(crate) awaited: Arc<crate::effects::schemas::Awaited>,
     pub(crate) shortening: Arc<Shortening>,
@@ -136,7 +137,7 @@ impl Supervisor {
                 progress.restarting_since.get_or_insert_with(clock::now);
                 progress.failed(&stop);
             });
-            // A stop comes before another restart.
+            // A shutdown request has priority over another restart.
             tokio::select! {
                 biased;
                 () = self.shutdown.wait() => return self.settle_and_stop().await,
@@ -145,8 +146,9 @@ impl Supervisor {
         }
     }
 
-    /// Lanes that wait for each other's locks would do so in each attempt. A window has its own
-    /// lanes for sinks.
+    /// Reduces the pipeline to one lane, because lanes that wait for each other's locks would do so
+    /// again after each restart. A pipeline with a window is left alone, because the window's own
+    /// lanes write to the sinks.
     fn keep_to_one_lane(&mut self) {
         let settings = &mut self.pipeline.settings;
         if settings.lanes > 1 && settings.steps.window.is_none() {
@@ -186,7 +188,7 @@ impl Supervisor {
                 () = shutdown.wait() => Some(Ok(None)),
                 () = clock::sleep(patience.pause()) => None,
             };
-            // A ledger that does not answer is asked again with the next round.
+            // If the ledger does not answer, the next round of this loop asks it again.
             if self.owes_commits_or_tick().await.unwrap_or(false) {
                 self.settle().await?;
                 self.publisher
@@ -233,7 +235,7 @@ impl Supervisor {
                 .any(|sink| sink.exports_timer())
     }
 
-    /// `None`: the ledger does not know the pipeline.
+    /// Reads the pipeline's obligations. Returns `None` if the ledger does not know the pipeline.
     async fn owed(&self) -> Result<Option<Owed>, Stop> {
         let facts = self
             .ledger
@@ -246,9 +248,9 @@ impl Supervisor {
     }
 
     /// Settles a failed pipeline, so that its transactions do not stay prepared until an operator
-    /// acts. Any that cannot be aborted now remain a debt in the ledger.
+    /// acts. Any that cannot be aborted now remain in the ledger as pending aborts.
     async fn settle_after(&mut self, stop: Stop) -> Stop {
-        // A generation that expects a restart makes no last call.
+        // A generation that expects a restart has not made the last call of the sinks' timers.
         let owes_tick = stop.then == Then::Restart && self.owes_tick();
         if stop.leaves_targets_alone()
             || self
@@ -322,7 +324,8 @@ impl Supervisor {
     }
 }
 
-/// The formats for sinks that get no records.
+/// The input formats of a generation that only settles. Its sinks get no records, so the steps are
+/// ignored.
 fn without_steps(input: Input) -> Inputs {
     Inputs {
         source: input.clone(),

@@ -14,10 +14,11 @@ use crate::base::clock;
 use crate::base::settings::{CheckpointConfig, LONGEST_COMMIT_PAUSE, RestartConfig, Settings};
 use crate::base::spooled::{is_deferred, is_spooled};
 
-/// Calls into a plugin between a failure and the commit that follows it: `open`, and the commit
-/// itself.
+/// The number of plugin calls between a failure and the end of the next commit: `open`, and the
+/// commit itself.
 const CALLS_TO_A_COMMIT: u32 = 2;
-/// A transaction affects health when at most a quarter of its lifetime is left.
+/// A transaction is near expiry, and affects the health check, when at most 1/`NEAR_EXPIRY` of its
+/// lifetime is left.
 const NEAR_EXPIRY: u32 = 4;
 
 /// The lifetime that a prepared transaction needs to survive one failure. It covers the checkpoint
@@ -59,8 +60,8 @@ pub fn too_short(
     })
 }
 
-/// The same for the keys of a deferred sink. Weir still sends after that time, so this is only a
-/// warning.
+/// Returns a message if a deferred sink's target forgets idempotency keys too soon. Weir still
+/// sends after that time, so this is only a warning.
 pub fn keys_too_short(
     settings: &Settings,
     sink: &SinkId,
@@ -79,15 +80,16 @@ pub fn keys_too_short(
     })
 }
 
-/// The decided and unconfirmed transactions of a pipeline, by the oldest of them.
+/// The age and the remaining lifetime of a pipeline's decided and unconfirmed transactions, at
+/// their worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Prepared {
     /// The time of the measurement.
     seen: Instant,
-    /// The age of the oldest at that time. It counts from the barrier, or from the decision if an
-    /// earlier run made it.
+    /// The age of the oldest transaction at the time `seen`. It counts from the barrier, or from
+    /// the decision if an earlier run made it.
     age: Duration,
-    /// The least time that any of them had left then.
+    /// The least lifetime that any transaction had left at the time `seen`.
     left: Option<Left>,
 }
 
@@ -99,7 +101,7 @@ struct Left {
 }
 
 impl Prepared {
-    /// Looks at these unconfirmed handles. `None`: there is none whose age is known.
+    /// Measures these unconfirmed handles. Returns `None` if the age of none of them is known.
     pub fn look<'a>(
         handles: impl IntoIterator<Item = &'a PreparedHandle>,
         manifest: &Manifest,
@@ -124,13 +126,14 @@ impl Prepared {
         })
     }
 
-    /// How old the oldest is.
+    /// The age of the oldest transaction at `now`.
     pub fn age(&self, now: Instant) -> Duration {
         self.age
             .saturating_add(now.saturating_duration_since(self.seen))
     }
 
-    /// How long until a target may forget one of them; `None` where none of the targets ever does.
+    /// The time until a target may forget one of the transactions, or `None` if no target ever
+    /// does.
     pub fn left(&self, now: Instant) -> Option<Duration> {
         self.left.map(|left| {
             left.time
@@ -146,8 +149,8 @@ impl Prepared {
     }
 }
 
-/// How long a sink's target keeps a prepared transaction, or the keys of a deferred sink; `None`:
-/// for ever, as far as is known.
+/// How long a sink's target keeps a prepared transaction, or the keys of a deferred sink. `None`
+/// means for ever, as far as is known.
 pub fn lifetime(sink: &SinkManifest) -> Option<Duration> {
     let seconds = if is_deferred(sink) {
         sink.labels_kept_s
@@ -157,8 +160,8 @@ pub fn lifetime(sink: &SinkManifest) -> Option<Duration> {
     seconds.map(Duration::from_secs)
 }
 
-/// The ledger write from which a handle's age counts. A repair repeats the keys of a spool, so
-/// their age goes on.
+/// The ledger write from which a handle's age counts. A repair repeats the keys of a spool, so it
+/// does not reset a spool's age.
 pub(crate) fn since(times: &Times, handle: &PreparedHandle) -> Option<Written> {
     let transaction = &handle.transaction;
     let replaced = times
@@ -198,25 +201,26 @@ impl Ages {
         }
     }
 
-    /// An epoch is being filled from now on.
+    /// Records that the lanes begin to fill an epoch now.
     pub(crate) fn begun(&mut self, epoch: Epoch) {
         self.begun.insert(epoch, clock::now());
     }
 
-    /// The oldest epoch of this generation that was not visible at the last look, and when it
-    /// began.
+    /// The oldest epoch of this generation that was not visible at the last measurement, and when
+    /// it began.
     pub(crate) fn oldest_open(&self) -> Option<(Epoch, Instant)> {
         self.begun
             .first_key_value()
             .map(|(epoch, since)| (*epoch, *since))
     }
 
-    /// An epoch is being prepared from now on.
+    /// Records that an epoch has reached its barrier now. The age of its transactions counts from
+    /// here.
     pub(crate) fn prepared(&mut self, epoch: Epoch) {
         self.own.insert(epoch, clock::now());
     }
 
-    /// A transaction was put in the place of a lost one now.
+    /// Records that the transaction with this label has replaced a lost one now.
     pub(crate) fn replaced(&mut self, label: &Label) {
         self.replaced.insert(label.clone(), clock::now());
     }

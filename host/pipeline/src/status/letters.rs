@@ -1,5 +1,5 @@
-//! Counts the open letters of a host's pipelines. Other processes replay and discard them, so it
-//! asks the ledger.
+//! Counts the open dead letters of a host's pipelines. Other processes replay and discard them, so
+//! the count comes from the ledger.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use crate::base::clock;
 use crate::status::progress::Progress;
 
 const COUNT_EVERY: Duration = Duration::from_secs(2);
-/// The pause is at least so many times as long as the count, which grows with the letters.
+/// The pause between two counts is at least this multiple of the time that a count takes, which
+/// grows with the number of dead letters.
 const PAUSE_PER_COUNT: u32 = 50;
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 

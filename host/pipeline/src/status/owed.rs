@@ -16,40 +16,40 @@ use crate::status::budget;
 /// A pipeline's obligations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Owed {
-    /// Decided and not known to be visible, oldest epoch first.
+    /// The transactions that are decided and not known to be visible, oldest epoch first.
     pub transactions: Vec<OwedTransaction>,
     /// Ended generations that may have left undecided transactions. The running pipeline aborts
     /// those.
     pub sweeps: Vec<OwedSweep>,
-    /// The newest generation, which is running or was cut off. It decides its transactions, or the
-    /// next generation aborts them.
+    /// The newest generation, which is running or was interrupted. It decides its transactions, or
+    /// the next generation aborts them.
     pub under_way: Option<OwedSweep>,
 }
 
 /// A decided transaction that is not known to be visible.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct OwedTransaction {
-    /// Its epoch.
+    /// The transaction's epoch.
     pub epoch: Epoch,
-    /// Its sink.
+    /// The sink that the transaction belongs to.
     pub sink: SinkId,
-    /// The lane that wrote it.
+    /// The lane that wrote the transaction.
     pub lane: Lane,
-    /// The next step.
+    /// What Weir does next with the transaction.
     pub state: OwedState,
-    /// Its name at the target.
+    /// The transaction's name at the target.
     pub label: Label,
-    /// The lost transaction that it stands in for.
+    /// The lost transaction that this one replaces, if any.
     pub replaces: Option<Label>,
-    /// How many records it makes visible.
+    /// The number of records that the commit makes visible.
     pub records: u64,
-    /// When it was decided, or put in the place of the lost one. For a deferred sink, always the
-    /// first.
+    /// When the transaction was decided, or when it replaced a lost one. For a deferred sink, this
+    /// is always the time of the decision.
     pub since: Option<Written>,
-    /// How long its target keeps it once it is prepared, in milliseconds; absent: for ever, as far
-    /// as is known.
+    /// How long the target keeps a prepared transaction, in milliseconds. `None` means for ever, as
+    /// far as is known.
     pub lifetime_ms: Option<u64>,
-    /// How much of that is left, in milliseconds.
+    /// The time until the target may forget the transaction, in milliseconds.
     pub left_ms: Option<u64>,
 }
 
@@ -57,29 +57,30 @@ pub struct OwedTransaction {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OwedState {
-    /// It is committed until its target says that it is visible.
+    /// Weir retries the commit until the target says that the transaction is visible.
     Commit,
-    /// An operator resolved it as lost. Its records are replayed into a new transaction.
+    /// An operator resolved the transaction as lost. Its records are replayed into a new
+    /// transaction.
     Replay,
 }
 
-/// The possible leftovers of a generation.
+/// The undecided transactions that a generation may have left, and that a sweep must abort.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct OwedSweep {
-    /// The generation.
+    /// The generation that may have left transactions.
     pub generation: Generation,
-    /// When it was raised.
+    /// When the generation was raised.
     pub raised: Option<Written>,
-    /// The epochs that it may have had under way.
+    /// The epochs that the generation may have had in progress.
     pub epochs: Vec<Epoch>,
-    /// Its lanes.
+    /// The generation's number of lanes.
     pub lanes: u32,
-    /// Where it wrote.
+    /// The sinks that the generation wrote to.
     pub sinks: Vec<SweptSink>,
-    /// Its tries other than the first.
+    /// The generation's extra transactions, from repairs and from searches for refused records.
     pub attempts: Vec<AttemptRecord>,
-    /// Every transaction that it may have begun or prepared and that is not certain to be
-    /// committed, oldest epoch first.
+    /// Every transaction that the generation may have begun or prepared and that is not certain to
+    /// be committed, oldest epoch first.
     pub transactions: Vec<UndecidedTransaction>,
 }
 
@@ -87,29 +88,29 @@ pub struct OwedSweep {
 /// was begun and prepared.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct UndecidedTransaction {
-    /// Its epoch.
+    /// The transaction's epoch.
     pub epoch: Epoch,
-    /// Its sink.
+    /// The sink that the transaction belongs to.
     pub sink: SinkId,
-    /// The lane that writes it.
+    /// The lane that writes the transaction.
     pub lane: Lane,
-    /// Its name at the target.
+    /// The transaction's name at the target.
     pub label: Label,
-    /// It was begun after this, if at all.
+    /// The ledger write after which the transaction was begun, if it was begun at all.
     pub after: Option<Written>,
 }
 
-/// A sink that is to be swept.
+/// A sink at which a sweep must abort transactions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SweptSink {
-    /// The sink.
+    /// The sink's name.
     pub sink: SinkId,
-    /// The name of its target.
+    /// The name of the sink's target, as the ledger compares it.
     pub target: String,
-    /// The same for people.
+    /// The name of the sink's target, as messages show it.
     #[serde(skip)]
     pub shown: String,
-    /// How long a request that was sent can still take effect there, in milliseconds.
+    /// How long a request that was sent can still take effect at the target, in milliseconds.
     pub settle_ms: u32,
 }
 
@@ -154,7 +155,8 @@ impl Owed {
             .max()
     }
 
-    /// The least time that any of them has left, in milliseconds.
+    /// The least time that any transaction has left before its target may forget it, in
+    /// milliseconds.
     pub fn left_ms(&self) -> Option<u64> {
         self.transactions
             .iter()
@@ -208,7 +210,8 @@ impl OwedSweep {
         let raised = times.raised.get(&debt.generation).copied();
         let undecided = |tried: AttemptRecord| {
             let label = tried.transaction(debt.generation, labels)?.label;
-            // An epoch begins only when the limit on undecided epochs allows it.
+            // An epoch begins only after the decision that keeps it within the limit on undecided
+            // epochs.
             let room = times
                 .decided
                 .get(&Epoch(tried.epoch.0.saturating_sub(MAX_UNDECIDED_EPOCHS)))

@@ -25,7 +25,7 @@ pub use blocked::Blocked;
 pub use share::RefusedShare;
 pub use sinks::{PartCounts, SinkProgress, Waiting};
 
-/// How far the pipelines of a host are.
+/// The progress of all pipelines of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Progress {
     /// The host that holds the ledger's lease, while this one waits for it.
@@ -35,40 +35,40 @@ pub struct Progress {
     pub pipelines: BTreeMap<PipelineId, PipelineProgress>,
 }
 
-/// How far one pipeline is.
+/// The progress of one pipeline.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct PipelineProgress {
-    /// Its current activity.
+    /// The pipeline's current activity.
     pub state: PipelineState,
     /// Records read since this process began, decided or not.
     pub records: u64,
-    /// Their bytes.
+    /// The bytes of the records read since this process began.
     pub bytes: u64,
-    /// Dead letters among them.
+    /// The number of dead letters since this process began.
     pub dead_letters: u64,
-    /// The letters that wait for an operator, also those of earlier runs.
+    /// The number of dead letters that wait for an operator, including those of earlier runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_letters: Option<u64>,
     /// The share of dead letters among the newest records.
     #[serde(skip)]
     pub refused_share: RefusedShare,
-    /// The epoch being filled; 0: none yet.
+    /// The epoch being filled, or 0 before the first one.
     pub epoch: u64,
-    /// The newest epoch that is decided; 0: none.
+    /// The newest decided epoch, or 0 if there is none.
     pub decided: u64,
-    /// Handles that are decided and not known to be visible.
+    /// The number of transactions that are decided and not known to be visible.
     pub unconfirmed: u32,
     /// Records lost under at-most-once since this process began, summed over the sinks.
     pub lost: u64,
-    /// Generations that ended and whose leftovers are not swept yet.
+    /// The number of ended generations that still have pending aborts.
     pub sweeps: u32,
-    /// The oldest unconfirmed handle. Its age is computed on request.
+    /// The age and the remaining lifetime of the oldest unconfirmed transaction.
     #[serde(skip)]
     pub prepared: Option<Prepared>,
-    /// When the oldest epoch began that has records and is not visible.
+    /// The start time of the oldest epoch that has records and is not yet visible.
     #[serde(skip)]
     pub open_since: Option<Instant>,
-    /// About how many records the source holds behind the decided positions, if it knows.
+    /// About how many records the source holds after the decided positions, if it knows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lag: Option<u64>,
     /// About how many bytes of its files the source has not read yet.
@@ -77,20 +77,21 @@ pub struct PipelineProgress {
     /// The splits that cannot be read to their end now.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub blocked: Vec<Blocked>,
-    /// Its window, if it has one.
+    /// The progress of the pipeline's window, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowProgress>,
-    /// The late records that its window has dropped since this process began, if there were any.
+    /// The late records that the pipeline's window has dropped since this process began, if there
+    /// were any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub late_dropped: Option<u64>,
     /// Restarts since this process began.
     pub restarts: u32,
     /// The last error, in one line.
     pub note: Option<String>,
-    /// The code of that error, and when it last happened.
+    /// The code of the last error, and when that error last happened.
     #[serde(skip)]
     pub last_error: Option<(Code, Instant)>,
-    /// Since when it has been restarting without a decision.
+    /// Since when the pipeline has been restarting without making a decision.
     #[serde(skip)]
     pub restarting_since: Option<Instant>,
     /// The sinks whose timer fails: since when, and the newest error.
@@ -102,7 +103,7 @@ pub struct PipelineProgress {
     /// The sinks whose target refuses decided records: since when, and the newest error.
     #[serde(skip)]
     pub refusals: BTreeMap<SinkId, (Instant, String)>,
-    /// The name of its source.
+    /// The name of the pipeline's source.
     #[serde(skip)]
     pub source: String,
     /// The name of each sink's target.
@@ -133,7 +134,7 @@ impl PipelineProgress {
         (self.note, self.last_error) = (Some(note), Some((code, clock::now())));
     }
 
-    /// A message if most of the newest records were refused, and their letters are still open.
+    /// A message if most of the newest records were refused, and their dead letters are still open.
     pub fn mostly_refused(&self, id: &PipelineId) -> Option<String> {
         let percent = self
             .refused_share
@@ -157,29 +158,29 @@ impl PipelineProgress {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PipelineState {
-    /// Opening its source and sinks.
+    /// The pipeline is opening its source and sinks.
     #[default]
     Starting,
-    /// Committing the decisions of an earlier run.
+    /// The pipeline is committing the decisions of an earlier run.
     Recovering,
-    /// Reading and writing.
+    /// The pipeline is reading and writing.
     Running,
-    /// Waiting for something to read.
+    /// The pipeline is waiting for something to read.
     Idle,
     /// Reading is paused until a target commits.
     Stalled,
-    /// Waiting before a restart.
+    /// The pipeline is waiting before a restart.
     BackingOff,
-    /// Finishing its epoch because it was asked to stop.
+    /// The pipeline is finishing its epoch, because it was asked to stop.
     Stopping,
-    /// Ended as it should.
+    /// The pipeline has ended without an error.
     Done,
-    /// Ended with an error.
+    /// The pipeline has ended with an error.
     Stopped,
 }
 
 impl PipelineState {
-    /// All of them.
+    /// Every state of a pipeline.
     pub const ALL: &'static [PipelineState] = &[
         Self::Starting,
         Self::Recovering,
@@ -192,7 +193,7 @@ impl PipelineState {
         Self::Stopped,
     ];
 
-    /// Its name for programs, as it is serialized.
+    /// The state's machine-readable name, as it is serialized.
     pub fn name(self) -> &'static str {
         match self {
             Self::Starting => "starting",
@@ -246,11 +247,12 @@ struct UnloggedLetters {
 /// The shortest interval between log lines about dead letters.
 const TELL_LETTERS_EVERY: Duration = Duration::from_secs(60);
 
-/// Lost transactions that are remembered. Those of one debt are one for each sink and lane.
+/// The number of lost transactions that are remembered, so that none is reported twice. One swept
+/// generation has at most one for each sink and lane.
 const LOST_REMEMBERED: usize = 4096;
 
 impl Publisher {
-    /// For the pipeline of that name.
+    /// Creates the publisher for the pipeline `id`.
     pub fn new(all: watch::Sender<Progress>, id: PipelineId) -> Self {
         Self {
             all,
@@ -284,7 +286,8 @@ impl Publisher {
         warnings.for_each(|warning| tracing::warn!(pipeline = %self.pipeline(), "{warning}"));
     }
 
-    /// Whether the warning is new. Successive generations often find the same ones.
+    /// Whether this warning has not been logged before. The call remembers it, because successive
+    /// generations often find the same warnings.
     pub(crate) fn is_news(&self, text: &str) -> bool {
         self.said
             .lock()
@@ -314,7 +317,7 @@ impl Publisher {
             .send_modify(|progress| change(progress.pipelines.entry(self.id.clone()).or_default()));
     }
 
-    /// The newest epoch that is decided; 0: none.
+    /// The newest decided epoch, or 0 if there is none.
     pub fn decided(&self) -> u64 {
         self.all
             .borrow()
@@ -323,7 +326,7 @@ impl Publisher {
             .map_or(0, |progress| progress.decided)
     }
 
-    /// The records that this process has read.
+    /// The number of records that the pipeline has read in this process.
     pub(crate) fn records(&self) -> u64 {
         self.all
             .borrow()

@@ -12,11 +12,12 @@ use weir_protocol::PipelineId;
 use crate::base::clock;
 use crate::status::progress::{Blocked, PipelineProgress, PipelineState, Progress, WindowProgress};
 
-/// The shortest time between two writes.
+/// The shortest time between two writes of the host status.
 const TELL_EVERY: Duration = Duration::from_millis(200);
-/// The same where only figures have changed.
+/// The shortest time between two writes of the host status if only figures have changed, and no
+/// state.
 const TELL_FIGURES_EVERY: Duration = Duration::from_secs(5);
-/// How long after a failed write it is tried again.
+/// The pause before a failed write of the host status is retried.
 const TRY_AGAIN: Duration = Duration::from_secs(5);
 
 /// The status of a host's pipelines.
@@ -26,12 +27,12 @@ pub struct HostStatus(BTreeMap<PipelineId, PipelineStatus>);
 /// The status of one pipeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PipelineStatus {
-    /// Its state. Short-lived states count as running.
+    /// The pipeline's state. Short-lived states count as running.
     pub state: PipelineState,
-    /// Why it does not run, why a part waits, or why a sink's timer fails.
+    /// Why the pipeline does not run, why a part waits, or why a sink's timer fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// About how many records the source holds behind the decided positions.
+    /// About how many records the source holds after the decided positions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<u64>,
     /// The splits that cannot be read to their end now.
@@ -40,7 +41,7 @@ pub struct PipelineStatus {
     /// The age of the oldest open transaction, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oldest_open_s: Option<u64>,
-    /// Its window, if it has one.
+    /// The progress of the pipeline's window, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowProgress>,
 }
@@ -78,7 +79,8 @@ impl HostStatus {
 }
 
 impl PipelineStatus {
-    /// Merges short-lived states, because a busy pipeline is idle many times a second.
+    /// Derives a pipeline's status from its progress. Short-lived states count as running, because
+    /// a busy pipeline is idle many times a second.
     fn of(id: &PipelineId, progress: &PipelineProgress) -> Self {
         use PipelineState::{
             BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping,
@@ -91,7 +93,7 @@ impl PipelineStatus {
                 .next()
                 .map(|(_, error)| error.clone())
         };
-        // Without the share, which would make each epoch a change of state.
+        // Leave the percentage out of the note, because it would change the status with each epoch.
         let refuses_most = || {
             progress
                 .mostly_refused(id)
@@ -139,7 +141,7 @@ pub async fn keep_writing(
             figures_due = clock::now() + TELL_FIGURES_EVERY;
             clock::sleep(TELL_EVERY).await;
         }
-        // Either order would do: both lead to the same look.
+        // The order of the branches does not matter, because both lead to the same check.
         tokio::select! {
             biased;
             changed = progress.changed() => if changed.is_err() { return },

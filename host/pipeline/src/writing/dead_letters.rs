@@ -1,8 +1,9 @@
-//! Dead letters: records that cannot be decoded or that a sink can never take, as the lines that
-//! their own sink gets. docs/dead-letters.md describes a line.
+//! Dead letters are records that cannot be decoded, or that a step or a sink rejects. The
+//! dead-letter sink gets one JSON line for each, which docs/dead-letters.md describes.
 //!
-//! This file collects the dead letters of one lane and epoch. `lines` encodes them, and `again`
-//! repairs their transaction. `stops` has the errors. [`stream`] serves a worker.
+//! This file collects the dead letters of one lane and epoch. `lines` encodes them, `details` adds
+//! their stage and columns, and `again` repairs their transaction. `stops` has the errors.
+//! [`stream`] serves `weir worker`.
 
 mod again;
 mod details;
@@ -27,17 +28,17 @@ pub use details::stage_from_message;
 pub(crate) use lines::{LetterBatches, lines_of};
 pub use weir_records::source::Stage;
 
-/// Dead letters of one lane after which its epoch ends, so that neither memory nor a decision grows
-/// with them.
+/// An epoch ends once a lane has this many dead letters, so that neither memory nor a decision
+/// grows without limit.
 pub(crate) const LETTERS_PER_EPOCH: usize = 1_000;
-/// Their bytes, likewise.
+/// An epoch ends once a lane's dead letters have this many bytes.
 pub(crate) const LETTER_BYTES_PER_EPOCH: usize = 4 * 1024 * 1024;
-/// Most dead letters of one lane in one epoch. A batch is handed to the sinks as a whole, so one
-/// epoch can have more than [`LETTERS_PER_EPOCH`].
+/// The hard limit on the dead letters of one lane in one epoch. A batch is handed to the sinks as a
+/// whole, so one epoch can have more than [`LETTERS_PER_EPOCH`].
 pub(crate) const MAX_LETTERS: usize = 20_000;
-/// Most bytes of them.
+/// The hard limit on the bytes of one lane's dead letters in one epoch.
 pub(crate) const MAX_LETTER_BYTES: usize = 64 * 1024 * 1024;
-/// Most bytes of a record's key and headers that its letter shows.
+/// The most bytes of a record's key and headers that its dead letter shows.
 const MAX_ENVELOPE_BYTES: usize = 64 * 1024;
 
 /// The input format of the dead-letter sink, whatever the source's format is.
@@ -48,7 +49,7 @@ pub fn input() -> Input {
     }
 }
 
-/// The keys of a line, for a sink that creates its table.
+/// The schema of a dead letter's JSON line, for a sink that creates its table.
 pub fn schema() -> Schema {
     let keys = [
         ("pipeline", Type::String),
@@ -70,14 +71,14 @@ pub fn schema() -> Schema {
         .collect()
 }
 
-/// A record's bytes, as far as they are known.
+/// The contents of a refused record, as far as they are known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Value {
-    /// Without the line feed that ends it. `None`: the record has no value.
+    /// The record's value without its final line feed, or `None` if the value is null.
     pub(crate) bytes: Option<Bytes>,
-    /// The record is longer.
+    /// Whether `bytes` is only the beginning of a longer value.
     pub(crate) is_cut: bool,
-    /// Empty if it is larger than [`MAX_ENVELOPE_BYTES`].
+    /// The record's key and headers. They are left out if they exceed [`MAX_ENVELOPE_BYTES`].
     envelope: Envelope,
     /// See [`Batch::header`].
     header: Option<weir_records::schema::Header>,
@@ -109,8 +110,8 @@ impl Value {
         }
     }
 
-    /// One record of a batch that has `ends`. It is copied, so that it does not keep the large
-    /// batch in memory.
+    /// Copies one record out of a batch that has `ends`. A copy does not keep the large batch in
+    /// memory.
     pub(crate) fn of(batch: &Batch, index: u32) -> Option<Self> {
         let envelope = batch
             .metadata(index)
@@ -161,7 +162,7 @@ fn size_of_envelope(Envelope { key, headers }: &Envelope) -> usize {
         .sum()
 }
 
-/// The batch, saying where each of its records ends.
+/// Returns the batch with `ends`, the offsets at which its records end.
 pub(crate) fn with_ends(batch: &Batch) -> Batch {
     let mut batch = batch.clone();
     if batch.ends.is_none() && batch.framing == Framing::LineFeed {
@@ -172,7 +173,7 @@ pub(crate) fn with_ends(batch: &Batch) -> Batch {
     batch
 }
 
-/// The dead letters of one lane in one epoch, in the order of their records' names.
+/// The dead letters of one lane in one epoch, ordered by split and record number.
 #[derive(Debug, Default)]
 pub(crate) struct Letters {
     all: BTreeMap<(SplitId, u64), (Value, Vec<Refusal>)>,
@@ -181,7 +182,8 @@ pub(crate) struct Letters {
 }
 
 impl Letters {
-    /// Records a refusal. `by` is the sink, or `None` if the source cannot decode the record.
+    /// Records a refusal. `by` is the sink, or `None` if the source, a step or the window refused
+    /// the record.
     pub(crate) fn refuse(
         &mut self,
         by: Option<&SinkId>,
@@ -219,19 +221,19 @@ impl Letters {
         self.all.len()
     }
 
-    /// Whether their number or size must end the epoch.
+    /// Whether the number or the size of the dead letters must end the epoch.
     pub(crate) fn fill_an_epoch(&self) -> bool {
         self.all.len() >= LETTERS_PER_EPOCH || self.bytes >= LETTER_BYTES_PER_EPOCH
     }
 
-    /// Whether any letter has a stage or columns to show.
+    /// Whether any dead letter has a stage or columns to show.
     pub(crate) fn need_details(&self, context: &Context) -> bool {
         self.all.values().any(|(value, refusals)| {
             Details::of(context, value.stage, refusals) != Details::default()
         })
     }
 
-    /// Whether any shows a key that an older table of letters may lack.
+    /// Whether any dead letter has an optional key, for which an older table may lack a column.
     pub(crate) fn have_extras(&self) -> bool {
         self.have_details || self.all.values().any(|(value, _)| value.has_envelope())
     }
@@ -242,7 +244,8 @@ impl Letters {
             .for_each(|(value, _)| value.envelope = Envelope::default());
     }
 
-    /// The first of them, for a message: all, or those that one sink refuses.
+    /// Describes the first few dead letters for a message. With `by`, only those that this sink has
+    /// refused count.
     pub(crate) fn shown(&self, by: Option<&SinkId>) -> String {
         let of = |letter: &DeadLetter| {
             by.is_none_or(|by| {
@@ -255,12 +258,12 @@ impl Letters {
         shown(self.iter().map(|(letter, _)| letter).filter(of))
     }
 
-    /// The facts about them, without the records.
+    /// The dead letters as a decision stores them, without the records' contents.
     pub(crate) fn facts(&self) -> Vec<DeadLetter> {
         self.iter().map(|(letter, _)| letter).collect()
     }
 
-    /// Each with its record.
+    /// Iterates over the dead letters, each with the contents of its record.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (DeadLetter, &Value)> {
         self.all.iter().map(|((split, record), (value, refusals))| {
             (
@@ -293,10 +296,10 @@ impl Letters {
     }
 }
 
-/// Dead letters named in a message.
+/// The most dead letters that a message names.
 const LETTERS_SHOWN: usize = 3;
 
-/// The first few, each on a line of its own.
+/// Describes the first [`LETTERS_SHOWN`] dead letters for a message, each on its own line.
 pub(crate) fn shown(letters: impl Iterator<Item = DeadLetter>) -> String {
     let line = |letter: DeadLetter| {
         let by = |refusal: &Refusal| match &refusal.sink {
@@ -314,7 +317,7 @@ pub(crate) fn shown(letters: impl Iterator<Item = DeadLetter>) -> String {
     letters.take(LETTERS_SHOWN).map(line).collect()
 }
 
-/// A reason of bounded length.
+/// Truncates a reason to [`MAX_REASON_BYTES`], at a character boundary.
 fn cut(reason: &str) -> &str {
     let mut end = reason.len().min(MAX_REASON_BYTES);
     while !reason.is_char_boundary(end) {

@@ -1,12 +1,12 @@
-//! One of a pipeline's workers: reads its splits, batch by batch, and hands each batch to its
-//! writer of every sink. It does what the driver tells it, and ends an epoch only at a batch
-//! boundary.
+//! A lane is one of a pipeline's parallel tasks. It reads its splits batch by batch, and hands each
+//! batch to its writer of every sink. It follows the driver's commands, and ends an epoch only at a
+//! batch boundary.
 //!
-//! In reading order: `queue` chooses the next split, and `counts` and `bounded` show when an epoch
-//! is full. `gate` asks about a new schema, `output` takes each batch, `part` holds the lane's
-//! share of an epoch, `write` calls the sinks, `ending` and `letters` prepare at the barrier, and
-//! `read_log` tracks the records read. `narrow` and `search` find records that a target refuses
-//! without naming them.
+//! In reading order: `queue` chooses the next split, and `counts` and `bounded` detect when an
+//! epoch is full. `gate` asks the sinks about a new schema, `output` takes each batch, `part` holds
+//! the lane's share of an epoch, and `write` calls the sinks. `ending` and `letters` prepare at the
+//! barrier, and `read_log` tracks the records read. `narrow` and `search` find records that a
+//! target refuses without naming them.
 
 mod bounded;
 mod counts;
@@ -52,43 +52,48 @@ pub(crate) use write::close;
 
 /// The capacity of the command and report channels.
 pub(crate) const QUEUED_MESSAGES: usize = 64;
-/// Batches read from one split before the next one has its turn.
+/// The number of batches that a lane reads from one split before the next split has its turn.
 const BATCHES_PER_TURN: usize = 16;
-/// A batch behind a gap that is smaller than this is a fragment of what the source has fetched.
+/// A batch that follows a gap in the record numbers, and has fewer bytes than this, counts as a
+/// fragment of what the source has fetched.
 const FRAGMENT_BYTES: usize = 16 * 1024;
-/// So many fragments count as one batch of a turn.
+/// The number of small batches after gaps (see [`FRAGMENT_BYTES`]) that count as one batch of a
+/// turn.
 const FRAGMENTS_PER_BATCH: usize = 256;
 /// How often a lane yields to other tasks, between calls.
 const LEAVES_THREAD_EVERY: Duration = Duration::from_millis(5);
-/// How often it yields to other threads. Yielding after each batch would cost 4 % more CPU time.
+/// How often a lane yields to other threads. Yielding after each batch would cost 4 % more CPU
+/// time.
 const LEAVES_CORE_EVERY: Duration = Duration::from_micros(250);
 
-/// A message to a lane.
+/// A command from the driver, or from the window's merging task, to a lane.
 #[derive(Clone, Debug)]
 pub(crate) enum Command {
-    /// These splits are yours, too. One that is known already may have something new.
+    /// Read these splits too. A split that the lane already knows may have new records.
     Splits(Vec<SplitId>),
     /// Fill this epoch until the barrier.
     Fill(Epoch),
-    /// Fill this epoch with all of one split, if there is one, and end it.
+    /// Fill this epoch with the whole of one split, if one is given, and then end the epoch. A
+    /// window's output is written this way.
     Write(Epoch, Option<SplitId>),
     /// End the epoch: prepare at every sink, and answer with [`Report::AtBarrier`] when that is
     /// done. The next epoch may be filled meanwhile.
     Barrier,
 }
 
-/// A message to the driver. It is not needed if the driver has ended.
+/// A message from a lane to the driver. Senders ignore a closed channel, which means that the
+/// driver has ended.
 #[derive(Debug)]
 pub(crate) enum Report {
     /// The lane has ended an epoch: its sinks have prepared its part of it.
     AtBarrier(Lane, Epoch, LaneEpoch),
-    /// It has read everything that it was given, up to the splits' ends.
+    /// The lane has read all its splits up to their current ends.
     Drained(Lane),
-    /// It has failed. It has closed its writers, so their transactions may be aborted.
+    /// The lane has failed. It has closed its writers, so their transactions may be aborted.
     Failed(Stop),
 }
 
-/// Everything a lane works with.
+/// The resources that a lane works with.
 #[derive(Clone)]
 pub(crate) struct LaneSetup {
     pub(crate) context: Arc<Context>,
@@ -96,7 +101,7 @@ pub(crate) struct LaneSetup {
     /// The source that this lane reads.
     pub(crate) replay: Replay,
     pub(crate) counts: Arc<EpochCounters>,
-    /// Whether its records count towards the limits of the epoch that is being filled.
+    /// Whether the lane's records count towards the limits of the epoch that is being filled.
     pub(crate) fills_epoch: bool,
     pub(crate) reports: mpsc::Sender<Report>,
 }
@@ -112,18 +117,20 @@ pub(crate) struct Worker {
     setup: Arc<LaneSetup>,
     commands: mpsc::Receiver<Command>,
     pub(crate) output: Output,
-    /// The epoch that is being ended, beside the one that is being filled.
+    /// Prepares the previous epoch in the background, while the lane fills the next one.
     preparer: Preparer,
-    /// The epoch being filled; none while the lane waits.
+    /// The lane's share of the epoch that is being filled. It is `None` while the lane waits.
     part: Option<EpochPart>,
-    /// Where each split goes on, as far as it is known from earlier epochs.
+    /// The position at which each split continues, as far as earlier epochs show it.
     positions: Positions,
     queue: SplitQueue,
-    /// Whether all its sinks take batches with gaps.
+    /// Whether all the lane's sinks accept batches with gaps in their record numbers.
     spans_gaps: bool,
-    /// Present if a sink bounds its transactions, or looks at new schemas.
+    /// The space left in the open epoch. It is present only if a sink bounds its transactions, or
+    /// checks new schemas.
     room: Option<Arc<Room>>,
-    /// Whether its next split is parked, and no other may overtake that.
+    /// Whether the lane's next split is parked for a table change, and no other split may overtake
+    /// it.
     is_parked: bool,
     told_drained: bool,
     /// When to yield to other tasks next.
@@ -133,7 +140,7 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    /// A lane that writes to the sinks, and the sender of its commands.
+    /// Creates a lane that writes to the sinks, and returns it with the sender for its commands.
     pub(crate) fn new(setup: LaneSetup) -> (Self, mpsc::Sender<Command>) {
         let (sender, commands) = mpsc::channel(QUEUED_MESSAGES);
         let (queue, output) = (
@@ -193,7 +200,7 @@ impl Worker {
     /// Runs the lane until its commands end. Its writers are closed when it returns.
     pub(crate) async fn run(mut self, positions: Positions) {
         self.positions = positions;
-        // The driver waits for every lane, so one that panics has to say so, too.
+        // The driver waits for every lane, so a lane that panics must report that too.
         let end = AssertUnwindSafe(self.work()).catch_unwind().await;
         let end = end
             .unwrap_or_else(|_| Err(Stop::internal(format!("lane {} panicked", self.setup.lane))));
@@ -286,8 +293,8 @@ impl Worker {
         self.end_epoch().await
     }
 
-    /// Reads some batches of the split whose turn it is. Ends early when the driver has something
-    /// to say.
+    /// Reads some batches of the split whose turn it is. Ends early if a command from the driver is
+    /// waiting.
     async fn turn(&mut self) -> Result<(), Stop> {
         let Some((split, reader)) = self.queue.pop() else {
             return Ok(());
@@ -296,16 +303,16 @@ impl Worker {
             Some(reader) => reader,
             None => self.open(&split).await?,
         };
-        // A position is costly to make, so a turn takes one at each end. No barrier comes in
-        // between, and after an error the epoch is never decided.
+        // A position is costly to compute, so a turn takes one only at its start and its end. No
+        // barrier comes in between, and after an error the epoch is never decided.
         let start = TurnStart::of(reader.as_ref());
         let mut end = self.read_batches(&split, reader.as_mut(), &start).await?;
         let to = reader.position();
         if to != start.position {
             let part = self.part.as_mut().ok_or_else(outside_an_epoch)?;
             part.moved(&split, &to);
-            // Without records, a position can return within the epoch, as when a file is briefly
-            // gone.
+            // Only records make the epoch non-empty. Without them, a position can change back
+            // within the epoch, as when a file is briefly gone.
             if reader.next_record() > start.record {
                 self.setup.counts.touch(part.epoch);
             }
@@ -385,7 +392,8 @@ impl Worker {
                 Read::Undecodable(bad) => {
                     part.take_undecodable(&self.setup, bad, reader.refusal_stage(), start)?
                 }
-                // The next record may begin a slice, which needs the position.
+                // End the turn, because the next record may begin a new slice, which needs its
+                // start position.
                 Read::Skipped => {
                     part.log.end_slice_at_gap(split);
                     return Ok(TurnEnd::More);
@@ -421,8 +429,8 @@ impl Worker {
         }
     }
 
-    /// Is the epoch full, or does it have as many records or dead letters from this lane as one can
-    /// hold?
+    /// Whether the epoch is full, or holds as many records or dead letters from this lane as it
+    /// can.
     fn is_full(&self) -> bool {
         self.setup.counts.is_full()
             || self.room.as_ref().is_some_and(|room| room.is_full())
@@ -440,11 +448,12 @@ impl Worker {
         now.or_else(|| self.positions.get(split))
     }
 
-    /// Starts preparing the epoch. Other writers fill the next epoch until these return.
+    /// Starts preparing the epoch in the background. Spare writers fill the next epoch until the
+    /// preparing ones return.
     async fn end_epoch(&mut self) -> Result<(), Stop> {
         let part = self.part.take().ok_or_else(outside_an_epoch)?;
         self.output.barrier(part.log.records() > 0);
-        // Epochs are decided one after the other, so a lane prepares one at a time.
+        // Epochs are decided in order, so a lane prepares only one at a time.
         self.finish_ending().await?;
         self.positions.extend(part.positions.clone());
         let writers = self.output.writers().into_iter().flatten();
@@ -472,7 +481,7 @@ impl Worker {
         Ok(())
     }
 
-    /// An epoch has been ended, or could not be.
+    /// Takes back the writers of an epoch whose prepare has ended. Fails if the prepare has failed.
     async fn ended(&mut self, ended: PrepareResult) -> Result<(), Stop> {
         let writers = self.preparer.take_back(ended).await?;
         self.use_spare(writers);

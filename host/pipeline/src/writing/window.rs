@@ -1,11 +1,10 @@
 //! Runs a pipeline's window. docs/design/0016-windows.md has the reasons.
 //!
-//! In an epoch, each reading lane adds up its own records (`adding`). At the barrier, `running`
-//! fixes the time reached (`watermark`). One task then merges the lanes' sums into the state
-//! (`merge`). It writes what changed (`chain`) and the rows of closed windows to `files` in a
-//! `store`. Two more lanes read the rows and the late records like any source (`output`). `load`
-//! checks the state at a start, and `clean` removes old files. `stops` has the errors, and
-//! `warnings` the warnings.
+//! In an epoch, each reading lane aggregates its own records (`adding`). At the barrier, `running`
+//! fixes the `watermark`. One task then merges the lanes' aggregates into the state (`merge`). It
+//! writes what changed (`chain`) and the rows of closed windows to `files` in a `store`. Two more
+//! lanes read the rows and the late records like any source (`output`). `load` checks the state at
+//! a start, and `clean` removes old files. `stops` has the errors, and `warnings` the warnings.
 
 mod adding;
 mod chain;
@@ -39,7 +38,7 @@ pub(crate) use running::Window;
 pub use store::{check_store, needed_files};
 use watermark::Watermark;
 
-/// What the driver, the lanes and the merging task share for one generation.
+/// The state of a window that the driver, the lanes and the merging task share for one generation.
 struct WindowSetup {
     step: WindowStep,
     /// The format of the records that reach the window.
@@ -51,15 +50,18 @@ struct WindowSetup {
     types: Option<weir_records::schema::Schema>,
     files: Files,
     wall_clock: Arc<dyn WallClock>,
-    /// The clock before the source was listed. A run that ends may lack any later record.
+    /// The wall-clock time before the source was listed. A bounded run may lack any record that is
+    /// newer.
     began_ms: i64,
     watermark: Watermark,
-    /// Records that a filter drops move the time only while this is [`Retiming::Kept`].
+    /// Whether the steps after a filter change the event time. Records that the filter drops
+    /// advance the watermark only while this is [`Retiming::Kept`].
     retiming: Mutex<Retiming>,
 }
 
 impl WindowSetup {
-    /// Adds what a batch has shown, and returns what all have shown.
+    /// Merges what one batch has shown about changed event times, and returns what all batches have
+    /// shown.
     fn retiming(&self, seen: Retiming) -> Retiming {
         let mut known = self.retiming.lock().unwrap_or_else(PoisonError::into_inner);
         *known = seen.max(*known);

@@ -25,29 +25,30 @@ pub enum Wait {
     No,
 }
 
-/// How trying to take the lease ended.
+/// The result of an attempt to take the lease.
 #[derive(Debug)]
 pub enum Taken {
-    /// This host holds it.
+    /// This host holds the lease.
     Lease {
-        /// Check it before every call.
+        /// The lease, which must be checked before every call.
         lease: Lease,
         /// The state of the previous holder.
         predecessor: Predecessor,
     },
-    /// Another host does; only with [`Wait::No`].
+    /// Another host holds the lease. This result needs [`Wait::No`].
     Held(Holder),
-    /// A stop was asked for meanwhile.
+    /// A shutdown was requested while this host waited for the lease.
     Stopped,
 }
 
 /// The state of the previous lease holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Predecessor {
-    /// It has no call in progress: there was no holder, it released the lease, or it is provably
-    /// dead.
+    /// The previous holder has no call in progress: there was none, it released the lease, or it is
+    /// provably dead.
     Gone,
-    /// It was silent for its lease period. It starts no new calls, but may have some in progress.
+    /// The previous holder sent no heartbeat for its lease period. It starts no new calls, but may
+    /// have some in progress.
     Silent,
 }
 
@@ -64,8 +65,8 @@ pub struct Claim {
     pub wait: Wait,
 }
 
-/// Takes the lease. While it stands by, it calls `show` with each new holder, and at last with
-/// `None`. Retries an unreachable ledger, except with [`Wait::No`].
+/// Takes the lease. While this host stands by, the function calls `show` with each new holder, and
+/// finally with `None`. It retries an unreachable ledger, except with [`Wait::No`].
 pub async fn take(
     claim: Claim,
     shutdown: &Shutdown,
@@ -105,7 +106,7 @@ pub async fn take(
             }
             Look::Held(_) | Look::Unreachable => {}
         }
-        // A stop comes before another poll.
+        // A shutdown request has priority over another poll.
         tokio::select! {
             biased;
             () = shutdown.wait() => break Taken::Stopped,
@@ -116,7 +117,7 @@ pub async fn take(
     Ok(taken)
 }
 
-/// The result of one poll.
+/// The result of one poll of the lease.
 enum Look {
     Taken {
         sent: Duration,
@@ -128,14 +129,14 @@ enum Look {
 
 struct Standby<'a> {
     claim: &'a Claim,
-    /// The holder and its counter, and when this host first saw those values.
+    /// The lease's holder and heartbeat counter, and when this host first saw those values.
     seen: Option<(LeaseAnswer, Instant)>,
-    /// This host tried to replace a silent holder, and may have succeeded without getting the
-    /// answer.
+    /// Whether this host has tried to replace a silent holder. The attempt may have succeeded even
+    /// if its answer was lost.
     took_over: bool,
     /// When this host first found the ledger locked.
     locked_since: Option<Instant>,
-    /// Whether the outage has been logged.
+    /// Whether the current outage of the ledger has been logged.
     unreachable: bool,
 }
 
@@ -197,7 +198,7 @@ impl Standby<'_> {
         }
     }
 
-    /// One attempt. Returns `None` if the ledger cannot answer now.
+    /// Makes one attempt to take the lease. Returns `None` if the ledger cannot answer now.
     async fn ask(
         &mut self,
         stale: Option<&LeaseAnswer>,
@@ -221,7 +222,7 @@ impl Standby<'_> {
                 if !std::mem::replace(&mut self.unreachable, true) {
                     tracing::warn!(%error, "cannot see who holds the ledger's lease; trying again");
                 }
-                // Heartbeats may fail during an outage, so it does not count as silence.
+                // Heartbeats may fail during an outage, so the outage does not count as silence.
                 self.seen = None;
                 Ok(None)
             }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How often a host says that it still cannot renew its lease.
+/// How often a host logs that it still cannot renew its lease.
 pub(super) const REMIND_EVERY: Duration = Duration::from_secs(30);
 
 /// The current run of failed heartbeats, if any.
@@ -22,7 +22,7 @@ struct Outage {
 /// How to log a failed heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LogAction {
-    /// The trouble begins.
+    /// This is the first failure of an outage, so it is logged.
     Begins,
     /// A reminder is due, with the duration so far.
     Lasts(Duration),
@@ -31,7 +31,7 @@ pub(super) enum LogAction {
 }
 
 impl HeartbeatErrors {
-    /// A heartbeat that was sent then got no answer.
+    /// Records a failed heartbeat that was sent at `sent`, and says whether to log the failure.
     pub(super) fn failed(&mut self, sent: Instant, now: Instant) -> LogAction {
         match &mut self.lasts {
             None => {

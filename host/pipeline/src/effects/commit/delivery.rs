@@ -1,4 +1,4 @@
-//! Commits of the deliveries that promise less than exactly once.
+//! The commits of at-least-once and at-most-once delivery.
 
 use weir_protocol::{OncePermit, RightToCommit as _, Transaction, UndecidedPermit, Verdict};
 use weir_records::{Cause, CommitProblem, Committer};
@@ -13,11 +13,11 @@ use crate::base::stop::Stop;
 /// The outcome of an at-most-once commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum OnceOutcome {
-    /// It is visible.
+    /// The transaction is visible at its target.
     Visible,
-    /// It is not, and never will be.
+    /// The transaction is not visible, and never will be.
     Lost {
-        /// The message of the plugin or the host.
+        /// Why the transaction is lost, in the words of the plugin or the host.
         reason: String,
     },
 }
@@ -32,7 +32,8 @@ impl Committers {
             match tries.next().await? {
                 Tried::Ended(outcome) => return Ok(outcome),
                 Tried::Unknown => {}
-                // No decision names it yet, so shorter epochs can take its place.
+                // No decision names the transaction yet, so a restart with shorter epochs can
+                // replace it.
                 Tried::Failed(error) if error.known_cause() == Some(Cause::EpochTooLarge) => {
                     return Err(Stop {
                         cause: Some(Cause::EpochTooLarge),

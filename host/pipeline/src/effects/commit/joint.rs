@@ -7,12 +7,13 @@ use super::{Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, retry_after, to_retry
 use crate::base::clock::{self, Backoff};
 use crate::base::stop::Stop;
 
-/// After so many failures, each transaction commits alone, so that one of them cannot block the
-/// others.
+/// The number of attempts of a joint commit. After that, each transaction commits alone, so that
+/// one of them cannot block the others.
 const JOINT_TRIES: u32 = 3;
 
 impl Committers {
-    /// A verdict for each permit, or `None` if the call keeps failing.
+    /// Commits several transactions of a sink in one call. Returns a verdict for each permit, or
+    /// `None` after [`JOINT_TRIES`] failed attempts.
     pub(crate) async fn commit_all(
         &self,
         sink: &SinkId,

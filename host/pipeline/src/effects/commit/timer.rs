@@ -14,13 +14,14 @@ use crate::base::observed::Observed;
 use crate::base::stop::{Stop, Then};
 use crate::status::progress::Publisher;
 
-/// Keeps a sink that always asks for no delay from using a whole core.
+/// The shortest delay between two timer calls. It keeps a sink that always asks for no delay from
+/// using a whole core.
 const SHORTEST_DELAY: Duration = Duration::from_millis(10);
 
-/// The timers of one generation. Dropping them cuts their calls off, which the contract allows.
+/// The timers of one generation. Dropping them cancels their calls, which the contract allows.
 pub(crate) struct Timers {
     tasks: JoinSet<Result<(), Stop>>,
-    /// The sinks that may need another call, including those that failed to open.
+    /// The sinks that may need another timer call, including those that failed to open.
     unfinished: Arc<Observed<BTreeSet<SinkId>>>,
     ending: Arc<Observed<bool>>,
 }
@@ -60,7 +61,8 @@ impl Timers {
         self.unfinished.see(|sinks| sinks.is_empty())
     }
 
-    /// Makes the last calls. A sink that fails does not cut the others off.
+    /// Makes the last call of each timer. A sink that fails does not cancel the calls of the
+    /// others.
     pub(crate) async fn finish(&mut self) -> Result<(), Stop> {
         self.ending.change(|ending| *ending = true);
         let mut result = Ok(());
@@ -89,7 +91,8 @@ async fn run(
         let last = ending.see(|ending| *ending);
         let answer = tick(&committers, &sink, &mut instance, last).await;
         match &answer {
-            // The sink is in the middle of its work, which may fail again.
+            // The sink is in the middle of its work, which may still fail, so an earlier error
+            // stays on display.
             Ok(Some(delay)) if delay.is_zero() => {}
             Ok(_) => progress.update(|progress| drop(progress.failing_timers.remove(&sink))),
             Err(stop) => progress.update(|progress| progress.timer_failed(&sink, stop)),
@@ -112,7 +115,7 @@ async fn run(
                 backoff.pause()
             }
         };
-        // Either order would do: both lead to the next call.
+        // The order of the branches does not matter, because both lead to the next call.
         tokio::select! {
             biased;
             () = ending.wait_for(|ending| ending.then_some(())), if !last => {}

@@ -1,4 +1,4 @@
-//! The tries of one commit, and the pauses between them.
+//! Retries one commit, with pauses between the attempts.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::base::stop::Stop;
 /// A commit that is retried until its outcome is known.
 pub(crate) struct Tries<'a, P> {
     committers: &'a Committers,
-    /// `None` once the outcome is known.
+    /// The right to commit. It is `None` once the outcome is known.
     permit: Option<P>,
     /// Whether an operator has resolved the transaction as lost.
     found_lost: bool,
@@ -25,7 +25,7 @@ pub(crate) struct Tries<'a, P> {
     pause: Option<Duration>,
 }
 
-/// The result of one try.
+/// The result of one attempt to commit.
 pub(crate) enum Tried {
     Ended(Outcome),
     /// The target does not remember the transaction, but may only lag behind.
@@ -58,14 +58,14 @@ impl<'a, P: RightToCommit<AfterFailure = P>> Tries<'a, P> {
         })
     }
 
-    /// Lets the next try come at once.
+    /// Skips the pause before the next attempt.
     pub(crate) fn skip_pause(&mut self) {
         self.pause = None;
     }
 
-    /// Pauses, and tries again. If an operator has resolved the transaction as lost, a permanent
-    /// error counts as `unknown`. For a spool every error does, because a part that is too large
-    /// may get no answer at all.
+    /// Makes the next attempt to commit, after the backoff pause. If an operator has resolved the
+    /// transaction as lost, a permanent error counts as `unknown`. For a spool every error does,
+    /// because a part that is too large may get no answer at all.
     pub(crate) async fn next(&mut self) -> Result<Tried, Stop> {
         let permit = self.permit.take().ok_or_else(|| {
             Stop::internal("a right to commit was used up without an outcome".to_owned())
@@ -110,7 +110,8 @@ impl<'a, P: RightToCommit<AfterFailure = P>> Tries<'a, P> {
         }
     }
 
-    /// Puts the permit back, unless the transaction's fate is known now.
+    /// Calls `commit` once. Keeps the permit for a retry, unless the transaction's outcome is now
+    /// known.
     async fn call(&mut self, permit: P) -> Result<Result<Verdict, PluginError>, Stop> {
         let pool = self.committers.sink(&permit.transaction().sink)?;
         self.committers.may_call().await?;
@@ -133,7 +134,7 @@ impl<'a, P: RightToCommit<AfterFailure = P>> Tries<'a, P> {
                     CommitProblem::Failed(error) => Err(error),
                 }
             });
-        // Only this instance knows that its next request is a repeat.
+        // After a lost answer, keep the instance: only it knows that its next request is a retry.
         let is_kept = answer
             .as_ref()
             .err()

@@ -37,7 +37,7 @@ impl CommitErrors {
         self.lock().values().next().cloned()
     }
 
-    /// The errors that waiting cannot mend.
+    /// The newest commit error of each sink, if it is one that waiting cannot fix.
     pub(crate) fn refusals(&self) -> BTreeMap<SinkId, String> {
         self.lock()
             .iter()

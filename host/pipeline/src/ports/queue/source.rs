@@ -16,7 +16,7 @@ use crate::base::codes;
 
 const RECORDS_PER_READ: u64 = 250;
 
-/// A record as the ledger keeps it.
+/// Encodes a record as a replay queue in the ledger stores it.
 pub fn encode(value: Option<&[u8]>, metadata: Option<Metadata<'_>>) -> Vec<u8> {
     // Bytes and numbers cannot fail to serialize.
     postcard::to_extend(
@@ -30,12 +30,13 @@ pub fn encode(value: Option<&[u8]>, metadata: Option<Metadata<'_>>) -> Vec<u8> {
     .unwrap_or_default()
 }
 
-/// It ends where its queue ended at first.
+/// A source that reads a replay queue. It ends at the records that were waiting when it was
+/// created.
 #[derive(Clone)]
 pub struct QueueSource {
-    /// The queue.
+    /// The queue, as it was when the source was created.
     pub queue: Queue,
-    /// Its ledger.
+    /// The ledger that holds the queue's records.
     pub store: Arc<dyn Queues>,
 }
 
@@ -46,7 +47,7 @@ impl std::fmt::Debug for QueueSource {
 }
 
 impl QueueSource {
-    /// The format of its records.
+    /// The format of the queue's records.
     pub fn input(&self) -> Input {
         serde_json::from_str(&self.queue.format).unwrap_or(Input {
             format: Format::Opaque,
@@ -115,7 +116,7 @@ struct Reader {
     source: QueueSource,
     split: SplitId,
     next: u64,
-    /// The records before `next` that a rewind has dropped.
+    /// The number of records directly before `next` that a rewind has dropped.
     skipped: u64,
     fetched: VecDeque<Vec<u8>>,
 }

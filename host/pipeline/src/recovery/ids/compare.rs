@@ -12,22 +12,24 @@ use crate::base::stop::Stop;
 use crate::effects::context::Context;
 use crate::effects::ids::hash;
 
-/// A source that follows may need a moment for records that it has.
+/// The pause before another read of an idle split. A source that follows its input may need a
+/// moment to return records that it already has.
 const IDLE_PAUSE: Duration = Duration::from_millis(100);
 const IDLE_PAUSES: u32 = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Found {
-    /// A later decision has all the records.
+    /// A later decision covers all the sent records.
     Decided,
-    /// It has some, so the others cannot be compared.
+    /// A later decision covers some of the sent records, so the others cannot be compared.
     PartlyDecided,
     Same,
-    /// They differ, or are gone.
+    /// The records differ from those that were sent, or they are gone.
     Other,
 }
 
-/// The result for each note, in their order.
+/// Compares each range in `sent` with the records that the split has now, reading from the position
+/// `from`. Returns the results in the same order.
 pub(super) async fn all(
     context: &Context,
     split: &SplitId,
@@ -82,8 +84,8 @@ async fn compare(
     Ok(sent.iter().map(judge).collect())
 }
 
-/// Gives each record number the sum of the hashes before it. A number behind the split's end gets
-/// none.
+/// Reads the split, and fills `sums`: each record number in it gets the sum of the hashes of the
+/// records before it. A number beyond the split's end gets none.
 async fn add_up(
     reader: &mut dyn SplitReader,
     limits: &BatchLimits,

@@ -1,5 +1,8 @@
-//! Behind steps, numbers count the output. So two pipelines that read one split can give one id to
-//! different records. A new pipeline has its name in its ids; this check is for the others.
+//! Detects two pipelines that would give one id to different records in an idempotent sink.
+//!
+//! With steps, record numbers count the output of the steps, so two pipelines that read one split
+//! can number it differently. A new pipeline has its name in its ids. This check is for pipelines
+//! that do not.
 
 use weir_protocol::{Manifest, PipelineFacts, PipelineState, SplitId};
 
@@ -8,7 +11,8 @@ use crate::base::settings::{RecordIds, Settings};
 use crate::base::stop::{Stop, Then};
 use crate::effects::context::Context;
 
-/// Whether idempotent sinks see the pipeline's name. `facts` is `None` for a new pipeline.
+/// Whether the record ids that idempotent sinks see include the pipeline's name. `facts` is `None`
+/// for a new pipeline.
 pub(crate) fn has_own_ids(settings: &Settings, facts: Option<&PipelineFacts>) -> bool {
     match settings.record_ids {
         RecordIds::Auto => facts.map_or(!settings.steps.before.is_empty(), |facts| {
@@ -19,7 +23,8 @@ pub(crate) fn has_own_ids(settings: &Settings, facts: Option<&PipelineFacts>) ->
     }
 }
 
-/// Runs before a generation writes. `listed` are the splits that it will read.
+/// Fails if another pipeline would write different records under this pipeline's ids. Call this
+/// before a generation writes. `listed` are the splits that it will read.
 pub(crate) async fn refuse(context: &Context, listed: &[SplitId]) -> Result<(), Stop> {
     let Context {
         pipeline,

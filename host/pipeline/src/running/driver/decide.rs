@@ -1,4 +1,4 @@
-//! Decides an epoch whose lanes all stand at the barrier, and writes confirmations.
+//! Decides an epoch whose lanes have all reached the barrier, and writes confirmations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +21,8 @@ use crate::writing::window::Window;
 use super::lanes::Preparing;
 use super::{Driver, out_of_time};
 
-/// How long a confirmation waits for a decision to carry it.
+/// How long a confirmation waits for a decision to carry it, before it gets a ledger write of its
+/// own.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(1);
 
 impl Driver<'_> {
@@ -71,7 +72,8 @@ impl Driver<'_> {
         let Some(mut sealed) =
             draft.seal_with(&forgettable, self.window.as_mut().and_then(Window::report))?
         else {
-            // The next one has begun under the number after it.
+            // An epoch with a record must have a decision, because the next epoch has already begun
+            // under the following number.
             return if touched {
                 Err(Stop::internal(format!(
                     "nothing has moved in epoch {epoch}"
@@ -154,7 +156,7 @@ impl Driver<'_> {
     }
 }
 
-/// The state that the durable facts give, and the ledger writes that change it.
+/// The pipeline's state as derived from the durable facts, and the ledger writes that change it.
 pub(super) struct Decisions {
     context: Arc<Context>,
     state: PipelineState,
@@ -163,7 +165,7 @@ pub(super) struct Decisions {
     unwritten_since: Instant,
     /// Transactions whose confirmation or replacement is in the ledger, and that may have a spool.
     settled: Vec<Label>,
-    /// The sinks whose targets have got records.
+    /// The sinks whose targets have received records in this generation.
     pub(super) filled: BTreeSet<SinkId>,
 }
 
@@ -183,8 +185,9 @@ impl Decisions {
         &self.state
     }
 
-    /// Sends the decision until its outcome is known. Nothing that it names is aborted meanwhile.
-    /// `visible` confirms its transactions that were committed first.
+    /// Writes a decision to the ledger, and retries until the outcome is known. Nothing that the
+    /// decision names is aborted meanwhile. `visible` confirms those of its transactions that were
+    /// committed before the decision.
     pub(super) async fn write(
         &mut self,
         decision: &Decision,
@@ -240,7 +243,7 @@ impl Decisions {
         Ok(self.state.apply_replacement(replacement)?)
     }
 
-    /// The ledger has every confirmation now.
+    /// Empties the queue of confirmations, after the ledger has stored them all.
     fn note_written(&mut self) {
         self.settled.extend(
             self.unwritten
@@ -270,8 +273,8 @@ impl Decisions {
         Ok(())
     }
 
-    /// The next decision carries a confirmation to the ledger, or a separate write does if none
-    /// comes in time.
+    /// Queues a confirmation. The next decision carries it to the ledger, or a separate write does
+    /// after [`CONFIRMATION_WAIT`].
     pub(super) fn queue(&mut self, confirmation: Confirmation) {
         if self.unwritten.is_empty() {
             self.unwritten_since = clock::now();
@@ -279,7 +282,8 @@ impl Decisions {
         self.unwritten.push(confirmation);
     }
 
-    /// When that separate write is due; `None` if the ledger has every confirmation.
+    /// The time at which the queued confirmations need a ledger write of their own, or `None` if
+    /// none is queued.
     pub(super) fn confirmations_due(&self) -> Option<Instant> {
         (!self.unwritten.is_empty()).then_some(self.unwritten_since + CONFIRMATION_WAIT)
     }
@@ -299,8 +303,8 @@ impl Decisions {
             .await
         {
             Ok(()) => self.note_written(),
-            // They are only a note that spares the next start some work; a decision or a later try
-            // carries them.
+            // This failure is harmless. Confirmations only spare the next start some work, and a
+            // decision or a later retry carries them.
             Err(LedgerError::Unavailable { message }) => {
                 tracing::warn!(target: "weir_pipeline::running::driver::settle", %pipeline, %message, "cannot write confirmations yet");
                 self.unwritten_since = clock::now();

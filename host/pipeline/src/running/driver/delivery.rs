@@ -27,15 +27,15 @@ use crate::recovery::repair::{self, Cause, RepairCounts};
 
 /// The result of a task of [`Deliveries`].
 pub(super) enum Delivered {
-    /// Under at-least-once: its commit was answered.
+    /// Under at-least-once: the target has answered a transaction's commit.
     Answered(Outcome),
-    /// Under at-least-once: it was lost, and its replacement is prepared.
+    /// Under at-least-once: a transaction was lost, and its replacement is prepared.
     Replaced(Box<Replacement>),
-    /// Under at-most-once: its commit was made, or has failed.
+    /// Under at-most-once: a transaction's only commit has succeeded or failed.
     Once(Label, OnceOutcome),
 }
 
-/// An epoch that is committed by a delivery other than exactly-once.
+/// Commits epochs under at-least-once and at-most-once delivery, one epoch at a time.
 pub(super) struct Deliveries {
     context: Arc<Context>,
     rights: Rights,
@@ -59,12 +59,12 @@ impl Deliveries {
         }
     }
 
-    /// Is an epoch being committed? The next one is not decided meanwhile.
+    /// Whether an epoch is being committed. The next epoch is not decided meanwhile.
     pub(super) fn busy(&self) -> bool {
         self.undecided.is_some() || !self.once.is_empty()
     }
 
-    /// How many of its transactions are not known to be visible.
+    /// The number of transactions of the epoch being committed that are not known to be visible.
     pub(super) fn outstanding(&self) -> usize {
         self.undecided
             .as_ref()
@@ -132,7 +132,8 @@ impl Deliveries {
             context.attempts.aborted(&lost.transaction.label);
             match repair::prepare(&context, &lost, Cause::Lost, &[lost.records()]).await {
                 Ok(replacement) => Ok(Delivered::Replaced(Box::new(replacement))),
-                // No decision binds the next generation to these records.
+                // No decision binds the next generation to these records, so a restart can read the
+                // changed ones.
                 Err(stop) if stop.is_change_of_records() => Err(Stop {
                     message: format!("{}; its repair failed with {}", restart.message, stop.code),
                     ..restart
@@ -164,7 +165,8 @@ impl Deliveries {
         Ok(())
     }
 
-    /// At most once: decides the positions, and commits everything then, once.
+    /// Under at-most-once: decides the epoch's positions, and then commits each transaction exactly
+    /// one time.
     async fn commit_once(
         &mut self,
         decision: Decision,
@@ -191,7 +193,7 @@ impl Deliveries {
         Ok(())
     }
 
-    /// The end of the next commit or repair. Cancel-safe.
+    /// Waits for the next commit or repair to end. Cancel-safe.
     pub(super) async fn next(&mut self) -> Result<Delivered, Stop> {
         next_ended(&mut self.tasks).await?
     }
@@ -229,8 +231,8 @@ impl Deliveries {
                     self.context
                         .progress
                         .update(|progress| progress.committed(&once));
-                    // Saves the next start from asking the target, which may have forgotten the
-                    // transaction. A consumer may also have removed its records.
+                    // The confirmation saves the next start from asking the target, which may have
+                    // forgotten the transaction. A consumer may also have removed its records.
                     decisions.queue(Confirmation {
                         epoch: once.transaction.epoch,
                         label,
@@ -276,8 +278,8 @@ impl Deliveries {
     }
 
     /// Ends the running commits. At-most-once commits get time to finish, so that another
-    /// transaction's failure does not lose their records. Returns true if one was cut off; the next
-    /// generation sweeps it.
+    /// transaction's failure does not lose their records. Returns true if a commit was cancelled;
+    /// the next generation sweeps it.
     pub(super) async fn close(&mut self, decisions: &mut Decisions) -> bool {
         let wait = if matches!(self.rights, Rights::AtMostOnce(_)) {
             CLOSE_WAIT

@@ -29,22 +29,23 @@ pub(super) struct Lanes {
     reports: mpsc::Receiver<Report>,
     counts: Arc<EpochCounters>,
     have_filled: bool,
-    /// The epochs that they have been told to end and that are not decided, oldest first.
+    /// The undecided epochs that the lanes have been told to end, oldest first.
     preparing: VecDeque<Preparing>,
     /// The index in `readers` of the lane that reads each split.
     assigned: BTreeMap<SplitId, usize>,
-    /// Where splits begin, until a decision lists them.
+    /// The start positions of new splits, which are kept here until a decision lists them.
     beginnings: Positions,
-    /// The positions in edited files, likewise.
+    /// The corrected positions in edited files, which are kept here until a decision lists them.
     corrections: Positions,
 }
 
 struct Reader {
     lane: Lane,
-    /// A lane that has failed takes no commands any more; its report says why.
+    /// The lane's command channel. Send errors are ignored: a failed lane takes no commands, and
+    /// its report says why.
     commands: mpsc::Sender<Command>,
     drained: bool,
-    /// Whether it has been drained since a split was parked.
+    /// Whether the lane has been drained since a split was parked.
     has_caught_up: bool,
 }
 
@@ -59,7 +60,8 @@ pub(super) struct Preparing {
 }
 
 pub(super) enum Event {
-    /// The lanes run, and wait for these splits.
+    /// The lanes are running, and wait for these splits to be assigned. The window is present if
+    /// the pipeline has one.
     Opened(Option<Window>, Vec<SplitId>),
     NotOpened(Stop),
     /// An epoch got its first record after its barrier, from a read that was under way.
@@ -71,7 +73,8 @@ pub(super) enum Event {
 }
 
 impl Lanes {
-    /// Opens the lanes in the background, to go on from `decided`. With `None`, they never open.
+    /// Opens the lanes in the background, to continue from the state `decided`. With `None`, they
+    /// never open.
     pub(super) fn new(context: Arc<Context>, decided: Option<PipelineState>) -> Self {
         let (sender, reports) = mpsc::channel(QUEUED_MESSAGES);
         let counts = Arc::new(EpochCounters::new(&context));
@@ -107,7 +110,7 @@ impl Lanes {
         }
     }
 
-    /// The next event. Pending for ever if the lanes do not open. Cancel-safe.
+    /// Waits for the next event of the lanes, and for ever if they never open. Cancel-safe.
     pub(super) async fn next(&mut self) -> Result<Event, Stop> {
         if !self.are_open() {
             let Some(opened) = self.opening.join_next().await else {
@@ -143,7 +146,8 @@ impl Lanes {
                 },
             );
         }
-        // No epoch begins behind an untouched one, so a touch can only be its own.
+        // No epoch begins after one that may still be empty, so a first record can only belong to
+        // that newest epoch.
         let report = match self.preparing.back_mut().filter(|newest| !newest.touched) {
             None => self.reports.recv().await,
             Some(newest) => tokio::select! {
@@ -181,13 +185,13 @@ impl Lanes {
         !self.readers.is_empty()
     }
 
-    /// Has every lane read all that it was given?
+    /// Whether every lane has read all its splits up to their current ends.
     pub(super) fn are_drained(&self) -> bool {
         self.readers.iter().all(|reader| reader.drained)
     }
 
-    /// Whether every lane has been drained at one of these calls. Busy lanes are rarely drained at
-    /// the same time.
+    /// Whether each lane was drained during at least one call of this method since parked splits
+    /// last resumed. Busy lanes are rarely all drained at the same time.
     pub(super) fn have_caught_up(&mut self) -> bool {
         for reader in &mut self.readers {
             reader.has_caught_up |= reader.drained;
@@ -195,7 +199,8 @@ impl Lanes {
         self.readers.iter().all(|reader| reader.has_caught_up)
     }
 
-    /// Lets parked splits try again. A lane that keeps their order still has its own.
+    /// Lets parked splits try again. A lane that keeps the order of its splits still has them in
+    /// its queue, so it is only woken.
     pub(super) async fn resume(&mut self, parked: Vec<parked::Split>) {
         for reader in &mut self.readers {
             let own = parked
@@ -234,12 +239,13 @@ impl Lanes {
         self.preparing.back().map(|newest| newest.epoch)
     }
 
-    /// Whether each of those epochs is certain to use its number.
+    /// Whether each epoch that is being prepared is certain to be non-empty, and so to use its
+    /// number.
     pub(super) fn are_numbered(&self) -> bool {
         self.preparing.iter().all(|preparing| preparing.touched)
     }
 
-    /// Has every lane prepared its part of the oldest epoch?
+    /// Whether every lane has prepared its part of the oldest undecided epoch.
     pub(super) fn has_prepared(&self) -> bool {
         self.preparing
             .front()
@@ -258,7 +264,8 @@ impl Lanes {
         self.beginnings = beginnings;
     }
 
-    /// The beginnings and corrections that the next decision must list.
+    /// Takes the start positions of new splits and the corrected positions, which the next decision
+    /// must list.
     pub(super) fn take_beginnings(&mut self, decided: &Positions) -> Positions {
         self.beginnings
             .retain(|split, _| !decided.contains_key(split));
@@ -266,7 +273,8 @@ impl Lanes {
         std::mem::take(&mut self.beginnings)
     }
 
-    /// Gives each split to a lane, and tells the lane about it, also if it has it already.
+    /// Assigns each split to a lane. The lane is told even about splits that it already has,
+    /// because they may have new records.
     pub(super) async fn assign(&mut self, splits: Vec<SplitId>) {
         let mut told: BTreeMap<usize, Vec<SplitId>> = BTreeMap::new();
         let lanes = if self.context.order == SplitOrder::Total {
@@ -309,7 +317,7 @@ impl Lanes {
         }
     }
 
-    /// Ends the lanes and waits for them. Returns true if one had to be cut off.
+    /// Ends the lanes and waits for them. Returns true if one had to be cancelled.
     pub(super) async fn close(&mut self) -> bool {
         self.opening.shutdown().await;
         self.reports.close();

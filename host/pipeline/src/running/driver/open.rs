@@ -14,7 +14,7 @@ use crate::writing::window::Window;
 /// Lanes that run, and have no command yet. Dropping them ends their tasks.
 pub(super) struct Opened {
     pub(super) tasks: JoinSet<()>,
-    /// For each lane that reads the source.
+    /// The command channel of each lane that reads the source.
     pub(super) commands: Vec<(Lane, mpsc::Sender<Command>)>,
     pub(super) window: Option<Window>,
     pub(super) splits: Vec<SplitId>,
@@ -22,7 +22,7 @@ pub(super) struct Opened {
     pub(super) corrections: Positions,
 }
 
-/// Discovers the splits, opens every lane's writers and starts the lanes. `setup` is that of the
+/// Discovers the splits, opens every lane's writers and starts the lanes. `setup` belongs to the
 /// first lane that reads the source.
 pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Opened, Stop> {
     let (context, mut tasks) = (&setup.context, JoinSet::new());
@@ -79,7 +79,7 @@ pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Ope
     })
 }
 
-/// The splits that may have records, and the beginnings that no decision lists yet.
+/// Lists the splits that may have records, and the start positions that no decision lists yet.
 pub(super) async fn discover(
     context: &Context,
     decided: &Positions,

@@ -10,14 +10,16 @@ use super::{COMMIT_GRACE, Ending};
 
 #[derive(Debug)]
 pub(super) enum Phase {
-    /// Until the lanes are open, and earlier generations are committed and swept once. Nothing is
-    /// decided meanwhile, so every unconfirmed transaction is theirs.
+    /// The generation waits until the lanes are open, and earlier generations are committed and
+    /// swept once. Nothing is decided meanwhile, so every unconfirmed transaction belongs to an
+    /// earlier generation.
     Recovering,
-    /// Between two epochs. The next one may have to wait for a prepare, a commit or a repair.
+    /// The generation is between two epochs. The next epoch may have to wait for a prepare, a
+    /// commit or a repair.
     Waiting,
     /// The lanes fill an epoch.
     Filling { epoch: Epoch, since: Instant },
-    /// No epoch begins any more.
+    /// The generation is ending, and begins no further epoch.
     Closing(Closing),
 }
 
@@ -29,7 +31,7 @@ pub(super) struct Closing {
     pub(super) outcome: Result<Ending, Stop>,
     /// The end of the grace period, if there is one.
     pub(super) deadline: Option<Instant>,
-    /// An epoch was being filled and will get no barrier.
+    /// Whether an epoch was being filled when closing began. That epoch gets no barrier.
     leaves_an_epoch: bool,
 }
 
@@ -79,13 +81,14 @@ impl Phase {
         }
     }
 
-    /// It cannot go on. Of several reasons the most severe one counts.
+    /// Closes the generation with an error. If there are several errors, the most severe one is
+    /// reported.
     pub(super) fn fail(&mut self, stop: Stop) {
         self.close(Ending::ShutDown, Some(clock::now() + COMMIT_GRACE));
         if let Phase::Closing(closing) = self {
             closing.outcome = Err(match &closing.outcome {
-                // The source may have met the same edit first, but knows nothing of the lost
-                // transaction.
+                // Prefer the repair's error. The source may have met the same edit first, but its
+                // error does not mention the lost transaction.
                 Err(first) if [codes::RANGE_CHANGED, codes::RANGE_GONE].contains(&stop.code) => {
                     stop.more_severe(Some(first.clone()))
                 }

@@ -30,7 +30,7 @@ use super::{Purpose, next_ended};
 pub(super) struct Commits {
     context: Arc<Context>,
     purpose: Purpose,
-    /// Rights to commit whose turn has not come, by epoch.
+    /// The permits of the commits whose turn has not come yet, by epoch.
     permits: BTreeMap<Epoch, Vec<CommitPermit>>,
     tasks: JoinSet<Result<Step, Stop>>,
     /// Lost handles whose repair is under way, or cannot be made yet or by this generation.
@@ -42,24 +42,25 @@ pub(super) struct Commits {
     repairs: RepairCounts,
 }
 
-/// What earlier generations have left, besides their handles.
+/// What this generation inherits from earlier ones, besides their unconfirmed handles.
 pub(super) struct Inherited {
-    /// Replacements that they may have written, if this ledger is an older copy.
+    /// For each unconfirmed transaction, the permits to abort replacements that earlier generations
+    /// may have written, if this ledger is an older copy.
     pub(super) unheard_of: BTreeMap<Label, Vec<AbortPermit>>,
     pub(super) noted: BTreeMap<Label, RewriteNotes>,
-    /// When none of their requests can arrive any more.
+    /// The time after which no request of an earlier generation can reach a target.
     pub(super) quiet_at: Instant,
 }
 
-/// A step towards a decided handle's visibility.
+/// The result of one task that commits, aborts or repairs a decided transaction.
 pub(super) enum Step {
-    /// Its commit was answered.
+    /// The target has answered the transaction's commit.
     Answered(Outcome),
     /// A joint commit has ended, with these verdicts if it was answered.
     Joint(Vec<CommitPermit>, Option<Vec<Verdict>>),
-    /// It was withdrawn and aborted.
+    /// The transaction was withdrawn and aborted.
     Aborted(Transaction),
-    /// It was lost, and another handle stands in for it.
+    /// The transaction was lost, and its replacement is in the ledger.
     Replaced(Box<Durable<Replacement>>),
     /// A transaction that an operator resolved as lost was aborted, so that its target releases it.
     Released(Transaction, Aborted),
@@ -188,13 +189,13 @@ impl Commits {
             .for_each(|lost| self.repair(lost.clone(), state));
     }
 
-    /// The end of the next commit or repair. Cancel-safe.
+    /// Waits for the next commit or repair to end. Cancel-safe.
     pub(super) async fn next(&mut self) -> Result<Result<Step, Stop>, Stop> {
         next_ended(&mut self.tasks).await
     }
 
-    /// Takes the next step for one handle. Returns why that handle cannot go on, if so. An error
-    /// means that no handle may.
+    /// Handles the result of one task, and starts the next step for its transaction. Returns
+    /// `Ok(Some(stop))` if only that transaction cannot continue, and an error if none may.
     pub(super) fn take(
         &mut self,
         step: Result<Step, Stop>,
@@ -208,7 +209,7 @@ impl Commits {
             Ok(Step::Answered(Outcome::Lost(transaction))) => {
                 return Ok(self.lost(&transaction, decisions.state(), ages).err());
             }
-            // The target has forgotten it. An operator may have resolved it already.
+            // The target has forgotten the transaction. An operator may have resolved it already.
             Ok(Step::Answered(Outcome::Unknown(transaction))) => {
                 match resolved_as_lost(decisions.state(), &transaction.label) {
                     Some(lost) => self.repair(lost.clone(), decisions.state()),
@@ -246,7 +247,8 @@ impl Commits {
         Ok(None)
     }
 
-    /// Takes each verdict. A transaction without one goes on alone.
+    /// Handles the verdicts of a joint commit. A transaction without a final verdict is retried
+    /// alone.
     fn after_joint(
         &mut self,
         permits: Vec<CommitPermit>,
@@ -311,7 +313,8 @@ impl Commits {
         Ok(())
     }
 
-    /// A target has lost a decided transaction.
+    /// Starts the repair of a decided transaction that its target has lost. Fails after
+    /// [`MAX_REPAIRS`] repairs.
     fn lost(
         &mut self,
         transaction: &Transaction,
@@ -327,7 +330,7 @@ impl Commits {
             ages.of(handle),
             self.context.manifest.sink(sink).and_then(budget::lifetime),
         ) {
-            // The adapter has named the spool.
+            // The deferred sink's adapter has already logged the lost spool.
             _ if is_spooled(handle) => {}
             (Some(age), Some(lifetime)) if age < lifetime => tracing::warn!(
                 %pipeline, %sink, %label, ?age, ?lifetime,

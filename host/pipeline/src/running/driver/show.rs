@@ -17,7 +17,8 @@ use crate::writing::lane::EpochCounters;
 use super::phase::Phase;
 use super::{Driver, Purpose};
 
-/// The source visits every file to count its unread bytes, so the driver asks no more often.
+/// How often the driver asks the source for its unread bytes. The source visits every file to count
+/// them.
 const ASK_UNREAD_EVERY: Duration = Duration::from_secs(1);
 
 impl Driver<'_> {
@@ -33,7 +34,7 @@ impl Driver<'_> {
             },
             state,
         ) = (&*self.context, self.decisions.state());
-        // Skips a source that is busy with its first scan.
+        // Do not wait for the lock, which a source holds during its first scan.
         let source = replay.source.try_read().ok();
         let is_closing = self.phase.closing().is_some();
         let (lag, unread_bytes) = source
@@ -147,7 +148,7 @@ impl Driver<'_> {
     }
 }
 
-/// How much was read from the source, and how much is left.
+/// Tracks how much was read from the source, and how much is left, for progress reports.
 pub(super) struct SourceFigures {
     /// Counts the source's records, if the lanes see only the output of steps.
     intake: Option<Arc<Intake>>,

@@ -1,5 +1,5 @@
-//! Saves the source's sighting (the result of its scans) in the ledger for later starts, and keeps
-//! scanning while the lanes wait.
+//! Saves the source's scan state (the splits that it has seen and not yet delivered) in the ledger
+//! for later starts, and keeps scanning while the lanes wait.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,14 +13,15 @@ use crate::effects::context::Context;
 
 use super::NOTE_WAIT;
 
-/// The shortest interval between writes, and the scan interval while the lanes wait for a sink.
+/// The shortest interval between two writes of the scan state, and the scan interval while the
+/// lanes wait for a sink.
 const EVERY: Duration = Duration::from_secs(5);
-/// Each multiple of this size delays the next write by another interval.
+/// Each multiple of this size in the scan state delays its next write by another interval.
 const BYTES_AT_A_TIME: usize = 256 * 1024;
 
 pub(super) struct SightingSaver {
     context: Arc<Context>,
-    /// The sighting last written to the ledger.
+    /// The scan state that was last written to the ledger.
     written: Option<Vec<u8>>,
     write_due: Instant,
     scan_due: Instant,
@@ -42,7 +43,7 @@ impl SightingSaver {
         self.scan_due
     }
 
-    /// Saves the sighting after a scan, if a write is due. Only the write at the end of the
+    /// Saves the scan state after a scan, if a write is due. Only the write at the end of the
     /// generation is synced.
     pub(super) async fn scanned(&mut self) {
         let now = clock::now();
@@ -78,8 +79,8 @@ impl SightingSaver {
         self.scanned().await;
     }
 
-    /// Saves the sighting durably, before an idempotent sink gets a record. A corrected file keeps
-    /// its id by that.
+    /// Saves the scan state durably, before an idempotent sink gets a record. That lets a corrected
+    /// file keep its split id.
     pub(super) async fn save_first(&mut self) -> Result<(), Stop> {
         let Context {
             pipeline,
@@ -101,7 +102,7 @@ impl SightingSaver {
             .map_err(Stop::from_ledger)
     }
 
-    /// Saves the sighting durably. Called whenever a generation ends.
+    /// Saves the scan state durably. Called whenever a generation ends.
     pub(super) async fn save_last(&mut self) {
         let seen = self.context.replay.source.read().await.sighting();
         if let Some(seen) = seen
@@ -126,8 +127,8 @@ impl SightingSaver {
             .await
         {
             Ok(()) => self.written = Some(seen),
-            // The sighting only supplements the positions. A host that has taken over saves its
-            // own.
+            // This failure is harmless, because the scan state only supplements the positions. A
+            // host that has taken over saves its own.
             Err(error) => {
                 tracing::warn!(pipeline = %self.context.pipeline, %error, "cannot save the source's last scan")
             }

@@ -51,7 +51,8 @@ use super::{
 };
 
 impl<'a> Driver<'a> {
-    /// Returns a driver that can commit. The source and the writers open in the background.
+    /// Raises the generation, and returns a driver that can commit. The source and the writers open
+    /// in the background.
     pub(super) async fn start(
         mut setup: GenerationSetup<'a>,
         requests: &'a mut CheckpointRequests,
@@ -103,7 +104,8 @@ impl<'a> Driver<'a> {
             .await
             .map_err(Stop::from_ledger)?
             .filter(|stored| !stored.is_empty());
-        // A window hands on no types that were asked for only to check them.
+        // A sink that only checks values needs no schemas from the source if a window stands
+        // between them.
         let wanted = Some(wanted_schemas(&opened))
             .filter(|wanted| *wanted != Wanted::Values || setup.settings.passes_records_on());
         setup.source.describe_records(wanted.unwrap_or_default());
@@ -195,7 +197,7 @@ async fn recall_finished(setup: &mut GenerationSetup<'_>) -> Result<(), Stop> {
     Ok(())
 }
 
-/// What the ledger notes about the transactions that could be rewritten.
+/// Reads what the ledger's notes say about each unconfirmed transaction that could be rewritten.
 async fn noted(
     setup: &GenerationSetup<'_>,
     state: &PipelineState,
@@ -216,8 +218,9 @@ async fn noted(
         .collect())
 }
 
-/// A generation owes its targets a sweep, so a wrong address must show before it. Older debts come
-/// first.
+/// Checks that something listens at the address of each new target. A raised generation owes its
+/// targets a sweep, so a wrong address must be detected first. The check is skipped while older
+/// obligations are open, because they have priority.
 async fn try_new_addresses(
     setup: &GenerationSetup<'_>,
     known: Option<&PipelineFacts>,
@@ -241,7 +244,7 @@ async fn try_new_addresses(
     Ok(())
 }
 
-/// Puts adapters in the place of the deferred sinks.
+/// Replaces each deferred sink with its adapter.
 fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Surroundings, Stop> {
     let (ledger, progress) = (setup.ledger.id(), setup.progress.clone());
     let spools = setup
@@ -278,7 +281,9 @@ fn checkpoint(setup: &GenerationSetup<'_>) -> CheckpointConfig {
         })
 }
 
-/// A step knows only the first header, and would swap the columns of another.
+/// Whether the source may deliver CSV files with differing headers. Every sink must accept them,
+/// and there must be no steps, because a step knows only the first header and would mix up the
+/// columns of another.
 fn takes_headers(setup: &GenerationSetup<'_>, opened: &Opened) -> bool {
     let mut sinks = setup
         .sinks
@@ -293,7 +298,8 @@ fn takes_headers(setup: &GenerationSetup<'_>, opened: &Opened) -> bool {
         })
 }
 
-/// The records of a queue never change, so none is noted.
+/// Sets up the record ids for the idempotent sinks. The records of a replay queue never change, so
+/// they are not tracked.
 fn ids(setup: &GenerationSetup<'_>, facts: &PipelineFacts) -> Ids {
     let idempotent = || setup.sinks.values().filter(|sink| sink.is_idempotent());
     let may_change = setup.endpoints.replayed_pipeline().is_none();
@@ -403,8 +409,9 @@ fn context(
     }
 }
 
-/// `weir check` refuses these. A run only warns, because owed transactions are more likely to
-/// expire if the host does not start.
+/// Warns of targets that expire prepared transactions too soon. `weir check` refuses such a
+/// configuration. A run only warns, because owed transactions are more likely to expire if the host
+/// does not start.
 fn warn_of_short_lifetimes(
     setup: &GenerationSetup<'_>,
     manifest: &Manifest,
@@ -485,8 +492,8 @@ async fn abandon(setup: &GenerationSetup<'_>, changes: &Changes) -> Result<(), S
     Ok(())
 }
 
-/// Logs each warning once per process. Runs before the generation is raised, because later
-/// generations no longer see the change.
+/// Logs each warning about a changed configuration once per process. Runs before the generation is
+/// raised, because later generations no longer see the change.
 async fn tell(setup: &GenerationSetup<'_>, changes: &Changes) {
     let times = setup.ledger.times(setup.pipeline).await.unwrap_or_default();
     for warning in changes.warnings(&times, setup.source.as_ref()) {
@@ -554,7 +561,8 @@ async fn raise(
         .raise_generation(setup.pipeline, seen, &manifest)
         .await
         .map_err(|error| match error {
-            // The lease detects whether another host runs the pipeline.
+            // Restart instead of ending the host. If another host really runs the pipeline, the
+            // lease detects that.
             LedgerError::Fenced { found, .. } => Stop::raised_unheard(found),
             error => Stop::from_ledger(error),
         })

@@ -17,20 +17,21 @@ use crate::ports::endpoints::Pipeline;
 use crate::ports::queue::QueueSource;
 
 const LOOK_EVERY: Duration = Duration::from_secs(2);
-/// All records of an epoch may be refused again.
+/// The most records in an epoch of a replay. It is low because every record may become a dead
+/// letter again.
 const RECORDS_PER_EPOCH: u64 = 1_000;
 
 pub(super) struct Watcher {
     store: Option<Arc<dyn Queues>>,
     listed: watch::Receiver<Vec<Queue>>,
-    /// Each queue as it was at its last start. One that has failed waits for another call, or for a
-    /// reload.
+    /// Each queue as it was at its last start. A queue whose pipeline has failed waits for another
+    /// `weir replay`, or for a reload.
     pub(super) started: BTreeMap<PipelineId, Queue>,
     _task: JoinSet<()>,
 }
 
 impl Watcher {
-    /// Returns after the first look.
+    /// Starts polling the ledger for replay queues, and returns after the first poll.
     pub(super) async fn start(store: Option<Arc<dyn Queues>>) -> Self {
         let ((sender, listed), mut task) = (watch::channel(Vec::new()), JoinSet::new());
         if let Some(store) = store.clone() {
@@ -50,7 +51,8 @@ impl Watcher {
         }
     }
 
-    /// Those that wait, and that were not started since their last call. Cancel-safe.
+    /// Waits for the next poll. Returns the queues that have waiting records, and that were not
+    /// started since `weir replay` last ran for them. Cancel-safe.
     pub(super) async fn due(&mut self) -> Vec<QueueSource> {
         let (Ok(()), Some(store)) = (self.listed.changed().await, &self.store) else {
             return std::future::pending().await;
@@ -81,7 +83,8 @@ async fn look(store: &dyn Queues, sender: &watch::Sender<Vec<Queue>>) {
     }
 }
 
-/// The pipeline that delivers a queue. `None` if `of` no longer has the queue's sink.
+/// Builds the pipeline that delivers a replay queue. Returns `None` if the original pipeline `of`
+/// no longer has the queue's sink.
 pub(super) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
     let all = of.settings.clone();
     let unlimited = |limits| Limits {
@@ -107,7 +110,7 @@ pub(super) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
             ..all.checkpoint
         },
         dead_letters: all.dead_letters.map(unlimited),
-        // Each queue has a split of its own.
+        // Each queue has a split of its own, so the ids need no pipeline name.
         record_ids: RecordIds::Source,
         ..all
     };

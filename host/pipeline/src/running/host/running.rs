@@ -27,9 +27,9 @@ use crate::status::progress::{PipelineState, Publisher};
 pub(super) struct Running<'a> {
     host: &'a Host,
     lease: Lease,
-    /// For a pipeline that has not run in this process.
+    /// The initial [`QuietTimes`] of a pipeline that has not run in this process yet.
     first_gone: QuietTimes,
-    /// For one that has.
+    /// The [`QuietTimes`] of each pipeline that has run in this process, for its next supervisor.
     gone: BTreeMap<PipelineId, QuietTimes>,
     unused_for: Option<Duration>,
     configured: Pipelines,
@@ -154,8 +154,9 @@ impl<'a> Running<'a> {
         }
     }
 
-    /// Whether a pipeline lacks state that another host may have. This one would keep that host
-    /// from running it.
+    /// Whether this host should release the lease, because a pipeline lacks window state that
+    /// another host may have. While this host holds the lease, the other one cannot run the
+    /// pipeline.
     fn must_give_way(
         &self,
         id: &PipelineId,
@@ -220,7 +221,8 @@ impl<'a> Running<'a> {
         removed
     }
 
-    /// They start again under the new configuration.
+    /// Stops the running replay pipelines at a reload, so that they start again under the new
+    /// configuration.
     fn interrupt_replays(&self, queues: &mut Watcher) {
         for id in std::mem::take(&mut queues.started).keys() {
             if let Some(State::Running(stopper)) = self.states.get(id) {
@@ -317,7 +319,8 @@ impl<'a> Running<'a> {
         Ok(())
     }
 
-    /// Hides a removed pipeline. If it still owes commits, it shows as stopped.
+    /// Removes a pipeline from the status reports. If it still owes commits, it shows as stopped
+    /// instead.
     async fn forget(&mut self, removed: &PipelineId) {
         self.host.checkpoints.remove(removed);
         self.host

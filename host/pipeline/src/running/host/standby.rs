@@ -1,4 +1,5 @@
-//! Tells the operator of a standby that it could not take over, while the other host still runs.
+//! Warns the operator if a standby host lacks a window's state and so could not take over, while
+//! the other host is still running.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -12,7 +13,8 @@ use crate::writing::window::check_store;
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 impl Host {
-    /// Runs beside the wait for the lease. It does nothing unless another host holds the lease.
+    /// Checks the state of each window periodically, while this host waits for the lease. It does
+    /// nothing unless another host holds the lease.
     pub(super) async fn watch_state(&self, has_stood_by: &mut bool) -> Infallible {
         let mut progress = self.progress.subscribe();
         *has_stood_by = progress
@@ -37,7 +39,8 @@ impl Host {
                     Ok(()) if lacking.remove(id) => {
                         tracing::info!(pipeline = %id, "this host has the window's state now")
                     }
-                    // The wait for the lease reports the ledger's errors.
+                    // Only errors of the state store are logged here. The wait for the lease
+                    // reports the ledger's errors.
                     Err(stop) if stop.code == codes::STATE_FOLDER && lacking.insert(id.clone()) => {
                         tracing::warn!(pipeline = %id, code = stop.code.text, "this host could not take over: {}", stop.message);
                     }

@@ -9,7 +9,7 @@ use weir_records::source::{BlockCause, BlockedSplit, Source};
 use super::Publisher;
 use crate::base::clock;
 
-/// The most log lines about splits at a time. One broker can block hundreds of partitions.
+/// The most log lines about blocked splits at a time. One broker can block hundreds of partitions.
 const SPLITS_LOGGED: usize = 10;
 
 /// A blocked split as operators see it.
@@ -17,11 +17,11 @@ const SPLITS_LOGGED: usize = 10;
 pub struct Blocked {
     /// The split's readable name.
     pub split: String,
-    /// The category, for alert rules.
+    /// Why the split is blocked, as a category for alert rules.
     pub cause: BlockCause,
-    /// What waits, and what to do.
+    /// What the split waits for, and what the operator can do.
     pub message: String,
-    /// When this host first saw it blocked for this cause.
+    /// When this host first saw the split blocked for this cause.
     #[serde(skip, default = "clock::now")]
     pub since: Instant,
 }
@@ -67,7 +67,7 @@ impl Publisher {
         self.update(|progress| progress.blocked = blocked);
     }
 
-    /// Says that a bounded run has not reached all records.
+    /// Warns that a bounded run ends without having read the records of its blocked splits.
     pub(crate) fn warn_of_unread(&self) {
         let lines = self.blocked().into_iter().map(|blocked| {
             format!(

@@ -1,16 +1,17 @@
-//! The share of refused records among the newest.
+//! The share of dead letters among a pipeline's newest records.
 
 use crate::base::letter_limits::{LetterCount, RECORDS_FOR_A_SHARE};
 
-/// With fewer letters, their share says little.
+/// The fewest dead letters for which a share is reported. With fewer, the share says little.
 const FEW_LETTERS: u64 = 10;
 
-/// Counts about the newest thousand records, and at least the newest epoch.
+/// The share of dead letters among about the newest thousand records, and at least the newest
+/// epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RefusedShare(LetterCount);
 
 impl RefusedShare {
-    /// Takes a decided epoch. Older ones count less.
+    /// Adds the counts of a decided epoch, and scales down those of older epochs.
     pub(crate) fn add(&mut self, epoch: LetterCount) {
         let LetterCount { records, letters } = self.0;
         let kept = records.min(RECORDS_FOR_A_SHARE.saturating_sub(epoch.records));
@@ -23,13 +24,13 @@ impl RefusedShare {
         };
     }
 
-    /// Takes decided records that were set aside.
+    /// Counts decided records as refused, because a deferred sink has set them aside.
     pub(crate) fn add_refused(&mut self, records: u64) {
         self.0.letters += records;
         self.0.records = self.0.records.max(self.0.letters);
     }
 
-    /// The share in percent, if it is more than half.
+    /// The share of refused records in percent, if it is more than half.
     pub fn most(self) -> Option<u64> {
         let LetterCount { records, letters } = self.0;
         (letters >= FEW_LETTERS && 2 * letters > records)

@@ -17,7 +17,7 @@ pub struct SinkProgress {
     pub committed: u64,
     /// Records that became dead letters because this sink refused them.
     pub dead_letters: u64,
-    /// Present for a deferred sink.
+    /// The counters of parts, if the sink is deferred.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parts: Option<PartCounts>,
 }
@@ -25,22 +25,23 @@ pub struct SinkProgress {
 /// The counters of a deferred sink, since this process began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct PartCounts {
-    /// Parts that the target has accepted, including repeats.
+    /// Parts that the target has accepted, including retries.
     pub sent: u64,
-    /// Parts that it has refused, and that are in files.
+    /// Parts that the target has refused, and that were set aside in files.
     pub set_aside: u64,
-    /// The records in those. They also count as committed, once their transaction is.
+    /// The records in the parts that were set aside. They also count as committed once their
+    /// transaction is.
     pub records_set_aside: u64,
 }
 
 /// A decided transaction whose commit the target has not confirmed yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waiting {
-    /// Its sink, epoch and label.
+    /// The transaction's sink, epoch and label.
     pub transaction: Transaction,
-    /// The records that it holds.
+    /// The number of records in the transaction.
     pub records: u64,
-    /// Its age and its time left, if the ledger knows them.
+    /// The transaction's age and remaining lifetime, if the ledger knows them.
     pub prepared: Option<Prepared>,
 }
 
@@ -57,7 +58,8 @@ impl PipelineProgress {
         self.waiting_at(sink).map(|waiting| waiting.records).sum()
     }
 
-    /// Lists the parts of a new generation. A sink that stays keeps its counters.
+    /// Takes the source and the sinks from a new generation's manifest. A sink that stays keeps its
+    /// counters.
     pub(crate) fn set_manifest(&mut self, manifest: &Manifest) {
         self.window.take_if(|_| manifest.window.is_none());
         self.failing_sends.clear();
@@ -125,7 +127,8 @@ impl PipelineProgress {
     }
 
     pub(crate) fn set_refusals(&mut self, mut errors: BTreeMap<SinkId, String>) {
-        // The commit of a spool can take long after its refused part has gone through.
+        // Show a deferred sink's error only while a part fails, because the commit of a spool can
+        // continue long after its refused part has gone through.
         let is_deferred = |id: &SinkId| self.sinks.get(id).is_some_and(|sink| sink.parts.is_some());
         errors.retain(|id, _| {
             !is_deferred(id) || self.failing_sends.keys().any(|(failing, _)| failing == id)

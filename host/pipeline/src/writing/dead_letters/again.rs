@@ -12,7 +12,7 @@ use crate::effects::context::Context;
 use crate::effects::reread::{Replay, Reread};
 
 impl Replay {
-    /// The lost dead letters in batches.
+    /// Rebuilds the batches of dead letters that the transaction `lost` held.
     pub(crate) async fn letters_again(
         &self,
         context: &Context,
@@ -57,7 +57,7 @@ impl Replay {
     }
 }
 
-/// The records among those read that are due.
+/// The contents of those records in `read` that are among the dead letters in `due`.
 fn values(
     read: &Reread,
     due: &BTreeMap<(SplitId, u64), &DeadLetter>,

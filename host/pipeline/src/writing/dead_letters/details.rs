@@ -1,4 +1,5 @@
-//! What a letter says about its value, so that `weir replay` can deliver it.
+//! The optional keys of a dead letter that describe its value, so that `weir replay` can deliver
+//! it.
 
 use serde::Serialize;
 use weir_protocol::Refusal;
@@ -29,14 +30,15 @@ fn stage_to_show(stage: Stage, refusals: &[Refusal], has_steps: bool) -> Option<
     (has_steps || stage_from_message(refusals) != stage).then_some(stage)
 }
 
-/// The default adds no key to a line.
+/// The optional keys of a dead letter's JSON line. The default value adds no key.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Details<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stage: Option<Stage>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     pub(crate) columns: &'a [String],
-    /// For a part that is set aside.
+    /// Whether the record is from a part that was set aside, and of which the target has stored
+    /// nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) stored_nothing: bool,
 }
@@ -51,7 +53,8 @@ impl<'a> Details<'a> {
     ) -> Self {
         let steps = &settings.steps;
         let input = match (stage, &steps.window) {
-            // It may come from either side of the window.
+            // The value may be the input of a step before the window or after it, so neither its
+            // stage nor its columns are certain.
             (Stage::BeforeSteps, Some(_)) => return Self::default(),
             (Stage::AfterSteps, Some(window))
                 if refusals.iter().any(|refusal| refusal.sink == window.late) =>

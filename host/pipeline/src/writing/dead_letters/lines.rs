@@ -1,4 +1,5 @@
-//! The lines that the sink of the dead letters gets, in batches.
+//! Encodes dead letters as JSON lines, and collects the lines into batches for the dead-letter
+//! sink.
 
 use std::borrow::Cow;
 
@@ -55,8 +56,8 @@ impl<'a> LineValue<'a> {
     }
 }
 
-/// Keys and headers often hold binary numbers that pass as UTF-8. Databases refuse their zero
-/// bytes.
+/// Returns the bytes as text, unless they are invalid UTF-8 or contain a zero byte. Keys and
+/// headers often hold binary numbers that pass as UTF-8, and databases refuse their zero bytes.
 fn text_without_zeros(bytes: &[u8]) -> Option<&str> {
     str::from_utf8(bytes)
         .ok()
@@ -127,7 +128,8 @@ pub(crate) fn line(
     bytes
 }
 
-/// A line for each record of batches that a sink has refused together. The batches have `ends`.
+/// Encodes a dead letter for each record in batches that a sink has refused together. The batches
+/// must have `ends`.
 pub(crate) fn lines_of(
     pipeline: &PipelineId,
     sink: &SinkId,
@@ -166,13 +168,13 @@ pub(crate) fn lines_of(
 }
 
 /// Batches dead letters. A batch holds consecutive records of one split, so that an idempotent sink
-/// sees each letter under its record's id.
+/// sees each dead letter under its record's id.
 pub(crate) struct LetterBatches<'a> {
     pipeline: &'a PipelineId,
     sink: &'a SinkId,
     context: Option<&'a Context>,
     wished_bytes: Option<usize>,
-    /// The longest letter that the sink accepts, in bytes.
+    /// The longest dead letter that the sink accepts, in bytes.
     limit: Option<usize>,
     records: usize,
     open: Option<OpenBatch>,
@@ -186,7 +188,7 @@ struct OpenBatch {
 }
 
 impl<'a> LetterBatches<'a> {
-    /// Takes the batch limits from the sink's profile.
+    /// Creates a batcher with the limits from the sink's profile. Its lines have no [`Details`].
     pub(crate) fn new(pipeline: &'a PipelineId, sink: &'a SinkId, profile: &Profile) -> Self {
         let wished_records = profile
             .max_batch_records
@@ -204,7 +206,7 @@ impl<'a> LetterBatches<'a> {
         }
     }
 
-    /// The same, for letters that may have details.
+    /// Like [`LetterBatches::new`], but the lines may have [`Details`], which come from `context`.
     pub(crate) fn within(context: &'a Context, sink: &'a SinkId, profile: &Profile) -> Self {
         Self {
             context: Some(context),
@@ -212,7 +214,7 @@ impl<'a> LetterBatches<'a> {
         }
     }
 
-    /// Adds a letter. Returns the previous batch if the letter starts a new one.
+    /// Adds a dead letter. Returns the previous batch if this dead letter starts a new one.
     pub(crate) fn add(
         &mut self,
         place: &str,
@@ -224,7 +226,8 @@ impl<'a> LetterBatches<'a> {
             .filter(|_| letter.has_details)
             .map(|context| Details::of(context, value.stage, &letter.refusals));
         if let Some(header) = &value.header {
-            // A replay would swap its columns.
+            // Without the key `columns`, `weir replay` would read the value in the wrong column
+            // order.
             let why = "its file has its own header, so the letter needs the key `columns`, which \
                        this sink does not take";
             details
@@ -269,7 +272,7 @@ impl<'a> LetterBatches<'a> {
         Ok(done)
     }
 
-    /// The last batch.
+    /// Takes the batch that is being filled, if there is one.
     pub(crate) fn finish(&mut self) -> Option<Batch> {
         let OpenBatch {
             split,

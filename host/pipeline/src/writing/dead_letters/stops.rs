@@ -1,4 +1,4 @@
-//! Stops caused by dead letters or by the search for them.
+//! The errors that dead letters, or the search for refused records, can cause.
 
 use weir_protocol::SinkId;
 use weir_records::codes as plugin_codes;
@@ -8,7 +8,8 @@ use crate::base::codes;
 use crate::base::stop::{Stop, Then};
 
 impl Stop {
-    /// There would be more dead letters than the config allows. `shown` are the first of them.
+    /// The stop for more dead letters than the configuration allows. `shown` describes the first
+    /// few.
     pub(crate) fn too_many_letters(what: &str, shown: &str) -> Self {
         Self::new(
             codes::DEAD_LETTER_THRESHOLD,
@@ -20,7 +21,7 @@ impl Stop {
         )
     }
 
-    /// There are more dead letters in one epoch than can be kept.
+    /// The stop for an epoch with more dead letters than a lane can keep in memory.
     pub(crate) fn letters_limit(letters: usize, bytes: usize) -> Self {
         Self::new(
             codes::DEAD_LETTER_LIMIT,
@@ -33,7 +34,7 @@ impl Stop {
         )
     }
 
-    /// A dead letter is larger than its sink takes.
+    /// The stop for a dead letter that is larger than its sink accepts.
     pub(crate) fn letter_too_large(
         sink: &SinkId,
         place: &str,
@@ -52,7 +53,7 @@ impl Stop {
         )
     }
 
-    /// The sink of the dead letters rejects one.
+    /// The stop for a dead letter that the dead-letter sink itself rejects.
     pub fn letter_rejected(sink: &SinkId, place: &str, record: u64, reason: &str) -> Self {
         Self::new(
             codes::RECORD_REJECTED,
@@ -65,7 +66,7 @@ impl Stop {
         )
     }
 
-    /// The search for refused records has reached its limit.
+    /// The stop for a search for refused records that has reached its limit.
     pub(crate) fn narrow_limit(sink: &SinkId, limit: &str, found: &str) -> Self {
         Self::new(
             codes::NARROW_LIMIT,
@@ -78,7 +79,7 @@ impl Stop {
         )
     }
 
-    /// A target refuses some records together, and takes each of them alone.
+    /// The stop for a target that refuses some records together, but accepts each of them alone.
     pub(crate) fn refused_together(sink: &SinkId, records: &str, words: &str) -> Self {
         Self::new(
             plugin_codes::PLUGIN_BAD_DATA,

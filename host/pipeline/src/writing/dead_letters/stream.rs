@@ -1,5 +1,5 @@
-//! Dead letters for a worker. It cannot end an epoch early, so it writes them batch by batch, and
-//! keeps none.
+//! Dead letters for `weir worker`. A worker cannot end an epoch early, so it writes its dead
+//! letters batch by batch, and keeps none.
 
 use weir_protocol::{DeadLetter, PipelineId, Refusal, SinkId, SplitId};
 use weir_records::source::MAX_UNDECODABLE_BYTES;
@@ -11,7 +11,7 @@ use crate::base::clock;
 use crate::base::letter_limits::{LetterCount, Limits};
 use crate::base::stop::Stop;
 
-/// A refused record.
+/// The dead letter of one record that a worker or its sink has refused.
 #[derive(Debug)]
 pub struct Letter {
     fact: DeadLetter,
@@ -19,8 +19,8 @@ pub struct Letter {
 }
 
 impl Letter {
-    /// The letter for the record at `index` of a batch that has `ends`. It appears under the number
-    /// `record`. `by` is the sink that refused it, if one did.
+    /// Creates the dead letter for the record at `index` of a batch that has `ends`. It appears
+    /// under the number `record`. `by` is the sink that refused it, if one did.
     pub fn new(
         batch: &Batch,
         index: u32,
@@ -66,19 +66,19 @@ impl Letter {
     }
 }
 
-/// Turns letters into batches for their sink, and keeps the limits on their number.
+/// Turns dead letters into batches for their sink, and enforces the limits on their number.
 #[derive(Debug)]
 pub struct LetterStream {
     pipeline: PipelineId,
     sink: SinkId,
     limits: Limits,
     epoch: LetterCount,
-    /// The epoch's first letters, for a message.
+    /// A description of the epoch's first dead letters, for an error message.
     first: String,
 }
 
 impl LetterStream {
-    /// `sink` is the dead-letter sink.
+    /// Creates an empty stream. `sink` is the dead-letter sink.
     pub fn new(pipeline: PipelineId, sink: SinkId, limits: Limits) -> Self {
         Self {
             pipeline,
@@ -89,7 +89,8 @@ impl LetterStream {
         }
     }
 
-    /// Takes the letters among `records` records of one place. Fails as soon as there are too many.
+    /// Counts `records` more records, and returns batches of the dead letters among them. `place`
+    /// describes their split. Fails as soon as there are too many dead letters.
     pub fn add(
         &mut self,
         records: u64,
@@ -106,7 +107,8 @@ impl LetterStream {
             self.first = shown(letters.iter().map(|letter| letter.fact.clone()));
         }
         self.epoch.letters += letters.len() as u64;
-        // Later records of the epoch may still lower the share.
+        // Check only the count for now, because later records of the epoch may still lower the
+        // share.
         self.check(LetterCount {
             records: u64::MAX,
             ..self.epoch
@@ -122,7 +124,8 @@ impl LetterStream {
         Ok(batches)
     }
 
-    /// Call it before the epoch is prepared.
+    /// Checks the limits for the whole epoch, and starts counting the next one. Call this before
+    /// the epoch is prepared.
     pub fn end_epoch(&mut self) -> Result<(), Stop> {
         self.check(self.epoch)?;
         self.limits

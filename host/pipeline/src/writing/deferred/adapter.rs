@@ -1,4 +1,4 @@
-//! The sink that the pipeline sees in the place of a deferred one.
+//! The adapter that the pipeline uses in place of a deferred sink.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -26,13 +26,14 @@ use crate::effects::spools::Spools;
 use crate::ports::endpoints::Sink;
 use crate::status::progress::Publisher;
 
-/// What the adapters of one generation need from it.
+/// The resources of a generation that the adapters of its deferred sinks need.
 pub(crate) struct Surroundings {
     pub(crate) ledger: LedgerId,
     pub(crate) lease: Lease,
     pub(crate) progress: Publisher,
     pub(crate) notes: Arc<Notes>,
-    /// The ages of earlier generations' decisions, once this one is raised.
+    /// The ages of the decisions of earlier generations. They are set once this generation is
+    /// raised.
     pub(crate) decided: Arc<OnceLock<BTreeMap<Epoch, Age>>>,
     pub(crate) spools: Option<Arc<Spools>>,
     /// Whether a lane's records reach the sinks in the order of their splits.
@@ -40,7 +41,7 @@ pub(crate) struct Surroundings {
     pub(crate) has_steps: bool,
 }
 
-/// Puts an adapter in the place of each deferred sink.
+/// Replaces each deferred sink in `sinks` with an adapter.
 pub(crate) fn adapt(
     sinks: &mut BTreeMap<SinkId, Arc<dyn Sink>>,
     around: &Surroundings,
@@ -57,7 +58,8 @@ pub(crate) fn adapt(
             keys: Keys::new(&around.ledger.to_string(), around.progress.pipeline(), id),
             lease: around.lease.clone(),
             progress: around.progress.clone(),
-            // Dead letters are written by split and number, but a repair follows the slices.
+            // Dead letters are first written by split and number, but a repair writes them in the
+            // order of the slices. Their spools must therefore be sorted.
             keeps_order: around.keeps_order && !sink.takes_dead_letters(),
             has_steps: around.has_steps,
             profile: OnceLock::new(),
@@ -74,7 +76,7 @@ pub(crate) fn adapt(
     Ok(())
 }
 
-/// What the instances of one deferred sink share.
+/// The state that all instances of one deferred sink share.
 pub(super) struct Adapted {
     pub(super) sink: Arc<dyn DeferredSink>,
     pub(super) spools: Arc<Spools>,
@@ -89,11 +91,12 @@ pub(super) struct Adapted {
     pub(super) notes: Arc<Notes>,
     /// See [`Surroundings::decided`].
     pub(super) decided: Arc<OnceLock<BTreeMap<Epoch, Age>>>,
-    /// The last epochs and lanes that this generation has begun to send.
+    /// The recent epochs and lanes that this generation has begun to send, each with the time since
+    /// their parts may first have been sent.
     pub(super) begun: Mutex<BTreeMap<(u64, Lane), Age>>,
-    /// Commits whose last `send` failed. Their retry goes on with that part.
+    /// Commits whose last `send` failed. Their retry continues with the failed part.
     pub(super) interrupted: Mutex<BTreeMap<Label, Sending>>,
-    /// Held while a part is set aside, so that the lanes together keep the limit.
+    /// A lock that is held while a part is set aside, so that all lanes together respect `at_most`.
     pub(super) setting_aside: tokio::sync::Mutex<()>,
 }
 
@@ -102,7 +105,7 @@ impl Adapted {
         PluginError::new(self.sink.plugin_name(), call, code, message)
     }
 
-    /// `what` continues "cannot ".
+    /// Converts an I/O error of a spool. `what` completes the phrase "cannot ... a spool".
     pub(super) fn spool_error(&self, call: Call, what: &str, error: &io::Error) -> PluginError {
         let folder = self.spools.folder.describe();
         let is_full = matches!(
@@ -132,7 +135,8 @@ impl Adapted {
         )
     }
 
-    /// Records are owed to their target once they are decided, so a wrong address must show before.
+    /// Checks that the target responds, unless it has done so before. Decided records are owed to
+    /// their target, so a wrong address must be detected before the first decision.
     async fn reach_once(&self) -> Result<(), PluginError> {
         let profile = self.sender_profile().await?;
         let target = self.keys.of_text(&self.sink.manifest(&profile).target);
@@ -172,10 +176,12 @@ impl Adapted {
 struct Adapter(Arc<Adapted>);
 
 impl Adapter {
-    /// Without a `lost` handle, the writer takes the current limits.
+    /// Opens a writer of spools. It takes the part limits from the handle `lost` in a repair, and
+    /// from the sink's profile otherwise.
     async fn writer(&self, lane: Lane, lost: Option<Handle>) -> Result<Writer, PluginError> {
         let mut profile = self.0.sender_profile().await?;
-        // New checks must not refuse a record that the first attempt may have sent.
+        // A repair must not add schema checks, which could refuse a record that the first attempt
+        // may have sent.
         if profile.schemas == Wanted::Values && lost.is_some_and(|lost| !lost.has_schemas) {
             profile.schemas = Wanted::Nothing;
         }
@@ -235,7 +241,8 @@ impl Sink for Adapter {
         self.writer(lane, None).await
     }
 
-    /// Parts of other limits would have other keys, and so double the records that were sent.
+    /// Opens a writer with the part limits of the lost transaction. Other limits would give parts
+    /// with other keys, and so duplicate the records that were already sent.
     async fn open_writer_like(&self, lost: &PreparedHandle) -> Result<Writer, PluginError> {
         self.writer(
             lost.transaction.lane,
@@ -259,7 +266,8 @@ impl Sink for Adapter {
     }
 }
 
-/// A spool takes batches of any size with the columns that they have, and keeps them for ever.
+/// The profile that the adapter shows to the pipeline. A spool takes batches of any size with the
+/// columns that they have, and never expires.
 fn presented(sender: &Profile) -> Profile {
     Profile {
         ends: true,

@@ -1,4 +1,5 @@
-//! The adapter's instances. A writer only fills spools, so it needs no plugin.
+//! The writers and committers of a deferred sink's adapter. A writer only fills spools, so it needs
+//! no plugin.
 
 use std::sync::Arc;
 
@@ -83,7 +84,8 @@ impl SinkInstance for Instance {
         else {
             return Err(self.out_of_order(Call::Invoke));
         };
-        // A sink that has not asked gets each run in one batch.
+        // Drop the schema if the sink has not asked for it. Otherwise a change of schema would cut
+        // a run of consecutive records into several batches.
         let bare = (batch.schema.is_some() && profile.schemas == Wanted::Nothing).then(|| Batch {
             schema: None,
             ..batch.clone()

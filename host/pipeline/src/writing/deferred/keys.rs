@@ -1,10 +1,11 @@
-//! The key of a part. These rules must not change: a later version has to repeat the same keys.
+//! The idempotency key of a part. These rules must not change: a later version has to repeat the
+//! same keys.
 //!
-//! The key is the beginning of a SHA-256 over these fields, each behind its length in eight bytes:
-//! the ledger's id, the pipeline, the sink and the epoch, and then five for each run. Those are its
-//! split, its first number, its count, the XXH3 of its values' lengths, and the XXH3 of its values
-//! with a line feed after each. A length has four bytes, and is all ones for a null. Other numbers
-//! have eight. All are little-endian.
+//! The key is the beginning of a SHA-256 over these fields, each preceded by its length in eight
+//! bytes: the ledger's id, the pipeline, the sink and the epoch, and then five for each run of
+//! consecutive records. Those five are its split, its first number, its count, the XXH3 of its
+//! values' lengths, and the XXH3 of its values with a line feed after each. A length has four
+//! bytes, and is all ones for a null. Other numbers have eight. All are little-endian.
 
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
@@ -14,12 +15,13 @@ use weir_records::Batch;
 
 use super::parts::{is_text, runs};
 
-/// Makes the keys of one sink.
+/// Derives the idempotency keys for the parts of one sink.
 #[derive(Clone, Debug)]
 pub struct Keys(Sha256);
 
 impl Keys {
-    /// `origin` is the ledger's id, or in a worker the transaction's label.
+    /// Creates the key generator of a sink. `origin` is the ledger's id, or in a worker the
+    /// transaction's label.
     pub fn new(origin: &str, pipeline: &PipelineId, sink: &SinkId) -> Self {
         let mut hash = Sha256::new();
         for name in [origin, pipeline.as_str(), sink.as_str()] {
@@ -28,8 +30,9 @@ impl Keys {
         Self(hash)
     }
 
-    /// A version 8 UUID. The epoch gives a rewind new keys. The values keep a restored ledger from
-    /// using an old key for other records, which the target would drop.
+    /// The key of a part, as a version 8 UUID. It includes the epoch, so that a rewind gets new
+    /// keys. It includes the values, so that a restored ledger never uses an old key for other
+    /// records, which the target would drop.
     pub fn of(&self, epoch: u64, part: &[Batch]) -> String {
         let mut hash = self.0.clone();
         add(&mut hash, &epoch.to_le_bytes());
@@ -47,7 +50,8 @@ impl Keys {
         uuid(hash.finalize().into())
     }
 
-    /// The same for one more field. A part's new key is that of its old one.
+    /// Derives a key from a text instead of records. When an operator gives a part a new key, that
+    /// is derived from the old key.
     pub(super) fn of_text(&self, text: &str) -> String {
         let mut hash = self.0.clone();
         add(&mut hash, text.as_bytes());
@@ -72,7 +76,8 @@ fn hash_of_lengths(run: &Batch) -> u64 {
     XxHash3_64::oneshot(&lengths)
 }
 
-/// Without the processor's help, SHA-256 over all values would cost more than sending them.
+/// The XXH3 of a run's values, with a line feed after each. Without hardware support, SHA-256 over
+/// all values would cost more than sending them.
 fn hash_of_values(run: &Batch) -> u64 {
     if is_text(run) {
         return XxHash3_64::oneshot(&run.bytes);
@@ -85,7 +90,7 @@ fn hash_of_values(run: &Batch) -> u64 {
     XxHash3_64::oneshot(&text)
 }
 
-/// The first 128 bits, with the version and the variant of RFC 9562.
+/// Formats the first 128 bits of a hash as a UUID, with the version and the variant of RFC 9562.
 fn uuid(mut hash: [u8; 32]) -> String {
     hash[6] = (hash[6] & 0x0f) | 0x80;
     hash[8] = (hash[8] & 0x3f) | 0x80;

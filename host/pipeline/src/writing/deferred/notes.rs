@@ -1,4 +1,4 @@
-//! What the ledger notes about deferred sinks. A note binds this
+//! A generation's cache of the ledger's notes about deferred sinks. A new note binds this
 //! generation at once, and [`Notes::sync`] makes it bind all later ones.
 
 use std::collections::BTreeSet;
@@ -11,11 +11,12 @@ use weir_protocol::{Epoch, Generation, PipelineId};
 
 use super::verdict::{Later, Noted};
 
-/// The notes that one generation knows.
+/// The ledger's notes as one generation knows them, with the changes that it has not yet written.
 pub(crate) struct Notes {
     ledger: Arc<dyn Ledger>,
     pipeline: PipelineId,
-    /// The generation, and the last decision before it.
+    /// The running generation, and the last epoch that was decided before it. Both are set by
+    /// [`Notes::load`].
     start: OnceLock<(Generation, Epoch)>,
     known: Mutex<Known>,
 }
@@ -56,7 +57,7 @@ impl Notes {
         }
     }
 
-    /// Call it after the generation is raised.
+    /// Reads the notes from the ledger. Call this after the generation is raised.
     pub(crate) async fn load(
         &self,
         generation: Generation,
@@ -68,7 +69,8 @@ impl Notes {
         Ok(())
     }
 
-    /// An earlier generation may have sent all parts of the epochs that it has decided.
+    /// Whether an earlier generation may have sent parts of this epoch. That is so for every epoch
+    /// that an earlier generation has decided.
     pub(super) fn sent_before(&self, epoch: Epoch) -> Later {
         match self.start.get() {
             Some((_, decided)) if epoch > *decided => Later::Unsent,
@@ -76,7 +78,8 @@ impl Notes {
         }
     }
 
-    /// `sent_key` differs from `key` if an operator has given the piece a new one.
+    /// What the ledger notes about the piece with this key. `sent_key` differs from `key` if an
+    /// operator has given the piece a new key.
     pub(super) fn about(&self, key: &str, sent_key: &str) -> Noted {
         if self.has(PartFact::Split, key) {
             Noted::Split
@@ -121,7 +124,7 @@ impl Notes {
         });
     }
 
-    /// On success, every earlier [`Notes::add`] is durable.
+    /// Writes the new notes to the ledger. On success, every earlier [`Notes::add`] is durable.
     pub(super) async fn sync(&self) -> Result<(), LedgerError> {
         let (added, removed) = {
             let known = &mut *self.lock();
@@ -152,7 +155,7 @@ impl Notes {
         Ok(true)
     }
 
-    /// Lists the records of a part that is set aside among the pipeline's letters.
+    /// Adds the records of a part that is set aside to the ledger's list of dead letters.
     pub(super) async fn list_letters(
         &self,
         epoch: Epoch,

@@ -10,30 +10,31 @@ use weir_records::{Batch, BatchBuilder, Framing};
 
 use super::PartLimits;
 
-/// About the square root of a large batch's records.
+/// The stride of the search for the end of a part. It is about the square root of the number of
+/// records in a large batch.
 const SEARCH_STEP: usize = 64;
 
-/// A batch does not say where its records end.
+/// The error for a batch that cannot be cut, because it does not say where its records end.
 #[derive(Debug, thiserror::Error)]
 #[error("a batch of {0} cannot be cut")]
 pub struct Uncuttable(SplitId);
 
-/// Fills each part until the next record would exceed a limit. A part has one batch for each run of
-/// consecutive records with one schema.
+/// Cuts batches into parts. It fills each part until the next record would exceed a limit. A part
+/// has one batch for each run of consecutive records with one schema.
 #[derive(Debug)]
 pub struct Cutter {
     limits: PartLimits,
     waiting: VecDeque<Batch>,
-    /// How many records of the first waiting batch are in parts.
+    /// The number of records of the first waiting batch that are already in parts.
     taken: u32,
-    /// The part that is being filled.
+    /// The batches of the part that is being filled.
     pieces: Vec<Batch>,
     records: u32,
     bytes: usize,
 }
 
 impl Cutter {
-    /// One without records.
+    /// Creates a cutter that has no records yet.
     pub fn new(limits: PartLimits) -> Self {
         Self {
             limits,
@@ -45,12 +46,12 @@ impl Cutter {
         }
     }
 
-    /// Adds the next records. The batch has `ends`.
+    /// Adds the next records. The batch must have `ends`.
     pub fn push(&mut self, batch: Batch) {
         self.waiting.push_back(batch);
     }
 
-    /// The next part, if a record waits that does not fit into it.
+    /// Returns the next part if it is full, which means that a waiting record does not fit into it.
     pub fn take_full(&mut self) -> Result<Option<Vec<Batch>>, Uncuttable> {
         while let Some(batch) = self.waiting.front() {
             let (from, to) = (self.taken, self.end_of_piece(batch));
@@ -73,7 +74,8 @@ impl Cutter {
         Ok(None)
     }
 
-    /// The last part, once [`Cutter::take_full`] has no more.
+    /// Returns the last part, which need not be full. Call this once [`Cutter::take_full`] returns
+    /// no more parts.
     pub fn take_rest(&mut self) -> Option<Vec<Batch>> {
         (self.records, self.bytes) = (0, 0);
         let pieces = std::mem::take(&mut self.pieces);
@@ -91,7 +93,7 @@ impl Cutter {
         let is_too_much = |index: &u32| {
             self.bytes + bytes_before(batch, index + 1).saturating_sub(before) > self.limits.bytes
         };
-        // The bytes only rise, so the search can skip records.
+        // The byte count only rises with the index, so the search can skip records.
         let near = (self.taken..last)
             .step_by(SEARCH_STEP)
             .take_while(|index| !is_too_much(index))
@@ -106,7 +108,8 @@ impl Cutter {
     }
 }
 
-/// The halves of a part, of which the first is not the smaller. `None` for a single record.
+/// Cuts a part into two halves, of which the first gets the odd record. Returns `None` for a single
+/// record.
 pub(super) fn halves(part: &[Batch]) -> Option<[Vec<Batch>; 2]> {
     let mut cutter = Cutter::new(PartLimits {
         records: part.iter().map(|run| run.count).sum::<u32>().div_ceil(2),
@@ -120,7 +123,7 @@ pub(super) fn halves(part: &[Batch]) -> Option<[Vec<Batch>; 2]> {
     ])
 }
 
-/// The bytes that count towards a part's limit, of the records before an index.
+/// The size of the records before `index`, in the bytes that count towards a part's limit.
 #[inline]
 fn bytes_before(batch: &Batch, index: u32) -> usize {
     let end = |ends: &[u32], index: usize| {
@@ -144,7 +147,8 @@ fn bytes_before(batch: &Batch, index: u32) -> usize {
     values + keys + headers
 }
 
-/// Whether its bytes are each value with a line feed, and it has no other column.
+/// Whether a batch is plain text: each value ends with a line feed, none is null, and there are no
+/// keys, timestamps or headers.
 pub(super) fn is_text(batch: &Batch) -> bool {
     batch.framing == Framing::LineFeed
         && batch.absent.as_deref().is_none_or(<[u32]>::is_empty)
@@ -155,12 +159,14 @@ fn goes_on(one: &Batch, next: &Batch) -> bool {
     one.first + u64::from(one.count) == next.first && one.split == next.split
 }
 
-/// One batch for each run of a part, whatever its schemas are.
+/// Returns one batch for each run of consecutive records in a part, even if the schema changes
+/// within the run.
 pub(super) fn runs(part: &[Batch]) -> impl Iterator<Item = Batch> {
     part.chunk_by(goes_on).filter_map(join)
 }
 
-/// One batch with the records of a run. Only text keeps its line feeds. `None` for an empty run.
+/// Joins consecutive batches into one. Only plain text keeps its line feeds. Returns `None` if
+/// `run` is empty.
 fn join(run: &[Batch]) -> Option<Batch> {
     let first = run.first()?;
     let joined = match run {

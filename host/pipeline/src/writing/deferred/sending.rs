@@ -18,22 +18,22 @@ use crate::base::clock::Age;
 use crate::effects::effect::{self, EffectError};
 use crate::effects::spools::{mark_name, spool_name};
 
-/// A commit that is under way.
+/// The state of a spool's commit that is in progress.
 pub(super) struct Sending {
     spool: Spool,
     checksum: u64,
     /// How many parts the target has accepted, or Weir has set aside.
     done: u64,
-    /// What is left of the part that comes next. The last piece goes first.
+    /// The unsent pieces of the current part, as a stack: the last piece is sent first.
     pieces: Vec<Vec<Batch>>,
     stored: Stored,
-    /// No earlier request can have stored the next piece, or a later one.
+    /// The time since the earliest request that can have stored the next piece, or a later one.
     first_sent: Age,
 }
 
 impl Adapted {
-    /// Answers `lost` if the spool is missing or damaged. Some parts may be at the target then, but
-    /// the repair repeats their keys.
+    /// Sends the parts of a spool. Answers `lost` if the spool is missing or damaged. Some parts
+    /// may be at the target then, but the repair repeats their keys.
     pub(super) async fn commit(
         &self,
         sender: &mut Sender,
@@ -114,7 +114,7 @@ impl Adapted {
         Ok(Ok(()))
     }
 
-    /// Opens the spool, and passes over the parts before the mark.
+    /// Opens the spool, and skips the parts that its mark counts as accepted.
     async fn resume(
         &self,
         Transaction {
@@ -189,7 +189,8 @@ impl Adapted {
         Ok(())
     }
 
-    /// Sends a piece, sets it aside, or notes its split. That note is not yet durable.
+    /// Sends a piece, sets it aside, or notes that it is split. The note of a split is not yet
+    /// durable on return.
     async fn deliver(
         &self,
         sender: &mut Sender,
@@ -261,7 +262,7 @@ impl Adapted {
                 self.unknown(&sent_key, piece, &error)
             }
             Err(EffectError::Plugin(error)) => error,
-            // The lease is lost, which ends the retries.
+            // The lease is lost. The code of that error ends the retries.
             Err(EffectError::Forbidden(stop)) => self.error(Call::Send, stop.code, stop.message),
         };
         let (state, step) = stored.after_error(&error, halves(piece).is_some());
@@ -310,7 +311,8 @@ impl Adapted {
         self.error(Call::Send, codes::PART_UNKNOWN, message)
     }
 
-    /// `state` continues "the spool is ".
+    /// Logs that a spool cannot be used, and returns the verdict `lost`. `state` completes the
+    /// phrase "the spool is ...".
     fn lost(&self, Transaction { sink, label, .. }: &Transaction, state: &str) -> Verdict {
         let pipeline = self.progress.pipeline();
         let folder = self.spools.folder.describe();

@@ -1,4 +1,5 @@
-//! A part that its target refuses waits, or goes into a file where the user allows that.
+//! Handles a part that its target refuses. The part waits, or goes into a file if the sink has
+//! `set_aside`.
 
 use weir_ledger::letters::{Refused, short_reason};
 use weir_protocol::notes::PartFact;
@@ -14,7 +15,7 @@ use crate::writing::dead_letters::{Details, lines_of};
 const SUFFIX: &str = ".jsonl";
 
 impl Adapted {
-    /// Sets a part aside. The error says why it has to wait instead.
+    /// Sets a refused part aside. An error says why the part has to wait instead.
     pub(super) async fn refused(
         &self,
         transaction: &Transaction,
@@ -67,7 +68,8 @@ impl Adapted {
             .await
             .map_err(waits)?;
         let (pipeline, sink) = (self.progress.pipeline(), &transaction.sink);
-        // The part is not marked as sent yet, so a crash before this write repeats it.
+        // The mark does not count the part yet, so a crash before this ledger write repeats the
+        // write.
         let listed = self
             .notes
             .list_letters(transaction.epoch, &self.refusals(part, &reason))
@@ -93,8 +95,9 @@ impl Adapted {
             .collect()
     }
 
-    /// Returns the file's path, or the reason why there is no file. `final_in` is the epoch of a
-    /// part that has stored nothing.
+    /// Writes a refused part to its file. Returns the file's path, or the reason why there is no
+    /// file. `final_in` is the part's epoch if the target has stored nothing of it; the ledger then
+    /// notes that the part is never sent again.
     async fn write_aside(
         &self,
         aside: &SetAside,
@@ -108,7 +111,7 @@ impl Adapted {
             |error: &dyn std::fmt::Display| format!("it cannot be set aside in {folder}: {error}");
         let names = aside.folder.list().await.map_err(|error| failed(&error))?;
         let files = names.iter().filter(|name| name.ends_with(SUFFIX)).count() as u64;
-        // A repeat after a crash finds its own file.
+        // A retry after a crash finds its own file, which must not count against the limit.
         if files >= aside.at_most && !names.contains(&name) {
             return Err(format!(
                 "the part waits, because {folder} has {files} files, and `at_most` is {}",

@@ -22,7 +22,7 @@ use weir_records::{Batch, Input, Prepared};
 use super::{Cutter, Folder, NewFile, OpenFile, PartLimits};
 use crate::effects::spools::spool_name;
 
-/// Smaller batches are copied together, until their block has this size.
+/// The target size of a block. Smaller batches are copied together until their block has this size.
 const BLOCK_BYTES: usize = 64 * 1024;
 
 /// How a transaction's records become parts. A repair takes this from the lost handle.
@@ -34,12 +34,12 @@ pub(super) struct Cut {
     pub(super) keeps_order: bool,
 }
 
-/// The handle of the format `weir-parts/1`, which is JSON.
+/// The handle of a spooled transaction. It is stored as JSON, in the handle format `weir-parts/1`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Handle {
     pub(super) cut: Cut,
     index: Extent,
-    /// Weir 0.4.0 did not note this.
+    /// Whether the spool holds schemas. Handles of Weir 0.4.0 lack this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_schemas: bool,
 }
@@ -49,13 +49,14 @@ impl Handle {
         serde_json::from_slice(bytes).ok()
     }
 
-    /// It covers the label, the input, the cut and every record.
+    /// The checksum of the spool. It covers the label, the input format, the part limits and every
+    /// record.
     pub(super) fn checksum(&self) -> u64 {
         self.index.checksum
     }
 }
 
-/// Some bytes of the file.
+/// A range of bytes in the spool file, with its checksum.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Extent {
     offset: u64,
@@ -68,7 +69,7 @@ struct Index {
     label: Label,
     input: Input,
     cut: Cut,
-    /// In the order of sending.
+    /// The spool's blocks, in the order in which they are sent.
     blocks: Vec<Block>,
 }
 
@@ -82,7 +83,7 @@ struct Block {
 #[derive(Default, Serialize, Deserialize)]
 struct Schemas {
     all: Vec<Schema>,
-    /// An index in `all`, by a batch's split and first record.
+    /// The index in `all` of each batch's schema, by the batch's split and first record.
     of_batches: BTreeMap<SplitId, BTreeMap<u64, usize>>,
 }
 
@@ -105,11 +106,11 @@ impl Schemas {
     }
 }
 
-/// Small batches that wait for more.
+/// Small batches of one split that are collected until they fill a block.
 struct Gathered {
     split: SplitId,
     first: u64,
-    /// The number after that of the last record.
+    /// The record number that follows the last collected record.
     end: u64,
     bytes: Vec<u8>,
 }
@@ -147,7 +148,7 @@ impl NewSpool {
         })
     }
 
-    /// The batch has `ends`.
+    /// Appends a batch to the spool. The batch must have `ends`.
     pub(super) async fn add(&mut self, batch: &Batch) -> io::Result<()> {
         for run in batch.cut_at_gaps() {
             self.add_run(
@@ -260,12 +261,12 @@ fn checksum(pieces: &[Bytes]) -> u64 {
     hash.finish()
 }
 
-/// Why a spool gives no more parts.
+/// Why a spool cannot be read.
 #[derive(Debug)]
 pub(super) enum Unreadable {
     Missing,
     Damaged,
-    /// A later read may succeed.
+    /// Reading failed with an I/O error, and a later read may succeed.
     Failed(io::Error),
 }
 
@@ -312,7 +313,8 @@ impl Spool {
         })
     }
 
-    /// The next part, all of whose bytes are checked. Do not call it again after an error.
+    /// Returns the next part, after verifying the checksums of all its bytes. Do not call this
+    /// again after an error.
     pub(super) async fn next_part(&mut self) -> Result<Option<Vec<Batch>>, Unreadable> {
         loop {
             if let Some(part) = self.cutter.take_full().map_err(|_| Unreadable::Damaged)? {

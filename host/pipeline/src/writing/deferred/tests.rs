@@ -17,7 +17,7 @@ fn split(name: &str) -> SplitId {
     SplitId::try_from(name.to_owned()).unwrap()
 }
 
-/// Records with a line feed after each.
+/// A batch whose records each end with a line feed.
 fn text(name: &str, first: u64, values: &[&str]) -> Batch {
     let (mut bytes, mut ends) = (String::new(), Vec::new());
     for value in values {
@@ -34,7 +34,7 @@ fn text(name: &str, first: u64, values: &[&str]) -> Batch {
     )
 }
 
-/// Records without line feeds, some of which may be null.
+/// A batch of records without line feeds, some of which may be null.
 fn bare(name: &str, first: u64, values: &[Option<&str>]) -> Batch {
     let mut batch = BatchBuilder::default();
     values

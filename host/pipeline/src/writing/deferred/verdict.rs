@@ -5,14 +5,15 @@
 
 use weir_records::{Cause, PluginError, codes};
 
-/// What the target may hold of the piece that comes next.
+/// What the target may already hold of the piece that is sent next.
 #[derive(Clone, Debug)]
 pub(super) enum Stored {
-    /// Nothing, and no host has sent a later piece.
+    /// The target holds nothing of the piece, and no host has sent a later piece.
     Nothing,
-    /// Any of its records.
+    /// The target may hold any of the piece's records.
     Unknown(Later),
-    /// Some records, as this answer says. A repeat could double them.
+    /// The target holds some of the piece's records, as this answer says. A retry could duplicate
+    /// them.
     Partly(Later, PluginError),
 }
 
@@ -32,33 +33,33 @@ pub(super) enum Noted {
     Found,
 }
 
-/// The first step with a piece.
+/// The first action to take with a piece.
 #[derive(Debug)]
 pub(super) enum Begin {
     Send,
-    /// An operator has found it at the target.
+    /// Skip the piece, because an operator has found it at the target.
     Skip,
-    /// Its halves take its place.
+    /// Send the two halves of the piece in its place.
     Halve,
-    /// Its file may be missing, so write that again.
+    /// The piece was set aside before. Its file may be missing, so write the file again.
     SetAside,
-    /// Go on as if the target had given this answer again.
+    /// Do not send the piece, and continue as if the target had given this answer again.
     Recall(PluginError),
 }
 
-/// The step after a failed request.
+/// The action to take after a failed request for a piece.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum AfterError {
-    /// Send it again later, with the same key.
+    /// Send the piece again later, with the same key.
     Retry,
-    /// Note a split. Only a durable note allows a half to be sent.
+    /// Note that the piece is split. A half may be sent only once that note is durable.
     Split,
-    /// Set it aside, or else let it wait.
+    /// Set the piece aside if the sink allows that, and otherwise let it wait.
     Refuse {
-        /// Whether the target may hold some of its records.
+        /// Whether the target may hold some of the piece's records.
         is_doubtful: bool,
-        /// Whether the ledger may note that it waits. After a restart, later pieces can then still
-        /// be split.
+        /// Whether the ledger may note that the piece waits. After a restart, later pieces can then
+        /// still be split.
         may_note_wait: bool,
     },
 }
@@ -79,8 +80,8 @@ impl Stored {
         }
     }
 
-    /// The ledger notes that this piece has waited ever since its refusal, so no later one was
-    /// sent.
+    /// The state once the ledger's notes show that this piece has waited ever since its refusal, so
+    /// that no later piece was sent.
     pub(super) fn having_waited(&self) -> Self {
         match self {
             Self::Nothing => Self::Nothing,
@@ -99,7 +100,8 @@ impl Stored {
         }
     }
 
-    /// An accepted piece is sent again if the ledger fails before the commit moves on.
+    /// The state after the target has accepted the piece. The piece is still sent again if the
+    /// ledger fails before the commit moves on.
     pub(super) fn after_success(&self) -> Self {
         Self::Unknown(self.later())
     }

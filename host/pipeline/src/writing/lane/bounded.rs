@@ -1,7 +1,8 @@
-//! Keeps a lane's transactions within the bounds of its sinks, and new schemas out of them.
+//! Keeps a lane's transactions within the bounds of its sinks, and keeps batches with a new schema
+//! out of them.
 //!
-//! An epoch can end only at a position, and a read is known only afterwards. So the reads up to the
-//! next position are held back until an epoch can take them.
+//! An epoch can end only at a position, and the size of a read is known only afterwards. The reads
+//! up to the next position are therefore held back until an epoch can take them.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,12 +16,12 @@ use super::LaneSetup;
 use super::gate::Gate;
 use super::read_log::TurnStart;
 
-/// How much of its bounds a lane's open epoch has used.
+/// Tracks how much of its sinks' transaction bounds a lane's open epoch has used.
 pub(super) struct Room {
     bounds: Bounds,
-    /// `None` once the epoch must end.
+    /// The records and bytes in the open epoch. It is `None` once the epoch must end.
     used: Mutex<Option<Size>>,
-    /// Present if a sink looks at new schemas.
+    /// The gate for new schemas, if any sink checks them against its table.
     pub(super) gate: Option<Gate>,
 }
 
@@ -33,7 +34,7 @@ impl Room {
         }
     }
 
-    /// An epoch begins.
+    /// Resets the used size when an epoch begins.
     pub(super) fn clear(&self) {
         *self.used() = Some(Size::default());
     }
@@ -49,7 +50,8 @@ impl Room {
             .saturating_sub(self.used().unwrap_or_default().records)
     }
 
-    /// Returns whether the epoch takes so much more. An empty one takes anything.
+    /// Adds `more` to the epoch if it fits, and returns whether it did. An empty epoch takes any
+    /// size.
     fn take(&self, more: Size) -> bool {
         let used = &mut *self.used();
         let sum = used
@@ -71,20 +73,21 @@ impl Room {
     }
 }
 
-/// A reader that never overfills the epoch.
+/// A split reader that never lets an epoch exceed the bounds of its sinks.
 pub(super) struct BoundedReader {
     setup: Arc<LaneSetup>,
     room: Arc<Room>,
     split: SplitId,
-    /// `None` if it has read too much, and must open again at `at`.
+    /// The underlying reader. It is `None` if it has read too much, and must be opened again at
+    /// `at`.
     inner: Option<Box<dyn SplitReader>>,
     spans_gaps: bool,
-    /// The place behind the reads that an epoch has taken.
+    /// The position after the last read that an epoch has accepted.
     at: TurnStart,
-    /// The reads behind that place, and the place behind them.
+    /// The reads that no epoch has accepted yet, and the position after them.
     held: Option<(VecDeque<Read>, TurnStart)>,
     taken: VecDeque<Read>,
-    /// The most records to ask for. It shrinks if steps multiply them.
+    /// The most records to ask for in one read. The number shrinks if steps multiply the records.
     most: u32,
     /// The stage of each undecodable record in `held` or `taken`, in order.
     waiting_stages: VecDeque<Stage>,
@@ -115,8 +118,8 @@ impl BoundedReader {
         }
     }
 
-    /// The reads up to the next position. They fit into an empty epoch, unless they come from one
-    /// record.
+    /// Reads up to the next position, and returns the reads with that position. The reads fit into
+    /// an empty epoch, unless they all come from one input record.
     async fn read_ahead(
         &mut self,
         limits: &BatchLimits,

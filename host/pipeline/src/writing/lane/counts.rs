@@ -10,14 +10,15 @@ use crate::base::shortening::Shortening;
 use crate::effects::context::Context;
 use crate::effects::parked::Parked;
 
-/// Slices in the handles of one decision after which the epoch ends, so that an epoch of many small
-/// files stays far below [`weir_protocol::MAX_DECISION_BYTES`]; a slice takes about 700 bytes.
+/// An epoch ends once its handles have this many slices together. That keeps the decision of many
+/// small files far below [`weir_protocol::MAX_DECISION_BYTES`], because a slice takes about 700
+/// bytes.
 const MAX_SLICES_PER_DECISION: u64 = 4_000;
-/// The same for a source whose splits are not limited in number. A start reads the last hundred
-/// decisions into memory.
+/// The limit on an epoch's slices if the source has an unlimited number of splits. It is low
+/// because a start reads the last hundred decisions into memory.
 const MAX_FINISHING_SLICES: u64 = 250;
 
-/// Shows when an epoch is full, at the end of the batch that reaches a limit. The lanes then stop
+/// Detects when an epoch is full, at the end of the batch that reaches a limit. The lanes then stop
 /// reading, and the driver ends the epoch.
 #[derive(Debug, Default)]
 pub(crate) struct EpochCounters {
@@ -32,11 +33,12 @@ pub(crate) struct EpochCounters {
     first_touch: Notify,
     /// Whether a lane's dead letters or its output have filled the epoch.
     ends_early: AtomicBool,
-    /// Records, bytes and dead letters since the generation began.
+    /// The total number of records since the generation began. The next two fields count bytes and
+    /// dead letters.
     all_records: AtomicU64,
     all_bytes: AtomicU64,
     all_letters: AtomicU64,
-    /// Notified only when the epoch is full, because waking the driver after each batch is costly.
+    /// Wakes the driver when the epoch is full. Waking the driver after each batch would be costly.
     pub(crate) filled: Notify,
 }
 
@@ -63,7 +65,7 @@ impl EpochCounters {
         }
     }
 
-    /// Is the epoch as large as it may become?
+    /// Whether the epoch has reached a limit, and must end.
     pub(crate) fn is_full(&self) -> bool {
         self.ends_early.load(Relaxed)
             || self.parked.is_due()
@@ -107,7 +109,8 @@ impl EpochCounters {
         self.filled.notify_one();
     }
 
-    /// A split has moved past a record, so the epoch will have a decision.
+    /// Records that a split has moved past a record in `epoch`, so that the epoch will have a
+    /// decision.
     pub(super) fn touch(&self, epoch: Epoch) {
         if self.touched.fetch_max(epoch.0, Relaxed) < epoch.0 {
             self.first_touch.notify_one();

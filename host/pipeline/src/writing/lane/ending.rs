@@ -16,32 +16,35 @@ use super::write::{self, Prepared, WriterState};
 use super::{LaneSetup, Report, letters};
 use crate::base::stop::Stop;
 
-/// The epoch that is being ended, if one is, and the writers that are not in use.
+/// Prepares a lane's finished epoch in a background task, and keeps the writers that are not in
+/// use.
 #[derive(Default)]
 pub(super) struct Preparer {
-    /// At most one task. Cancelling the lane cancels it too.
+    /// The task that prepares an epoch. There is at most one, and cancelling the lane cancels it
+    /// too.
     task: JoinSet<(Writers, Result<(), Stop>)>,
     handle: Option<AbortHandle>,
-    /// Set when the epoch is cancelled.
+    /// Whether the lane is closing, which tells a running search for refused records to give up.
     given_up: Arc<AtomicBool>,
     /// Idle writers of sinks that are using another writer.
     spare: BTreeMap<SinkId, Writer>,
-    /// The one that gets the dead letters; absent while an epoch is being ended, or without dead
-    /// letters.
+    /// The writer of the dead-letter sink. It is absent while an epoch is being prepared, or if
+    /// there is no such sink.
     pub(super) letter_writer: Option<(SinkId, Writer)>,
 }
 
-/// The writers of an epoch that is being ended.
+/// The writers of an epoch that is being prepared.
 struct Writers {
     writing: BTreeMap<SinkId, WriterState>,
     letter_writer: Option<(SinkId, Writer)>,
 }
 
-/// How it ended, as [`Preparer::take_back`] takes it.
+/// The result of the task that prepared an epoch. Pass it to [`Preparer::take_back`].
 pub(super) struct PrepareResult(Result<(Writers, Result<(), Stop>), JoinError>);
 
 impl Preparer {
-    /// Begins to end an epoch. The driver is told when every sink has prepared its part.
+    /// Starts preparing an epoch in the background. The driver gets a report when every sink has
+    /// prepared the lane's part.
     pub(super) fn begin(
         &mut self,
         setup: Arc<LaneSetup>,
@@ -59,17 +62,17 @@ impl Preparer {
         }));
     }
 
-    /// Is one being ended, or has ended and its writers were not taken back?
+    /// Whether an epoch is being prepared, or its writers have not been taken back yet.
     pub(super) fn is_under_way(&self) -> bool {
         self.handle.is_some()
     }
 
-    /// Has it ended, and its writers were not taken back?
+    /// Whether the prepare has ended, and its writers wait to be taken back.
     pub(super) fn is_finished(&self) -> bool {
         self.handle.as_ref().is_some_and(AbortHandle::is_finished)
     }
 
-    /// Its end. Pending for ever while there is none. May be dropped and called again.
+    /// Waits for the running prepare to end, and for ever if none is running. Cancel-safe.
     pub(super) async fn next(&mut self) -> PrepareResult {
         match self.task.join_next().await {
             Some(ended) => PrepareResult(ended),
@@ -77,7 +80,8 @@ impl Preparer {
         }
     }
 
-    /// Takes the writers back; closes them if it failed.
+    /// Takes back the writers of a finished prepare. If the prepare has failed, closes them and
+    /// returns its error.
     pub(super) async fn take_back(
         &mut self,
         PrepareResult(ended): PrepareResult,
@@ -106,7 +110,7 @@ impl Preparer {
         std::mem::take(&mut self.spare)
     }
 
-    /// Waits until nothing is under way any more, and closes every writer.
+    /// Waits for the running prepare, if there is one, and closes every writer.
     pub(super) async fn close(&mut self, setup: &LaneSetup) {
         self.given_up.store(true, Ordering::Relaxed);
         if self.is_under_way() {
@@ -128,8 +132,8 @@ impl Preparer {
     }
 }
 
-/// Prepares what was written at every sink, all at the same time; then looks for the records that a
-/// target refuses without saying which, and prepares the dead letters.
+/// Prepares the lane's transactions at all sinks concurrently. Then searches for the records that a
+/// target refuses without naming them, prepares the dead letters, and reports to the driver.
 async fn end(
     setup: &LaneSetup,
     mut part: EpochPart,

@@ -13,7 +13,8 @@ use crate::base::stop::Stop;
 use crate::effects::parked::Split;
 use crate::effects::schemas::Shape;
 
-/// With more, the lane asks again about the oldest.
+/// The number of accepted schemas that a lane remembers. If an older one returns, the lane asks its
+/// writers again.
 const SHAPES_KEPT: usize = 256;
 
 #[derive(Default)]
@@ -21,14 +22,15 @@ pub(super) struct Gate(Mutex<Shapes>);
 
 #[derive(Default)]
 struct Shapes {
-    /// The newest is first.
+    /// The schemas that the writers have accepted, newest first.
     passed: VecDeque<Shape>,
-    /// That of the batch which a reader has just held back.
+    /// The unknown schema of the batch that a reader has just held back.
     new: Option<Shape>,
 }
 
 impl Gate {
-    /// Whether the writers know the shapes of these reads.
+    /// Whether the writers have accepted the schemas of all these reads. If not, the first unknown
+    /// schema is kept for [`Gate::take_new`].
     pub(super) fn is_open_for(&self, reads: &VecDeque<Read>) -> bool {
         let Shapes { passed, new } = &mut *self.lock();
         let mut shapes = reads.iter().filter_map(|read| {
@@ -46,7 +48,8 @@ impl Gate {
         self.lock().new.take()
     }
 
-    /// Returns whether the split may go on. Otherwise it is parked.
+    /// Asks every writer whether its table fits a new schema. Returns true if the split may
+    /// continue, and parks the split otherwise.
     pub(super) async fn ask(
         &self,
         setup: &LaneSetup,

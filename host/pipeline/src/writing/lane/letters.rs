@@ -1,5 +1,5 @@
-//! Prepares a lane's dead letters at the barrier. They are all known only after every other sink
-//! has answered.
+//! Prepares a lane's dead letters at the barrier. The dead letters are complete only after every
+//! other sink has answered.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,18 @@ use crate::writing::dead_letters::{LetterBatches, Letters};
 
 /// Why a transaction of dead letters is not prepared.
 enum Failure {
-    /// The target refuses a letter, in these words. The transaction has no request in flight.
+    /// The target refuses a dead letter, with this message. The transaction has no request in
+    /// flight.
     Refused(String),
     Stop(Stop),
 }
 
-/// Prepares a part's dead letters, if any. A target that was made for letters without details, keys
-/// or headers gets them like that, in another transaction. If it rejects one of those, the pipeline
-/// stops. Puts the writer back on success; after an error it is closed.
+/// Prepares the dead letters of a lane's epoch, if there are any.
+///
+/// If the target refuses them, they are written again in another transaction: first without
+/// details, and then without keys and headers, because an older table may lack those columns. If
+/// the target still refuses them, the pipeline stops. On success the writer is put back, and after
+/// an error it is closed.
 pub(super) async fn prepare(
     setup: &LaneSetup,
     EpochPart { epoch, letters, .. }: &mut EpochPart,
@@ -34,7 +38,7 @@ pub(super) async fn prepare(
         .take()
         .ok_or_else(|| Stop::internal("there are dead letters, and no sink for them".to_owned()))?;
     let (context, profile) = (&setup.context, writer.profile().clone());
-    // A deferred sink would refuse them only after the decision.
+    // A deferred sink gets no details, because it could refuse them only after the decision.
     letters.have_details = context.sink(&id)?.written_format() != weir_records::sink::PARTS_FORMAT
         && letters.need_details(context);
     let mut batches = loop {
@@ -81,7 +85,8 @@ pub(super) async fn prepare(
     Ok(Some((id, handle)))
 }
 
-/// Writes the batches and prepares them. Only with `may_retry` is a refusal no reason to stop.
+/// Writes batches of dead letters, and prepares their transaction. A refusal stops the pipeline,
+/// unless `may_retry` is set.
 async fn send(
     setup: &LaneSetup,
     fill: Fill,
@@ -102,8 +107,8 @@ async fn send(
         {
             Ok(None) => continue,
             Ok(Some(rejection)) if may_retry => {
-                // Only then has every request of the transaction arrived, so that an abort is
-                // final.
+                // Prepare the transaction first. Only then have all its requests arrived, so that
+                // an abort is final.
                 let (writer, _) = effects.precommit(fill, open).await.map_err(failure)?;
                 write::close(id, writer.close().await);
                 return Err(Failure::Refused(rejection.reason));
@@ -151,7 +156,7 @@ fn drop_extras(setup: &LaneSetup, letters: &mut Letters, words: &str) {
     }
 }
 
-/// The lines that their sink gets, in batches.
+/// Encodes the dead letters as batches of JSON lines for their sink.
 async fn letter_batches(
     setup: &LaneSetup,
     sink: &SinkId,

@@ -1,6 +1,6 @@
-//! Finds the records behind a `bad-data` error, where a target refuses a whole transaction without
-//! naming them. Replays the epoch in ever smaller transactions to isolate them, then writes the
-//! rest in one.
+//! Finds the records that cause a `bad-data` error, where a target refuses a whole transaction
+//! without naming them. Replays the epoch in ever smaller transactions to isolate them, then writes
+//! the rest in one.
 //!
 //! `search` chooses the attempts, and this module runs them.
 
@@ -20,20 +20,20 @@ use crate::effects::effect::{EffectError, Fill};
 use crate::effects::reread::{ReplayCursor, Reread};
 use crate::writing::dead_letters::{Letters, Value};
 
-/// Most transactions that one search tries.
+/// The most transactions that one search for refused records tries.
 const MAX_TRIES: u32 = 20_000;
 
-/// One sink's search in one epoch.
+/// The search for the records that one sink refuses in one lane's epoch.
 pub(super) struct RefusalSearch<'a> {
     setup: &'a LaneSetup,
     sink: &'a SinkId,
     epoch: Epoch,
     log: &'a ReadLog,
     letters: &'a mut Letters,
-    /// Set when the epoch is cancelled.
+    /// Whether the lane is closing, so that the search must give up.
     given_up: &'a AtomicBool,
     search: Search,
-    /// How many records were condemned.
+    /// The number of refused records that the search has isolated.
     found: u64,
     tries: u32,
     writer: Option<Writer>,
@@ -42,9 +42,9 @@ pub(super) struct RefusalSearch<'a> {
 /// A transaction that the target refuses because of some of its records.
 #[derive(Debug)]
 pub(crate) struct Refused {
-    /// Must never be decided.
+    /// The refused transaction, which must never be decided.
     pub(super) transaction: Transaction,
-    /// The target's words.
+    /// The target's error message.
     pub(super) words: String,
     /// The number of records read before the refusal. The refused ones are among them.
     pub(super) among: u64,
@@ -56,7 +56,7 @@ enum TrialOutcome {
 }
 
 impl<'a> RefusalSearch<'a> {
-    /// A search that has found nothing yet.
+    /// Creates a search for the records that made the target refuse the transaction in `refused`.
     pub(super) fn new(
         setup: &'a LaneSetup,
         sink: &'a SinkId,
@@ -141,7 +141,8 @@ impl<'a> RefusalSearch<'a> {
         Err(Stop::refused_together(self.sink, &records, &words))
     }
 
-    /// Sends a range in a transaction of its own. One that is refused is aborted.
+    /// Writes a range of records in a transaction of its own. If the target refuses that
+    /// transaction, it is aborted.
     async fn attempt(&mut self, range: &Range<u64>) -> Result<TrialOutcome, Stop> {
         if self.given_up.load(Ordering::Relaxed) {
             return Err(Stop::internal("the epoch was cancelled".to_owned()));
@@ -187,7 +188,7 @@ impl<'a> RefusalSearch<'a> {
             .begin(Fill::Again, writer, transaction, attempt)
             .await?;
         if let Err(error) = self.write(&mut open, range).await {
-            // Nothing that it has sent may take effect after it is aborted.
+            // Close the writer, so that none of its requests takes effect after the abort.
             close(self.sink, open.close().await);
             return Err(error);
         }
@@ -238,7 +239,8 @@ impl<'a> RefusalSearch<'a> {
         Ok(())
     }
 
-    /// The one record that is left of a range is refused.
+    /// Makes a dead letter of the only record that is left in `range`. The target has refused it
+    /// with the message `words`.
     async fn condemn(&mut self, range: &Range<u64>, words: &str) -> Result<(), Stop> {
         let most = self
             .setup
@@ -285,7 +287,7 @@ impl<'a> RefusalSearch<'a> {
         }
     }
 
-    /// The first of the records found, for a message.
+    /// Describes the first few refused records that were found, for an error message.
     fn found_so_far(&self) -> String {
         self.letters.shown(Some(self.sink))
     }
@@ -300,7 +302,8 @@ struct RangeReader<'a> {
 }
 
 impl<'a> RangeReader<'a> {
-    /// `slices` is room for the slices that cover the range.
+    /// Creates a reader for `range`. `slices` is an empty buffer, which receives the slices that
+    /// cover the range.
     fn new(
         setup: &'a LaneSetup,
         log: &ReadLog,
@@ -317,8 +320,8 @@ impl<'a> RangeReader<'a> {
         }
     }
 
-    /// The parts of the next read that are in the range and not refused, each with the number of
-    /// its first record within the epoch.
+    /// Reads once, and returns the batches of the records that are in the range and not refused.
+    /// Each batch comes with the number of its first record within the epoch.
     async fn next(&mut self, search: &Search) -> Result<Option<Vec<(u64, Batch)>>, Stop> {
         let batch = match self.again.next_of_any().await? {
             Some(Reread::Batch(batch)) => batch,

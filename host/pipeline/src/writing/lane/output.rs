@@ -1,4 +1,4 @@
-//! Where a lane's batches go.
+//! The destination of a lane's batches: the sinks' writers, or a window.
 
 use std::collections::BTreeMap;
 
@@ -19,27 +19,29 @@ pub(crate) enum Output {
     Window(Box<dyn Collector>),
 }
 
-/// A lane's part of a window, which takes the batches in the place of the sinks.
+/// A lane's part of a window, which takes the batches instead of the sinks.
 pub(crate) trait Collector: Send + Sync {
     /// Adds a batch, and returns the records that the window cannot read.
     fn add(&mut self, batch: &Batch, times: Option<&EventTimes>) -> Result<Vec<Rejection>, Stop>;
 
-    /// Notes the times of a read that gave the window no record.
+    /// Takes the event times of a read that gave the window no record, as when a filter dropped
+    /// them all.
     fn passed_over(&mut self, split: &SplitId, earlier: &EventTimes);
 
-    /// A split has no more records for now.
+    /// Reports that a split has no more records for now.
     fn caught_up(&mut self, split: &SplitId);
 
-    /// A split has no more records at all.
+    /// Reports that a split has ended permanently.
     fn ended(&self, split: &SplitId);
 
-    /// The index and the newest time of the split that is furthest behind.
+    /// Finds the split whose newest event time is the oldest. Returns its index in `splits`, and
+    /// that time.
     fn slowest(&self, splits: &mut dyn Iterator<Item = &SplitId>) -> Option<(usize, Option<i64>)>;
 
     /// Whether the collected records take so much memory that the epoch must end.
     fn fills_an_epoch(&self) -> bool;
 
-    /// Ends the epoch.
+    /// Ends the epoch at a barrier. `has_read` says whether the lane has read any record in it.
     fn barrier(&mut self, has_read: bool);
 }
 
@@ -92,7 +94,7 @@ impl Output {
                     .collect()
             }
         };
-        // Run by run, as a replay reads them.
+        // Log each run of consecutive records separately, because a replay reads them that way.
         for (first, records, bytes) in batch.runs() {
             part.note(
                 setup,
@@ -127,9 +129,9 @@ impl Output {
         }
     }
 
-    /// The index of the split that should be read next, if it matters here, and whether nothing of
-    /// it was read yet. A window wants the one that holds its time back, so that reading old files
-    /// keeps few windows open.
+    /// Returns the index of the split that should be read next, and whether nothing of it was read
+    /// yet. Only a window has a preference: the split that holds its watermark back, so that
+    /// reading old files keeps few windows open.
     pub(super) fn most_urgent<'a>(
         &self,
         mut splits: impl Iterator<Item = &'a SplitId>,
@@ -143,7 +145,7 @@ impl Output {
         }
     }
 
-    /// The epoch gets no more batches.
+    /// Tells a window that the epoch gets no more batches.
     pub(super) fn barrier(&mut self, has_read: bool) {
         if let Self::Window(adding) = self {
             adding.barrier(has_read);
@@ -151,7 +153,8 @@ impl Output {
     }
 }
 
-/// Makes dead letters of the records that a sink rejects, or the window (`None`).
+/// Makes dead letters of rejected records. Each rejection names its sink, or `None` if it is the
+/// window's.
 async fn refuse(
     setup: &LaneSetup,
     part: &mut EpochPart,

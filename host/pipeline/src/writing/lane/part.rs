@@ -20,7 +20,7 @@ pub(crate) struct EpochPart {
 }
 
 impl EpochPart {
-    /// Nothing has been read yet.
+    /// Creates the empty part of an epoch that begins now.
     pub(super) fn new(epoch: Epoch, setup: &LaneSetup) -> Self {
         let log = ReadLog::new(setup.context.keeps_order());
         Self {
@@ -32,7 +32,7 @@ impl EpochPart {
         }
     }
 
-    /// Notes where a split goes on.
+    /// Records the position at which a split continues.
     pub(super) fn moved(&mut self, split: &SplitId, to: &Position) {
         self.positions.insert(split.clone(), to.clone());
         self.log.moved(split, to);
@@ -46,7 +46,8 @@ impl EpochPart {
         }
     }
 
-    /// Takes a record that the source cannot decode.
+    /// Makes a dead letter of a record that the source cannot decode, or that a step has refused.
+    /// Fails if the pipeline has no dead-letter sink.
     pub(super) fn take_undecodable(
         &mut self,
         setup: &LaneSetup,
@@ -81,7 +82,8 @@ impl EpochPart {
         self.count_letters(setup)
     }
 
-    /// Makes a record of the last read a dead letter. `from_end` is 1 for its last record.
+    /// Makes a record of the last read a dead letter. `from_end` is the record's distance from the
+    /// end of that read, and is 1 for the last record.
     pub(super) fn refuse(
         &mut self,
         by: Option<&SinkId>,
@@ -94,8 +96,8 @@ impl EpochPart {
         self.letters.refuse(by, split, record, value, reason)
     }
 
-    /// Notifies the driver when dead letters fill the epoch. Fails if they alone exceed
-    /// `stop_after`.
+    /// Notifies the driver when dead letters fill the epoch. Fails if the dead letters of this lane
+    /// and epoch alone exceed `stop_after`.
     pub(super) fn count_letters(&mut self, setup: &LaneSetup) -> Result<(), Stop> {
         let Some(config) = &setup.context.settings.dead_letters else {
             return Ok(());

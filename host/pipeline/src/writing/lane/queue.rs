@@ -10,8 +10,8 @@ use super::Output;
 /// The limit on readers open in the middle of a split. At the limit, a reader is closed before
 /// another one opens.
 const MAX_OPEN_READERS: usize = 64;
-/// Readers kept open while their splits have nothing new. The others are opened again at their
-/// position.
+/// The most readers that stay open while their splits have nothing new. Other idle splits are
+/// opened again at their position.
 const MAX_IDLE_READERS: usize = 128;
 
 #[derive(Default)]
@@ -38,8 +38,8 @@ impl SplitQueue {
         self.waiting.is_empty()
     }
 
-    /// Adds splits in reading order. Where that order is kept, it also holds for those that wait
-    /// already, as it would after a restart.
+    /// Adds splits, which are in reading order. If the lane keeps that order, splits that are
+    /// already waiting are reordered too, as they would be after a restart.
     pub(super) fn add(&mut self, mut splits: Vec<SplitId>) {
         self.readers.extend(
             splits
@@ -89,7 +89,8 @@ impl SplitQueue {
         self.waiting.rotate_left(if stays { same } else { next });
     }
 
-    /// Keeps a reader without anything new for the next time, if there is room.
+    /// Keeps the reader of an idle split open for its next turn, unless [`MAX_IDLE_READERS`] are
+    /// open.
     pub(super) fn rest(&mut self, split: SplitId, reader: Box<dyn SplitReader>) {
         if self.idle.len() < MAX_IDLE_READERS {
             self.idle.insert(split, reader);

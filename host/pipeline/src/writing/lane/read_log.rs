@@ -9,37 +9,38 @@ use weir_records::source::SplitReader;
 
 use crate::base::slice::GrowingSlice;
 
-/// Stretches kept at most, as long as neighbours can be joined. With more, two neighbours become
-/// one.
+/// The number of stretches to keep. At twice this number, adjacent stretches of one slice are
+/// merged in pairs.
 const MAX_STRETCHES: usize = 1024;
 
-/// The records read, in order.
+/// The log of the records that a lane has read in one epoch, in reading order.
 #[derive(Default)]
 pub(super) struct ReadLog {
     /// Whether a replay of the slices must give the records in the order in which they were read.
     keeps_order: bool,
-    /// One for each split, unless its reader jumped, or the order is kept and another split came
-    /// between. The flag says whether a slice may go on behind a gap.
+    /// The epoch's slices. A split has one, unless its reader jumped, or the order is kept and
+    /// another split came between. The flag says whether the slice may continue after a gap.
     slices: Vec<(GrowingSlice, bool)>,
-    /// The last of them for each split.
+    /// The index in `slices` of each split's newest slice.
     newest: HashMap<SplitId, usize>,
-    /// The same records, in pieces of one or more turns. Each has the index of its slice.
+    /// The records of `slices` in shorter stretches of one or more turns, for re-reading a range.
+    /// Each stretch has the index of its slice.
     stretches: Vec<(usize, GrowingSlice)>,
-    /// The numbers within the epoch of the records that are refused so far.
+    /// The position within the epoch of each refused record, by its split and record number.
     refused: HashMap<(SplitId, u64), u64>,
     /// Whether the last stretch still waits for the position at its end.
     in_turn: bool,
-    /// How many stretches were left when they were last thinned.
+    /// The number of stretches that were left after the last merge.
     thinned_to: usize,
     records: u64,
 }
 
-/// Where a split stood when its turn began.
+/// The position and the record number of a split's reader at the start of a turn.
 #[derive(Debug)]
 pub(super) struct TurnStart {
     pub(super) position: Position,
     pub(super) record: u64,
-    /// Numbers right before `record` that belong to no record.
+    /// The count of numbers directly before `record` that belong to no record.
     pub(super) skipped: u64,
 }
 
@@ -53,15 +54,15 @@ impl TurnStart {
     }
 }
 
-/// Records that one read gave.
+/// Consecutive records that one read has returned.
 #[derive(Debug)]
 pub(super) struct Reading<'a> {
     pub(super) split: &'a SplitId,
     pub(super) first: u64,
     pub(super) records: u64,
-    /// Their bytes, as they are handed over.
+    /// The bytes of the records, as the sinks get them.
     pub(super) bytes: &'a [u8],
-    /// Where the split stood when its turn began.
+    /// The position of the split at the start of the current turn.
     pub(super) from: &'a TurnStart,
 }
 
@@ -73,7 +74,7 @@ pub(super) struct Run {
 }
 
 impl Reading<'_> {
-    /// The slice that begins with these records, before they are added.
+    /// Creates the empty slice that will begin with these records.
     fn begin(&self, is_hashed: bool) -> GrowingSlice {
         let TurnStart {
             position,
@@ -126,7 +127,8 @@ impl ReadLog {
         self.slices.len() > known
     }
 
-    /// The index of the slice that the first read of a turn goes on with.
+    /// The index of the slice that the first read of a turn continues, or `None` if the read begins
+    /// a new slice.
     fn continued_by(
         &self,
         Reading {
@@ -143,7 +145,8 @@ impl ReadLog {
         (*first == slice.end() || *spans_gaps && is_declared_gap).then_some(index)
     }
 
-    /// The split's reader has moved in a way that a replay need not repeat.
+    /// Keeps a split's slice from continuing after a gap. Call this when its reader has moved in a
+    /// way that a replay need not repeat.
     pub(super) fn end_slice_at_gap(&mut self, split: &SplitId) {
         if let Some((_, spans_gaps)) = self.newest(split) {
             *spans_gaps = false;
@@ -201,8 +204,8 @@ impl ReadLog {
             .collect()
     }
 
-    /// Remembers the number within the epoch of a record of the last read. Gaps are not kept, so it
-    /// cannot be computed later.
+    /// Remembers the position within the epoch of a refused record from the last read. The log does
+    /// not keep gaps, so that position cannot be computed later.
     pub(super) fn mark_refused(&mut self, record: u64, from_end: u32) {
         if let Some((_, GrowingSlice { slice, .. })) = self.stretches.last() {
             self.refused.insert(
@@ -217,7 +220,8 @@ impl ReadLog {
         self.refused.get(&(split.clone(), record)).copied()
     }
 
-    /// Merges neighbours of the same slice in pairs once there are too many.
+    /// Merges adjacent stretches of the same slice in pairs, once there are twice
+    /// [`MAX_STRETCHES`].
     fn thin(&mut self) {
         if self.stretches.len() < 2 * MAX_STRETCHES.max(self.thinned_to) {
             return;
@@ -303,7 +307,7 @@ mod tests {
         }
     }
 
-    /// The same, as it is decided.
+    /// The expected slice for these records with its content hash, as a decision stores it.
     fn decided(name: &str, range: Range<u64>) -> Slice {
         let bytes: Vec<u8> = range
             .clone()

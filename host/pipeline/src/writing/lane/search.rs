@@ -4,38 +4,39 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// A search among records some of which a target refuses.
+/// The state of a bisection for the records that a target refuses.
 #[derive(Debug)]
 pub(super) struct Search {
     all: Range<u64>,
     /// Records excluded from further attempts.
     out: BTreeSet<u64>,
-    /// Ranges to be looked at, the next one last.
+    /// The ranges that remain to be examined, as a stack, each with what is known about it.
     pending: Vec<(Range<u64>, Finding)>,
-    /// The current attempt.
+    /// The attempt whose result is awaited.
     asked: Option<Trial>,
-    /// Whether everything that is left was tried after the first record that was found.
+    /// Whether all remaining records were already tried together after the first refused record was
+    /// found. Often there is only one, and that attempt ends the search early.
     tried_early: bool,
     try_early: bool,
-    /// Records found since the last final attempt with all records.
+    /// The number of refused records found since the last final attempt with all records.
     found: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Finding {
     Nothing,
-    /// It must hold a refused record, because the other half was accepted.
+    /// The range must hold a refused record, because the other half of its parent was accepted.
     Bad,
-    /// It was refused, in these words.
+    /// The target has refused the range, with this message.
     Refused(String),
 }
 
 #[derive(Debug)]
 enum Trial {
     Range(Range<u64>),
-    /// The first half of a range that is refused. The second is what is left of it.
+    /// An attempt with the first half of a refused range. The second field is the other half.
     Half(Range<u64>, Range<u64>),
-    /// Everything, though not all ranges have been looked at.
+    /// An attempt with all remaining records, before all ranges have been examined.
     AllEarly,
     All,
 }
@@ -44,17 +45,17 @@ enum Trial {
 pub(super) enum Next {
     /// Try the remaining records of a range, then abort the transaction.
     Probe(Range<u64>),
-    /// Try everything that is left. If it is taken, that is the end.
+    /// Try all remaining records. If the target accepts them, the search ends.
     All,
     /// The range's only remaining record was refused alone, with this message.
     Condemn(Range<u64>, String),
-    /// Nothing is left. That is the end.
+    /// No record is left, so the search ends.
     Nothing,
 }
 
 impl Search {
-    /// `out` lists records that are already excluded. The target refused the first `among` records
-    /// with the message `words`.
+    /// Starts a search among `records` records. `out` lists records that are already excluded. The
+    /// target refused the first `among` records with the message `words`.
     pub(super) fn new(records: u64, out: BTreeSet<u64>, among: u64, words: String) -> Self {
         let among = among.min(records);
         let pending = vec![
@@ -72,12 +73,12 @@ impl Search {
         }
     }
 
-    /// Whether a record is excluded.
+    /// Whether a record is excluded from further attempts.
     pub(super) fn is_out(&self, record: u64) -> bool {
         self.out.contains(&record)
     }
 
-    /// The next step. Report the result of the previous one first.
+    /// Returns the next step of the search. Report the result of the previous step first.
     pub(super) fn next(&mut self) -> Next {
         if std::mem::take(&mut self.try_early) && self.left(&self.all) > 0 {
             self.asked = Some(Trial::AllEarly);
@@ -106,17 +107,17 @@ impl Search {
         Next::All
     }
 
-    /// The target accepted the last attempt.
+    /// Reports that the target has accepted the last attempt.
     pub(super) fn taken(&mut self) {
         match self.asked.take() {
-            // So a refused record is in the second half.
+            // The first half was accepted, so a refused record must be in the second half.
             Some(Trial::Half(_, second)) => self.pending.push((second, Finding::Bad)),
             Some(Trial::Range(_) | Trial::AllEarly | Trial::All) | None => {}
         }
     }
 
-    /// The target refused the last attempt. Returns the message if the search fails, because the
-    /// target accepts the parts but refuses the whole.
+    /// Reports that the target has refused the last attempt. Returns the message if the search
+    /// fails, because the target accepts the parts but refuses the whole.
     pub(super) fn refused(&mut self, words: String) -> Option<String> {
         match self.asked.take() {
             Some(Trial::Range(range)) => self.pending.push((range, Finding::Refused(words))),
@@ -134,7 +135,7 @@ impl Search {
         None
     }
 
-    /// A record was found to be refused.
+    /// Reports that the search has isolated a refused record, which is now excluded.
     pub(super) fn condemned(&mut self, record: u64) {
         self.rejected(record);
         let more = self.pending.iter().any(|(range, _)| self.left(range) > 0);
@@ -142,13 +143,13 @@ impl Search {
         self.tried_early |= self.try_early;
     }
 
-    /// The target has named a record by itself.
+    /// Excludes a record that the target has rejected by name.
     pub(super) fn rejected(&mut self, record: u64) {
         self.out.insert(record);
         self.found += 1;
     }
 
-    /// How many records of a range the sink would get.
+    /// The number of records in a range that are not excluded.
     fn left(&self, range: &Range<u64>) -> u64 {
         range.end - range.start - self.out.range(range.clone()).count() as u64
     }
@@ -178,7 +179,7 @@ mod tests {
     #[derive(Debug, Default)]
     struct Found {
         condemned: BTreeSet<u64>,
-        /// How many transactions were tried, and records sent in them.
+        /// The number of transactions that were tried. `sent` counts the records in them.
         tries: u64,
         sent: u64,
     }
@@ -225,7 +226,7 @@ mod tests {
             late in 0..300u64,
         ) {
             let bad: BTreeSet<u64> = bad.into_iter().map(|record| record % records).collect();
-            // The target speaks up once it has seen the first of them, or later.
+            // The target refuses the transaction once it has seen the first bad record, or later.
             let among = bad.first().unwrap() + 1 + late;
             let found = search(records, &bad, among);
             prop_assert_eq!(&found.condemned, &bad);
@@ -270,7 +271,7 @@ mod tests {
         assert_eq!(search.next(), Next::Probe(0..1));
         search.rejected(0);
         search.taken();
-        // 1 and 2 are left of the range that is refused.
+        // Records 1 and 2 are left of the refused range.
         assert_eq!(search.next(), Next::Probe(1..2));
         search.refused("one".to_owned());
         assert_eq!(search.next(), Next::Condemn(1..2, "one".to_owned()));

@@ -1,4 +1,4 @@
-//! One lane's part in one sink: a transaction begins with an epoch's first record, gets each batch,
+//! A lane's calls of one sink. A transaction begins with an epoch's first record, gets each batch,
 //! and is prepared at the barrier.
 
 use std::collections::BTreeMap;
@@ -19,23 +19,25 @@ use crate::effects::effect::{EffectError, Fill};
 use crate::effects::schemas::Shape;
 use crate::ports::endpoints::Sink;
 
-/// A sink's writer in this lane.
+/// The state of one sink's writer in a lane.
 pub(crate) enum WriterState {
-    /// None is open yet: the epoch has no record so far, or the one before is still being prepared.
+    /// No writer is open yet, because the epoch has no record so far, or the previous writer is
+    /// still preparing.
     Unopened,
     Idle(Writer),
-    /// With the sink's [`Sink::epoch_lock`], if it has one.
+    /// A transaction is open. The guard holds the sink's [`Sink::epoch_lock`], if it has one.
     Open(Transaction, OpenWriter, Option<OwnedMutexGuard<()>>),
     /// The target refused the transaction because of some records. The sink gets no more batches
     /// until the search at the barrier.
     Refused(Refused),
-    /// Between two states, or lost in a failed call.
+    /// The writer is taken out for a call, or was lost in a failed call.
     Gone,
 }
 
 /// A sink's result at the barrier.
 pub(crate) enum Prepared {
-    /// Everything is prepared, if there was anything. The writer serves the next epoch.
+    /// The sink has prepared all its records. There is no handle if it got none. The writer can
+    /// serve the next epoch.
     All(Box<WriterState>, Option<Box<PreparedHandle>>),
     Refused(Refused),
 }
@@ -57,12 +59,12 @@ pub(super) struct Invoke<'a> {
     pub(super) batch: &'a Batch,
     /// The start of the turn that read the batch.
     pub(super) start: &'a TurnStart,
-    /// How many records of the epoch were read before it.
+    /// The number of the epoch's records that the lane has read before this batch.
     pub(super) read: u64,
 }
 
 impl Invoke<'_> {
-    /// Writes it to all sinks at the same time, and gives the records that each rejects.
+    /// Writes the batch to all sinks concurrently, and returns the records that each sink rejects.
     pub(super) async fn all(
         &self,
         sinks: &mut BTreeMap<SinkId, WriterState>,
@@ -86,8 +88,8 @@ impl Invoke<'_> {
         failed.map_or(Ok(rejections), Err)
     }
 
-    /// The rare paths are boxed: they would make the future of every batch large, and costly to
-    /// move.
+    /// Writes the batch to one sink. The rare paths are boxed, because they would make the future
+    /// of every batch large and costly to move.
     async fn one(
         &self,
         id: &SinkId,
@@ -134,8 +136,8 @@ impl Invoke<'_> {
         Ok(())
     }
 
-    /// Closes the writer of a failed call. The lane goes on if the bad records can be looked for at
-    /// the barrier.
+    /// Closes the writer of a failed call. The lane continues only if the call refused records that
+    /// can be searched for at the barrier.
     async fn failed(
         &self,
         id: &SinkId,
@@ -199,7 +201,8 @@ pub(super) async fn look(
     let answer = match writing {
         WriterState::Idle(writer) => writer.look(schema).await,
         WriterState::Open(_, writer, _) => writer.look(schema).await,
-        // The search at the barrier must not meet a new schema.
+        // Park the split, because the search for refused records at the barrier must not meet a new
+        // schema.
         WriterState::Refused(_) => Ok(Fit::Changes),
         WriterState::Unopened | WriterState::Gone => return Err(no_writer(id)),
     };
@@ -247,7 +250,8 @@ pub(crate) async fn begin(
     Ok((transaction, begun.map_err(|error| error.stop(id))?))
 }
 
-/// Prepares one sink's transaction, if it has one. `read` is all that was read.
+/// Prepares one sink's transaction, if it has one. `read` lists the slices that the lane has read
+/// in the epoch.
 pub(crate) async fn precommit(
     setup: &LaneSetup,
     id: SinkId,
@@ -291,7 +295,8 @@ pub(crate) async fn precommit(
     (id, done)
 }
 
-/// Builds the handle. Rejected records are added after every sink has answered.
+/// Builds the handle of a prepared transaction. Rejected records are added after every sink has
+/// answered.
 pub(crate) fn handle(
     sink: &dyn Sink,
     transaction: Transaction,
@@ -323,15 +328,15 @@ pub(crate) fn bad_data(setup: &LaneSetup, error: &EffectError) -> Option<String>
     }
 }
 
-/// Notes that a writer did not close in time. The debt that this generation leaves is paid only
-/// after its settle time, which covers this.
+/// Logs that a writer did not close in time. That is harmless, because the sweep of this generation
+/// waits for the sink's settle time before it ends.
 pub(crate) fn close(sink: &SinkId, closed: Result<(), PluginError>) {
     if let Err(error) = closed {
         tracing::debug!(%sink, %error, "a writer did not close in time");
     }
 }
 
-/// Slices named in a message; the others are counted.
+/// The most slices that a message names. Further slices are only counted.
 const SLICES_NAMED: usize = 3;
 
 /// Describes the slices for a message.

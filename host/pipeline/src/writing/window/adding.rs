@@ -1,4 +1,4 @@
-//! Adds up one lane's records during an epoch.
+//! Aggregates one lane's records during an epoch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,41 +14,42 @@ use super::{WindowSetup, files};
 use crate::base::stop::Stop;
 use crate::writing::lane::Collector;
 
-/// An epoch ends when one lane's sums and late records take this much memory.
+/// An epoch ends when one lane's aggregates and late records take this much memory.
 const SUMS_BYTES_PER_EPOCH: u64 = 64 * 1024 * 1024;
 
-/// One lane's result of an epoch.
+/// The aggregates that one lane has computed in one epoch.
 #[derive(Debug, Default)]
 pub(super) struct Sums {
     pub(super) groups: Groups,
     /// Whether any record reached the window, or became a dead letter before it.
     pub(super) has_read: bool,
-    /// The newest time of each split.
+    /// The newest event time of each split.
     pub(super) newest: BTreeMap<SplitId, i64>,
-    /// The schemas of its batches, by their ids.
+    /// The schemas of the epoch's batches, by their ids.
     pub(super) schemas: BTreeMap<u64, Arc<weir_records::schema::Schema>>,
     pub(super) late: u64,
-    /// The time of one late record.
+    /// The event time of one late record, as an example for a warning.
     pub(super) late_time: Option<i64>,
-    /// The late records as their file holds them, unless they are dropped.
+    /// The late records, encoded for their output file. It stays empty if late records are dropped.
     pub(super) late_entries: Vec<u8>,
-    /// The fields that all of the lane's records have lacked, also in earlier epochs. `None` before
-    /// its first batch.
+    /// The fields that all of the lane's records have lacked, also in earlier epochs. It is `None`
+    /// before the lane's first batch.
     pub(super) missing_fields: Option<BTreeSet<String>>,
 }
 
-/// A reading lane's part of the window.
+/// Aggregates the records of one reading lane for the window.
 pub(super) struct Aggregator {
     setup: Arc<WindowSetup>,
     /// Records of windows that start before this time are late.
     closed: Option<i64>,
-    /// The next such time, which is there before each barrier.
+    /// Receives the next value of `closed`, which the driver sends before each barrier.
     next_closed: UnboundedReceiver<Option<i64>>,
     merger: UnboundedSender<Sums>,
-    /// Made for the first batch, which shows whether the steps read the times.
+    /// Adds records to their groups. It is created for the first batch, which shows whether the
+    /// steps have already read the event times.
     adder: Option<Adder>,
     sums: Sums,
-    /// The splits whose last read had only times in the future.
+    /// The splits whose last read had only event times in the future.
     ahead: BTreeSet<SplitId>,
 }
 
@@ -69,9 +70,9 @@ impl Aggregator {
         }
     }
 
-    /// Notes the newest time of one read. Times in the future are left out, so that one device's
-    /// wrong clock does not make the other records late. So are those from before a filter, unless
-    /// the later steps are known to keep them.
+    /// Advances a split's newest event time with the times of one read. Times in the future are
+    /// ignored, so that one device's wrong clock does not make the other records late. Times from
+    /// before a filter (`earlier`) count only if the later steps are known to keep them.
     fn saw(
         &mut self,
         split: &SplitId,
@@ -147,8 +148,8 @@ impl Collector for Aggregator {
         self.saw(split, &[], Some(earlier), Retiming::Unknown);
     }
 
-    /// If the split's last records were in the future, the host's clock may
-    /// be slow, so they count as now. No backlog of this split can become late by that.
+    /// Marks a split as idle. If its last records were in the future, the host's clock may be slow,
+    /// so they count as now. No backlog of this split can become late as a result.
     fn caught_up(&mut self, split: &SplitId) {
         if self.ahead.remove(split) {
             self.move_time(split, self.setup.wall_clock.now_ms());
@@ -156,8 +157,9 @@ impl Collector for Aggregator {
         self.setup.watermark.idle(split);
     }
 
-    /// The records of a rotated log go on in another file, which may not be listed yet. So only a
-    /// bounded source's split stops holding the time back.
+    /// Handles the end of a split. Only a bounded source's split stops holding the watermark back
+    /// at once, because the records of a rotated log continue in another file, which may not be
+    /// listed yet.
     fn ended(&self, split: &SplitId) {
         if self.setup.bounded {
             self.setup.watermark.ended(split)
@@ -175,7 +177,7 @@ impl Collector for Aggregator {
             >= SUMS_BYTES_PER_EPOCH.min(self.setup.step.memory)
     }
 
-    /// Hands the epoch's sums to the merging task.
+    /// Hands the epoch's aggregates to the merging task.
     fn barrier(&mut self, has_read: bool) {
         let missing_fields = self.adder.as_ref().map(Adder::missing_fields);
         let _ = self.merger.send(Sums {

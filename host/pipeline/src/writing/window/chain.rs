@@ -1,5 +1,5 @@
-//! The files of the state: a base, and changes on top of it. docs/design/0022-state-as-changes.md
-//! has the reasons.
+//! The files of a window's state: a base snapshot, and change files on top of it.
+//! docs/design/0022-state-as-changes.md has the reasons.
 
 use weir_protocol::Epoch;
 use weir_protocol::window::{StateFile, WindowState};
@@ -15,18 +15,19 @@ use crate::base::stop::Stop;
 /// The most files in a chain. Each decision lists them, and a start reads them.
 const MAX_FILES: usize = 16;
 
-/// The files whose contents add up to the open windows, oldest first.
+/// The state files that together give the open windows, oldest first.
 #[derive(Default)]
 pub(super) struct StateChain(Vec<Link>);
 
 struct Link {
     file: StateFile,
-    /// The memory that the file's groups take. Unlike bytes, it can be compared with the open
-    /// windows.
+    /// The memory that the file's groups take. Unlike the file's size, this can be compared with
+    /// the open windows.
     weight: u64,
 }
 
-/// A state file without its header. The order of its values is durable.
+/// The contents of a state file, without its header. The order of its values is part of the stored
+/// format.
 pub(super) struct Contents {
     bytes: Vec<u8>,
     weight: u64,
@@ -45,7 +46,7 @@ impl Contents {
 
 fn decode(bytes: &[u8]) -> postcard::Result<(SavedTimes, Groups, Schema)> {
     let ((seen, groups), rest) = compute(|| postcard::take_from_bytes(bytes))?;
-    // Version 0.2.0 ended the file here.
+    // Files of version 0.2.0 end here.
     let (arrivals, rest) = if rest.is_empty() {
         Default::default()
     } else {
@@ -59,11 +60,11 @@ fn decode(bytes: &[u8]) -> postcard::Result<(SavedTimes, Groups, Schema)> {
     Ok((SavedTimes { seen, arrivals }, groups, schema))
 }
 
-/// What some files of a chain hold together.
+/// The state that results from merging several files of a chain.
 #[derive(Default)]
 pub(super) struct Sum {
     pub(super) chain: StateChain,
-    /// Those of the newest file.
+    /// The event times from the newest of the files.
     pub(super) times: SavedTimes,
     pub(super) schema: Schema,
     pub(super) groups: Groups,
@@ -82,7 +83,7 @@ impl Sum {
         }
     }
 
-    /// Leaves out the windows that start before `closed`.
+    /// Reads and merges state files. Leaves out the windows that start before `closed`.
     async fn read(
         setup: &WindowSetup,
         files: Vec<StateFile>,
@@ -107,7 +108,7 @@ impl Sum {
     }
 }
 
-/// The state after an epoch.
+/// A window's whole state in memory, after an epoch.
 pub(super) struct Latest<'a> {
     pub(super) times: &'a SavedTimes,
     pub(super) groups: &'a Groups,
@@ -162,7 +163,8 @@ impl StateChain {
         Ok(())
     }
 
-    /// If the store lacks a file of the chain, this returns its name, and the next file is a base.
+    /// Checks that the store still lists every file of the chain. If one is missing, returns its
+    /// name and clears the chain, so that the next file is a base.
     pub(super) fn take_missing(&mut self, listed: &[FileName]) -> Option<String> {
         let is_listed = |link: &&Link| {
             FileName::parse(&link.file.name).is_some_and(|file| listed.contains(&file))
@@ -179,7 +181,8 @@ impl StateChain {
     }
 }
 
-/// One change in the place of several. `None` if a file is lost; memory still has the whole state.
+/// Merges several change files and the epoch's change into one. Returns `None` if a file is lost,
+/// in which case the caller writes a base from memory.
 async fn fold(
     setup: &WindowSetup,
     replaced: Vec<Link>,
@@ -203,7 +206,9 @@ async fn fold(
     Contents::of(latest.times, &groups).map(Some)
 }
 
-/// How many files of a chain stay. The new file replaces the others; with 0, it is a base.
+/// The number of a chain's files that stay when an epoch's file is added. The new file replaces the
+/// others, and is a base if none stays. All arguments are sizes in memory, and `open` is that of
+/// the open windows.
 fn files_kept(weights: &[u64], change: u64, open: u64) -> usize {
     if weights.iter().sum::<u64>() + change >= 2 * open {
         return 0;
@@ -222,7 +227,7 @@ fn files_kept(weights: &[u64], change: u64, open: u64) -> usize {
 mod tests {
     use super::*;
 
-    /// The worst case for folds: no two changes share a key.
+    /// This is the worst case for merging change files: no two changes share a key.
     #[test]
     fn a_chain_stays_short_and_small_changes_cost_little() {
         const EPOCHS: u64 = 50_000;

@@ -1,4 +1,4 @@
-//! Removes the files that no start, repair or rewind needs.
+//! Removes the files of a window that no start, repair or rewind needs.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -12,13 +12,13 @@ use crate::status::progress::Publisher;
 
 /// For how many epochs the state is kept, for `weir rewind` and for backups.
 const STATES_KEPT: u64 = 100;
-/// Fewer are kept if they would take more bytes than this together.
+/// Fewer states than [`STATES_KEPT`] are kept if together they would take more bytes than this.
 const STATE_BYTES_KEPT: u64 = 2 * 1024 * 1024 * 1024;
-/// But never fewer than this.
+/// The minimum number of epochs whose state is kept, however large it is.
 const FEWEST_STATES_KEPT: u64 = 2;
 
-/// What the ledger needs, right after a decision of this generation. That decision proves that the
-/// facts were current, and it carried every confirmation.
+/// The files that the ledger needs, computed right after a decision of this generation. That
+/// decision proves that the facts were current, and it carried every confirmation.
 #[derive(Debug)]
 pub(super) struct NeededFiles {
     named: Vec<FileName>,
@@ -46,8 +46,8 @@ impl NeededFiles {
         }
     }
 
-    /// The listed files that are not needed. A state file is needed if a needed one builds on its
-    /// epoch.
+    /// The listed files that are not needed. A state file is needed if a needed one builds on the
+    /// epoch that wrote it.
     fn others(&self, listed: &[FileName]) -> Vec<FileName> {
         let (mut files, mut built_on) = (listed.to_vec(), BTreeSet::new());
         files.sort_by_key(|file| Reverse(file.epoch));
@@ -66,8 +66,8 @@ impl NeededFiles {
         files
     }
 
-    /// Returns the files that were there before. A file that cannot be removed costs only space, so
-    /// the next decision tries again.
+    /// Removes the files that are not needed, and returns the listing from before the removal. A
+    /// file that cannot be removed costs only space, so the next decision tries again.
     pub(super) async fn remove_others(
         &self,
         files: &Files,

@@ -18,10 +18,11 @@ use crate::ports::state_name::{FileKind, FileName, SPLIT_PREFIX};
 use crate::ports::state_store::{StateStore, patiently};
 
 const FORMAT: &str = "weir-window 1";
-/// The format of a change. Version 0.2.0 must refuse it, because it would not skip closed windows.
+/// The format name of a change file. Version 0.2.0 must refuse it, because it would not skip closed
+/// windows.
 const CHANGE_FORMAT: &str = "weir-window 2";
 
-/// One pipeline's files.
+/// Reads and writes the window files of one pipeline.
 #[derive(Clone)]
 pub(super) struct Files {
     pub(super) store: Arc<dyn StateStore>,
@@ -132,8 +133,8 @@ impl Files {
             .collect())
     }
 
-    /// Call this after each look at the store. A host that has taken over adds and removes files,
-    /// which would look like a restored ledger or a lost state.
+    /// Checks the lease. Call this after each read of the store, because a host that has taken over
+    /// adds and removes files, which would look like a restored ledger or a lost state.
     async fn check_lease(&self) -> Result<(), Stop> {
         self.effects.lease.ready().await.map_err(Stop::from_lease)
     }
@@ -147,12 +148,12 @@ impl Files {
     }
 }
 
-/// Whether a file ends with the checksum of the rest.
+/// Whether a window's file is complete, which means that it ends with the checksum of its contents.
 pub fn is_whole(file: &[u8]) -> bool {
     checked(file).is_some()
 }
 
-/// A whole file's contents and its checksum.
+/// Splits a file into its contents and its checksum. Returns `None` if the checksum does not match.
 fn checked(file: &[u8]) -> Option<(&[u8], u64)> {
     let (contents, end) = file.split_last_chunk()?;
     Some((contents, u64::from_le_bytes(*end)))

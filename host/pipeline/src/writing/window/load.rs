@@ -21,7 +21,8 @@ pub(super) fn check_removed(pipeline: &PipelineId, decided: &PipelineState) -> R
             .any(|slice| FileName::of_split(&slice.split).is_some())
     };
     match decided.window() {
-        // `weir close` leaves windows open that are in the future.
+        // Suggest `state.abandon` here, because `weir close` does not close windows that are in the
+        // future.
         Some(state) if state.held > 0 && state.open_until_ms.is_none() => {
             Err(Stop::window_changed(pipeline, state, "removed").or_abandon(state))
         }
@@ -32,7 +33,8 @@ pub(super) fn check_removed(pipeline: &PipelineId, decided: &PipelineState) -> R
     }
 }
 
-/// Whether the configuration gives up exactly this state. Older files are part of later states too.
+/// Whether `state.abandon` gives up exactly this state. It must name the newest file, because older
+/// files are part of later states too.
 pub(super) fn is_abandoned(state: &WindowState, step: &WindowStep) -> bool {
     state
         .files
@@ -40,7 +42,7 @@ pub(super) fn is_abandoned(state: &WindowState, step: &WindowStep) -> bool {
         .is_some_and(|file| Some(&file.name) == step.abandon.as_ref())
 }
 
-/// Restores the watermark, and returns the open windows. It changes no file.
+/// Restores the watermark, and returns the open windows. No file is changed.
 pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Result<Merger, Stop> {
     let WindowSetup { step, files, .. } = setup.as_ref();
     let head = decided.head().epoch;
@@ -75,12 +77,13 @@ pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Re
     {
         return Err(Stop::zone_changed(&files.pipeline, &format_time(start)).or_abandon(&state));
     }
-    // A bounded source lists every split that has records left.
+    // A bounded source lists every split that has records left, so the saved splits are not needed.
     if setup.bounded {
         times.seen.splits.clear();
         times.arrivals.clear();
     }
-    // A row for the rest of an abandoned window would pass for its total.
+    // Treat abandoned windows as closed, because a row for their remaining records would look like
+    // their total.
     let closed = state
         .closed_ms
         .max(state.open_until_ms.filter(|_| abandons));

@@ -1,4 +1,4 @@
-//! Merges the lanes' sums into the state at each barrier. The state changes nowhere else.
+//! Merges the lanes' aggregates into the state at each barrier. The state changes nowhere else.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -25,52 +25,53 @@ use crate::base::stop::Stop;
 use crate::status::progress::Publisher;
 use crate::writing::lane::{Command, Report};
 
-/// A message from the driver.
+/// A message from the driver to the window's merging task.
 #[derive(Debug)]
 pub(super) enum Job {
-    /// The reading lanes are told to end this epoch.
+    /// Merge this epoch, which the reading lanes have been told to end.
     Merge(Epoch, BarrierTime),
-    /// This generation has made a decision.
+    /// Remove the files that are no longer needed. The driver sends this after each decision.
     Clean(NeededFiles),
 }
 
 /// The channels of the merging task.
 pub(super) struct Links {
     pub(super) jobs: mpsc::UnboundedReceiver<Job>,
-    /// From each reading lane, once for each barrier.
+    /// One channel from each reading lane, which sends its aggregates once for each barrier.
     pub(super) sums: Vec<mpsc::UnboundedReceiver<Sums>>,
-    /// The state after each barrier; `None` if it has not changed.
+    /// Sends the state after each barrier to the driver, or `None` if it has not changed.
     pub(super) merged: mpsc::UnboundedSender<Option<Box<WindowState>>>,
     /// The lanes that write the rows and the late records.
     pub(super) outputs: Vec<mpsc::Sender<Command>>,
 }
 
-/// The open windows. They may be ahead of the newest decision, so they end with their generation.
+/// The task that owns the open windows. They may be ahead of the newest decision, so they end with
+/// their generation.
 pub(super) struct Merger {
     pub(super) setup: Arc<WindowSetup>,
     pub(super) groups: Groups,
     pub(super) chain: StateChain,
     /// The newest state that was loaded or written.
     pub(super) state: WindowState,
-    /// Whether the records of that state are given up.
+    /// Whether the configuration gives up the records in `state`.
     pub(super) abandons: bool,
-    /// Whether a file of that state is lost, so that even an idle epoch must write one.
+    /// Whether a file of `state` is lost, so that even an idle epoch must write a new base.
     pub(super) needs_base: bool,
     pub(super) after: Chain,
-    /// The columns of all records so far.
+    /// The merged schema of all records that the window has seen.
     pub(super) schema: Schema,
 }
 
-/// An epoch's result, with its files written.
+/// The result of merging an epoch, after its files are written.
 #[derive(Default)]
 struct Merged {
     state: Option<Box<WindowState>>,
-    /// The rows and the late records.
+    /// The splits of the two output files: the rows, and the late records.
     output: [Option<weir_protocol::SplitId>; 2],
 }
 
 impl Merger {
-    /// Works until the jobs end.
+    /// Runs the driver's jobs until their channel closes.
     pub(super) async fn run(
         mut self,
         mut links: Links,
@@ -143,7 +144,8 @@ impl Merger {
             late_entries,
             ..
         } = self.add_up(lanes);
-        // A lane may have read on between the cut and its barrier.
+        // A lane may have read more records after the driver fixed the watermark, and before its
+        // barrier.
         newest
             .iter()
             .for_each(|(split, time)| cut.times.seen.add(split, *time));
@@ -184,7 +186,8 @@ impl Merger {
         let Some(change) = change else {
             return Ok(Merged::default());
         };
-        // Otherwise the next barrier closes what it can.
+        // If this barrier closed nothing, the next one closes windows to free memory, so the limit
+        // is not enforced yet.
         if cut.closes != Closes::Nothing {
             self.check_memory()?;
         }
@@ -223,7 +226,8 @@ impl Merger {
         let change = StateChange {
             base: std::mem::take(&mut self.state.files),
             abandoned: std::mem::take(&mut self.abandons),
-            // The seal takes these from the lanes, so that the account has two independent sides.
+            // Sealing the epoch fills this in from the lanes' slices, so that the records read and
+            // the records aggregated are counted independently.
             read: Vec::new(),
             late,
             keeps_late: step.late.is_some(),
@@ -251,7 +255,7 @@ impl Merger {
         })
     }
 
-    /// The sums of all lanes together.
+    /// Merges the aggregates of all lanes.
     fn add_up(&mut self, lanes: Vec<Sums>) -> Sums {
         let (step, mut all) = (&self.setup.step, Sums::default());
         for mut sums in lanes {

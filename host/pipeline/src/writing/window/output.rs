@@ -17,10 +17,11 @@ use crate::base::stop::{Stop, Then};
 use crate::effects::context::Context;
 use crate::effects::reread::Replay;
 
-/// Begins a file that has a schema before its entries. An entry begins with 0 or 1.
+/// The first byte of an output file that has a schema before its entries. An entry begins with 0 or
+/// 1.
 const SCHEMA_TAG: u8 = 2;
 
-/// The contents of an output file.
+/// Returns the contents of an output file: the entries, preceded by their schema if they have one.
 pub(super) fn with_schema(entries: Vec<u8>, schema: Option<&Schema>) -> Result<Vec<u8>, Stop> {
     let Some(schema) = schema.filter(|schema| schema.id() != 0 && !entries.is_empty()) else {
         return Ok(entries);
@@ -42,7 +43,8 @@ pub(super) fn replay(context: &Context) -> Replay {
     }
 }
 
-/// Where a lost transaction's records are: in the source, or in output files.
+/// Returns a reader for the records of a lost transaction, which are in the source or in a window's
+/// output files.
 pub(crate) fn replay_of(context: &Context, lost: &PreparedHandle) -> Result<Replay, Stop> {
     let is_output = lost
         .slices
@@ -108,7 +110,7 @@ impl Source for OutputFiles {
         Ok(self.input.clone())
     }
 
-    /// Only a merge or a decision names a file.
+    /// Lists nothing, because only a merge or a decision names an output file.
     async fn discover(&mut self, _known: &Positions) -> Result<Vec<SplitId>, SourceError> {
         Ok(Vec::new())
     }
@@ -158,7 +160,7 @@ struct Reader {
     split: SplitId,
     entries: Bytes,
     schema: Option<Arc<Schema>>,
-    /// Where each entry begins. All of them were decoded once.
+    /// The offset of each entry in `entries`. All entries were decoded once, so they are valid.
     starts: Vec<usize>,
     next: u64,
     /// The stage of the last entry that was refused.

@@ -1,4 +1,4 @@
-//! A running window, as the driver calls it.
+//! The driver's interface to a running window.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,8 +20,10 @@ use crate::base::stop::Stop;
 use crate::effects::context::Context;
 use crate::writing::lane::{LaneSetup, Output, Worker};
 
-/// Dropping it ends the merging task and the output lanes. The limit on epochs in flight bounds its
-/// queues. A send fails only if a task has failed, and that task's report says why.
+/// The driver's handle to a running window. Dropping it ends the merging task and the output lanes.
+///
+/// The limit on epochs in flight bounds its queues. A send fails only if a task has failed, and
+/// that task's report says why.
 pub(crate) struct Window {
     context: Arc<Context>,
     setup: Arc<WindowSetup>,
@@ -64,7 +66,8 @@ impl Window {
             closed.push(to_lane);
             sums.push(from_lane);
         }
-        // The epoch's counters belong to the source's records, which are in the next epoch by then.
+        // The output lanes do not count towards the epoch's limits. Those apply to the source's
+        // records, which are in the next epoch by then.
         let writing = |number| LaneSetup {
             lane: Lane(number),
             replay: output::replay(&context),
@@ -95,17 +98,17 @@ impl Window {
         }))
     }
 
-    /// Lets splits hold back the time from now on, before any lane has read them.
+    /// Lets these splits hold back the watermark from now on, before any lane has read them.
     pub(crate) fn listed(&self, splits: &[SplitId], decided: &Positions) {
         self.setup
             .watermark
             .listed(splits, Some(decided).filter(|_| !self.setup.bounded));
     }
 
-    /// Fixes which windows close in an epoch that began at `since`. In the last one, all do. Call
-    /// it before the lanes get their barrier.
+    /// Fixes which windows close in an epoch that began at `since`. In the last epoch, all do. Call
+    /// this before the lanes get their barrier.
     pub(crate) fn barrier(&self, epoch: Epoch, since: Instant, is_last: bool) {
-        // An epoch is longer than its interval only if the host stood still.
+        // Cap the time, because an epoch is longer than its interval only if the host was paused.
         let filled = clock::now()
             .duration_since(since)
             .min(self.context.settings.checkpoint.interval);
@@ -143,13 +146,13 @@ impl Window {
         let _ = self.jobs.send(Job::Merge(epoch, cut));
     }
 
-    /// The state after the oldest undecided epoch, if it has changed. Call it once for each
+    /// The state after the oldest undecided epoch, if it has changed. Call this once for each
     /// barrier, when all lanes have prepared: the merge reports before its output lanes write.
     pub(crate) fn report(&mut self) -> Option<Box<WindowState>> {
         self.merged.try_recv().ok().flatten()
     }
 
-    /// Counts dropped records, and removes old files. Call it only right after a decision.
+    /// Counts dropped late records, and removes old files. Call this only right after a decision.
     pub(crate) fn decided(&self, decision: &Decision, state: &PipelineState) {
         if let Some(change) = decision
             .state

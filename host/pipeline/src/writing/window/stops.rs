@@ -1,4 +1,4 @@
-//! The errors of a window. Each names a way on.
+//! The errors of a window. Each tells the operator how to continue.
 
 use weir_protocol::window::WindowState;
 use weir_protocol::{Epoch, PipelineId, Transaction};
@@ -23,7 +23,7 @@ impl Stop {
         Self::new(codes::STATE_GONE, Then::EndPipeline, message)
     }
 
-    /// Adds how to give up the state, if the error is permanent.
+    /// Adds advice on giving up the state to the message, if the error is permanent.
     pub(super) fn or_abandon(mut self, state: &WindowState) -> Self {
         if let (Some(file), Then::EndPipeline) = (state.files.last(), self.then) {
             let (held, name) = (state.held, &file.name);
@@ -53,7 +53,8 @@ impl Stop {
         Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
     }
 
-    /// The sinks now expect rows, and cannot take the source's records.
+    /// The stop for a lost transaction from before the window was added. The sinks now expect the
+    /// window's rows, and cannot take the source's records.
     pub(super) fn lost_before_window(lost: &Transaction) -> Self {
         let Transaction { sink, label, .. } = lost;
         let message = format!(
@@ -63,7 +64,8 @@ impl Stop {
         Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
     }
 
-    /// The source cannot read a window's output.
+    /// The stop for a lost transaction of a window that was removed. The source cannot read a
+    /// window's output.
     pub(super) fn lost_without_window(lost: &Transaction) -> Self {
         let Transaction { sink, label, .. } = lost;
         let message = format!(

@@ -9,7 +9,7 @@ use super::load::is_abandoned;
 use super::{FileName, StateStore};
 use crate::base::stop::Stop;
 
-/// The files that a start or a repair may read. The output comes first, because it is removed
+/// The files that a start or a repair may read. Output files come first, because they are removed
 /// soonest.
 pub fn needed_files(decided: &PipelineState) -> Vec<String> {
     let splits = decided.unconfirmed().flat_map(|handle| {
@@ -66,7 +66,8 @@ where
     let Some(missing) = state.files.iter().find(|file| !listed.contains(&file.name)) else {
         return Ok(());
     };
-    // The running host may have removed it since. That host's store then has a newer file.
+    // The running host may have removed the file since the first read. That host's store then has a
+    // newer file.
     let now = peek()
         .await
         .map_err(Stop::from_ledger)?

@@ -1,4 +1,5 @@
-//! The warnings of a running window. Each comes once, and names the key that helps.
+//! The warnings of a running window. Each is logged once, and names the configuration key that
+//! helps.
 
 use weir_steps::window::{Groups, Retiming, format_time};
 use weir_steps::{AtEnd, BeforeEnd};
@@ -7,10 +8,11 @@ use super::WindowSetup;
 use super::watermark::Closes;
 use crate::status::progress::Publisher;
 
-/// Clocks go back by at most this much.
+/// The most that clocks go back at the end of daylight saving time, in milliseconds.
 const LONGEST_REPEAT_MS: i64 = 2 * 3_600_000;
 
-/// `late` has the number of an epoch's late records, and the time of one.
+/// Warns of late records, and of a step that changes the event time. `late` has the number of the
+/// epoch's late records, and the event time of one of them.
 pub(super) fn of_records(setup: &WindowSetup, late: Option<(u64, i64)>, progress: &Publisher) {
     let pipeline = progress.pipeline();
     if let Some((late, time)) = late.filter(|_| progress.is_news("late records")) {
@@ -64,7 +66,8 @@ fn advice_on_late(setup: &WindowSetup, time: i64) -> String {
     advice
 }
 
-/// `closed` is the bound that a barrier has closed windows up to, if it closed any.
+/// Warns of windows that close early or stay open. `closed` is the time up to which the barrier has
+/// closed windows, if it closed any.
 pub(super) fn of_closing(
     setup: &WindowSetup,
     closes: Closes,

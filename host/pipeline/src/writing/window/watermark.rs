@@ -1,4 +1,4 @@
-//! Derives the time reached from the newest event time of each split. Only records move it.
+//! Derives the watermark from the newest event time of each split. Only records advance it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -8,27 +8,29 @@ use serde::{Deserialize, Serialize};
 use weir_protocol::{Positions, SplitId};
 use weir_steps::WindowStep;
 
-/// The times that a state file holds.
+/// The event times that a state file holds.
 #[derive(Debug, Default)]
 pub(super) struct SavedTimes {
     pub(super) seen: NewestTimes,
     pub(super) arrivals: BTreeMap<SplitId, Arrival>,
 }
 
-/// A new file. Others for the same period may follow, so it holds the time where it was before, for
-/// `silence`. The fields and their order are durable.
+/// A newly listed file. More files for the same period may follow, so a new file holds the
+/// watermark where it was, for the duration `silence`. The fields and their order are part of the
+/// stored format.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Arrival {
-    /// The newest time of all when it was listed.
+    /// The newest event time of all splits when the file was listed.
     before: i64,
-    /// How long ago it gave its first time.
+    /// The time since the file gave its first event time.
     age: Duration,
 }
 
-/// The event times seen. A state file holds them, so the fields and their order are durable.
+/// The newest event times seen. State files hold them, so the fields and their order are part of
+/// the stored format.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct NewestTimes {
-    /// The newest time of all.
+    /// The newest event time of all splits.
     newest: Option<i64>,
     pub(super) splits: BTreeMap<SplitId, SplitTime>,
 }
@@ -36,12 +38,12 @@ pub(super) struct NewestTimes {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct SplitTime {
     newest: Option<i64>,
-    /// How long it has been empty while the lanes were free to read.
+    /// How long the split has been idle while the lanes were free to read.
     quiet: Duration,
-    /// Whether it may have records that its lane has not read.
+    /// Whether the split may have records that its lane has not read.
     #[serde(skip)]
     unread: bool,
-    /// Whether it gave a time since the last barrier.
+    /// Whether the split has given an event time since the last barrier.
     #[serde(skip)]
     active: bool,
 }
@@ -62,18 +64,19 @@ impl NewestTimes {
 /// Which windows a barrier closes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Closes {
-    /// None, because they wait for the end of the input.
+    /// No window closes, because all wait for the end of the input.
     Nothing,
-    /// Those that the time has passed.
+    /// The windows that the watermark has passed close.
     Passed,
-    /// The same, because they cannot wait for the end of the input.
+    /// The windows that the watermark has passed close before the end of the input, because memory
+    /// is short.
     ForMemory,
-    /// The others too, because no epoch follows.
+    /// Windows close even if the watermark has not passed them, because no epoch follows.
     All,
 }
 
-/// The time at a barrier. The driver fixes it before the next epoch begins, so every lane knows
-/// exactly which windows the merge closes.
+/// The watermark at a barrier. The driver fixes it before the next epoch begins, so every lane
+/// knows exactly which windows the merge closes.
 #[derive(Debug)]
 pub(super) struct BarrierTime {
     pub(super) time: Option<i64>,
@@ -81,11 +84,12 @@ pub(super) struct BarrierTime {
     pub(super) closed: Option<i64>,
     pub(super) closes: Closes,
     pub(super) held_back_by: Option<SplitId>,
-    /// Without the silent splits.
+    /// The event times to save in the state file, without those of silent splits.
     pub(super) times: SavedTimes,
 }
 
-/// The lanes report to it, and the driver reads it at each barrier.
+/// The watermark of a window. The lanes report event times to it, and the driver advances it at
+/// each barrier.
 #[derive(Debug)]
 pub(super) struct Watermark(Mutex<Times>);
 
@@ -97,10 +101,10 @@ struct Times {
     closed: Option<i64>,
     /// See [`weir_records::source::Source::splits_precede_records`].
     splits_precede_records: bool,
-    /// Whether no split held the time back at the last barrier.
+    /// Whether no split held the watermark back at the last barrier.
     was_silent: bool,
-    /// When one split speaks after all were silent, the others may be about to. So they hold the
-    /// time back again for this long.
+    /// How much longer the silent splits hold the watermark back. When one split gets records after
+    /// all were silent, the others may be about to get some too.
     awake: Duration,
     /// Whether the open windows need more memory than is allowed.
     is_full: bool,
@@ -125,8 +129,8 @@ impl Watermark {
             (saved.seen, saved.arrivals, time, closed);
     }
 
-    /// The source says that these splits may have records. With `decided`, the splits that it lacks
-    /// are new, and more may follow.
+    /// Registers splits that may have records, according to the source. If `decided` is given, a
+    /// split that it lacks is new, and more new splits may follow.
     pub(super) fn listed(&self, splits: &[SplitId], decided: Option<&Positions>) {
         let times = &mut *self.lock();
         for split in splits {
@@ -155,7 +159,7 @@ impl Watermark {
         self.lock().seen.add(split, time);
     }
 
-    /// A lane has found a split empty.
+    /// Records that a lane has found no new records in a split.
     pub(super) fn idle(&self, split: &SplitId) {
         if let Some(known) = self.lock().seen.splits.get_mut(split) {
             known.unread = false;
@@ -166,7 +170,8 @@ impl Watermark {
         self.lock().seen.splits.remove(split);
     }
 
-    /// The index and the newest time of the split that is furthest behind.
+    /// Finds the split whose newest event time is the oldest. Returns its index in `splits`, and
+    /// that time.
     pub(super) fn slowest<'a>(
         &self,
         splits: impl Iterator<Item = &'a SplitId>,
@@ -183,8 +188,9 @@ impl Watermark {
         self.lock().closed
     }
 
-    /// Moves the time at a barrier. `filled` is how long the lanes were free to read, so a sink
-    /// that stalls them makes no split silent. Neither is a `blocked` split silent.
+    /// Advances the watermark at a barrier. `filled` is how long the lanes were free to read, so a
+    /// sink that stalls them does not make a split count as silent. A `blocked` split never counts
+    /// as silent.
     pub(super) fn advance(
         &self,
         step: &WindowStep,
@@ -248,10 +254,12 @@ impl Watermark {
 }
 
 impl Times {
-    /// Counts down the waits for splits that may be about to speak.
+    /// Counts down the time for which the watermark waits for splits that may be about to get
+    /// records.
     fn expect_more(&mut self, silence: Duration, filled: Duration) {
         self.awake = self.awake.saturating_sub(filled);
-        // A split from before the arrivals holds the time back by itself.
+        // An active split that is not new holds the watermark back by itself, so the new files need
+        // not.
         if self
             .seen
             .splits
@@ -267,8 +275,8 @@ impl Times {
             .retain(|split, arrival| match self.seen.splits.get(split) {
                 Some(known) if known.newest.is_none() => known.unread,
                 _ => {
-                    // It may have come at the end of its first epoch, so it holds for one epoch
-                    // more.
+                    // The file may have arrived at the end of its first epoch, so it holds the
+                    // watermark for one more epoch.
                     let holds = arrival.age < silence;
                     arrival.age += filled;
                     holds
@@ -276,7 +284,7 @@ impl Times {
             });
     }
 
-    /// Counts the silence of each split, and returns those that hold the time back.
+    /// Adds to the idle time of each split, and returns the splits that hold the watermark back.
     fn holding(
         &mut self,
         silence: Duration,

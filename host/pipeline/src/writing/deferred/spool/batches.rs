@@ -1,4 +1,5 @@
-//! A batch in a spool: a head, and then the bytes of its columns, which are not copied.
+//! The encoding of a batch in a spool: a header, and then the bytes of the batch's columns, which
+//! are not copied.
 
 use std::io;
 
@@ -14,11 +15,11 @@ struct Head {
     values: Shape,
     keys: Option<Shape>,
     timestamps: Option<Vec<i64>>,
-    /// Their ends, names and values.
+    /// The records' headers: where the headers of each record end, their names, and their values.
     headers: Option<(Vec<u32>, Shape, Shape)>,
 }
 
-/// A column without its bytes.
+/// The layout of a column, without its bytes.
 #[derive(Serialize, Deserialize)]
 struct Shape {
     bytes: usize,
@@ -35,7 +36,7 @@ impl Shape {
         }
     }
 
-    /// Takes its bytes from the beginning of `rest`.
+    /// Rebuilds the column, and takes its bytes from the beginning of `rest`.
     fn fill(self, rest: &mut Bytes) -> Option<Column> {
         let bytes = (self.bytes <= rest.len()).then(|| rest.split_to(self.bytes))?;
         Some(Column {

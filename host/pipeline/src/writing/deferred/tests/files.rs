@@ -196,7 +196,7 @@ async fn a_spool_keeps_its_schemas_and_they_change_no_part_or_key() {
     );
 }
 
-/// As from 4,000 small files, or from a compacted topic.
+/// Such slices come from 4,000 small files, or from a compacted topic.
 #[tokio::test]
 async fn four_thousand_slices_of_one_record_fill_four_parts() {
     let of_files: Vec<Batch> = (0..4_000)
@@ -303,7 +303,7 @@ async fn a_torn_mark_and_that_of_another_spool_count_as_zero() {
     }
 }
 
-/// A later version reads the handles of this one.
+/// Later versions must read the handles that this version stores.
 #[test]
 fn the_handle_has_the_limits_and_the_checksum() {
     let stored = r#"{"cut":{"limits":{"records":5,"bytes":1048576},"keeps_order":false},"index":{"offset":1,"bytes":2,"checksum":3}}"#;

@@ -2,8 +2,8 @@ use std::collections::BTreeSet;
 
 use super::{Keys, bare, key, text};
 
-/// A program in another language has computed these from the description in `keys.rs`. Never change
-/// them: a repair after an upgrade would send its records a second time.
+/// A program in another language has computed these keys from the description in `keys.rs`. Never
+/// change them: a repair after an upgrade would send its records a second time.
 #[test]
 fn keys_are_frozen() {
     assert_eq!(
@@ -36,7 +36,7 @@ fn the_framing_does_not_change_a_key() {
 }
 
 /// The target drops a part whose key it knows. After a restore of the ledger, the same epoch can
-/// have any of these.
+/// hold any of these parts, so their keys must differ.
 #[test]
 fn other_records_have_another_key() {
     let parts = [

@@ -1,4 +1,5 @@
-//! The first five tests are the rows of the table in design note 32.
+//! Tests when a refused part may be split. The first five tests are the rows of the table in design
+//! note 32.
 
 use std::sync::Arc;
 
