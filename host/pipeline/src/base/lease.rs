@@ -150,7 +150,8 @@ async fn renew(
         clock::sleep(period / HEARTBEATS_IN_A_PERIOD).await;
         // The lease counts from before the heartbeat is sent, because the ledger may write the
         // heartbeat at any time after that.
-        let (sent, began) = (boot_clock.now(), clock::now());
+        let sent = boot_clock.now();
+        let began = clock::now();
         match ledger.heartbeat(&holder).await {
             Ok(()) => {
                 renewal.tell(State::Until(sent.saturating_add(period)));

@@ -148,9 +148,12 @@ impl Stop {
                 ),
             );
         }
-        let cause = error
-            .known_cause()
-            .filter(|_| matches!(error.call(), Call::Begin | Call::Invoke | Call::Precommit));
+        let is_writer_call = matches!(error.call(), Call::Begin | Call::Invoke | Call::Precommit);
+        let cause = if is_writer_call {
+            error.known_cause()
+        } else {
+            None
+        };
         Self {
             cause,
             ..Self::new(

@@ -9,10 +9,8 @@ use weir_records::secrets::hide_in_name;
 /// Returns a target's name without its password, as the ledger stores and compares it. If one of
 /// the open `sinks` has the same name, its spelling is used, because those names hold no passwords.
 pub(crate) fn clean(name: &str, sinks: &[SinkManifest]) -> String {
-    let (current, hidden) = (
-        || sinks.iter().flat_map(SinkManifest::names),
-        hide_in_name(name),
-    );
+    let current = || sinks.iter().flat_map(SinkManifest::names);
+    let hidden = hide_in_name(name);
     let same = current()
         .find(|current| *current == name)
         .or_else(|| current().find(|current| hide_in_name(current) == hidden));

@@ -134,10 +134,8 @@ impl Committers {
                     (None, manifest)
                 }
             };
-            let (target, has_timer) = (
-                manifest.clone(),
-                first.as_ref().is_some_and(Committer::has_timer),
-            );
+            let target = manifest.clone();
+            let has_timer = first.as_ref().is_some_and(Committer::has_timer);
             opened.manifests.push(manifest);
             opened.committers.insert(
                 id.clone(),

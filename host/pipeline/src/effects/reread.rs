@@ -145,7 +145,8 @@ impl Replay {
 
     /// Checks that the re-read slice equals the original.
     async fn compare(&self, current: SliceReplay<'_>) -> Result<(), Stop> {
-        let (slice, found) = (current.slice, current.found.done());
+        let slice = current.slice;
+        let found = current.found.done();
         if found != *slice {
             let place = self
                 .source

@@ -47,14 +47,12 @@ impl Declared {
             .window
             .as_ref()
             .is_some_and(|window| window.late.as_ref() == Some(sink));
-        let (types, input) = (
-            steps.declared_for(sink),
-            if is_late {
-                &inputs.window
-            } else {
-                &inputs.sinks
-            },
-        );
+        let types = steps.declared_for(sink);
+        let input = if is_late {
+            &inputs.window
+        } else {
+            &inputs.sinks
+        };
         (types.id() != 0).then(|| Self {
             types,
             input: input.clone(),
@@ -95,11 +93,11 @@ struct Entry {
 impl Awaited {
     /// Whether a schema was added since the last call of this method.
     pub(crate) fn take_news(&self) -> bool {
-        lock(&self.0)
-            .values_mut()
-            .map(|entry| std::mem::take(&mut entry.is_new))
-            .max()
-            == Some(true)
+        let mut has_new = false;
+        for entry in lock(&self.0).values_mut() {
+            has_new |= std::mem::take(&mut entry.is_new);
+        }
+        has_new
     }
 }
 
@@ -147,8 +145,11 @@ impl Schemas {
     /// Remembers the schema of a failed call for the sink's next `begin`, if the error asks for new
     /// columns.
     pub(crate) fn failed(&self, sink: &SinkId, schema: Option<Arc<Schema>>, error: &PluginError) {
-        if let Some(schema) = schema.filter(|_| needs_columns(error)) {
-            let (since, mut all) = (self.generation, lock(&self.awaited.0));
+        if let Some(schema) = schema
+            && needs_columns(error)
+        {
+            let since = self.generation;
+            let mut all = lock(&self.awaited.0);
             all.entry((sink.clone(), schema.id()))
                 .or_insert(Entry {
                     schema,

@@ -83,7 +83,10 @@ impl Server {
     /// Waits for one connection for each of `writers` writers. If the server has fewer, the writers
     /// take all of its connections for epochs, and so run alone.
     pub(crate) async fn admit_writers(&self, writers: u32) -> Connections {
-        let spare = self.spare.get().filter(|_| self.is_rationed())?;
+        let spare = self.spare.get()?;
+        if !self.is_rationed() {
+            return None;
+        }
         self.waiting.fetch_add(1, Relaxed);
         let _waits = Waiting(&self.waiting);
         self.for_epochs

@@ -79,9 +79,9 @@ impl fmt::Display for FileName {
             "e{}-g{}-{:016x}",
             self.epoch, self.generation, self.random
         )?;
-        self.builds_on
-            .iter()
-            .try_for_each(|epoch| write!(f, "-on{epoch}"))?;
+        if let Some(epoch) = self.builds_on {
+            write!(f, "-on{epoch}")?;
+        }
         write!(f, ".{}", self.kind.extension())
     }
 }

@@ -268,9 +268,9 @@ async fn may_have_moved(
             source.describe(split, Some(position))
         ));
     }
-    lines.extend(
-        steps_differ.then(|| "the records of each split that has no decided record".to_owned()),
-    );
+    if steps_differ {
+        lines.push("the records of each split that has no decided record".to_owned());
+    }
     let (what, undo) = match steps_differ {
         true => (
             "the steps or `record_ids` have",
@@ -291,10 +291,8 @@ fn stop(context: &Context, fact: &str, mut lines: Vec<String>, undo: &str) -> St
         let more = lines.split_off(SPLITS_NAMED).len();
         lines.push(format!("and those of {more} more splits"));
     }
-    let (pipeline, lines) = (
-        &context.pipeline,
-        String::from_iter(lines.iter().map(|line| format!("\n  - {line}"))),
-    );
+    let pipeline = &context.pipeline;
+    let lines = String::from_iter(lines.iter().map(|line| format!("\n  - {line}")));
     let message = format!(
         "{fact}{lines}\n  If their numbers have shifted, some would be overwritten by other \
          records, and some would be there twice. Nothing was written. Do one of these:{undo}\n  * \

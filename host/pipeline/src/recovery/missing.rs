@@ -105,8 +105,12 @@ impl Missing {
     pub fn warnings(&self) -> Vec<String> {
         let owes = !self.owed.is_nothing();
         let owing = (owes && self.refusal().is_none()).then(|| self.shown().to_string());
-        let (old, decided) = (&self.pipeline, self.decided);
-        let again = self.begun_anew.iter().filter(|_| decided > 0).map(|new| {
+        let old = &self.pipeline;
+        let decided = self.decided;
+        if decided == 0 {
+            return owing.into_iter().collect();
+        }
+        let again = self.begun_anew.iter().map(|new| {
             format!(
                 "pipeline {new} is new and reads its source from the beginning. Pipeline {old}, \
                  which this configuration does not have any more, has read the same source up to \

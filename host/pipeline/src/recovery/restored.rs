@@ -122,7 +122,8 @@ mod tests {
         let said = |decided, before: &Manifest, now: &Manifest, unused| {
             unnoticed(Epoch(decided), before, &now.sinks, unused)
         };
-        let (twelve, for_ever) = (manifest("doris", Some(12 * 3600)), manifest("doris", None));
+        let twelve = manifest("doris", Some(12 * 3600));
+        let for_ever = manifest("doris", None);
         let warning = said(7, &twelve, &twelve, hours(14)).concat();
         for words in [
             "written to this ledger for 14h",

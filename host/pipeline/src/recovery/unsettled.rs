@@ -170,9 +170,9 @@ impl fmt::Display for Missing<'_> {
             "Records that it decided are not known to be visible, and only this pipeline will \
              show them:"
         )?;
-        owed.transactions
-            .iter()
-            .try_for_each(|transaction| write!(f, "\n  - {}", Waiting(transaction)))?;
+        for transaction in &owed.transactions {
+            write!(f, "\n  - {}", Waiting(transaction))?;
+        }
         write!(
             f,
             "\n  What to do:\n  * Put it back under its old name, with its source and its sinks, \

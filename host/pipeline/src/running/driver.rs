@@ -232,7 +232,8 @@ impl Driver<'_> {
 
     /// Waits for the next event and handles it.
     async fn next_event(&mut self) -> Result<(), Stop> {
-        let (context, counts) = (self.context.clone(), self.lanes.counts().clone());
+        let context = self.context.clone();
+        let counts = self.lanes.counts().clone();
         let is_filling = matches!(self.phase, Phase::Filling { .. });
         // Lanes take splits only while they fill an epoch.
         let follow = !self.bounded && is_filling && self.lanes.listen();
@@ -242,10 +243,9 @@ impl Driver<'_> {
             .phase
             .filling()
             .map(|(_, since)| since + context.settings.checkpoint.interval);
-        let shows = self.commits.are_running()
-            || is_filling
-                && (!self.lanes.are_drained()
-                    || context.effects.connections.held_since().is_some());
+        let is_busy =
+            !self.lanes.are_drained() || context.effects.connections.held_since().is_some();
+        let shows = self.commits.are_running() || (is_filling && is_busy);
         // The order is: ends of the generation, operator requests, finished work, timers. The
         // earlier branches fire rarely, so they cannot starve the later ones.
         tokio::select! {
@@ -434,10 +434,8 @@ impl Driver<'_> {
         };
         let gives_way =
             self.context.shutdown.has_successor() && self.undecided() == 0 && is_refused();
-        let (is_overdue, settles_only) = (
-            self.phase.is_overdue() || gives_way,
-            self.purpose == Purpose::SettleOnly,
-        );
+        let is_overdue = self.phase.is_overdue() || gives_way;
+        let settles_only = self.purpose == Purpose::SettleOnly;
         let is_done = self.is_all_visible();
         // A generation that only settles has no source to repair from.
         let is_stuck = settles_only
@@ -492,7 +490,7 @@ impl Driver<'_> {
             return;
         }
         let is_done = *result == Ok(Ending::EndOfInput)
-            || *result == Ok(Ending::ShutDown) && self.has_caught_up;
+            || (*result == Ok(Ending::ShutDown) && self.has_caught_up);
         let noted = tokio::time::timeout(
             NOTE_WAIT,
             ids::close(&self.context, self.decisions.state().head().epoch, is_done),
@@ -532,7 +530,7 @@ impl Driver<'_> {
     async fn step_down(&mut self) -> Result<(), Stop> {
         // An interrupted repair leaves an undecided transaction. A generation that only settles
         // starts no repairs.
-        if self.undecided() > 0 || self.commits.owe_repairs() && self.purpose == Purpose::Run {
+        if self.undecided() > 0 || (self.commits.owe_repairs() && self.purpose == Purpose::Run) {
             return Ok(());
         }
         let Context {

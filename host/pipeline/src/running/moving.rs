@@ -18,7 +18,8 @@ use crate::running::rewind::decide;
 
 /// Refuses a pipeline whose ledger holds work that only a host can finish.
 pub fn require_settled(facts: &PipelineFacts) -> Result<(), Stop> {
-    let (state, pipeline) = (PipelineState::from_facts(facts)?, &facts.pipeline);
+    let state = PipelineState::from_facts(facts)?;
+    let pipeline = &facts.pipeline;
     let run = format!(
         "Run `weir run --pipeline {pipeline}` until `weir status` shows nothing unconfirmed and \
          no sweeps, and stop it with SIGTERM"
@@ -34,7 +35,7 @@ pub fn require_settled(facts: &PipelineFacts) -> Result<(), Stop> {
              {run}",
             handle.transaction.label
         )
-    } else if !facts.debts.is_empty() || facts.undecided_may_exist && !facts.manifest.past.moved {
+    } else if !facts.debts.is_empty() || (facts.undecided_may_exist && !facts.manifest.past.moved) {
         format!(
             "a host of pipeline {pipeline} has crashed or failed, and may have left transactions \
              at the targets. {run}"
@@ -89,10 +90,8 @@ impl Moving<'_> {
             .raise_generation(pipeline, seen, manifest)
             .await
             .map_err(Stop::from_ledger)?;
-        let (generation, state) = (
-            raised.get().generation,
-            PipelineState::from_facts(raised.get())?,
-        );
+        let generation = raised.get().generation;
+        let state = PipelineState::from_facts(raised.get())?;
         let lanes = [(
             Lane(0),
             LaneEpoch {

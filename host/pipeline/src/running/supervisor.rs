@@ -85,7 +85,8 @@ impl Supervisor {
         let mut backoff = Backoff::new(restart.backoff, restart.max_backoff);
         let mut failures = 0;
         loop {
-            let (decided, records) = (self.publisher.decided(), self.publisher.records());
+            let decided = self.publisher.decided();
+            let records = self.publisher.records();
             let mut stop = match self.generation(Purpose::Run).await {
                 Ok(ending) => return Ok(ending),
                 Err(stop) => stop,
@@ -172,7 +173,8 @@ impl Supervisor {
     /// transactions without it, because they can expire, and lets the sinks publish the records
     /// that they hold back. Returns `None` if a stop is requested.
     async fn ask_source(&mut self, source: &mut dyn Source) -> Result<Option<Input>, Stop> {
-        let (shutdown, lease) = (self.shutdown.clone(), self.lease.clone());
+        let shutdown = self.shutdown.clone();
+        let lease = self.lease.clone();
         let mut asking = source.prepare();
         let mut patience = Backoff::new(SOURCE_PATIENCE, LONGEST_SOURCE_PATIENCE);
         loop {

@@ -164,10 +164,11 @@ pub fn lifetime(sink: &SinkManifest) -> Option<Duration> {
 /// does not reset a spool's age.
 pub(crate) fn since(times: &Times, handle: &PreparedHandle) -> Option<Written> {
     let transaction = &handle.transaction;
-    let replaced = times
-        .replaced
-        .get(&transaction.label)
-        .filter(|_| !is_spooled(handle));
+    let replaced = if is_spooled(handle) {
+        None
+    } else {
+        times.replaced.get(&transaction.label)
+    };
     replaced
         .or_else(|| times.decided.get(&transaction.epoch))
         .copied()
@@ -261,10 +262,11 @@ impl Ages {
     /// The age of a handle of this or an earlier generation.
     pub(crate) fn of(&self, handle: &PreparedHandle) -> Option<Duration> {
         let now = clock::now();
-        let replaced = self
-            .replaced
-            .get(&handle.transaction.label)
-            .filter(|_| !is_spooled(handle));
+        let replaced = if is_spooled(handle) {
+            None
+        } else {
+            self.replaced.get(&handle.transaction.label)
+        };
         match replaced.or_else(|| self.own.get(&handle.transaction.epoch)) {
             Some(since) => Some(now.saturating_duration_since(*since)),
             None => age(&self.told, handle)

@@ -22,12 +22,13 @@ pub(crate) async fn keep_counting(ledger: Arc<dyn Queues>, progress: watch::Send
         match ledger.open_letters().await {
             Ok(counts) => {
                 progress.send_if_modified(|progress| {
-                    let all = progress.pipelines.iter_mut().map(|(id, pipeline)| {
-                        (counts.get(id).copied(), &mut pipeline.open_letters)
-                    });
-                    all.fold(false, |has_changed, (now, shown)| {
-                        std::mem::replace(shown, now) != now || has_changed
-                    })
+                    let mut has_changed = false;
+                    for (id, pipeline) in &mut progress.pipelines {
+                        let count = counts.get(id).copied();
+                        has_changed |= pipeline.open_letters != count;
+                        pipeline.open_letters = count;
+                    }
+                    has_changed
                 });
                 clock::sleep(
                     COUNT_EVERY

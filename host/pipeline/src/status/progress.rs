@@ -131,15 +131,15 @@ impl PipelineProgress {
     }
 
     pub(crate) fn note_error(&mut self, code: Code, note: String) {
-        (self.note, self.last_error) = (Some(note), Some((code, clock::now())));
+        self.note = Some(note);
+        self.last_error = Some((code, clock::now()));
     }
 
     /// A message if most of the newest records were refused, and their dead letters are still open.
     pub fn mostly_refused(&self, id: &PipelineId) -> Option<String> {
-        let percent = self
-            .refused_share
-            .most()
-            .filter(|_| self.open_letters.is_some())?;
+        // Say nothing once an operator has dealt with all dead letters.
+        self.open_letters?;
+        let percent = self.refused_share.most()?;
         Some(format!(
             "{percent} % of the newest records were refused; `weir letters {id}` lists the reasons"
         ))
@@ -283,7 +283,9 @@ impl Publisher {
 
     /// Logs warnings with the pipeline's name.
     pub(crate) fn warn(&self, warnings: impl Iterator<Item = String>) {
-        warnings.for_each(|warning| tracing::warn!(pipeline = %self.pipeline(), "{warning}"));
+        for warning in warnings {
+            tracing::warn!(pipeline = %self.pipeline(), "{warning}");
+        }
     }
 
     /// Whether this warning has not been logged before. The call remembers it, because successive

@@ -129,7 +129,8 @@ pub async fn keep_writing(
     loop {
         let now = HostStatus::of(&progress.borrow_and_update());
         let has_news = now != told;
-        if !now.states().eq(told.states()) || has_news && clock::now() >= figures_due {
+        let has_new_state = !now.states().eq(told.states());
+        if has_new_state || (has_news && clock::now() >= figures_due) {
             // Names and texts cannot fail to serialize.
             let bytes = serde_json::to_vec(&now).unwrap_or_default();
             if let Err(error) = ledger.write_status(&holder, &bytes).await {

@@ -239,9 +239,9 @@ impl Letters {
     }
 
     pub(crate) fn drop_envelopes(&mut self) {
-        self.all
-            .values_mut()
-            .for_each(|(value, _)| value.envelope = Envelope::default());
+        for (value, _) in self.all.values_mut() {
+            value.envelope = Envelope::default();
+        }
     }
 
     /// Describes the first few dead letters for a message. With `by`, only those that this sink has
@@ -619,7 +619,8 @@ mod tests {
     #[test]
     fn batches_are_of_consecutive_records_and_keep_to_the_sinks_wishes() {
         let batches = |profile: &Profile| {
-            let (pipeline, sink) = (pipeline(), sink("dead_letter"));
+            let pipeline = pipeline();
+            let sink = sink("dead_letter");
             let mut making = LetterBatches::new(&pipeline, &sink, profile);
             let mut made = Vec::new();
             for record in [1, 2, 3, 7, 8] {

@@ -40,7 +40,7 @@ use crate::effects::context::Context;
 use crate::effects::reread::Replay;
 
 use bounded::{BoundedReader, Room};
-pub(crate) use counts::EpochCounters;
+pub(crate) use counts::{EpochCounters, ReadTotals};
 use ending::{PrepareResult, Preparer};
 use gate::Gate;
 pub(crate) use output::{Collector, Output};
@@ -143,30 +143,23 @@ impl Worker {
     /// Creates a lane that writes to the sinks, and returns it with the sender for its commands.
     pub(crate) fn new(setup: LaneSetup) -> (Self, mpsc::Sender<Command>) {
         let (sender, commands) = mpsc::channel(QUEUED_MESSAGES);
-        let (queue, output) = (
-            SplitQueue::new(setup.context.keeps_order()),
-            Output::Sinks(BTreeMap::new()),
-        );
-        let (setup, (preparer, part, positions, told_drained), now) =
-            (Arc::new(setup), Default::default(), clock::now());
-        (
-            Self {
-                setup,
-                commands,
-                output,
-                preparer,
-                part,
-                positions,
-                queue,
-                spans_gaps: false,
-                room: None,
-                is_parked: false,
-                told_drained,
-                leaves_thread: now,
-                leaves_core: now,
-            },
-            sender,
-        )
+        let now = clock::now();
+        let worker = Self {
+            queue: SplitQueue::new(setup.context.keeps_order()),
+            setup: Arc::new(setup),
+            commands,
+            output: Output::Sinks(BTreeMap::new()),
+            preparer: Preparer::default(),
+            part: None,
+            positions: Positions::new(),
+            spans_gaps: false,
+            room: None,
+            is_parked: false,
+            told_drained: false,
+            leaves_thread: now,
+            leaves_core: now,
+        };
+        (worker, sender)
     }
 
     /// Opens a writer of each sink that gets records or dead letters from this lane.
@@ -182,14 +175,14 @@ impl Worker {
             .filter(|sink| sink.dead_letters || context.manifest.feeds(*lane, sink))
         {
             let writer = context.open_writer(&sink.sink, *lane).await?;
-            match self.output.writers().filter(|_| !sink.dead_letters) {
-                Some(writers) => {
+            match self.output.writers() {
+                Some(writers) if !sink.dead_letters => {
                     bounds = bounds.and(writer.profile().bounds);
                     looks |= writer.profile().table.looks;
                     self.spans_gaps &= writer.profile().gaps;
                     writers.insert(sink.sink.clone(), WriterState::Idle(writer));
                 }
-                None => self.preparer.letter_writer = Some((sink.sink.clone(), writer)),
+                _ => self.preparer.letter_writer = Some((sink.sink.clone(), writer)),
             }
         }
         self.room = (self.setup.fills_epoch && (looks || !bounds.is_unbounded()))
@@ -375,12 +368,11 @@ impl Worker {
                 .read(&self.setup.replay.limits)
                 .await
                 .map_err(|error| Stop::from_source(split, error))?;
-            let (part, times) = (
-                self.part.as_mut().ok_or_else(outside_an_epoch)?,
-                reader.event_times(),
-            );
-            self.output
-                .saw(split, times.filter(|_| !matches!(read, Read::Batch(_))));
+            let part = self.part.as_mut().ok_or_else(outside_an_epoch)?;
+            let times = reader.event_times();
+            if !matches!(read, Read::Batch(_)) {
+                self.output.saw(split, times);
+            }
             let is_fragment = matches!(&read, Read::Batch(batch) if batch.first > due && batch.bytes.len() < FRAGMENT_BYTES);
             shares += if is_fragment { 1 } else { FRAGMENTS_PER_BATCH };
             match read {

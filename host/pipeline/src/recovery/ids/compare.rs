@@ -92,7 +92,8 @@ async fn add_up(
     sums: &mut BTreeMap<u64, Option<u64>>,
 ) -> Result<(), SourceError> {
     let mut wanted = sums.iter_mut().peekable();
-    let (mut sum, mut pauses) = (0_u64, 0);
+    let mut sum = 0_u64;
+    let mut pauses = 0;
     loop {
         while let Some((_, found)) = wanted.next_if(|(number, _)| **number <= reader.next_record())
         {

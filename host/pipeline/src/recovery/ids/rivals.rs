@@ -53,7 +53,7 @@ pub(crate) async fn refuse(context: &Context, listed: &[SplitId]) -> Result<(), 
             || listed
                 .iter()
                 .any(|split| state.positions().contains_key(split));
-        if let Some(target) = shared_target(context, &facts.manifest).filter(|_| shares_splits) {
+        if shares_splits && let Some(target) = shared_target(context, &facts.manifest) {
             let message = format!(
                 "pipelines {pipeline} and {rival} read the same input through different steps, \
                  and write to {target}. Their records get the same ids, so they would overwrite \

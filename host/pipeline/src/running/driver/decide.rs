@@ -36,7 +36,8 @@ impl Driver<'_> {
             mut parts,
         }: Preparing,
     ) -> Result<(), Stop> {
-        let (context, state) = (self.context.clone(), self.decisions.state());
+        let context = self.context.clone();
+        let state = self.decisions.state();
         let Context {
             pipeline,
             manifest,
@@ -224,16 +225,20 @@ impl Decisions {
             .prepared()
             .flat_map(|handle| &handle.dead_letters)
             .flat_map(|letter| &letter.refusals);
-        progress.update(|progress| refusals.for_each(|refusal| progress.refused(refusal)));
+        progress.update(|progress| {
+            for refusal in refusals {
+                progress.refused(refusal);
+            }
+        });
         let written = decision
             .prepared()
             .filter(|handle| handle.records() > 0 && (!is_spooled(handle) || !visible.is_empty()));
         self.filled
             .extend(written.map(|handle| handle.transaction.sink.clone()));
         self.state.apply_decision(&decided)?;
-        visible
-            .iter()
-            .try_for_each(|confirmation| self.state.apply_confirmation(confirmation))?;
+        for confirmation in visible {
+            self.state.apply_confirmation(confirmation)?;
+        }
         self.note_written();
         Ok(decided)
     }

@@ -88,9 +88,9 @@ impl Deliveries {
             Rights::ExactlyOnce => return decisions.write(&sealed, &[]).await.map(Some),
             Rights::AtLeastOnce(right) => {
                 let (permits, undecided) = right.commit_first(sealed)?;
-                permits
-                    .into_iter()
-                    .for_each(|permit| self.commit_undecided(permit));
+                for permit in permits {
+                    self.commit_undecided(permit);
+                }
                 self.undecided = Some(undecided);
                 self.decide_if_visible(decisions).await?;
             }
@@ -121,7 +121,8 @@ impl Deliveries {
     /// again. A restart would repeat the epoch at every sink, and a slow epoch would lose the
     /// transaction each time. So the pipeline restarts only where a repair cannot help.
     fn repair_undecided(&mut self, transaction: &Transaction, has: &str) -> Result<(), Stop> {
-        let (context, restart) = (self.context.clone(), Stop::read_again(transaction, has));
+        let context = self.context.clone();
+        let restart = Stop::read_again(transaction, has);
         if !self.repairs.admit(transaction) {
             return Err(restart);
         }
@@ -152,9 +153,9 @@ impl Deliveries {
                 } = &*self.context;
                 self.repairs.keep_from(None);
                 progress.update(|progress| {
-                    decision
-                        .prepared()
-                        .for_each(|handle| progress.committed(handle))
+                    for handle in decision.prepared() {
+                        progress.committed(handle);
+                    }
                 });
                 decisions.write(&decision, &confirmations).await?;
                 tracing::debug!(%pipeline, epoch = %decision.epoch, handles = confirmations.len(), "committed and decided");
@@ -174,7 +175,8 @@ impl Deliveries {
         decisions: &mut Decisions,
     ) -> Result<(), Stop> {
         for permit in withheld.permits(&decisions.write(&decision, &[]).await?)? {
-            let (context, label) = (self.context.clone(), permit.transaction().label.clone());
+            let context = self.context.clone();
+            let label = permit.transaction().label.clone();
             self.tasks.spawn(async move {
                 Ok(Delivered::Once(
                     label,
@@ -182,7 +184,8 @@ impl Deliveries {
                 ))
             });
         }
-        let (pipeline, transactions) = (&self.context.pipeline, decision.once.len());
+        let pipeline = &self.context.pipeline;
+        let transactions = decision.once.len();
         tracing::debug!(%pipeline, epoch = %decision.epoch, transactions, "decided, to be committed once");
         self.once.extend(
             decision
@@ -255,13 +258,11 @@ impl Deliveries {
 
     /// Reports decided records that a sink lost under at-most-once.
     pub(super) fn tell_lost(&self, lost: &PreparedHandle, reason: &str) {
-        let (
-            Transaction {
-                sink, epoch, label, ..
-            },
-            slices,
-            records,
-        ) = (&lost.transaction, &lost.slices, lost.records());
+        let Transaction {
+            sink, epoch, label, ..
+        } = &lost.transaction;
+        let slices = &lost.slices;
+        let records = lost.records();
         if !self.context.progress.lost(label, records) {
             return;
         }
@@ -305,7 +306,8 @@ impl Deliveries {
 
 /// Logs a change of delivery, and the transactions that are first settled under the old one.
 pub(super) fn tell_change(pipeline: &PipelineId, facts: &PipelineFacts, manifest: &Manifest) {
-    let (from, to) = (facts.manifest.delivery, manifest.delivery);
+    let from = facts.manifest.delivery;
+    let to = manifest.delivery;
     if from == to {
         return;
     }

@@ -78,10 +78,8 @@ impl Lanes {
     pub(super) fn new(context: Arc<Context>, decided: Option<PipelineState>) -> Self {
         let (sender, reports) = mpsc::channel(QUEUED_MESSAGES);
         let counts = Arc::new(EpochCounters::new(&context));
-        let (lane, replay) = (
-            context.manifest.first_reading_lane(),
-            context.replay.clone(),
-        );
+        let lane = context.manifest.first_reading_lane();
+        let replay = context.replay.clone();
         let setup = LaneSetup {
             context: context.clone(),
             lane,
@@ -94,19 +92,18 @@ impl Lanes {
             .map(|decided| open::open(setup, decided))
             .into_iter()
             .collect();
-        let (tasks, readers, preparing, assigned, beginnings, corrections) = Default::default();
         Self {
             context,
             opening,
-            tasks,
-            readers,
+            tasks: JoinSet::new(),
+            readers: Vec::new(),
             reports,
             counts,
             have_filled: false,
-            preparing,
-            assigned,
-            beginnings,
-            corrections,
+            preparing: VecDeque::new(),
+            assigned: BTreeMap::new(),
+            beginnings: Positions::new(),
+            corrections: Positions::new(),
         }
     }
 
@@ -116,35 +113,13 @@ impl Lanes {
             let Some(opened) = self.opening.join_next().await else {
                 return std::future::pending().await;
             };
-            return Ok(
-                match opened
-                    .map_err(|error| Stop::internal(format!("opening failed: {error}")))
-                    .flatten()
-                {
-                    Ok(Opened {
-                        tasks,
-                        commands,
-                        window,
-                        splits,
-                        beginnings,
-                        corrections,
-                    }) => {
-                        self.readers = commands
-                            .into_iter()
-                            .map(|(lane, commands)| Reader {
-                                lane,
-                                commands,
-                                drained: false,
-                                has_caught_up: false,
-                            })
-                            .collect();
-                        (self.tasks, self.beginnings, self.corrections) =
-                            (tasks, beginnings, corrections);
-                        Event::Opened(window, splits)
-                    }
-                    Err(stop) => Event::NotOpened(stop),
-                },
-            );
+            let opened = opened
+                .map_err(|error| Stop::internal(format!("opening failed: {error}")))
+                .flatten();
+            return Ok(match opened {
+                Ok(opened) => self.adopt(opened),
+                Err(stop) => Event::NotOpened(stop),
+            });
         }
         // No epoch begins after one that may still be empty, so a first record can only belong to
         // that newest epoch.
@@ -171,14 +146,31 @@ impl Lanes {
                 Ok(Event::Prepared)
             }
             Report::Drained(lane) => {
-                self.readers
-                    .iter_mut()
-                    .filter(|reader| reader.lane == lane)
-                    .for_each(|reader| reader.drained = true);
+                for reader in &mut self.readers {
+                    reader.drained |= reader.lane == lane;
+                }
                 Ok(Event::Drained)
             }
             Report::Failed(stop) => Err(stop),
         }
+    }
+
+    /// Takes over the lanes that have just opened, and returns the event that announces them.
+    fn adopt(&mut self, opened: Opened) -> Event {
+        self.readers = opened
+            .commands
+            .into_iter()
+            .map(|(lane, commands)| Reader {
+                lane,
+                commands,
+                drained: false,
+                has_caught_up: false,
+            })
+            .collect();
+        self.tasks = opened.tasks;
+        self.beginnings = opened.beginnings;
+        self.corrections = opened.corrections;
+        Event::Opened(opened.window, opened.splits)
     }
 
     pub(super) fn are_open(&self) -> bool {

@@ -25,7 +25,8 @@ pub(super) struct Opened {
 /// Discovers the splits, opens every lane's writers and starts the lanes. `setup` belongs to the
 /// first lane that reads the source.
 pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Opened, Stop> {
-    let (context, mut tasks) = (&setup.context, JoinSet::new());
+    let context = &setup.context;
+    let mut tasks = JoinSet::new();
     let (mut workers, commands): (Vec<_>, Vec<_>) = (setup.lane.0..context.manifest.lanes)
         .map(|lane| {
             Worker::new(LaneSetup {

@@ -68,26 +68,25 @@ pub(super) enum Step {
 
 impl Commits {
     pub(super) fn new(context: Arc<Context>, purpose: Purpose, inherited: Inherited) -> Self {
-        let (permits, tasks, lost, repairs) = Default::default();
         Self {
             context,
             purpose,
-            permits,
-            tasks,
-            lost,
+            permits: BTreeMap::new(),
+            tasks: JoinSet::new(),
+            lost: BTreeSet::new(),
             may_repair: false,
             inherited,
-            repairs,
+            repairs: RepairCounts::default(),
         }
     }
 
     pub(super) fn add(&mut self, permits: impl IntoIterator<Item = CommitPermit>) {
-        permits.into_iter().for_each(|permit| {
+        for permit in permits {
             self.permits
                 .entry(permit.transaction().epoch)
                 .or_default()
-                .push(permit)
-        });
+                .push(permit);
+        }
     }
 
     pub(super) fn are_running(&self) -> bool {
@@ -183,10 +182,11 @@ impl Commits {
     pub(super) fn allow_repairs(&mut self, state: &PipelineState) {
         self.may_repair = self.purpose == Purpose::Run;
         let waiting = std::mem::take(&mut self.lost);
-        state
-            .unconfirmed()
-            .filter(|handle| waiting.contains(&handle.transaction.label))
-            .for_each(|lost| self.repair(lost.clone(), state));
+        for handle in state.unconfirmed() {
+            if waiting.contains(&handle.transaction.label) {
+                self.repair(handle.clone(), state);
+            }
+        }
     }
 
     /// Waits for the next commit or repair to end. Cancel-safe.
@@ -224,10 +224,9 @@ impl Commits {
                 decisions.state(),
             ),
             Ok(Step::Replaced(replacement)) => {
-                replacement
-                    .get()
-                    .handles()
-                    .for_each(|handle| ages.replaced(&handle.transaction.label));
+                for handle in replacement.get().handles() {
+                    ages.replaced(&handle.transaction.label);
+                }
                 self.replaced(*replacement, decisions)?;
             }
             Ok(Step::Released(Transaction { sink, label, .. }, found)) => {
@@ -321,7 +320,8 @@ impl Commits {
         state: &PipelineState,
         ages: &Ages,
     ) -> Result<(), Stop> {
-        let (pipeline, Transaction { sink, label, .. }) = (&self.context.pipeline, transaction);
+        let pipeline = &self.context.pipeline;
+        let Transaction { sink, label, .. } = transaction;
         let handle = owed(state, transaction)?;
         if !self.repairs.admit(transaction) {
             return Err(Stop::lost_again(handle, MAX_REPAIRS));
@@ -348,13 +348,12 @@ impl Commits {
         if !self.lost.insert(lost.transaction.label.clone()) || !self.may_repair {
             return;
         }
-        let (context, unheard_of) = (
-            self.context.clone(),
-            self.inherited
-                .unheard_of
-                .remove(&lost.transaction.label)
-                .unwrap_or_default(),
-        );
+        let context = self.context.clone();
+        let unheard_of = self
+            .inherited
+            .unheard_of
+            .remove(&lost.transaction.label)
+            .unwrap_or_default();
         let cause = resolved_as_lost(state, &lost.transaction.label)
             .map_or(Cause::Lost, |_| Cause::Resolved);
         self.tasks.spawn(async move {
@@ -373,7 +372,8 @@ impl Commits {
         decisions: &mut Decisions,
     ) -> Result<(), Stop> {
         if resolved_as_lost(decisions.state(), &replacement.get().lost).is_some() {
-            let (context, lost) = (self.context.clone(), replacement.abort_lost());
+            let context = self.context.clone();
+            let lost = replacement.abort_lost();
             self.tasks.spawn(async move {
                 Ok(Step::Released(
                     lost.transaction().clone(),

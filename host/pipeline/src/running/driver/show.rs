@@ -12,7 +12,7 @@ use crate::base::clock;
 use crate::effects::context::Context;
 use crate::status::budget::Prepared;
 use crate::status::progress::{PipelineState as Shown, Waiting};
-use crate::writing::lane::EpochCounters;
+use crate::writing::lane::{EpochCounters, ReadTotals};
 
 use super::phase::Phase;
 use super::{Driver, Purpose};
@@ -23,17 +23,15 @@ const ASK_UNREAD_EVERY: Duration = Duration::from_secs(1);
 
 impl Driver<'_> {
     pub(super) fn publish(&mut self) {
-        let (
-            Context {
-                manifest,
-                committers,
-                replay,
-                settings,
-                progress,
-                ..
-            },
-            state,
-        ) = (&*self.context, self.decisions.state());
+        let Context {
+            manifest,
+            committers,
+            replay,
+            settings,
+            progress,
+            ..
+        } = &*self.context;
+        let state = self.decisions.state();
         // Do not wait for the lock, which a source holds during its first scan.
         let source = replay.source.try_read().ok();
         let is_closing = self.phase.closing().is_some();
@@ -41,10 +39,13 @@ impl Driver<'_> {
             .as_ref()
             .map(|source| self.figures.backlog(source.as_ref(), state, is_closing))
             .unwrap_or_default();
-        if let Some(source) = source.filter(|_| self.lanes.are_open()) {
+        if let Some(source) = &source
+            && self.lanes.are_open()
+        {
             progress.set_blocked(source.as_ref());
         }
-        let (records, bytes, letters) = self.figures.take_read(self.lanes.counts());
+        drop(source);
+        let read = self.figures.take_read(self.lanes.counts());
         let prepared = self.ages.look(state, manifest);
         let open_since = self
             .ages
@@ -58,17 +59,15 @@ impl Driver<'_> {
         });
         progress.update(|progress| {
             progress.state = self.shown_state();
-            if let Some((code, note)) = committers
-                .trouble
-                .first()
-                .filter(|_| self.purpose == Purpose::Run)
+            if let Some((code, note)) = committers.trouble.first()
+                && self.purpose == Purpose::Run
             {
                 progress.note_error(code, note);
             }
             progress.set_refusals(committers.trouble.refusals());
-            progress.records += records;
-            progress.bytes += bytes;
-            progress.dead_letters += letters;
+            progress.records += read.records;
+            progress.bytes += read.bytes;
+            progress.dead_letters += read.dead_letters;
             progress.lag = lag.or(progress.lag);
             progress.unread_bytes = unread_bytes.or(progress.unread_bytes);
             progress.decided = state.head().epoch.0;
@@ -153,7 +152,7 @@ pub(super) struct SourceFigures {
     /// Counts the source's records, if the lanes see only the output of steps.
     intake: Option<Arc<Intake>>,
     /// Records, bytes and dead letters already published.
-    published: (u64, u64, u64),
+    published: ReadTotals,
     /// The newest decision that the source was told of.
     source_knows: Epoch,
     unread_due: Instant,
@@ -163,21 +162,24 @@ impl SourceFigures {
     pub(super) fn new(intake: Option<Arc<Intake>>, decided: Epoch) -> Self {
         Self {
             intake,
-            published: (0, 0, 0),
+            published: ReadTotals::default(),
             source_knows: decided,
             unread_due: clock::now(),
         }
     }
 
     /// The records, bytes and dead letters since the last call.
-    fn take_read(&mut self, counts: &EpochCounters) -> (u64, u64, u64) {
-        let (records, bytes, letters) = counts.totals();
-        let (records, bytes) = self
-            .intake
-            .as_ref()
-            .map_or((records, bytes), |intake| intake.totals());
-        let before = std::mem::replace(&mut self.published, (records, bytes, letters));
-        (records - before.0, bytes - before.1, letters - before.2)
+    fn take_read(&mut self, counts: &EpochCounters) -> ReadTotals {
+        let mut now = counts.totals();
+        if let Some(intake) = &self.intake {
+            (now.records, now.bytes) = intake.totals();
+        }
+        let before = std::mem::replace(&mut self.published, now);
+        ReadTotals {
+            records: now.records - before.records,
+            bytes: now.bytes - before.bytes,
+            dead_letters: now.dead_letters - before.dead_letters,
+        }
     }
 
     /// Passes the decided positions to the source. Returns its lag, and its unread bytes if due.

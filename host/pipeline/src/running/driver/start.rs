@@ -122,7 +122,8 @@ impl<'a> Driver<'a> {
         }
         recall_finished(&mut setup).await?;
         setup.source.recall(state.positions(), sighting.as_deref());
-        let (generation, decided) = (facts.get().generation, state.head().epoch);
+        let generation = facts.get().generation;
+        let decided = state.head().epoch;
         tracing::info!(pipeline = %setup.pipeline, %generation, %decided, unconfirmed = state.unconfirmed().count(), "generation raised");
         warn_of_short_lifetimes(&setup, &facts.get().manifest, &opened.profiles);
         if facts.get().manifest.sinks.iter().any(deferred::is_deferred) {
@@ -135,7 +136,9 @@ impl<'a> Driver<'a> {
             spools.clean(&state, generation).await;
         }
 
-        let (purpose, gone, mut phase) = (setup.purpose, setup.gone.clone(), Phase::Recovering);
+        let purpose = setup.purpose;
+        let gone = setup.gone.clone();
+        let mut phase = Phase::Recovering;
         if purpose == Purpose::SettleOnly || opened.failed.is_some() {
             // The grace period counts from an earlier stop request, if there was one.
             phase.close(
@@ -143,11 +146,9 @@ impl<'a> Driver<'a> {
                 Some(setup.shutdown.asked_since().unwrap_or_else(clock::now) + COMMIT_GRACE),
             );
         }
-        opened
-            .failed
-            .take()
-            .into_iter()
-            .for_each(|stop| phase.fail(stop));
+        if let Some(stop) = opened.failed.take() {
+            phase.fail(stop);
+        }
         let bounded = setup.source.bounded() || !setup.settings.reads_source();
         let context = Arc::new(context(setup, facts.get(), opened, spools));
         let mut commits = Commits::new(context.clone(), purpose, inherited);
@@ -230,9 +231,14 @@ async fn try_new_addresses(
         !crate::status::owed::Owed::of(facts, &weir_ledger::Times::default())
             .is_ok_and(|owed| owed.is_nothing())
     };
-    for (id, sink) in setup.sinks.iter().filter(|_| setup.purpose == Purpose::Run) {
-        let [before, now] = [known.map(|facts| &facts.manifest), Some(manifest)]
-            .map(|manifest| Some(&manifest?.sink(id)?.target));
+    if setup.purpose != Purpose::Run {
+        return Ok(());
+    }
+    for (id, sink) in &setup.sinks {
+        let before = known
+            .and_then(|facts| facts.manifest.sink(id))
+            .map(|sink| &sink.target);
+        let now = manifest.sink(id).map(|sink| &sink.target);
         let is_new = before != now
             || known.is_some_and(|facts| facts.head.epoch == weir_protocol::Epoch::GENESIS);
         if is_new && !known.is_some_and(owes) {
@@ -246,7 +252,8 @@ async fn try_new_addresses(
 
 /// Replaces each deferred sink with its adapter.
 fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Surroundings, Stop> {
-    let (ledger, progress) = (setup.ledger.id(), setup.progress.clone());
+    let ledger = setup.ledger.id();
+    let progress = setup.progress.clone();
     let spools = setup
         .endpoints
         .spool_folder(ledger)
@@ -497,7 +504,9 @@ async fn abandon(setup: &GenerationSetup<'_>, changes: &Changes) -> Result<(), S
 async fn tell(setup: &GenerationSetup<'_>, changes: &Changes) {
     let times = setup.ledger.times(setup.pipeline).await.unwrap_or_default();
     for warning in changes.warnings(&times, setup.source.as_ref()) {
-        if let (true, Some(text)) = (setup.progress.is_news(&warning.about), warning.text) {
+        if setup.progress.is_news(&warning.about)
+            && let Some(text) = warning.text
+        {
             tracing::warn!(pipeline = %setup.pipeline, "{text}");
         }
     }

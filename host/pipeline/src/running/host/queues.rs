@@ -33,7 +33,8 @@ pub(super) struct Watcher {
 impl Watcher {
     /// Starts polling the ledger for replay queues, and returns after the first poll.
     pub(super) async fn start(store: Option<Arc<dyn Queues>>) -> Self {
-        let ((sender, listed), mut task) = (watch::channel(Vec::new()), JoinSet::new());
+        let (sender, listed) = watch::channel(Vec::new());
+        let mut task = JoinSet::new();
         if let Some(store) = store.clone() {
             look(&*store, &sender).await;
             task.spawn(async move {

@@ -79,7 +79,8 @@ impl<'a> Running<'a> {
             self.tasks.shutdown().await;
             return Err(stop);
         }
-        let (mut stopped, mut outstanding) = (Vec::new(), Vec::new());
+        let mut stopped = Vec::new();
+        let mut outstanding = Vec::new();
         for (id, state) in self.states {
             match state {
                 State::Ended(Err(stop)) => stopped.push((id, stop)),
@@ -97,10 +98,8 @@ impl<'a> Running<'a> {
     }
 
     async fn supervise(&mut self, shutdown: &Shutdown, has_stood_by: bool) -> Result<(), Stop> {
-        let (mut pipelines, mut queues) = (
-            self.host.pipelines.clone(),
-            Watcher::start(self.host.ledger.clone().queues()).await,
-        );
+        let mut pipelines = self.host.pipelines.clone();
+        let mut queues = Watcher::start(self.host.ledger.clone().queues()).await;
         self.configure(pipelines.borrow_and_update().clone());
         // A reload during standby may have removed pipelines.
         for id in self
@@ -112,7 +111,9 @@ impl<'a> Running<'a> {
         {
             self.host.checkpoints.remove(id);
         }
-        let (mut finishing, mut ending_now, mut has_reloaded) = (false, false, false);
+        let mut finishing = false;
+        let mut ending_now = false;
+        let mut has_reloaded = false;
         loop {
             // A stop comes first, so that no pipeline starts after it. A reload comes before the
             // last pipeline's end, which ends the host.
@@ -120,11 +121,15 @@ impl<'a> Running<'a> {
                 biased;
                 () = shutdown.wait(), if !finishing => {
                     finishing = true;
-                    self.stoppers().for_each(Stopper::finish);
+                    for stopper in self.stoppers() {
+                        stopper.finish();
+                    }
                 }
                 () = shutdown.wait_now(), if !ending_now => {
                     ending_now = true;
-                    self.stoppers().for_each(Stopper::now);
+                    for stopper in self.stoppers() {
+                        stopper.now();
+                    }
                 }
                 Ok(()) = pipelines.changed(), if !finishing => {
                     has_reloaded = true;
@@ -134,7 +139,11 @@ impl<'a> Running<'a> {
                         self.forget(&id).await;
                     }
                 }
-                due = queues.due(), if !finishing => due.into_iter().for_each(|source| self.replay(source, &mut queues)),
+                due = queues.due(), if !finishing => {
+                    for source in due {
+                        self.replay(source, &mut queues);
+                    }
+                }
                 ended = self.tasks.join_next() => {
                     let Some(ended) = ended else { return Ok(()) };
                     let (id, gone, result) = ended.map_err(|error| Stop::internal(format!("a pipeline's task failed: {error}")))?;
@@ -146,7 +155,9 @@ impl<'a> Running<'a> {
                             "this host ends and gives the lease back, so that one with the window's state can run. To run only the others, use `--pipeline`"
                         );
                         finishing = true;
-                        self.stoppers().for_each(Stopper::finish);
+                        for stopper in self.stoppers() {
+                            stopper.finish();
+                        }
                     }
                     self.ended(id, result, finishing).await?;
                 }
@@ -237,7 +248,10 @@ impl<'a> Running<'a> {
         let of = self.host.pipelines.borrow().get(&queue.pipeline).cloned();
         let may_start = (self.host.runs(&queue.pipeline) || self.host.runs(&queue.id))
             && matches!(self.states.get(&queue.id), None | Some(State::Ended(_)));
-        let Some(of) = of.filter(|_| may_start) else {
+        if !may_start {
+            return;
+        }
+        let Some(of) = of else {
             return;
         };
         queues.started.insert(queue.id.clone(), queue.clone());
@@ -246,7 +260,8 @@ impl<'a> Running<'a> {
             return;
         };
         let supervisor = self.supervisor(queue.id, pipeline);
-        let (lease, checkpoints) = (self.lease.clone(), self.host.checkpoints.clone());
+        let lease = self.lease.clone();
+        let checkpoints = self.host.checkpoints.clone();
         self.tasks.spawn(async move {
             let (id, gone, mut result) = supervisor.run().await;
             checkpoints.remove(&id);
@@ -275,14 +290,17 @@ impl<'a> Running<'a> {
         let publisher = Publisher::new(self.host.progress.clone(), id.clone());
         publisher.update(|progress| progress.state = PipelineState::Starting);
         let gone = self.gone.remove(&id);
+        let may_be_restored = gone.is_none() && !self.host.ledger.is_vouched_for(&id);
         Supervisor {
             awaited: Default::default(),
             shortening: Default::default(),
             publisher,
             requests: self.host.checkpoints.receiver(&id),
-            unused_for: self
-                .unused_for
-                .filter(|_| gone.is_none() && !self.host.ledger.is_vouched_for(&id)),
+            unused_for: if may_be_restored {
+                self.unused_for
+            } else {
+                None
+            },
             gone: gone.unwrap_or_else(|| self.first_gone.clone()),
             id,
             pipeline,

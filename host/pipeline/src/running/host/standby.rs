@@ -25,13 +25,10 @@ impl Host {
         loop {
             let pipelines = self.pipelines.borrow().clone();
             for (id, pipeline) in &pipelines {
-                let Some(step) = pipeline
-                    .settings
-                    .steps
-                    .window
-                    .as_ref()
-                    .filter(|_| self.runs(id))
-                else {
+                if !self.runs(id) {
+                    continue;
+                }
+                let Some(step) = &pipeline.settings.steps.window else {
                     continue;
                 };
                 let store = pipeline.endpoints.state_store(self.ledger.id());

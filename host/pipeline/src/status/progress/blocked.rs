@@ -29,7 +29,8 @@ pub struct Blocked {
 impl Publisher {
     /// Publishes the source's blocked splits, and logs those that begin or cease to be blocked.
     pub(crate) fn set_blocked(&self, source: &dyn Source) {
-        let (found, before) = (source.blocked(), self.blocked());
+        let found = source.blocked();
+        let before = self.blocked();
         if found.is_empty() && before.is_empty() {
             return;
         }
@@ -37,7 +38,8 @@ impl Publisher {
             .into_iter()
             .map(|blocked| ((blocked.split, blocked.cause), blocked.since))
             .collect();
-        let (mut blocked, mut new) = (Vec::new(), Vec::new());
+        let mut blocked = Vec::new();
+        let mut new = Vec::new();
         for BlockedSplit {
             split,
             cause,
@@ -46,7 +48,9 @@ impl Publisher {
         {
             let split = source.describe(&split, None);
             let since = freed.remove(&(split.clone(), cause));
-            new.extend(since.is_none().then(|| message.clone()));
+            if since.is_none() {
+                new.push(message.clone());
+            }
             blocked.push(Blocked {
                 split,
                 cause,

@@ -87,7 +87,7 @@ pub(crate) fn line(
     value: &Value,
     details: Details<'_>,
 ) -> Vec<u8> {
-    let envelope = Some(&value.envelope).filter(|_| letter.has_envelope);
+    let envelope = letter.has_envelope.then_some(&value.envelope);
     let (key, key_base64) = match LineValue::new(
         envelope.and_then(|envelope| envelope.key.as_deref()),
         text_without_zeros,
@@ -194,7 +194,11 @@ impl<'a> LetterBatches<'a> {
             .max_batch_records
             .map_or(BATCH_RECORDS, |wish| wish as usize);
         let wished_bytes = profile.max_batch_bytes.map(|wish| wish as usize);
-        let limit = wished_bytes.filter(|_| !profile.long_records);
+        let limit = if profile.long_records {
+            None
+        } else {
+            wished_bytes
+        };
         Self {
             pipeline,
             sink,
@@ -221,10 +225,12 @@ impl<'a> LetterBatches<'a> {
         letter: &DeadLetter,
         value: &Value,
     ) -> Result<Option<Batch>, Stop> {
-        let mut details = self
-            .context
-            .filter(|_| letter.has_details)
-            .map(|context| Details::of(context, value.stage, &letter.refusals));
+        let mut details = match self.context {
+            Some(context) if letter.has_details => {
+                Some(Details::of(context, value.stage, &letter.refusals))
+            }
+            _ => None,
+        };
         if let Some(header) = &value.header {
             // Without the key `columns`, `weir replay` would read the value in the wrong column
             // order.

@@ -113,10 +113,8 @@ impl LetterStream {
             records: u64::MAX,
             ..self.epoch
         })?;
-        let (mut making, mut batches) = (
-            LetterBatches::new(&self.pipeline, &self.sink, profile),
-            Vec::new(),
-        );
+        let mut making = LetterBatches::new(&self.pipeline, &self.sink, profile);
+        let mut batches = Vec::new();
         for Letter { fact, value } in &letters {
             batches.extend(making.add(place, fact, value)?);
         }

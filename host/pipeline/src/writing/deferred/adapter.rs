@@ -244,19 +244,18 @@ impl Sink for Adapter {
     /// Opens a writer with the part limits of the lost transaction. Other limits would give parts
     /// with other keys, and so duplicate the records that were already sent.
     async fn open_writer_like(&self, lost: &PreparedHandle) -> Result<Writer, PluginError> {
-        self.writer(
-            lost.transaction.lane,
-            Handle::read(&lost.handle).filter(|_| is_spooled(lost)),
-        )
-        .await
+        let handle = if is_spooled(lost) {
+            Handle::read(&lost.handle)
+        } else {
+            None
+        };
+        self.writer(lost.transaction.lane, handle).await
     }
 
     async fn open_committer(&self) -> Result<Committer, PluginError> {
         let sender = self.0.open_sender().await?;
-        let (profile, request) = (
-            presented(sender.profile()),
-            self.0.sink.open_request(Lane(0)),
-        );
+        let profile = presented(sender.profile());
+        let request = self.0.sink.open_request(Lane(0));
         Ok(Committer::new(
             Box::new(Instance::committer(self.0.clone(), sender)),
             profile,

@@ -62,7 +62,8 @@ impl SinkInstance for Instance {
         let Role::Writer { input, cut, open } = &mut self.role else {
             return Err(self.out_of_order(Call::Begin));
         };
-        let (adapted, label) = (&self.adapted, &transaction.label);
+        let adapted = &self.adapted;
+        let label = &transaction.label;
         adapted.spools.add(label);
         let created =
             NewSpool::create(adapted.spools.folder.as_ref(), label, input.clone(), *cut).await;

@@ -66,13 +66,10 @@ fn add(hash: &mut Sha256, field: &[u8]) {
 
 fn hash_of_lengths(run: &Batch) -> u64 {
     let mut lengths = Vec::with_capacity(size_of::<u32>() * run.count as usize);
-    run.values().for_each(|value| {
-        lengths.extend_from_slice(
-            &value
-                .map_or(u32::MAX, |value| value.len() as u32)
-                .to_le_bytes(),
-        )
-    });
+    for value in run.values() {
+        let length = value.map_or(u32::MAX, |value| value.len() as u32);
+        lengths.extend_from_slice(&length.to_le_bytes());
+    }
     XxHash3_64::oneshot(&lengths)
 }
 

@@ -54,7 +54,8 @@ impl Cutter {
     /// Returns the next part if it is full, which means that a waiting record does not fit into it.
     pub fn take_full(&mut self) -> Result<Option<Vec<Batch>>, Uncuttable> {
         while let Some(batch) = self.waiting.front() {
-            let (from, to) = (self.taken, self.end_of_piece(batch));
+            let from = self.taken;
+            let to = self.end_of_piece(batch);
             if to > from {
                 self.pieces.push(
                     batch
@@ -77,7 +78,8 @@ impl Cutter {
     /// Returns the last part, which need not be full. Call this once [`Cutter::take_full`] returns
     /// no more parts.
     pub fn take_rest(&mut self) -> Option<Vec<Batch>> {
-        (self.records, self.bytes) = (0, 0);
+        self.records = 0;
+        self.bytes = 0;
         let pieces = std::mem::take(&mut self.pieces);
         let runs =
             pieces.chunk_by(|one, next| goes_on(one, next) && one.schema_id() == next.schema_id());
@@ -115,7 +117,9 @@ pub(super) fn halves(part: &[Batch]) -> Option<[Vec<Batch>; 2]> {
         records: part.iter().map(|run| run.count).sum::<u32>().div_ceil(2),
         bytes: usize::MAX,
     });
-    part.iter().for_each(|run| cutter.push(run.clone()));
+    for run in part {
+        cutter.push(run.clone());
+    }
     let first = cutter.take_full().ok()??;
     Some([
         first,

@@ -67,7 +67,8 @@ impl Adapted {
             )
             .await
             .map_err(waits)?;
-        let (pipeline, sink) = (self.progress.pipeline(), &transaction.sink);
+        let pipeline = self.progress.pipeline();
+        let sink = &transaction.sink;
         // The mark does not count the part yet, so a crash before this ledger write repeats the
         // write.
         let listed = self
@@ -82,7 +83,8 @@ impl Adapted {
     }
 
     fn refusals(&self, part: &[Batch], reason: &str) -> Vec<Refused> {
-        let (sink, reason) = (Some(self.sink.id().clone()), short_reason(reason));
+        let sink = Some(self.sink.id().clone());
+        let reason = short_reason(reason);
         let refusal = |batch: &Batch, index| Refused {
             split: batch.split.clone(),
             record: batch.number(index),
@@ -106,7 +108,8 @@ impl Adapted {
         final_in: Option<Epoch>,
     ) -> Result<String, String> {
         let _turn = self.setting_aside.lock().await;
-        let (name, folder) = (format!("{key}{SUFFIX}"), aside.folder.describe());
+        let name = format!("{key}{SUFFIX}");
+        let folder = aside.folder.describe();
         let failed =
             |error: &dyn std::fmt::Display| format!("it cannot be set aside in {folder}: {error}");
         let names = aside.folder.list().await.map_err(|error| failed(&error))?;

@@ -97,8 +97,9 @@ impl Schemas {
             .iter()
             .position(|known| known.id() == schema.id())
             .unwrap_or(self.all.len());
-        self.all
-            .extend((index == self.all.len()).then(|| schema.clone()));
+        if index == self.all.len() {
+            self.all.push(schema.clone());
+        }
         self.of_batches
             .entry(batch.split.clone())
             .or_default()
@@ -182,9 +183,9 @@ impl NewSpool {
             bytes: Vec::new(),
         });
         open.end = batch.first + u64::from(batch.count);
-        pieces
-            .iter()
-            .for_each(|piece| open.bytes.extend_from_slice(piece));
+        for piece in &pieces {
+            open.bytes.extend_from_slice(piece);
+        }
         Ok(())
     }
 
@@ -257,7 +258,9 @@ impl NewSpool {
 
 fn checksum(pieces: &[Bytes]) -> u64 {
     let mut hash = XxHash3_64::new();
-    pieces.iter().for_each(|piece| hash.write(piece));
+    for piece in pieces {
+        hash.write(piece);
+    }
     hash.finish()
 }
 

@@ -19,7 +19,8 @@ fn split(name: &str) -> SplitId {
 
 /// A batch whose records each end with a line feed.
 fn text(name: &str, first: u64, values: &[&str]) -> Batch {
-    let (mut bytes, mut ends) = (String::new(), Vec::new());
+    let mut bytes = String::new();
+    let mut ends = Vec::new();
     for value in values {
         bytes.extend([*value, "\n"]);
         ends.push(bytes.len() as u32);
@@ -37,14 +38,15 @@ fn text(name: &str, first: u64, values: &[&str]) -> Batch {
 /// A batch of records without line feeds, some of which may be null.
 fn bare(name: &str, first: u64, values: &[Option<&str>]) -> Batch {
     let mut batch = BatchBuilder::default();
-    values
-        .iter()
-        .for_each(|value| batch.push(value.map(str::as_bytes), None));
+    for value in values {
+        batch.push(value.map(str::as_bytes), None);
+    }
     batch.finish(split(name), first)
 }
 
 fn cut(limits: PartLimits, batches: impl IntoIterator<Item = Batch>) -> Vec<Vec<Batch>> {
-    let (mut cutter, mut parts) = (Cutter::new(limits), Vec::new());
+    let mut cutter = Cutter::new(limits);
+    let mut parts = Vec::new();
     for batch in batches {
         cutter.push(batch);
         parts.extend(std::iter::from_fn(|| cutter.take_full().unwrap()));

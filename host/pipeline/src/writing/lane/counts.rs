@@ -42,12 +42,18 @@ pub(crate) struct EpochCounters {
     pub(crate) filled: Notify,
 }
 
+/// How much a generation has read, for progress reports.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ReadTotals {
+    pub(crate) records: u64,
+    pub(crate) bytes: u64,
+    pub(crate) dead_letters: u64,
+}
+
 impl EpochCounters {
     pub(crate) fn new(context: &Context) -> Self {
-        let (epoch, slices) = (
-            context.settings.checkpoint,
-            MAX_SLICES_PER_DECISION / (context.sinks.len() as u64).max(1),
-        );
+        let epoch = context.settings.checkpoint;
+        let slices = MAX_SLICES_PER_DECISION / (context.sinks.len() as u64).max(1);
         let slices = if context.finishes_splits {
             slices.min(MAX_FINISHING_SLICES)
         } else {
@@ -96,12 +102,12 @@ impl EpochCounters {
     }
 
     /// Records, bytes and dead letters since the generation began.
-    pub(crate) fn totals(&self) -> (u64, u64, u64) {
-        (
-            self.all_records.load(Relaxed),
-            self.all_bytes.load(Relaxed),
-            self.all_letters.load(Relaxed),
-        )
+    pub(crate) fn totals(&self) -> ReadTotals {
+        ReadTotals {
+            records: self.all_records.load(Relaxed),
+            bytes: self.all_bytes.load(Relaxed),
+            dead_letters: self.all_letters.load(Relaxed),
+        }
     }
 
     pub(super) fn end_early(&self) {
@@ -139,7 +145,9 @@ impl EpochCounters {
                 .unwrap_or(u64::MAX),
             Relaxed,
         );
-        self.counts.iter().for_each(|count| count.store(0, Relaxed));
+        for count in &self.counts {
+            count.store(0, Relaxed);
+        }
         self.ends_early.store(false, Relaxed);
     }
 }

@@ -37,7 +37,8 @@ pub(super) async fn prepare(
     let (id, writer) = letter_writer
         .take()
         .ok_or_else(|| Stop::internal("there are dead letters, and no sink for them".to_owned()))?;
-    let (context, profile) = (&setup.context, writer.profile().clone());
+    let context = &setup.context;
+    let profile = writer.profile().clone();
     // A deferred sink gets no details, because it could refuse them only after the decision.
     letters.have_details = context.sink(&id)?.written_format() != weir_records::sink::PARTS_FORMAT
         && letters.need_details(context);
@@ -63,7 +64,8 @@ pub(super) async fn prepare(
         batches = letter_batches(setup, &id, letters, &profile).await?;
         let (next, attempt) = context.next_attempt(&id, setup.lane, *epoch).await?;
         let writer = context.open_writer(&id, setup.lane).await?;
-        (fill, transaction) = (Fill::Again, next);
+        fill = Fill::Again;
+        transaction = next;
         open = context
             .effects
             .begin(fill, writer, &transaction, attempt)
@@ -94,10 +96,11 @@ async fn send(
     batches: &[Batch],
     may_retry: bool,
 ) -> Result<(Writer, Prepared), Failure> {
-    let (effects, id) = (&setup.context.effects, &open.transaction().sink.clone());
-    let failure = |error: EffectError| match write::bad_data(setup, &error).filter(|_| may_retry) {
-        Some(words) => Failure::Refused(words),
-        None => Failure::Stop(error.stop(id)),
+    let effects = &setup.context.effects;
+    let id = &open.transaction().sink.clone();
+    let failure = |error: EffectError| match write::bad_data(setup, &error) {
+        Some(words) if may_retry => Failure::Refused(words),
+        _ => Failure::Stop(error.stop(id)),
     };
     for batch in batches {
         let failure = match effects

@@ -219,8 +219,8 @@ impl<'a> RefusalSearch<'a> {
                     .invoke(Fill::Again, open, &part)
                     .await?
                 {
-                    let (index, record) =
-                        (rejection.index, part.first + u64::from(rejection.index));
+                    let index = rejection.index;
+                    let record = part.first + u64::from(rejection.index);
                     let value = Value::of(&part, index)
                         .ok_or_else(|| EffectError::Forbidden(uncut(&part)))?;
                     self.letters

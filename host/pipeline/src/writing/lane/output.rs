@@ -161,7 +161,9 @@ async fn refuse(
     batch: &Batch,
     rejections: Vec<(Option<SinkId>, Rejection)>,
 ) -> Result<(), Stop> {
-    let (split, batch, ids) = (&batch.split, with_ends(batch), &setup.context.effects.ids);
+    let split = &batch.split;
+    let batch = with_ends(batch);
+    let ids = &setup.context.effects.ids;
     ids.refused(
         &batch,
         rejections

@@ -39,7 +39,8 @@ impl EpochPart {
     }
 
     pub(super) fn note(&mut self, setup: &LaneSetup, reading: Reading<'_>) {
-        let (records, bytes) = (reading.records, reading.bytes.len() as u64);
+        let records = reading.records;
+        let bytes = reading.bytes.len() as u64;
         let begins_a_slice = self.log.add(reading);
         if setup.fills_epoch {
             setup.counts.add(records, bytes, begins_a_slice);

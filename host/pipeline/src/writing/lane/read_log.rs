@@ -142,7 +142,7 @@ impl ReadLog {
             .filter(|index| !self.keeps_order || index + 1 == self.slices.len())?;
         let (GrowingSlice { slice, .. }, spans_gaps) = self.slices.get(index)?;
         let is_declared_gap = from.record.saturating_sub(from.skipped) == slice.end();
-        (*first == slice.end() || *spans_gaps && is_declared_gap).then_some(index)
+        (*first == slice.end() || (*spans_gaps && is_declared_gap)).then_some(index)
     }
 
     /// Keeps a split's slice from continuing after a gap. Call this when its reader has moved in a
@@ -265,14 +265,12 @@ mod tests {
 
     /// A turn with one read for each record. A record is its number as text, with a line feed.
     fn add(log: &mut ReadLog, name: &str, range: Range<u64>) -> bool {
-        let (split, from) = (
-            &split(name),
-            &TurnStart {
-                position: position(range.start),
-                record: range.start,
-                skipped: 0,
-            },
-        );
+        let split = &split(name);
+        let from = &TurnStart {
+            position: position(range.start),
+            record: range.start,
+            skipped: 0,
+        };
         let mut begins = false;
         for first in range.clone() {
             begins |= log.add(Reading {
@@ -364,14 +362,12 @@ mod tests {
     fn a_slice_spans_gaps_but_not_a_jump_or_a_gap_that_the_reader_does_not_declare() {
         let mut log = ReadLog::default();
         let turn = |log: &mut ReadLog, record, skipped, firsts: &[u64]| {
-            let (split, from) = (
-                &split("a"),
-                &TurnStart {
-                    position: position(record),
-                    record,
-                    skipped,
-                },
-            );
+            let split = &split("a");
+            let from = &TurnStart {
+                position: position(record),
+                record,
+                skipped,
+            };
             let begins = firsts
                 .iter()
                 .filter(|first| {

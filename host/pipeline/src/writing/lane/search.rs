@@ -156,7 +156,8 @@ impl Search {
 
     /// The split point that has `wanted` remaining records of the range before it.
     fn cut(&self, range: &Range<u64>, wanted: u64) -> u64 {
-        let (mut from, mut to) = (range.start, range.end);
+        let mut from = range.start;
+        let mut to = range.end;
         while from < to {
             let middle = from + (to - from) / 2;
             if self.left(&(range.start..middle)) < wanted {

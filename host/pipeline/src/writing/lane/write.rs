@@ -78,7 +78,8 @@ impl Invoke<'_> {
         for (id, writing) in sinks {
             calls.push(self.one(id, writing));
         }
-        let (mut rejections, mut failed) = (Vec::new(), None);
+        let mut rejections = Vec::new();
+        let mut failed = None;
         for answer in futures_util::future::join_all(calls).await {
             match answer {
                 Ok(rejected) => rejections.extend(rejected),
@@ -226,11 +227,12 @@ pub(crate) async fn begin(
     )?;
     let schemas = &setup.context.effects.schemas;
     let schema = first.and_then(|batch| schemas.of(id, Shape::of(batch)));
-    let admitted = setup
-        .context
-        .parked
-        .admitted()
-        .filter(|_| first.is_some() && writer.profile().table.looks);
+    let checks_schemas = first.is_some() && writer.profile().table.looks;
+    let admitted = if checks_schemas {
+        setup.context.parked.admitted()
+    } else {
+        None
+    };
     writer.announce(
         schema
             .iter()

@@ -80,9 +80,10 @@ impl Aggregator {
         earlier: Option<&EventTimes>,
         retiming: Retiming,
     ) {
-        let earlier = earlier
-            .filter(|_| self.setup.retiming(retiming) == Retiming::Kept)
-            .map_or(&[][..], |times| &times.of_read);
+        let earlier: &[i64] = match earlier {
+            Some(times) if self.setup.retiming(retiming) == Retiming::Kept => &times.of_read,
+            _ => &[],
+        };
         let now = self.setup.wall_clock.now_ms();
         if let Some(time) = own
             .iter()
@@ -132,13 +133,15 @@ impl Collector for Aggregator {
         );
         self.sums.late += added.late.len() as u64;
         self.sums.late_time = added.late_time.or(self.sums.late_time);
-        for index in added.late.into_iter().filter(|_| step.late.is_some()) {
-            let entry = Entry {
-                value: batch.value(index),
-                metadata: batch.metadata(index),
-                rejected: None,
-            };
-            files::append(&mut self.sums.late_entries, &entry)?;
+        if step.late.is_some() {
+            for index in added.late {
+                let entry = Entry {
+                    value: batch.value(index),
+                    metadata: batch.metadata(index),
+                    rejected: None,
+                };
+                files::append(&mut self.sums.late_entries, &entry)?;
+            }
         }
         self.saw(&batch.split, &added.times, times, added.retiming);
         Ok(added.rejected)

@@ -98,7 +98,8 @@ impl Sum {
                 file,
                 weight: more.memory(),
             });
-            (sum.times, sum.schema) = (times, schema);
+            sum.times = times;
+            sum.schema = schema;
             compute(|| {
                 more.take_before(closed.unwrap_or(i64::MIN));
                 sum.groups.merge(&setup.step.window, more);
@@ -213,12 +214,14 @@ fn files_kept(weights: &[u64], change: u64, open: u64) -> usize {
     if weights.iter().sum::<u64>() + change >= 2 * open {
         return 0;
     }
-    let (mut kept, mut folded) = (weights.len(), change);
+    let mut kept = weights.len();
+    let mut folded = change;
     while weights.len() >= MAX_FILES
         && let Some(next) = kept.checked_sub(1).and_then(|last| weights.get(last))
         && (kept >= MAX_FILES || *next <= 2 * folded)
     {
-        (kept, folded) = (kept - 1, folded + next);
+        kept = kept - 1;
+        folded = folded + next;
     }
     kept
 }
@@ -232,7 +235,8 @@ mod tests {
     fn a_chain_stays_short_and_small_changes_cost_little() {
         const EPOCHS: u64 = 50_000;
         for (open, change) in [(1_000_000, 100), (1_000_000, 1), (1_000, 0)] {
-            let (mut weights, mut written) = (vec![open], 0);
+            let mut weights = vec![open];
+            let mut written = 0;
             for _ in 0..EPOCHS {
                 let replaced: u64 = weights
                     .split_off(files_kept(&weights, change, open))

@@ -49,7 +49,8 @@ impl NeededFiles {
     /// The listed files that are not needed. A state file is needed if a needed one builds on the
     /// epoch that wrote it.
     fn others(&self, listed: &[FileName]) -> Vec<FileName> {
-        let (mut files, mut built_on) = (listed.to_vec(), BTreeSet::new());
+        let mut files = listed.to_vec();
+        let mut built_on = BTreeSet::new();
         files.sort_by_key(|file| Reverse(file.epoch));
         files.retain(|file| {
             let is_needed = match file.kind {
@@ -60,7 +61,9 @@ impl NeededFiles {
                 }
                 FileKind::Rows | FileKind::Late => file.epoch >= self.output_from,
             };
-            built_on.extend(file.builds_on.filter(|_| is_needed));
+            if is_needed {
+                built_on.extend(file.builds_on);
+            }
             !is_needed
         });
         files

@@ -33,11 +33,9 @@ pub(super) struct Files {
 
 impl Files {
     pub(super) fn new(context: &Context) -> Self {
-        let (ledger, pipeline, effects) = (
-            context.ledger.id(),
-            context.pipeline.clone(),
-            context.effects.clone(),
-        );
+        let ledger = context.ledger.id();
+        let pipeline = context.pipeline.clone();
+        let effects = context.effects.clone();
         Self {
             store: context.endpoints.state_store(ledger),
             ledger,

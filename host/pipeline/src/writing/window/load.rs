@@ -84,9 +84,11 @@ pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Re
     }
     // Treat abandoned windows as closed, because a row for their remaining records would look like
     // their total.
-    let closed = state
-        .closed_ms
-        .max(state.open_until_ms.filter(|_| abandons));
+    let closed = if abandons {
+        state.closed_ms.max(state.open_until_ms)
+    } else {
+        state.closed_ms
+    };
     setup
         .watermark
         .restore(times, state.time_ms.max(closed), closed);

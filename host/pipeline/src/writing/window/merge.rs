@@ -90,9 +90,12 @@ impl Merger {
                                 .await
                                 .into_iter()
                                 .collect();
-                        let Some(sums) = sums.filter(|_| !links.jobs.is_closed()) else {
+                        let Some(sums) = sums else {
                             continue;
                         };
+                        if links.jobs.is_closed() {
+                            continue;
+                        }
                         let Merged { state, output } =
                             self.merge(epoch, cut, sums, &progress).await?;
                         self.publish(&progress);
@@ -146,9 +149,9 @@ impl Merger {
         } = self.add_up(lanes);
         // A lane may have read more records after the driver fixed the watermark, and before its
         // barrier.
-        newest
-            .iter()
-            .for_each(|(split, time)| cut.times.seen.add(split, *time));
+        for (split, time) in &newest {
+            cut.times.seen.add(split, *time);
+        }
         let closed_ms = if cut.closes == Closes::All {
             cut.closed.max(self.last_bound(&added))
         } else {
@@ -174,7 +177,7 @@ impl Merger {
         warnings::of_closing(
             &setup,
             cut.closes,
-            closed_ms.filter(|_| closed.records > 0),
+            if closed.records > 0 { closed_ms } else { None },
             &self.groups,
             progress,
         );
@@ -197,10 +200,8 @@ impl Merger {
             self.after
                 .schema(Some(&step.window.schema(&self.schema.with_declared(types))))
         });
-        let (row_entries, late_entries) = (
-            with_schema(row_entries, of_rows.as_deref())?,
-            with_schema(late_entries, Some(&self.schema))?,
-        );
+        let row_entries = with_schema(row_entries, of_rows.as_deref())?;
+        let late_entries = with_schema(late_entries, Some(&self.schema))?;
         let output = [
             files
                 .write_output(FileKind::Rows, epoch, row_entries)
@@ -257,14 +258,15 @@ impl Merger {
 
     /// Merges the aggregates of all lanes.
     fn add_up(&mut self, lanes: Vec<Sums>) -> Sums {
-        let (step, mut all) = (&self.setup.step, Sums::default());
+        let step = &self.setup.step;
+        let mut all = Sums::default();
         for mut sums in lanes {
             if let Some(fields) = &sums.missing_fields {
                 step.missing.add(fields, || sums.groups.records());
             }
-            sums.schemas
-                .values()
-                .for_each(|schema| self.schema = self.schema.merged(schema));
+            for schema in sums.schemas.values() {
+                self.schema = self.schema.merged(schema);
+            }
             // Each split has one lane.
             all.newest.append(&mut sums.newest);
             all.has_read |= sums.has_read;
@@ -300,7 +302,8 @@ impl Merger {
     /// Passes the rows through the steps after the window. Returns the count and the file's
     /// contents.
     async fn apply_steps(&mut self, rows: Vec<Column>) -> Result<(u64, Vec<u8>), Stop> {
-        let (mut count, mut entries) = (0, Vec::new());
+        let mut count = 0;
+        let mut entries = Vec::new();
         for rows in rows {
             let (passed, _) = self
                 .after
@@ -333,7 +336,8 @@ impl Merger {
     }
 
     fn check_memory(&self) -> Result<(), Stop> {
-        let (memory, limit) = (self.groups.memory(), self.setup.step.memory);
+        let memory = self.groups.memory();
+        let limit = self.setup.step.memory;
         if memory <= limit {
             return Ok(());
         }
@@ -342,7 +346,8 @@ impl Merger {
             .windows()
             .max_by_key(|(_, keys)| *keys)
             .unwrap_or_default();
-        let (windows, start) = (self.groups.windows().count(), format_time(start));
+        let windows = self.groups.windows().count();
+        let start = format_time(start);
         let found = format!(
             "the state takes {memory} bytes (open windows: {windows}; keys in the largest, which \
              starts at {start}: {keys})"

@@ -74,11 +74,14 @@ impl OutputFiles {
             .ok_or_else(|| Stop::internal(format!("{split} is no window's output")))?;
         let name = file.to_string();
         let entries = self.files.read(&name, None).await?;
-        let (mut starts, mut schema, mut rest) = (Vec::new(), None, entries.as_ref());
+        let mut starts = Vec::new();
+        let mut schema = None;
+        let mut rest = entries.as_ref();
         if let [SCHEMA_TAG, tagged @ ..] = rest {
             let (found, behind) = postcard::take_from_bytes(tagged)
                 .map_err(|error| self.files.undecodable(&name, &error))?;
-            (schema, rest) = (Some(Arc::new(found)), behind);
+            schema = Some(Arc::new(found));
+            rest = behind;
         }
         while !rest.is_empty() {
             starts.push(entries.len() - rest.len());

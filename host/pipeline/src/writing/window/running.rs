@@ -54,10 +54,11 @@ impl Window {
         );
         let setup = Arc::new(setup(&context, step).await);
         let merger = load::load(setup.clone(), decided).await?;
-        let (mut closed, mut sums) = (Vec::new(), Vec::new());
+        let mut closed = Vec::new();
+        let mut sums = Vec::new();
         for lane in lanes.iter_mut() {
-            let ((to_lane, from_driver), (to_merger, from_lane)) =
-                (unbounded_channel(), unbounded_channel());
+            let (to_lane, from_driver) = unbounded_channel();
+            let (to_merger, from_lane) = unbounded_channel();
             lane.output = Output::Window(Box::new(Aggregator::new(
                 setup.clone(),
                 from_driver,
@@ -78,7 +79,8 @@ impl Window {
             .map(|number| Worker::new(writing(number)))
             .unzip();
         lanes.splice(..0, writers);
-        let ((jobs, to_do), (to_driver, merged)) = (unbounded_channel(), unbounded_channel());
+        let (jobs, to_do) = unbounded_channel();
+        let (to_driver, merged) = unbounded_channel();
         tasks.spawn(merger.run(
             Links {
                 jobs: to_do,
@@ -100,9 +102,12 @@ impl Window {
 
     /// Lets these splits hold back the watermark from now on, before any lane has read them.
     pub(crate) fn listed(&self, splits: &[SplitId], decided: &Positions) {
-        self.setup
-            .watermark
-            .listed(splits, Some(decided).filter(|_| !self.setup.bounded));
+        let decided = if self.setup.bounded {
+            None
+        } else {
+            Some(decided)
+        };
+        self.setup.watermark.listed(splits, decided);
     }
 
     /// Fixes which windows close in an epoch that began at `since`. In the last epoch, all do. Call
@@ -137,7 +142,8 @@ impl Window {
                 .map(|split| source.describe(split, None));
             self.context.progress.update(|progress| {
                 let shown = progress.window.get_or_insert_default();
-                (shown.held_back_by, shown.waits_for_end) = (split, cut.closes == Closes::Nothing);
+                shown.held_back_by = split;
+                shown.waits_for_end = cut.closes == Closes::Nothing;
             });
         }
         for lane in &self.closed {
@@ -170,11 +176,9 @@ impl Window {
 }
 
 async fn setup(context: &Context, step: WindowStep) -> WindowSetup {
-    let (source, steps, wall_clock) = (
-        context.replay.source.read().await,
-        &context.settings.steps,
-        context.endpoints.wall_clock(),
-    );
+    let source = context.replay.source.read().await;
+    let steps = &context.settings.steps;
+    let wall_clock = context.endpoints.wall_clock();
     WindowSetup {
         step,
         input: context.inputs.window.clone(),

@@ -26,7 +26,8 @@ impl Stop {
     /// Adds advice on giving up the state to the message, if the error is permanent.
     pub(super) fn or_abandon(mut self, state: &WindowState) -> Self {
         if let (Some(file), Then::EndPipeline) = (state.files.last(), self.then) {
-            let (held, name) = (state.held, &file.name);
+            let held = state.held;
+            let name = &file.name;
             self.message += &format!(
                 "\n    To give up the records in open windows ({held}), add `state: {{ abandon: \
                  {name} }}` to the pipeline"

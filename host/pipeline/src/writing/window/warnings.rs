@@ -15,7 +15,9 @@ const LONGEST_REPEAT_MS: i64 = 2 * 3_600_000;
 /// epoch's late records, and the event time of one of them.
 pub(super) fn of_records(setup: &WindowSetup, late: Option<(u64, i64)>, progress: &Publisher) {
     let pipeline = progress.pipeline();
-    if let Some((late, time)) = late.filter(|_| progress.is_news("late records")) {
+    if let Some((late, time)) = late
+        && progress.is_news("late records")
+    {
         let fate = setup
             .step
             .late
@@ -23,7 +25,8 @@ pub(super) fn of_records(setup: &WindowSetup, late: Option<(u64, i64)>, progress
             .map_or("are dropped".to_owned(), |sink| {
                 format!("go to sink {sink}")
             });
-        let (example, advice) = (format_time(time), advice_on_late(setup, time));
+        let example = format_time(time);
+        let advice = advice_on_late(setup, time);
         tracing::warn!(%pipeline, "late records {fate} ({late} in this epoch, such as one of {example}); `weir status` counts further ones. {advice}");
     }
     if !setup.bounded
@@ -38,7 +41,8 @@ pub(super) fn of_records(setup: &WindowSetup, late: Option<(u64, i64)>, progress
 }
 
 fn advice_on_late(setup: &WindowSetup, time: i64) -> String {
-    let (step, zone) = (&setup.step, &setup.step.window.time.zone);
+    let step = &setup.step;
+    let zone = &setup.step.window.time.zone;
     let mut advice = match (setup.bounded, step.before_end) {
         (true, BeforeEnd::Keep) => {
             "An earlier run has closed their windows, or `state.memory` was full. For runs from \
@@ -75,9 +79,11 @@ pub(super) fn of_closing(
     open: &Groups,
     progress: &Publisher,
 ) {
-    let (step, pipeline) = (&setup.step, progress.pipeline());
-    if let Some(until) =
-        closed.filter(|_| closes == Closes::ForMemory && progress.is_news("closed early"))
+    let step = &setup.step;
+    let pipeline = progress.pipeline();
+    if let Some(until) = closed
+        && closes == Closes::ForMemory
+        && progress.is_news("closed early")
     {
         tracing::warn!(
             %pipeline,

@@ -125,8 +125,10 @@ impl Watermark {
     /// Continues from a decision. Its splits count as empty until the source lists them.
     pub(super) fn restore(&self, saved: SavedTimes, time: Option<i64>, closed: Option<i64>) {
         let times = &mut *self.lock();
-        (times.seen, times.arrivals, times.time, times.closed) =
-            (saved.seen, saved.arrivals, time, closed);
+        times.seen = saved.seen;
+        times.arrivals = saved.arrivals;
+        times.time = time;
+        times.closed = closed;
     }
 
     /// Registers splits that may have records, according to the source. If `decided` is given, a
@@ -138,10 +140,9 @@ impl Watermark {
             known.unread = true;
             let is_new = known.newest.is_none()
                 && decided.is_some_and(|decided| !decided.contains_key(split));
-            if let Some(before) = times
-                .seen
-                .newest
-                .filter(|_| is_new && !times.splits_precede_records)
+            if is_new
+                && !times.splits_precede_records
+                && let Some(before) = times.seen.newest
             {
                 times.arrivals.entry(split.clone()).or_insert(Arrival {
                     before,
@@ -199,9 +200,9 @@ impl Watermark {
         wanted: Closes,
     ) -> BarrierTime {
         let times = &mut *self.lock();
-        blocked
-            .iter()
-            .for_each(|split| _ = times.seen.splits.entry(split.clone()).or_default());
+        for split in blocked {
+            times.seen.splits.entry(split.clone()).or_default();
+        }
         times.expect_more(step.silence, filled);
         let holding = times.holding(step.silence, filled, blocked);
         let awake = times
@@ -239,9 +240,10 @@ impl Watermark {
             time: times.time,
             closed: times.closed,
             closes,
-            held_back_by: slowest
-                .map(|(split, _)| split.clone())
-                .filter(|_| closes != Closes::Nothing),
+            held_back_by: match slowest {
+                Some((split, _)) if closes != Closes::Nothing => Some(split.clone()),
+                _ => None,
+            },
             times: SavedTimes {
                 seen: NewestTimes {
                     newest: times.seen.newest,
@@ -298,7 +300,7 @@ impl Times {
                 known.quiet += filled;
             }
             let may_speak = known.newest.is_some() || self.splits_precede_records;
-            if has_unread || may_speak && known.quiet < silence {
+            if has_unread || (may_speak && known.quiet < silence) {
                 holding.insert(split.clone(), known.clone());
             }
         }

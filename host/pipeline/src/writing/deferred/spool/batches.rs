@@ -96,14 +96,12 @@ pub(super) fn decode(split: &SplitId, rest: &mut Bytes) -> Option<Batch> {
         .ok()?;
     let head_bytes = rest.len() - left;
     rest.advance(head_bytes);
-    let (values, framing) = (
-        head.values.fill(rest)?,
-        if head.has_line_feeds {
-            Framing::LineFeed
-        } else {
-            Framing::Bare
-        },
-    );
+    let values = head.values.fill(rest)?;
+    let framing = if head.has_line_feeds {
+        Framing::LineFeed
+    } else {
+        Framing::Bare
+    };
     let mut batch = Batch::new(
         split.clone(),
         head.first,

@@ -117,7 +117,8 @@ impl OneFile {
     }
 
     async fn parts(&self, handle: &Handle) -> Result<Vec<Vec<Batch>>, Unreadable> {
-        let (mut spool, mut parts) = (Spool::open(self, &label("any"), handle).await?, Vec::new());
+        let mut spool = Spool::open(self, &label("any"), handle).await?;
+        let mut parts = Vec::new();
         assert_eq!(spool.input, input());
         while let Some(part) = spool.next_part().await? {
             parts.push(part);
@@ -128,7 +129,8 @@ impl OneFile {
 
 #[tokio::test]
 async fn interleaved_splits_are_sorted_unless_a_repair_keeps_their_order() {
-    let (file, large) = (OneFile::default(), "x".repeat(100_000));
+    let file = OneFile::default();
+    let large = "x".repeat(100_000);
     let batches = [
         text("b", 0, &["1"]),
         text("a", 0, &["2"]),
@@ -159,15 +161,13 @@ async fn interleaved_splits_are_sorted_unless_a_repair_keeps_their_order() {
 
 #[tokio::test]
 async fn a_spool_keeps_its_schemas_and_they_change_no_part_or_key() {
-    let (file, bare) = (
-        OneFile::default(),
-        [
-            text("a", 0, &["1"]),
-            text("a", 1, &["2"]),
-            text("a", 2, &["3", "4"]),
-            text("a", 4, &["5"]),
-        ],
-    );
+    let file = OneFile::default();
+    let bare = [
+        text("a", 0, &["1"]),
+        text("a", 1, &["2"]),
+        text("a", 2, &["3", "4"]),
+        text("a", 4, &["5"]),
+    ];
     let [old, new] = [Type::Int, Type::Long]
         .map(|kind| Some(Arc::new(Schema::from(vec![Column::new("id", kind)]))));
     let typed = bare
@@ -238,7 +238,8 @@ async fn a_spool_keeps_every_column() {
             headers: Vec::new(),
         },
     ];
-    let (file, mut batch) = (OneFile::default(), BatchBuilder::default());
+    let file = OneFile::default();
+    let mut batch = BatchBuilder::default();
     batch.push(None, Some(&all[0]));
     batch.push(Some(&b"a\nb"[..]), Some(&all[1]));
     let handle = file
@@ -283,12 +284,12 @@ async fn any_changed_or_missing_byte_is_damage() {
 /// After a rewind, two spools have the same records under other keys.
 #[tokio::test]
 async fn a_torn_mark_and_that_of_another_spool_count_as_zero() {
-    let (file, records) = (OneFile::default(), [text("a", 0, &["1", "2", "3"])]);
-    let (own, other) = (
-        file.fill("e1", sorted(1), &records).await.checksum(),
-        file.fill("e2", sorted(1), &records).await.checksum(),
-    );
-    let (older, newer) = (mark::encode(255, own), mark::encode(256, own));
+    let file = OneFile::default();
+    let records = [text("a", 0, &["1", "2", "3"])];
+    let own = file.fill("e1", sorted(1), &records).await.checksum();
+    let other = file.fill("e2", sorted(1), &records).await.checksum();
+    let older = mark::encode(255, own);
+    let newer = mark::encode(256, own);
     assert_eq!(
         [mark::decode(&newer, own), mark::decode(&newer, other)],
         [256, 0]

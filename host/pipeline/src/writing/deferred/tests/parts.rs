@@ -102,14 +102,15 @@ proptest! {
         let values: Vec<&str> = values.iter().map(String::as_str).collect();
         let limits = PartLimits { records, bytes };
         let pieces = values.chunks(per_batch).enumerate().map(|(index, piece)| text("a", (index * per_batch) as u64, piece));
-        let (whole, in_pieces) = (cut(limits, [text("a", 0, &values)]), cut(limits, pieces));
+        let whole = cut(limits, [text("a", 0, &values)]);
+        let in_pieces = cut(limits, pieces);
         let keys = |parts: &[Vec<Batch>]| parts.iter().map(|part| key(part)).collect::<Vec<_>>();
         prop_assert_eq!(keys(&whole), keys(&in_pieces));
 
         let sent: Vec<usize> = in_pieces.iter().flatten().flat_map(|run| run.values()).map(|value| value.unwrap().len()).collect();
         prop_assert_eq!(&sent, &lengths);
         for run in in_pieces.iter().flatten() {
-            prop_assert!(run.count == 1 || run.count <= records && run.bytes.len() - run.count as usize <= bytes);
+            prop_assert!(run.count == 1 || (run.count <= records && run.bytes.len() - run.count as usize <= bytes));
         }
     }
 }
