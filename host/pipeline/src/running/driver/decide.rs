@@ -28,73 +28,17 @@ const CONFIRMATION_WAIT: Duration = Duration::from_secs(1);
 impl Driver<'_> {
     /// Decides and commits the epoch, in the order that the delivery says, or finds that there is
     /// nothing to decide.
-    pub(super) async fn decide(
-        &mut self,
-        Preparing {
-            epoch,
-            touched,
-            mut parts,
-        }: Preparing,
-    ) -> Result<(), Stop> {
+    pub(super) async fn decide(&mut self, preparing: Preparing) -> Result<(), Stop> {
         let context = self.context.clone();
-        let state = self.decisions.state();
+        let epoch = preparing.epoch;
         let Context {
-            pipeline,
-            manifest,
-            settings,
-            ..
+            pipeline, settings, ..
         } = &*context;
         context.effects.connections.release_epoch();
         context.parked.forget_used();
-        for (split, position) in self.lanes.take_beginnings(state.positions()) {
-            parts
-                .entry(manifest.first_reading_lane())
-                .or_default()
-                .positions
-                .entry(split)
-                .or_insert(position);
-        }
-        let forgettable = match state.is_snapshot_due() {
-            true => context
-                .replay
-                .source
-                .read()
-                .await
-                .forgettable(state.positions()),
-            false => BTreeSet::new(),
+        let Some(sealed) = self.seal(preparing).await? else {
+            return Ok(());
         };
-        let draft = EpochDraft {
-            pipeline,
-            generation: context.effects.generation,
-            manifest,
-            state,
-            lanes: parts,
-        };
-        let Some(mut sealed) =
-            draft.seal_with(&forgettable, self.window.as_mut().and_then(Window::report))?
-        else {
-            // An epoch with a record must have a decision, because the next epoch has already begun
-            // under the following number.
-            return if touched {
-                Err(Stop::internal(format!(
-                    "nothing has moved in epoch {epoch}"
-                )))
-            } else {
-                Ok(())
-            };
-        };
-        if context.finishes_splits {
-            let finished = context
-                .replay
-                .source
-                .read()
-                .await
-                .finished(&sealed.positions);
-            sealed.finished = finished
-                .into_iter()
-                .filter(|split| state.positions().get(split) != sealed.positions.get(split))
-                .collect();
-        }
         let counted = LetterCount::of(&sealed);
         let shown = || {
             dead_letters::shown(
@@ -130,6 +74,73 @@ impl Driver<'_> {
             limits.decided(counted, clock::now());
         }
         Ok(())
+    }
+
+    /// Builds the decision of an epoch from the lanes' parts and the window's state. Returns `None`
+    /// if the epoch has nothing to decide.
+    async fn seal(
+        &mut self,
+        Preparing {
+            epoch,
+            touched,
+            mut parts,
+        }: Preparing,
+    ) -> Result<Option<Decision>, Stop> {
+        let context = &*self.context;
+        let Context {
+            pipeline, manifest, ..
+        } = context;
+        let state = self.decisions.state();
+        for (split, position) in self.lanes.take_beginnings(state.positions()) {
+            parts
+                .entry(manifest.first_reading_lane())
+                .or_default()
+                .positions
+                .entry(split)
+                .or_insert(position);
+        }
+        let forgettable = match state.is_snapshot_due() {
+            true => context
+                .replay
+                .source
+                .read()
+                .await
+                .forgettable(state.positions()),
+            false => BTreeSet::new(),
+        };
+        let draft = EpochDraft {
+            pipeline,
+            generation: context.effects.generation,
+            manifest,
+            state,
+            lanes: parts,
+        };
+        let Some(mut sealed) =
+            draft.seal_with(&forgettable, self.window.as_mut().and_then(Window::report))?
+        else {
+            // An epoch with a record must have a decision, because the next epoch has already begun
+            // under the following number.
+            return if touched {
+                Err(Stop::internal(format!(
+                    "nothing has moved in epoch {epoch}"
+                )))
+            } else {
+                Ok(None)
+            };
+        };
+        if context.finishes_splits {
+            let finished = context
+                .replay
+                .source
+                .read()
+                .await
+                .finished(&sealed.positions);
+            sealed.finished = finished
+                .into_iter()
+                .filter(|split| state.positions().get(split) != sealed.positions.get(split))
+                .collect();
+        }
+        Ok(Some(sealed))
     }
 
     /// Decides where splits begin before they are read. Record ids must be stable from the first

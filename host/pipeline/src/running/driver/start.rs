@@ -80,17 +80,8 @@ impl<'a> Driver<'a> {
         setup
             .progress
             .update(|progress| progress.set_manifest(&facts.get().manifest));
-        let times = setup.ledger.times(setup.pipeline).await.unwrap_or_else(|error| {
-            tracing::warn!(pipeline = %setup.pipeline, %error, "ages of earlier decisions are not known");
-            weir_ledger::Times::default()
-        });
-        ages.get_or_init(|| {
-            times
-                .decided
-                .iter()
-                .map(|(epoch, written)| (*epoch, Age::of(Some(written.age))))
-                .collect()
-        });
+        let times = read_times(&setup).await;
+        ages.get_or_init(|| decision_ages(&times));
         let (state, permits) = facts.recover()?;
         let noted = noted(&setup, &state).await.map_err(Stop::from_ledger)?;
         let inherited = Inherited {
@@ -104,22 +95,7 @@ impl<'a> Driver<'a> {
             .await
             .map_err(Stop::from_ledger)?
             .filter(|stored| !stored.is_empty());
-        // A sink that only checks values needs no schemas from the source if a window stands
-        // between them.
-        let wanted = Some(wanted_schemas(&opened))
-            .filter(|wanted| *wanted != Wanted::Values || setup.settings.passes_records_on());
-        setup.source.describe_records(wanted.unwrap_or_default());
-        let intake;
-        let takes_headers = takes_headers(&setup, &opened);
-        (setup.source, intake) = Stepped::around(
-            setup.source,
-            &setup.settings.steps,
-            &setup.inputs,
-            state.positions(),
-        );
-        if takes_headers {
-            setup.source.allow_other_headers();
-        }
+        let (mut setup, intake) = add_steps(setup, &opened, &state);
         recall_finished(&mut setup).await?;
         setup.source.recall(state.positions(), sighting.as_deref());
         let generation = facts.get().generation;
@@ -138,17 +114,7 @@ impl<'a> Driver<'a> {
 
         let purpose = setup.purpose;
         let gone = setup.gone.clone();
-        let mut phase = Phase::Recovering;
-        if purpose == Purpose::SettleOnly || opened.failed.is_some() {
-            // The grace period counts from an earlier stop request, if there was one.
-            phase.close(
-                Ending::ShutDown,
-                Some(setup.shutdown.asked_since().unwrap_or_else(clock::now) + COMMIT_GRACE),
-            );
-        }
-        if let Some(stop) = opened.failed.take() {
-            phase.fail(stop);
-        }
+        let phase = first_phase(&setup, opened.failed.take());
         let bounded = setup.source.bounded() || !setup.settings.reads_source();
         let context = Arc::new(context(setup, facts.get(), opened, spools));
         let mut commits = Commits::new(context.clone(), purpose, inherited);
@@ -178,6 +144,63 @@ impl<'a> Driver<'a> {
     }
 }
 
+/// Tells the source which schemas the sinks want, and wraps it in the pipeline's steps. Also
+/// returns the counter of the source's own records, if steps hide those from the lanes.
+fn add_steps<'a>(
+    mut setup: GenerationSetup<'a>,
+    opened: &Opened,
+    state: &PipelineState,
+) -> (GenerationSetup<'a>, Option<Arc<Intake>>) {
+    // A sink that only checks values needs no schemas from the source if a window stands
+    // between them.
+    let wanted = Some(wanted_schemas(opened))
+        .filter(|wanted| *wanted != Wanted::Values || setup.settings.passes_records_on());
+    setup.source.describe_records(wanted.unwrap_or_default());
+    let intake;
+    let takes_headers = takes_headers(&setup, opened);
+    (setup.source, intake) = Stepped::around(
+        setup.source,
+        &setup.settings.steps,
+        &setup.inputs,
+        state.positions(),
+    );
+    if takes_headers {
+        setup.source.allow_other_headers();
+    }
+    (setup, intake)
+}
+
+/// The phase in which a generation begins. It closes at once if it only settles, or if a sink has
+/// failed to open.
+fn first_phase(setup: &GenerationSetup<'_>, failed: Option<Stop>) -> Phase {
+    let mut phase = Phase::Recovering;
+    if setup.purpose == Purpose::SettleOnly || failed.is_some() {
+        // The grace period counts from an earlier stop request, if there was one.
+        phase.close(
+            Ending::ShutDown,
+            Some(setup.shutdown.asked_since().unwrap_or_else(clock::now) + COMMIT_GRACE),
+        );
+    }
+    if let Some(stop) = failed {
+        phase.fail(stop);
+    }
+    phase
+}
+
+/// Reads when the ledger's facts were written. If that fails, their ages count as unknown.
+async fn read_times(setup: &GenerationSetup<'_>) -> Times {
+    setup.ledger.times(setup.pipeline).await.unwrap_or_else(|error| { tracing::warn!(pipeline = %setup.pipeline, %error, "ages of earlier decisions are not known"); Times::default() })
+}
+
+fn decision_ages(times: &Times) -> BTreeMap<Epoch, Age> {
+    times
+        .decided
+        .iter()
+        .map(|(epoch, written)| (*epoch, Age::of(Some(written.age))))
+        .collect()
+}
+
+/// Tells the source, page by page, which splits it has finished in earlier generations.
 async fn recall_finished(setup: &mut GenerationSetup<'_>) -> Result<(), Stop> {
     let mut after = None;
     while setup.source.finishes_splits() {
@@ -321,6 +344,32 @@ fn ids(setup: &GenerationSetup<'_>, facts: &PipelineFacts) -> Ids {
     )
 }
 
+fn schemas(setup: &GenerationSetup<'_>, generation: Generation, opened: &Opened) -> Schemas {
+    let of_records = setup
+        .sinks
+        .iter()
+        .filter(|(_, sink)| !sink.takes_dead_letters());
+    Schemas {
+        declared: of_records
+            .filter_map(|(id, _)| {
+                Some((
+                    id.clone(),
+                    Declared::new(&setup.settings.steps, &setup.inputs, id)?,
+                ))
+            })
+            .collect(),
+        fixed: setup
+            .sinks
+            .iter()
+            .filter_map(|(id, sink)| Some((id.clone(), sink.fixed_schema()?)))
+            .collect(),
+        awaited: setup.awaited.clone(),
+        generation,
+        are_wanted: wanted_schemas(opened) >= Wanted::Columns,
+    }
+}
+
+/// The most detailed schemas that any sink of records asks for.
 fn wanted_schemas(opened: &Opened) -> Wanted {
     let of_records = opened
         .profiles
@@ -345,28 +394,7 @@ fn context(
     let limits = batch_limits(&setup, settings.checkpoint, &opened.profiles);
     let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
     let ids = Arc::new(ids(&setup, facts));
-    let of_records = setup
-        .sinks
-        .iter()
-        .filter(|(_, sink)| !sink.takes_dead_letters());
-    let schemas = Arc::new(Schemas {
-        declared: of_records
-            .filter_map(|(id, _)| {
-                Some((
-                    id.clone(),
-                    Declared::new(&settings.steps, &setup.inputs, id)?,
-                ))
-            })
-            .collect(),
-        fixed: setup
-            .sinks
-            .iter()
-            .filter_map(|(id, sink)| Some((id.clone(), sink.fixed_schema()?)))
-            .collect(),
-        awaited: setup.awaited,
-        generation: facts.generation,
-        are_wanted: wanted_schemas(&opened) >= Wanted::Columns,
-    });
+    let schemas = Arc::new(schemas(&setup, facts.generation, &opened));
     let servers = setup
         .sinks
         .iter()

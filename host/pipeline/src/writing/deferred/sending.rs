@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
+use std::time::Duration;
 
 use weir_protocol::notes::{EPOCHS_KEPT, PartFact};
 use weir_protocol::{Label, Transaction, Verdict};
@@ -204,10 +205,7 @@ impl Adapted {
         key: &str,
         piece: &[Batch],
     ) -> Result<(), PluginError> {
-        let mut sent_key = key.to_owned();
-        while self.notes.has(PartFact::Rekeyed, &sent_key) {
-            sent_key = self.keys.of_text(&sent_key);
-        }
+        let sent_key = self.current_key(key);
         let answer = match stored.begin(self.notes.about(key, &sent_key)) {
             Begin::Halve | Begin::Skip => return Ok(()),
             Begin::SetAside => {
@@ -228,27 +226,16 @@ impl Adapted {
             }
             Begin::Recall(error) => Err(EffectError::Plugin(error)),
             Begin::Send => {
-                let is_missing = self
-                    .notes
-                    .take(PartFact::Missing, &sent_key)
-                    .await
-                    .map_err(|error| self.note_error(Call::Commit, &error))?;
-                let is_new = is_missing || matches!(stored, Stored::Nothing);
-                if is_new {
-                    *first_sent = Age::zero();
-                }
-                let sent_before = (!is_new).then(|| first_sent.now());
-                effect::send(
-                    &self.lease,
-                    sender,
-                    SendCall {
-                        key: &sent_key,
-                        input: &spool.input,
-                        part: piece,
-                        sent_before,
-                    },
-                )
-                .await
+                let sent_before = self
+                    .time_since_first_send(&sent_key, stored, first_sent)
+                    .await?;
+                let call = SendCall {
+                    key: &sent_key,
+                    input: &spool.input,
+                    part: piece,
+                    sent_before,
+                };
+                effect::send(&self.lease, sender, call).await
             }
         };
         let error = match answer {
@@ -293,6 +280,37 @@ impl Adapted {
                 set_aside
             }
         }
+    }
+
+    /// The key under which a piece is sent. It differs from `key` if an operator has replaced that.
+    fn current_key(&self, key: &str) -> String {
+        let mut current = key.to_owned();
+        while self.notes.has(PartFact::Rekeyed, &current) {
+            current = self.keys.of_text(&current);
+        }
+        current
+    }
+
+    /// The time since an earlier request may have stored the piece that is about to be sent.
+    /// Returns `None`, and restarts `first_sent`, if the target has none of it. An operator's note
+    /// that the target lacks the piece counts for only one request, so this removes it from the
+    /// ledger.
+    async fn time_since_first_send(
+        &self,
+        sent_key: &str,
+        stored: &Stored,
+        first_sent: &mut Age,
+    ) -> Result<Option<Duration>, PluginError> {
+        let is_missing = self
+            .notes
+            .take(PartFact::Missing, sent_key)
+            .await
+            .map_err(|error| self.note_error(Call::Commit, &error))?;
+        if is_missing || matches!(stored, Stored::Nothing) {
+            *first_sent = Age::zero();
+            return Ok(None);
+        }
+        Ok(Some(first_sent.now()))
     }
 
     fn unknown(&self, key: &str, piece: &[Batch], answer: &PluginError) -> PluginError {

@@ -137,7 +137,7 @@ impl Merger {
         progress: &Publisher,
     ) -> Result<Merged, Stop> {
         let setup = self.setup.clone();
-        let WindowSetup { step, files, .. } = setup.as_ref();
+        let step = &setup.step;
         let Sums {
             groups: mut added,
             has_read,
@@ -195,21 +195,7 @@ impl Merger {
             self.check_memory()?;
         }
 
-        let (rows, row_entries) = self.apply_steps(closed.rows).await?;
-        let of_rows = setup.types.as_ref().and_then(|types| {
-            self.after
-                .schema(Some(&step.window.schema(&self.schema.with_declared(types))))
-        });
-        let row_entries = with_schema(row_entries, of_rows.as_deref())?;
-        let late_entries = with_schema(late_entries, Some(&self.schema))?;
-        let output = [
-            files
-                .write_output(FileKind::Rows, epoch, row_entries)
-                .await?,
-            files
-                .write_output(FileKind::Late, epoch, late_entries)
-                .await?,
-        ];
+        let (rows, output) = self.write_output(epoch, closed.rows, late_entries).await?;
         self.chain
             .extend(
                 &setup,
@@ -235,25 +221,62 @@ impl Merger {
             closed: closed.records,
             rows,
         };
+        self.update_state(closed_ms, change);
+        Ok(Merged {
+            state: Some(Box::new(self.state.clone())),
+            output,
+        })
+    }
+
+    /// Writes an epoch's rows and late records to their files. Returns the number of rows that the
+    /// steps after the window have made, and the splits of the two files.
+    async fn write_output(
+        &mut self,
+        epoch: Epoch,
+        closed_rows: Vec<Column>,
+        late_entries: Vec<u8>,
+    ) -> Result<(u64, [Option<weir_protocol::SplitId>; 2]), Stop> {
+        let setup = self.setup.clone();
+        let WindowSetup { step, files, .. } = setup.as_ref();
+        let (rows, row_entries) = self.apply_steps(closed_rows).await?;
+        let of_rows = setup.types.as_ref().and_then(|types| {
+            self.after
+                .schema(Some(&step.window.schema(&self.schema.with_declared(types))))
+        });
+        let row_entries = with_schema(row_entries, of_rows.as_deref())?;
+        let late_entries = with_schema(late_entries, Some(&self.schema))?;
+        let output = [
+            files
+                .write_output(FileKind::Rows, epoch, row_entries)
+                .await?,
+            files
+                .write_output(FileKind::Late, epoch, late_entries)
+                .await?,
+        ];
+        Ok((rows, output))
+    }
+
+    /// Builds the state that the epoch's decision will store. Call this after its files are
+    /// written.
+    fn update_state(&mut self, closed_ms: Option<i64>, change: StateChange) {
+        let WindowSetup {
+            step, wall_clock, ..
+        } = self.setup.as_ref();
         self.state = WindowState {
             definition: step.window.to_string(),
             time_ms: self.state.time_ms,
             closed_ms,
             open_until_ms: self
                 .groups
-                .newest_start(setup.wall_clock.now_ms())
+                .newest_start(wall_clock.now_ms())
                 .map(|start| step.window.bounds(start).end),
             files: self.chain.files(),
             windows: self.groups.windows().count() as u64,
             keys: self.groups.windows().map(|(_, keys)| keys).sum(),
             held: self.groups.records(),
-            late_total: self.state.late_total + late,
+            late_total: self.state.late_total + change.late,
             change: Some(change),
         };
-        Ok(Merged {
-            state: Some(Box::new(self.state.clone())),
-            output,
-        })
     }
 
     /// Merges the aggregates of all lanes.
