@@ -1,0 +1,198 @@
+//! Builds the [`Context`] that all tasks of a generation share, from its settings and its sinks.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tokio::sync::RwLock;
+use weir_protocol::{Generation, Labels, PipelineFacts, SinkId};
+use weir_records::Profile;
+use weir_records::schema::Wanted;
+use weir_records::source::{
+    BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_LARGE_BATCH_BYTES, MAX_RECORD_BYTES,
+};
+
+use crate::base::settings::{CheckpointConfig, DEAD_LETTER_SINK, Settings};
+use crate::effects::attempts::Attempts;
+use crate::effects::commit::{Committers, Opened};
+use crate::effects::connections::Share;
+use crate::effects::context::Context;
+use crate::effects::effect::Effects;
+use crate::effects::ids::Ids;
+use crate::effects::monitor::SharedMonitor;
+use crate::effects::reread::Replay;
+use crate::effects::schemas::{Declared, Schemas};
+use crate::effects::spools::Spools;
+use crate::running::driver::GenerationSetup;
+
+/// Builds the context of a generation that has been raised with `facts`.
+pub(super) fn build_context(
+    setup: GenerationSetup<'_>,
+    facts: &PipelineFacts,
+    opened: Opened,
+    spools: Option<Arc<Spools>>,
+) -> Context {
+    let settings = Settings {
+        checkpoint: checkpoint(&setup),
+        ..setup.settings.clone()
+    };
+    let limits = batch_limits(&setup, settings.checkpoint, &opened.profiles);
+    let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
+    let ids = Arc::new(ids(&setup, facts));
+    let schemas = Arc::new(schemas(&setup, facts.generation, &opened));
+    let servers = setup
+        .sinks
+        .iter()
+        .filter_map(|(id, sink)| Some((id.clone(), sink.server()?)));
+    let connections = Arc::new(Share::new(servers.collect(), facts.manifest.lanes));
+    let effects = Effects {
+        schemas,
+        ids,
+        connections,
+        lease: setup.lease,
+        monitor: SharedMonitor::new(facts),
+        generation: facts.generation,
+    };
+    let GenerationSetup {
+        endpoints,
+        inputs,
+        sinks,
+        ledger,
+        shutdown,
+        progress,
+        ..
+    } = setup;
+    Context {
+        pipeline: setup.pipeline.clone(),
+        manifest: facts.manifest.clone(),
+        order: setup.source.order(),
+        finishes_splits: setup.source.finishes_splits(),
+        replay: Replay {
+            source: Arc::new(RwLock::new(setup.source)),
+            limits,
+            effects: effects.clone(),
+        },
+        committers: Committers::acting(opened, effects.clone()),
+        attempts: Attempts::default(),
+        parked: Arc::default(),
+        settings,
+        shortening: setup.shortening,
+        spools,
+        labels,
+        endpoints,
+        inputs,
+        sinks,
+        effects,
+        ledger,
+        shutdown,
+        progress,
+    }
+}
+
+/// The limits of an epoch, with those that deferred sinks add. A window's input says nothing about
+/// the size of its output, and dead letters have limits of their own.
+fn checkpoint(setup: &GenerationSetup<'_>) -> CheckpointConfig {
+    let sinks = setup
+        .sinks
+        .values()
+        .filter(|sink| setup.settings.passes_records_on() && !sink.takes_dead_letters());
+    sinks
+        .filter_map(|sink| sink.part_limits())
+        .fold(setup.settings.checkpoint, |checkpoint, limits| {
+            limits.shorten(checkpoint)
+        })
+}
+
+/// Sets up the record ids for the idempotent sinks. The records of a replay queue never change, so
+/// they are not tracked.
+fn ids(setup: &GenerationSetup<'_>, facts: &PipelineFacts) -> Ids {
+    let idempotent = || setup.sinks.values().filter(|sink| sink.is_idempotent());
+    let may_change = setup.endpoints.replayed_pipeline().is_none();
+    let of_records = idempotent()
+        .find(|sink| may_change && !sink.takes_dead_letters())
+        .map(|sink| sink.id().clone());
+    let prefix = facts.manifest.past.own_ids.then(|| setup.pipeline.clone());
+    Ids::new(
+        idempotent().map(|sink| sink.id().clone()).collect(),
+        prefix,
+        of_records,
+    )
+}
+
+fn schemas(setup: &GenerationSetup<'_>, generation: Generation, opened: &Opened) -> Schemas {
+    let of_records = setup
+        .sinks
+        .iter()
+        .filter(|(_, sink)| !sink.takes_dead_letters());
+    Schemas {
+        declared: of_records
+            .filter_map(|(id, _)| {
+                Some((
+                    id.clone(),
+                    Declared::new(&setup.settings.steps, &setup.inputs, id)?,
+                ))
+            })
+            .collect(),
+        fixed: setup
+            .sinks
+            .iter()
+            .filter_map(|(id, sink)| Some((id.clone(), sink.fixed_schema()?)))
+            .collect(),
+        awaited: setup.awaited.clone(),
+        generation,
+        are_wanted: wanted_schemas(opened) >= Wanted::Columns,
+    }
+}
+
+/// The most detailed schemas that any sink of records asks for.
+pub(super) fn wanted_schemas(opened: &Opened) -> Wanted {
+    let of_records = opened
+        .profiles
+        .iter()
+        .filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
+    of_records
+        .map(|(_, profile)| profile.schemas)
+        .max()
+        .unwrap_or_default()
+}
+
+/// The largest batches that every sink of records takes.
+fn batch_limits(
+    setup: &GenerationSetup<'_>,
+    checkpoint: CheckpointConfig,
+    profiles: &BTreeMap<SinkId, Profile>,
+) -> BatchLimits {
+    // An epoch ends at a batch boundary, so a batch is no larger than an epoch may become.
+    let records = setup
+        .shortening
+        .records(checkpoint.records)
+        .map_or(MAX_BATCH_RECORDS, |most| {
+            most.min(MAX_BATCH_RECORDS.into()) as u32
+        });
+    let ends = setup.settings.needs_record_ends();
+    let mut limits = BatchLimits {
+        bytes: MAX_LARGE_BATCH_BYTES,
+        record_bytes: MAX_RECORD_BYTES,
+        records,
+        ends,
+    };
+    for profile in setup
+        .sinks
+        .iter()
+        .filter(|(_, sink)| !sink.takes_dead_letters())
+        .map(|(id, _)| profiles.get(id))
+    {
+        let bytes = profile.map_or(MAX_BATCH_BYTES, Profile::batch_bytes);
+        limits.bytes = limits.bytes.min(bytes);
+        let Some(profile) = profile else { continue };
+        limits.ends |= profile.ends;
+        limits.record_bytes = limits.record_bytes.min(if profile.long_records {
+            MAX_RECORD_BYTES
+        } else {
+            bytes
+        });
+        limits.records = limits
+            .records
+            .min(profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS));
+    }
+    limits
+}
