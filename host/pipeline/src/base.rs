@@ -8,9 +8,9 @@ pub mod faults;
 pub mod lease;
 pub mod letter_limits;
 
+pub(crate) mod epoch_limit;
 pub(crate) mod observed;
 pub mod settings;
-pub(crate) mod shortening;
 pub mod shutdown;
 pub(crate) mod slice;
 pub(crate) mod spooled;

@@ -1,8 +1,55 @@
 //! Runs pipelines through their generations and epochs. The crate keeps wasmtime, SQL, files,
 //! sockets, YAML and the system's clocks out, so that a simulation can run the shipped code.
 //!
-//! The crate has floors, which stand below from the top down. A module uses only lower floors, and
-//! the modules below it on its own floor. ARCHITECTURE.md lists them in that order.
+//! The crate's folders are *floors*, or layers. The table lists them from the top down, with their
+//! modules. Each module uses only those that follow it in the table, and a test checks that.
+//!
+//! | floor | modules | task |
+//! | --- | --- | --- |
+//! | `running` | `host` | takes the lease, runs the pipelines, and replaces them in a reload |
+//! | | `supervisor` | starts a pipeline's generation, and another after each failure |
+//! | | `driver` | runs one generation: fills, decides and commits its epochs |
+//! | | `moving`, `rewind` | move a pipeline to or from Flink, and rewind it |
+//! | `recovery` | `sweep` | aborts the undecided transactions of earlier generations |
+//! | | `settling` | retries the commit of a decided transaction, or withdraws it |
+//! | | `repair` | writes the records of a lost or withdrawn transaction again |
+//! | | `transaction_reader` | reads the contents of a prepared transaction again |
+//! | | `filled` | remembers the tables that have received records |
+//! | | `reconfigured`, `missing` | compare the configuration with the ledger |
+//! | | `restored` | warns if a restored ledger could go unnoticed |
+//! | | `unsettled` | words the errors for obligations that cannot be settled |
+//! | | `ids` | stops before an id would name two records in an idempotent sink |
+//! | `writing` | `window` | aggregates records, closes windows, and writes their state to a store |
+//! | | `lane` | reads splits, hands each batch to the sinks, and searches for refused records |
+//! | | `deferred` | presents a deferred sink as a transactional one, with spools and parts |
+//! | | `dead_letters` | collects and encodes dead letters |
+//! | `effects` | `context` | holds what the tasks of one generation share |
+//! | | `commit` | makes each attempt of a commit or an abort, and calls the sinks' timers |
+//! | | `reread` | reads slices again, and compares them with their first read |
+//! | | `attempts` | numbers the extra transactions of repairs and searches |
+//! | | `spools` | removes the spools that no commit needs |
+//! | | `effect` | makes each call that changes a target or a store, with its fault points |
+//! | | `monitor` | checks each action against the invariants before it happens |
+//! | | `connections` | reserves an epoch's connections, if a server has too few |
+//! | | `parked` | holds the splits that wait for a table to change |
+//! | | `schemas` | chooses the schema that each sink sees |
+//! | | `ids` | tracks the ids and the undecided records that idempotent sinks get |
+//! | `ports` | `endpoints` | defines the traits for a pipeline's source and sinks |
+//! | | `part_limits`, `server` | limit the parts of deferred sinks, and a server's connections |
+//! | | `folder`, `state_store`, `state_name` | define the storage of spools and window files |
+//! | | `queue` | reads the records that `weir replay` has put into the ledger |
+//! | `status` | `letters` | counts the open dead letters |
+//! | | `host_status` | writes the host status to the ledger, for `weir status` |
+//! | | `progress` | publishes each pipeline's state and counters |
+//! | | `owed`, `budget` | report open obligations, and how soon they expire |
+//! | `base` | `checkpoint` | carries the operator's request for a checkpoint |
+//! | | `ask` | retries a call of the ledger |
+//! | | `stop`, `codes` | say why a pipeline stops |
+//! | | `lease`, `shutdown` | say whether the host may continue |
+//! | | `epoch_limit` | shortens epochs after one was too large, and lets them grow again |
+//! | | `settings`, `letter_limits` | hold the validated configuration |
+//! | | `slice`, `spooled`, `target_names` | build and read the ledger's facts |
+//! | | `clock`, `observed`, `faults` | let tests control time, wake-ups and crashes |
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
@@ -22,7 +69,7 @@ mod ports;
 pub use ports::{endpoints, queue, server};
 
 mod status;
-pub use status::{budget, owed, progress, standing};
+pub use status::{budget, host_status as standing, owed, progress};
 
 mod base;
 pub use base::{

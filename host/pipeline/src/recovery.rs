@@ -1,12 +1,12 @@
 //! Finds and settles what earlier generations have left.
 
 pub mod filled;
-pub(crate) mod held;
 pub mod ids;
 pub mod missing;
 pub mod reconfigured;
 pub(crate) mod repair;
 pub(crate) mod restored;
+pub(crate) mod transaction_reader;
 
 pub(crate) mod settling;
 pub(crate) mod sweep;

@@ -16,7 +16,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
 /// The future of one ledger call.
-type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, LedgerError>> + Send + 'a>>;
+type LedgerCall<'a, T> = Pin<Box<dyn Future<Output = Result<T, LedgerError>> + Send + 'a>>;
 
 /// Retries a call while it returns [`LedgerError::Unavailable`]. Each attempt waits for the lease,
 /// and losing the lease ends the retries. `what` completes the log line "it is unknown whether
@@ -24,7 +24,7 @@ type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, LedgerError>> + Send + 
 pub(crate) async fn until_answered<'a, T>(
     lease: &Lease,
     what: &str,
-    call: impl FnMut() -> Call<'a, T>,
+    call: impl FnMut() -> LedgerCall<'a, T>,
 ) -> Result<Result<T, LedgerError>, Stop> {
     let answer = until_answered_or(lease, what, std::future::pending(), call).await?;
     answer.ok_or_else(|| Stop::internal("a wait without a deadline timed out".to_owned()))
@@ -36,7 +36,7 @@ pub(crate) async fn until_answered_or<'a, T>(
     lease: &Lease,
     what: &str,
     out_of_time: impl Future<Output = ()>,
-    mut call: impl FnMut() -> Call<'a, T>,
+    mut call: impl FnMut() -> LedgerCall<'a, T>,
 ) -> Result<Option<Result<T, LedgerError>>, Stop> {
     let mut out_of_time = std::pin::pin!(out_of_time);
     let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);

@@ -14,18 +14,18 @@ const QUEUED_REQUESTS: usize = 16;
 /// A handle for requesting checkpoints from the pipelines of a host. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Checkpoints {
-    queues: Arc<Mutex<BTreeMap<PipelineId, Queue>>>,
+    queues: Arc<Mutex<BTreeMap<PipelineId, RequestQueue>>>,
 }
 
 /// The channel for the checkpoint requests of one pipeline.
 #[derive(Debug)]
-struct Queue {
-    sender: mpsc::Sender<Request>,
+struct RequestQueue {
+    sender: mpsc::Sender<CheckpointRequest>,
     /// The receiving end of the channel. The pipeline takes it when it starts.
     receiver: Option<CheckpointRequests>,
 }
 
-fn channel() -> (mpsc::Sender<Request>, CheckpointRequests) {
+fn channel() -> (mpsc::Sender<CheckpointRequest>, CheckpointRequests) {
     let (sender, requests) = mpsc::channel(QUEUED_REQUESTS);
     (
         sender,
@@ -51,7 +51,7 @@ pub enum CheckpointError {
 }
 
 #[derive(Debug)]
-struct Request {
+struct CheckpointRequest {
     reply: oneshot::Sender<Result<Epoch, CheckpointError>>,
 }
 
@@ -59,12 +59,12 @@ struct Request {
 /// generation answers the requests that were made during a restart.
 #[derive(Debug)]
 pub(crate) struct CheckpointRequests {
-    requests: mpsc::Receiver<Request>,
-    waiting: Vec<Waiting>,
+    requests: mpsc::Receiver<CheckpointRequest>,
+    waiting: Vec<PendingCheckpoint>,
 }
 
 #[derive(Debug)]
-struct Waiting {
+struct PendingCheckpoint {
     reply: oneshot::Sender<Result<Epoch, CheckpointError>>,
     /// The epoch that holds everything read before the request. It is `None` until the epoch that
     /// was open at the time of the request has ended.
@@ -78,7 +78,7 @@ impl Checkpoints {
             let (sender, receiver) = channel();
             (
                 id.clone(),
-                Queue {
+                RequestQueue {
                     sender,
                     receiver: Some(receiver),
                 },
@@ -104,7 +104,7 @@ impl Checkpoints {
                 let (sender, receiver) = channel();
                 queues.insert(
                     pipeline.clone(),
-                    Queue {
+                    RequestQueue {
                         sender,
                         receiver: None,
                     },
@@ -117,7 +117,7 @@ impl Checkpoints {
         self.lock().remove(pipeline);
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<PipelineId, Queue>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<PipelineId, RequestQueue>> {
         self.queues.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -132,7 +132,7 @@ impl Checkpoints {
             .ok_or_else(|| CheckpointError::NoPipeline(pipeline.clone()))?;
         let (reply, answer) = oneshot::channel();
         receiver
-            .send(Request { reply })
+            .send(CheckpointRequest { reply })
             .await
             .map_err(|_| CheckpointError::Ended)?;
         answer.await.unwrap_or(Err(CheckpointError::Ended))
@@ -143,7 +143,9 @@ impl CheckpointRequests {
     /// Waits for the next checkpoint request, and for ever if all senders are gone. Cancel-safe.
     pub(crate) async fn asked(&mut self) {
         match self.requests.recv().await {
-            Some(Request { reply }) => self.waiting.push(Waiting { reply, epoch: None }),
+            Some(CheckpointRequest { reply }) => {
+                self.waiting.push(PendingCheckpoint { reply, epoch: None })
+            }
             None => std::future::pending().await,
         }
     }

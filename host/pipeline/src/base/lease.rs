@@ -8,8 +8,8 @@
 //! in which it polled. Neither is the wall clock. Only the generation protects a paused virtual
 //! machine, where both clocks stop, and the gap between a clock check and the following call.
 
+mod heartbeat_errors;
 mod standby;
-mod trouble;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +18,8 @@ use tokio::task::JoinSet;
 use weir_ledger::{Holder, Ledger, LedgerError};
 use weir_protocol::Code;
 
+use heartbeat_errors::{HeartbeatErrors, LogAction};
 pub use standby::{Claim, Predecessor, Taken, Wait, take};
-use trouble::{HeartbeatErrors, LogAction};
 
 use crate::base::clock::{self, BootClock};
 use crate::base::observed::Observed;
@@ -35,18 +35,18 @@ const HEARTBEATS_IN_A_PERIOD: u32 = 5;
 
 /// A lease that is held and kept alive by a task.
 #[derive(Clone, Debug)]
-pub struct Lease(Arc<Held>);
+pub struct Lease(Arc<LeaseInner>);
 
 #[derive(Debug)]
-struct Held {
-    state: Arc<Observed<State>>,
+struct LeaseInner {
+    state: Arc<Observed<LeaseState>>,
     clock: Arc<dyn BootClock>,
     /// The task that sends heartbeats. It is cancelled when the last [`Lease`] is dropped.
     _renewing: JoinSet<()>,
 }
 
 #[derive(Clone, Debug)]
-enum State {
+enum LeaseState {
     /// The lease is valid until this time on the [`BootClock`]. No call may start after it.
     Until(Duration),
     /// The lease is lost permanently.
@@ -84,12 +84,12 @@ impl Lease {
         }: Claim,
         sent: Duration,
     ) -> Self {
-        let state = Arc::new(Observed::new(State::Until(
+        let state = Arc::new(Observed::new(LeaseState::Until(
             sent.saturating_add(period(&holder)),
         )));
         let mut renewing = JoinSet::new();
         renewing.spawn(renew(ledger, holder, clock.clone(), Renewal(state.clone())));
-        Self(Arc::new(Held {
+        Self(Arc::new(LeaseInner {
             state,
             clock,
             _renewing: renewing,
@@ -101,11 +101,11 @@ impl Lease {
     /// ledger outage only stalls the host; afterwards the generation shows whether another host
     /// took over.
     pub async fn ready(&self) -> Result<(), LeaseLost> {
-        let Held { state, clock, .. } = &*self.0;
+        let LeaseInner { state, clock, .. } = &*self.0;
         let ready = state.wait_for(|state| match state {
-            State::Until(deadline) if clock.now() < *deadline => Some(Ok(())),
-            State::Until(_) => None,
-            State::Lost(lost) => Some(Err(lost.clone())),
+            LeaseState::Until(deadline) if clock.now() < *deadline => Some(Ok(())),
+            LeaseState::Until(_) => None,
+            LeaseState::Lost(lost) => Some(Err(lost.clone())),
         });
         ready.await
     }
@@ -113,26 +113,26 @@ impl Lease {
     /// Returns when the lease is lost permanently.
     pub async fn lost(&self) -> LeaseLost {
         let lost = self.0.state.wait_for(|state| match state {
-            State::Until(_) => None,
-            State::Lost(lost) => Some(lost.clone()),
+            LeaseState::Until(_) => None,
+            LeaseState::Lost(lost) => Some(lost.clone()),
         });
         lost.await
     }
 }
 
 /// Publishes the lease's state, and marks the lease as lost when dropped.
-struct Renewal(Arc<Observed<State>>);
+struct Renewal(Arc<Observed<LeaseState>>);
 
 impl Renewal {
-    fn tell(&self, state: State) {
+    fn publish(&self, state: LeaseState) {
         self.0.change(|current| *current = state);
     }
 }
 
 impl Drop for Renewal {
     fn drop(&mut self) {
-        if self.0.see(|state| matches!(state, State::Until(_))) {
-            self.tell(State::Lost(LeaseLost::NotRenewed));
+        if self.0.see(|state| matches!(state, LeaseState::Until(_))) {
+            self.publish(LeaseState::Lost(LeaseLost::NotRenewed));
         }
     }
 }
@@ -145,7 +145,7 @@ async fn renew(
     renewal: Renewal,
 ) {
     let period = period(&holder);
-    let mut trouble = HeartbeatErrors::default();
+    let mut errors = HeartbeatErrors::default();
     loop {
         clock::sleep(period / HEARTBEATS_IN_A_PERIOD).await;
         // The lease counts from before the heartbeat is sent, because the ledger may write the
@@ -154,17 +154,17 @@ async fn renew(
         let began = clock::now();
         match ledger.heartbeat(&holder).await {
             Ok(()) => {
-                renewal.tell(State::Until(sent.saturating_add(period)));
-                if let Some(lasted) = trouble.over(clock::now()) {
+                renewal.publish(LeaseState::Until(sent.saturating_add(period)));
+                if let Some(lasted) = errors.succeeded(clock::now()) {
                     tracing::info!(?lasted, "the ledger's lease is renewed again");
                 }
             }
             Err(LedgerError::LeaseLost { holder }) => {
-                renewal.tell(State::Lost(LeaseLost::Taken(holder)));
+                renewal.publish(LeaseState::Lost(LeaseLost::Taken(holder)));
                 return;
             }
             Err(error @ LedgerError::Unavailable { .. }) => {
-                match trouble.failed(began, clock::now()) {
+                match errors.failed(began, clock::now()) {
                     LogAction::Begins => {
                         tracing::warn!(%error, "cannot renew the ledger's lease; trying again")
                     }
@@ -175,7 +175,7 @@ async fn renew(
                 }
             }
             Err(error) => {
-                renewal.tell(State::Lost(LeaseLost::Ledger {
+                renewal.publish(LeaseState::Lost(LeaseLost::Ledger {
                     code: error.code(),
                     message: error.to_string(),
                 }));

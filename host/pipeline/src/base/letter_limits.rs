@@ -9,7 +9,7 @@ use weir_protocol::{Decision, Lane};
 
 /// The approximate maximum number of buckets in the limits' time window, however many epochs it
 /// has.
-const PARTS: u32 = 1000;
+const MAX_BUCKETS: u32 = 1000;
 /// `stop_at_share` applies only once the time window has this many records. Among fewer, a single
 /// dead letter may be a large share.
 pub(crate) const RECORDS_FOR_A_SHARE: u64 = 1000;
@@ -36,11 +36,11 @@ pub struct Limits {
 /// The numbers of records and dead letters in recently decided epochs. Clones share them, so they
 /// outlive a generation.
 #[derive(Clone, Debug, Default)]
-pub struct Recent(Arc<Mutex<VecDeque<Part>>>);
+pub struct Recent(Arc<Mutex<VecDeque<CountBucket>>>);
 
 /// The combined counts of epochs that were decided shortly after each other.
 #[derive(Clone, Copy, Debug)]
-struct Part {
+struct CountBucket {
     since: Instant,
     counted: LetterCount,
 }
@@ -54,7 +54,7 @@ pub(crate) struct LetterCount {
 
 /// The limit on dead letters that an epoch would exceed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TooMany {
+pub(crate) enum ExceededLimit {
     /// This number of dead letters exceeds `stop_after`.
     Count(u64),
     /// This share of dead letters exceeds `stop_at_share`.
@@ -95,8 +95,8 @@ impl LetterCount {
     }
 }
 
-impl TooMany {
-    pub(crate) fn told(self, limits: &Limits) -> String {
+impl ExceededLimit {
+    pub(crate) fn describe(self, limits: &Limits) -> String {
         let window = humantime::format_duration(limits.window);
         match self {
             Self::Count(letters) => {
@@ -121,20 +121,20 @@ impl TooMany {
 impl Limits {
     /// Checks that deciding the epoch keeps the window within the limits. An epoch without dead
     /// letters always passes.
-    pub(crate) fn allows(&self, epoch: LetterCount, now: Instant) -> Result<(), TooMany> {
+    pub(crate) fn allows(&self, epoch: LetterCount, now: Instant) -> Result<(), ExceededLimit> {
         if epoch.letters == 0 {
             return Ok(());
         }
         let all = self.recent.within(self.window, now).and(epoch);
         if all.letters > self.stop_after {
-            return Err(TooMany::Count(all.letters));
+            return Err(ExceededLimit::Count(all.letters));
         }
         let too_large = |share: u32| {
             u128::from(all.letters) * u128::from(WHOLE)
                 > u128::from(all.records) * u128::from(share)
         };
         if all.records >= RECORDS_FOR_A_SHARE && self.stop_at_share.is_some_and(too_large) {
-            return Err(TooMany::Share(all));
+            return Err(ExceededLimit::Share(all));
         }
         Ok(())
     }
@@ -147,25 +147,25 @@ impl Limits {
 
 impl Recent {
     fn within(&self, window: Duration, now: Instant) -> LetterCount {
-        let mut parts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        while parts
+        let mut buckets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        while buckets
             .front()
-            .is_some_and(|part| now.saturating_duration_since(part.since) > window)
+            .is_some_and(|bucket| now.saturating_duration_since(bucket.since) > window)
         {
-            parts.pop_front();
+            buckets.pop_front();
         }
-        parts
-            .iter()
-            .fold(LetterCount::default(), |sum, part| sum.and(part.counted))
+        buckets.iter().fold(LetterCount::default(), |sum, bucket| {
+            sum.and(bucket.counted)
+        })
     }
 
     fn add(&self, epoch: LetterCount, window: Duration, now: Instant) {
-        let mut parts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match parts.back_mut() {
-            Some(part) if now.saturating_duration_since(part.since) < window / PARTS => {
-                part.counted = part.counted.and(epoch)
+        let mut buckets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match buckets.back_mut() {
+            Some(bucket) if now.saturating_duration_since(bucket.since) < window / MAX_BUCKETS => {
+                bucket.counted = bucket.counted.and(epoch)
             }
-            _ => parts.push_back(Part {
+            _ => buckets.push_back(CountBucket {
                 since: now,
                 counted: epoch,
             }),
@@ -200,14 +200,14 @@ mod tests {
         assert_eq!(allowed.allows(counted(20, 10), at(0)), Ok(()));
         assert_eq!(
             allowed.allows(counted(20, 11), at(0)),
-            Err(TooMany::Count(11))
+            Err(ExceededLimit::Count(11))
         );
         allowed.decided(counted(20, 6), at(0));
         let next_generation = allowed.clone();
         assert_eq!(next_generation.allows(counted(20, 4), at(50)), Ok(()));
         assert_eq!(
             next_generation.allows(counted(20, 5), at(100)),
-            Err(TooMany::Count(11))
+            Err(ExceededLimit::Count(11))
         );
         assert_eq!(
             next_generation.allows(counted(20, 0), at(100)),
@@ -233,13 +233,13 @@ mod tests {
         assert_eq!(allowed.allows(counted(1000, 50), now), Ok(()));
         assert_eq!(
             allowed.allows(counted(1000, 51), now),
-            Err(TooMany::Share(counted(1000, 51)))
+            Err(ExceededLimit::Share(counted(1000, 51)))
         );
         allowed.decided(counted(9000, 0), now);
         assert_eq!(allowed.allows(counted(1000, 500), now), Ok(()));
         assert_eq!(
             allowed.allows(counted(1000, 501), now),
-            Err(TooMany::Share(counted(10_000, 501)))
+            Err(ExceededLimit::Share(counted(10_000, 501)))
         );
     }
 
@@ -256,6 +256,6 @@ mod tests {
                 .within(allowed.window, start + Duration::from_secs(100)),
             counted(100_000, 100_000)
         );
-        assert!(allowed.recent.0.lock().unwrap().len() <= PARTS as usize + 1);
+        assert!(allowed.recent.0.lock().unwrap().len() <= MAX_BUCKETS as usize + 1);
     }
 }

@@ -9,7 +9,7 @@ use crate::base::observed::Observed;
 
 /// How far a shutdown has progressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage {
+enum ShutdownStage {
     Running,
     /// Pipelines finish their current epoch, commit it, and end.
     Finishing,
@@ -19,8 +19,8 @@ enum Stage {
 
 /// The state of a shutdown request: its stage, and the time of the first request.
 #[derive(Clone, Copy, Debug)]
-struct Asked {
-    stage: Stage,
+struct ShutdownRequest {
+    stage: ShutdownStage,
     since: Option<Instant>,
     has_successor: bool,
 }
@@ -28,19 +28,19 @@ struct Asked {
 /// Asks a host, or one of its pipelines, to stop.
 #[derive(Debug)]
 pub struct Stopper {
-    asked: Arc<Observed<Asked>>,
+    asked: Arc<Observed<ShutdownRequest>>,
 }
 
 /// Receives stop requests. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Shutdown {
-    asked: Arc<Observed<Asked>>,
+    asked: Arc<Observed<ShutdownRequest>>,
 }
 
 /// Creates a stopper and its receiver.
 pub fn channel() -> (Stopper, Shutdown) {
-    let asked = Arc::new(Observed::new(Asked {
-        stage: Stage::Running,
+    let asked = Arc::new(Observed::new(ShutdownRequest {
+        stage: ShutdownStage::Running,
         since: None,
         has_successor: false,
     }));
@@ -56,14 +56,14 @@ impl Stopper {
     /// Asks every pipeline to finish its epoch. A second call asks them to end without waiting.
     pub fn ask(&self) {
         self.reach(|stage| match stage {
-            Stage::Running => Stage::Finishing,
-            Stage::Finishing | Stage::Now => Stage::Now,
+            ShutdownStage::Running => ShutdownStage::Finishing,
+            ShutdownStage::Finishing | ShutdownStage::Now => ShutdownStage::Now,
         });
     }
 
     /// Asks every pipeline to finish its epoch. A second call changes nothing.
     pub fn finish(&self) {
-        self.reach(|stage| stage.max(Stage::Finishing));
+        self.reach(|stage| stage.max(ShutdownStage::Finishing));
     }
 
     /// Announces that a reload will start a changed pipeline, which takes over the unfinished work.
@@ -73,12 +73,12 @@ impl Stopper {
 
     /// Asks every pipeline to end without waiting for anything.
     pub fn now(&self) {
-        self.reach(|_| Stage::Now);
+        self.reach(|_| ShutdownStage::Now);
     }
 
-    fn reach(&self, next: impl Fn(Stage) -> Stage) {
+    fn reach(&self, next: impl Fn(ShutdownStage) -> ShutdownStage) {
         self.asked.change(|asked| {
-            *asked = Asked {
+            *asked = ShutdownRequest {
                 stage: next(asked.stage),
                 since: asked.since.or_else(|| Some(clock::now())),
                 ..*asked
@@ -90,7 +90,8 @@ impl Stopper {
 impl Shutdown {
     /// Whether a shutdown has been requested.
     pub fn asked(&self) -> bool {
-        self.asked.see(|asked| asked.stage >= Stage::Finishing)
+        self.asked
+            .see(|asked| asked.stage >= ShutdownStage::Finishing)
     }
 
     pub(crate) fn has_successor(&self) -> bool {
@@ -104,15 +105,15 @@ impl Shutdown {
 
     /// Returns when a shutdown is requested.
     pub async fn wait(&self) {
-        self.reached(Stage::Finishing).await;
+        self.reached(ShutdownStage::Finishing).await;
     }
 
     /// Returns when an immediate stop is requested.
     pub async fn wait_now(&self) {
-        self.reached(Stage::Now).await;
+        self.reached(ShutdownStage::Now).await;
     }
 
-    async fn reached(&self, wanted: Stage) {
+    async fn reached(&self, wanted: ShutdownStage) {
         self.asked
             .wait_for(|asked| (asked.stage >= wanted).then_some(()))
             .await;

@@ -3,10 +3,10 @@
 //! and while running.
 
 mod delivery;
+mod errors;
 mod joint;
+mod retry;
 mod timer;
-mod tries;
-mod trouble;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,9 +26,9 @@ use crate::effects::effect::{EffectError, Effects};
 use crate::ports::endpoints::Sink;
 
 pub(crate) use delivery::OnceOutcome;
+use errors::CommitErrors;
+pub(crate) use retry::{AttemptResult, CommitRetry};
 pub(crate) use timer::Timers;
-pub(crate) use tries::{Tried, Tries};
-use trouble::CommitErrors;
 
 /// The first pause between attempts of one commit or abort.
 pub(crate) const FIRST_PAUSE: Duration = Duration::from_millis(200);
@@ -41,12 +41,12 @@ pub(crate) struct Committers {
     sinks: Arc<BTreeMap<SinkId, SinkCommitters>>,
     profiles: Arc<BTreeMap<SinkId, Profile>>,
     effects: Effects,
-    pub(crate) trouble: CommitErrors,
+    pub(crate) commit_errors: CommitErrors,
 }
 
 /// The committers that were opened for a generation which is not raised yet.
 #[derive(Default)]
-pub(crate) struct Opened {
+pub(crate) struct OpenedCommitters {
     committers: BTreeMap<SinkId, SinkCommitters>,
     pub(crate) profiles: BTreeMap<SinkId, Profile>,
     /// The sinks' entries in the generation's manifest.
@@ -55,7 +55,7 @@ pub(crate) struct Opened {
     pub(crate) failed: Option<Stop>,
 }
 
-impl Opened {
+impl OpenedCommitters {
     /// Whether any unconfirmed transaction is at a sink that may still open.
     fn owes_commits(&self, known: Option<&PipelineFacts>) -> Result<bool, Stop> {
         let Some(state) = known.map(PipelineState::from_facts).transpose()? else {
@@ -74,7 +74,7 @@ impl Opened {
 
 /// The outcome of committing a handle.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub(crate) enum CommitOutcome {
     /// The transaction is visible at its target.
     Visible(Confirmation),
     /// The transaction is not visible, and never will be.
@@ -85,7 +85,7 @@ pub(crate) enum Outcome {
 
 /// The outcome of an abort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Aborted {
+pub(crate) enum AbortOutcome {
     /// The transaction is not visible, and never will be.
     Gone,
     /// The transaction was already committed, which its delivery guarantee allows.
@@ -110,8 +110,8 @@ impl Committers {
     pub(crate) async fn open(
         sinks: &BTreeMap<SinkId, Arc<dyn Sink>>,
         known: Option<&PipelineFacts>,
-    ) -> Result<Opened, Stop> {
-        let mut opened = Opened::default();
+    ) -> Result<OpenedCommitters, Stop> {
+        let mut opened = OpenedCommitters::default();
         for (id, sink) in sinks {
             let mut refused = None;
             let (first, manifest) = match sink.open_committer().await {
@@ -160,12 +160,12 @@ impl Committers {
     }
 
     /// Activates the opened committers, once their generation is raised.
-    pub(crate) fn acting(opened: Opened, effects: Effects) -> Self {
+    pub(crate) fn acting(opened: OpenedCommitters, effects: Effects) -> Self {
         Self {
             sinks: Arc::new(opened.committers),
             profiles: Arc::new(opened.profiles),
             effects,
-            trouble: CommitErrors::default(),
+            commit_errors: CommitErrors::default(),
         }
     }
 
@@ -196,17 +196,17 @@ impl Committers {
     }
 
     /// Aborts one transaction, retrying without limit.
-    pub(crate) async fn abort(&self, permit: &AbortPermit) -> Result<Aborted, Stop> {
+    pub(crate) async fn abort(&self, permit: &AbortPermit) -> Result<AbortOutcome, Stop> {
         let transaction = permit.transaction();
         let committers = self.sink(&transaction.sink)?;
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
         loop {
             match after_abort(self.abort_once(permit).await?) {
-                AfterAbort::Clean => return Ok(Aborted::Gone),
+                AfterAbort::Clean => return Ok(AbortOutcome::Gone),
                 AfterAbort::LedgerIsOlder
                     if permit.may_be_committed(committers.sink.shows_at_once()) =>
                 {
-                    return Ok(Aborted::WasCommitted);
+                    return Ok(AbortOutcome::WasCommitted);
                 }
                 AfterAbort::LedgerIsOlder => return Err(Stop::ledger_is_older(transaction)),
                 AfterAbort::AskAgain => clock::sleep(backoff.pause()).await,

@@ -17,14 +17,14 @@ use crate::ports::server::{Connections, Server};
 const TURN: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
-pub(crate) struct Share {
+pub(crate) struct ConnectionShare {
     servers: BTreeMap<SinkId, Arc<Server>>,
     lanes: u32,
     /// The connections of the open epoch, and when they were taken.
     held: Mutex<Option<(Vec<Connections>, Instant)>>,
 }
 
-impl Share {
+impl ConnectionShare {
     pub(crate) fn new(servers: BTreeMap<SinkId, Arc<Server>>, lanes: u32) -> Self {
         Self {
             servers,

@@ -14,45 +14,46 @@ use weir_records::source::SplitOrder;
 use weir_steps::Inputs;
 
 use crate::base::ask;
+use crate::base::epoch_limit::AdaptiveEpochLimit;
 use crate::base::settings::Settings;
-use crate::base::shortening::Shortening;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::Stop;
 use crate::effects::attempts::Attempts;
-use crate::effects::commit::{Aborted, Committers};
+use crate::effects::commit::{AbortOutcome, Committers};
 use crate::effects::effect::Effects;
-use crate::effects::parked::Parked;
-use crate::effects::reread::Replay;
+use crate::effects::parked::ParkedSplits;
+use crate::effects::reread::SliceReplayer;
 use crate::effects::spools::Spools;
 use crate::ports::endpoints::{Endpoints, Sink};
 use crate::status::progress::Publisher;
 
 /// The parts of a generation that stay the same for its lifetime.
-pub(crate) struct Context {
+pub(crate) struct GenerationContext {
     pub(crate) pipeline: PipelineId,
     pub(crate) settings: Settings,
-    pub(crate) shortening: Arc<Shortening>,
+    pub(crate) epoch_limit: Arc<AdaptiveEpochLimit>,
     pub(crate) manifest: Manifest,
     pub(crate) labels: Labels,
     pub(crate) endpoints: Arc<dyn Endpoints>,
     pub(crate) inputs: Inputs,
     /// The source, and the limits of its batches.
-    pub(crate) replay: Replay,
+    pub(crate) replay: SliceReplayer,
     pub(crate) order: SplitOrder,
-    /// See [`Source::finishes_splits`](weir_records::source::Source::finishes_splits).
+    /// Whether splits end permanently. See
+    /// [`Source::finishes_splits`](weir_records::source::Source::finishes_splits).
     pub(crate) finishes_splits: bool,
     pub(crate) sinks: BTreeMap<SinkId, Arc<dyn Sink>>,
     pub(crate) committers: Committers,
     pub(crate) spools: Option<Arc<Spools>>,
     pub(crate) effects: Effects,
     pub(crate) attempts: Attempts,
-    pub(crate) parked: Arc<Parked>,
+    pub(crate) parked: Arc<ParkedSplits>,
     pub(crate) ledger: Arc<dyn Ledger>,
     pub(crate) shutdown: Shutdown,
     pub(crate) progress: Publisher,
 }
 
-impl Context {
+impl GenerationContext {
     /// Whether a lane's records must reach the sinks in the order of their splits.
     pub(crate) fn keeps_order(&self) -> bool {
         self.settings.keeps_order(self.order)
@@ -99,7 +100,7 @@ impl Context {
     }
 
     /// Aborts a transaction, and reports that to the invariants' monitor.
-    pub(crate) async fn abort(&self, permit: &AbortPermit) -> Result<Aborted, Stop> {
+    pub(crate) async fn abort(&self, permit: &AbortPermit) -> Result<AbortOutcome, Stop> {
         let found = self.committers.abort(permit).await?;
         self.effects
             .monitor

@@ -21,7 +21,7 @@ use crate::base::stop::Stop;
 use crate::effects::monitor::SharedMonitor;
 use crate::ports::folder::Folder;
 use crate::ports::state_name::{FileKind, FileName};
-use crate::ports::state_store::{StateStore, patiently};
+use crate::ports::state_store::{StateStore, retry_while_unavailable};
 
 /// A call that changes something at a target, in the state store or in a spool folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,32 +110,32 @@ impl Effect {
 
 /// The origin of a transaction's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fill {
+pub(crate) enum RecordOrigin {
     /// New records from the source.
     Epoch,
     /// Records that were read before.
     Again,
 }
 
-impl Fill {
+impl RecordOrigin {
     fn begin(self) -> Effect {
         match self {
-            Fill::Epoch => Effect::Begin,
-            Fill::Again => Effect::RefillBegin,
+            RecordOrigin::Epoch => Effect::Begin,
+            RecordOrigin::Again => Effect::RefillBegin,
         }
     }
 
     fn invoke(self) -> Effect {
         match self {
-            Fill::Epoch => Effect::Invoke,
-            Fill::Again => Effect::RefillInvoke,
+            RecordOrigin::Epoch => Effect::Invoke,
+            RecordOrigin::Again => Effect::RefillInvoke,
         }
     }
 
     fn precommit(self) -> Effect {
         match self {
-            Fill::Epoch => Effect::Precommit,
-            Fill::Again => Effect::RefillPrecommit,
+            RecordOrigin::Epoch => Effect::Precommit,
+            RecordOrigin::Again => Effect::RefillPrecommit,
         }
     }
 }
@@ -165,9 +165,9 @@ pub(crate) struct Effects {
     pub(crate) lease: Lease,
     pub(crate) monitor: SharedMonitor,
     pub(crate) generation: Generation,
-    pub(crate) schemas: std::sync::Arc<crate::effects::schemas::Schemas>,
-    pub(crate) ids: std::sync::Arc<crate::effects::ids::Ids>,
-    pub(crate) connections: std::sync::Arc<crate::effects::connections::Share>,
+    pub(crate) schemas: std::sync::Arc<crate::effects::schemas::SinkSchemas>,
+    pub(crate) ids: std::sync::Arc<crate::effects::ids::RecordIdTracker>,
+    pub(crate) connections: std::sync::Arc<crate::effects::connections::ConnectionShare>,
 }
 
 #[expect(
@@ -177,7 +177,7 @@ pub(crate) struct Effects {
 impl Effects {
     pub(crate) async fn begin(
         &self,
-        fill: Fill,
+        fill: RecordOrigin,
         mut writer: Writer,
         transaction: &Transaction,
         attempt: Attempt,
@@ -196,7 +196,7 @@ impl Effects {
 
     pub(crate) async fn invoke(
         &self,
-        fill: Fill,
+        fill: RecordOrigin,
         writer: &mut OpenWriter,
         batch: &Batch,
     ) -> Result<Vec<Rejection>, EffectError> {
@@ -219,7 +219,7 @@ impl Effects {
 
     pub(crate) async fn precommit(
         &self,
-        fill: Fill,
+        fill: RecordOrigin,
         writer: OpenWriter,
     ) -> Result<(Writer, Prepared), EffectError> {
         let after = self.before(fill.precommit(), None).await?;
@@ -314,7 +314,7 @@ impl Effects {
             )
             .await?;
         let name = file.to_string();
-        let answer = patiently(&self.lease, store, &format!("write {name}"), || {
+        let answer = retry_while_unavailable(&self.lease, store, &format!("write {name}"), || {
             store.create(&name, contents.clone())
         })
         .await;
@@ -337,7 +337,7 @@ impl Effects {
                 }),
             )
             .await?;
-        let answer = patiently(&self.lease, store, &format!("remove {name}"), || {
+        let answer = retry_while_unavailable(&self.lease, store, &format!("remove {name}"), || {
             store.remove(&name)
         })
         .await;

@@ -17,7 +17,7 @@ pub(crate) fn hash(batch: &Batch, index: u32) -> u64 {
 /// Gives records their ids for idempotent sinks, and tracks the undecided records that one
 /// generation has sent to them.
 #[derive(Debug)]
-pub(crate) struct Ids {
+pub(crate) struct RecordIdTracker {
     /// The idempotent sinks, including the dead-letter sink if it is idempotent.
     sinks: BTreeSet<SinkId>,
     /// The pipeline's name, if idempotent sinks see it before the name of each split.
@@ -27,7 +27,7 @@ pub(crate) struct Ids {
     undecided: Mutex<BTreeMap<SplitId, VecDeque<SentRecords>>>,
 }
 
-impl Ids {
+impl RecordIdTracker {
     pub(crate) fn new(
         sinks: BTreeSet<SinkId>,
         prefix: Option<PipelineId>,
@@ -43,7 +43,7 @@ impl Ids {
 
     /// An idempotent sink that gets records, if the pipeline has one. Only then are the sent
     /// records tracked.
-    pub(crate) fn keeper(&self) -> Option<&SinkId> {
+    pub(crate) fn idempotent_sink(&self) -> Option<&SinkId> {
         self.of_records.as_ref()
     }
 

@@ -7,36 +7,36 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use weir_protocol::{Lane, SplitId};
 use weir_records::schema::Fit;
 
-use crate::effects::schemas::Shape;
+use crate::effects::schemas::BatchShape;
 
 #[derive(Debug, Default)]
-pub(crate) struct Parked {
-    state: Mutex<State>,
-    /// Whether reading must pause until the next [`Parked::admit`].
+pub(crate) struct ParkedSplits {
+    state: Mutex<ParkedState>,
+    /// Whether reading must pause until the next [`ParkedSplits::admit`].
     is_due: AtomicBool,
 }
 
 #[derive(Debug, Default)]
-struct State {
-    splits: Vec<Split>,
+struct ParkedState {
+    splits: Vec<ParkedSplit>,
     /// The schema that the tables may change for. Each `begin` call announces it to the sink.
-    admitted: Option<Shape>,
+    admitted: Option<BatchShape>,
     /// Whether no lane has taken a batch with the admitted schema yet.
     is_unused: bool,
 }
 
 #[derive(Debug)]
-pub(crate) struct Split {
+pub(crate) struct ParkedSplit {
     pub(crate) id: SplitId,
     pub(crate) lane: Lane,
-    pub(crate) shape: Shape,
+    pub(crate) shape: BatchShape,
     pub(crate) fit: Fit,
 }
 
-impl Parked {
+impl ParkedSplits {
     /// Records how a split's next batch fits the sinks' tables. Returns true if the sinks may get
     /// the batch now, and parks the split otherwise.
-    pub(crate) fn pass(&self, split: Split) -> bool {
+    pub(crate) fn pass(&self, split: ParkedSplit) -> bool {
         let state = &mut *self.lock();
         let is_admitted = state.admitted.as_ref() == Some(&split.shape);
         let passes = is_admitted || split.fit == Fit::Fits;
@@ -66,7 +66,7 @@ impl Parked {
     /// Admits the schema of one parked split, and returns all parked splits so that they can try
     /// again. A schema that would stop the pipeline is chosen last. Call this only when all
     /// transactions are confirmed.
-    pub(crate) fn admit(&self) -> Vec<Split> {
+    pub(crate) fn admit(&self) -> Vec<ParkedSplit> {
         let state = &mut *self.lock();
         state.admitted = state
             .splits
@@ -78,7 +78,7 @@ impl Parked {
         std::mem::take(&mut state.splits)
     }
 
-    pub(crate) fn admitted(&self) -> Option<Shape> {
+    pub(crate) fn admitted(&self) -> Option<BatchShape> {
         self.lock().admitted.clone()
     }
 
@@ -89,7 +89,7 @@ impl Parked {
         state.admitted.take_if(|_| !state.is_unused);
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, ParkedState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

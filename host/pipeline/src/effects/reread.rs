@@ -17,7 +17,7 @@ use weir_records::source::{
 
 /// Reads slices of decided or filled epochs again.
 #[derive(Clone)]
-pub(crate) struct Replay {
+pub(crate) struct SliceReplayer {
     pub(crate) source: Arc<RwLock<Box<dyn Source>>>,
     pub(crate) limits: BatchLimits,
     pub(crate) effects: Effects,
@@ -25,7 +25,7 @@ pub(crate) struct Replay {
 
 /// A cursor over slices to re-read.
 pub(crate) struct ReplayCursor<'a> {
-    replay: &'a Replay,
+    replay: &'a SliceReplayer,
     left: std::slice::Iter<'a, Slice>,
     under_way: Option<SliceReplay<'a>>,
 }
@@ -76,7 +76,7 @@ impl ReplayCursor<'_> {
     }
 }
 
-impl Replay {
+impl SliceReplayer {
     /// Returns a cursor over all records of these slices.
     pub(crate) fn again<'a>(&'a self, slices: &'a [Slice]) -> ReplayCursor<'a> {
         ReplayCursor {

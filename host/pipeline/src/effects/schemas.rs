@@ -11,12 +11,12 @@ use weir_steps::{Inputs, Steps};
 
 /// The schema and the CSV header of a batch, which together determine its columns.
 #[derive(Clone, Debug)]
-pub(crate) struct Shape {
+pub(crate) struct BatchShape {
     schema: Option<Arc<Schema>>,
     header: Option<Header>,
 }
 
-impl Shape {
+impl BatchShape {
     pub(crate) fn of(batch: &Batch) -> Self {
         Self {
             schema: batch.schema.clone(),
@@ -25,7 +25,7 @@ impl Shape {
     }
 }
 
-impl PartialEq for Shape {
+impl PartialEq for BatchShape {
     fn eq(&self, other: &Self) -> bool {
         self.schema.as_deref().map(Schema::id) == other.schema.as_deref().map(Schema::id)
             && self.header == other.header
@@ -81,16 +81,16 @@ impl Declared {
 /// The schemas for which a sink has failed a transaction, because it must see them in `begin` to
 /// add columns. The set outlives generations.
 #[derive(Debug, Default)]
-pub(crate) struct Awaited(Mutex<BTreeMap<(SinkId, u64), Entry>>);
+pub(crate) struct AwaitedSchemas(Mutex<BTreeMap<(SinkId, u64), AwaitedSchema>>);
 
 #[derive(Debug)]
-struct Entry {
+struct AwaitedSchema {
     schema: Arc<Schema>,
     since: Generation,
     is_new: bool,
 }
 
-impl Awaited {
+impl AwaitedSchemas {
     /// Whether a schema was added since the last call of this method.
     pub(crate) fn take_news(&self) -> bool {
         let mut has_new = false;
@@ -103,18 +103,22 @@ impl Awaited {
 
 /// Chooses the schemas that the sinks of one generation see.
 #[derive(Debug)]
-pub(crate) struct Schemas {
+pub(crate) struct SinkSchemas {
     pub(crate) declared: BTreeMap<SinkId, Declared>,
     /// See [`Sink::fixed_schema`](crate::Sink::fixed_schema).
     pub(crate) fixed: BTreeMap<SinkId, Arc<Schema>>,
-    pub(crate) awaited: Arc<Awaited>,
+    pub(crate) awaited: Arc<AwaitedSchemas>,
     pub(crate) generation: Generation,
     /// Whether any sink has asked for the schemas of the records.
     pub(crate) are_wanted: bool,
 }
 
-impl Schemas {
-    pub(crate) fn of(&self, sink: &SinkId, Shape { schema, header }: Shape) -> Option<Arc<Schema>> {
+impl SinkSchemas {
+    pub(crate) fn of(
+        &self,
+        sink: &SinkId,
+        BatchShape { schema, header }: BatchShape,
+    ) -> Option<Arc<Schema>> {
         match (self.declared.get(sink), header) {
             (None, _) => self.fixed.get(sink).cloned().or(schema),
             (Some(declared), None) => declared.over(schema.as_deref()),
@@ -127,7 +131,7 @@ impl Schemas {
     pub(crate) fn declare(&self, sink: &SinkId, batch: &Batch) -> Option<Box<Batch>> {
         (self.declared.contains_key(sink) || self.fixed.contains_key(sink)).then(|| {
             Box::new(Batch {
-                schema: self.of(sink, Shape::of(batch)),
+                schema: self.of(sink, BatchShape::of(batch)),
                 ..batch.clone()
             })
         })
@@ -151,7 +155,7 @@ impl Schemas {
             let since = self.generation;
             let mut all = lock(&self.awaited.0);
             all.entry((sink.clone(), schema.id()))
-                .or_insert(Entry {
+                .or_insert(AwaitedSchema {
                     schema,
                     since,
                     is_new: true,

@@ -91,7 +91,7 @@ impl Spools {
             "cannot {what} the spool folder {}: {error}",
             self.folder.describe()
         );
-        if self.progress.is_news(&text) {
+        if self.progress.is_new_warning(&text) {
             tracing::warn!(pipeline = %self.progress.pipeline(), code = codes::SPOOL_FOLDER.text, "{text}");
         }
     }

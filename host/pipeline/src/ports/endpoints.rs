@@ -19,7 +19,7 @@ use crate::ports::queue::QueueSource;
 use crate::ports::server::Server;
 use crate::ports::state_store::StateStore;
 
-/// One source, its sinks, and its settings.
+/// A configured pipeline: its source, its sinks, and its settings.
 #[derive(Clone)]
 pub struct Pipeline {
     /// The checked settings.

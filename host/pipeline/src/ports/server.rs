@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The number of spare connections that a server is assumed to have, until a sink has asked it.
-const FEW: u32 = 16;
+const ASSUMED_SPARE: u32 = 16;
 /// The number of concurrent calls that are allowed until a server's spare connections are known.
 const FIRST_CALLS: u32 = 2;
 /// One in this many connections is reserved for `open`, `commit` and `abort`.
@@ -64,7 +64,7 @@ impl Server {
     }
 
     pub(crate) fn is_rationed(&self) -> bool {
-        self.wanted() > self.spare.get().copied().unwrap_or(FEW)
+        self.wanted() > self.spare.get().copied().unwrap_or(ASSUMED_SPARE)
     }
 
     pub(crate) fn is_awaited(&self) -> bool {
@@ -88,7 +88,7 @@ impl Server {
             return None;
         }
         self.waiting.fetch_add(1, Relaxed);
-        let _waits = Waiting(&self.waiting);
+        let _waits = WaitGuard(&self.waiting);
         self.for_epochs
             .clone()
             .acquire_many_owned(writers.min(for_epochs(*spare)))
@@ -106,9 +106,9 @@ fn for_epochs(spare: u32) -> u32 {
 }
 
 /// A guard that decrements the number of waiting epochs, even if the wait is cancelled.
-struct Waiting<'a>(&'a AtomicU32);
+struct WaitGuard<'a>(&'a AtomicU32);
 
-impl Drop for Waiting<'_> {
+impl Drop for WaitGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Relaxed);
     }

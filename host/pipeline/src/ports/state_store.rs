@@ -36,7 +36,7 @@ pub trait StateStore: Send + Sync {
 
 /// Calls a state store, and retries while the ledger that backs it is unavailable. `what` completes
 /// the phrase "cannot ..." in an error message.
-pub(crate) async fn patiently<'a, T: Send + 'a>(
+pub(crate) async fn retry_while_unavailable<'a, T: Send + 'a>(
     lease: &Lease,
     store: &dyn StateStore,
     what: &str,

@@ -13,7 +13,7 @@ use crate::base::ask;
 
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 
 /// The sinks whose targets hold records, according to the decisions that the ledger still lists.
 pub fn by_decisions(facts: &PipelineFacts) -> BTreeSet<SinkId> {
@@ -62,12 +62,15 @@ pub(crate) async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result
 
 /// The sinks that manage their tables' schemas, and for which the ledger has no [`Note::Filled`]
 /// yet.
-pub(crate) struct Unfilled(Vec<SinkManifest>);
+pub(crate) struct UnfilledTables(Vec<SinkManifest>);
 
-impl Unfilled {
+impl UnfilledTables {
     /// Finds the sinks that have not filled their tables yet, and tells the other sinks that they
     /// have.
-    pub(crate) async fn find(context: &Context, facts: &PipelineFacts) -> Result<Self, Stop> {
+    pub(crate) async fn find(
+        context: &GenerationContext,
+        facts: &PipelineFacts,
+    ) -> Result<Self, Stop> {
         // A table of dead letters does not count, because users drop it once they have read it.
         let follows = |sink: &&SinkManifest| {
             !sink.dead_letters
@@ -115,10 +118,10 @@ impl Unfilled {
     /// Records in the ledger that these sinks have delivered records, and tells the sinks.
     pub(crate) async fn note(
         &mut self,
-        context: &Context,
+        context: &GenerationContext,
         sinks: &BTreeSet<SinkId>,
     ) -> Result<(), Stop> {
-        let Context {
+        let GenerationContext {
             pipeline,
             ledger,
             effects,

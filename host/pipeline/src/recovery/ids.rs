@@ -7,7 +7,7 @@
 
 mod compare;
 
-pub(crate) mod rivals;
+pub(crate) mod conflicts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,8 +19,8 @@ use weir_protocol::{Epoch, Hash, PipelineFacts, PipelineId, Positions, SinkId, S
 use crate::base::codes;
 
 use crate::base::stop::{Stop, Then};
-use crate::effects::context::Context;
-use compare::Found;
+use crate::effects::context::GenerationContext;
+use compare::RecordComparison;
 
 /// The word that `weir resolve` takes in place of a label, to resolve changed record ids.
 pub const SUBJECT: &str = "ids";
@@ -44,16 +44,16 @@ pub async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<bool, 
 /// `positions` are the positions from which the generation reads, and `corrected` are those among
 /// them that lie in edited files. `listed` are the splits that it will read.
 pub(crate) async fn open(
-    context: &Context,
+    context: &GenerationContext,
     head: Epoch,
     listed: &[SplitId],
     positions: &Positions,
     corrected: &Positions,
 ) -> Result<(), Stop> {
-    let Some(sink) = context.effects.ids.keeper() else {
+    let Some(sink) = context.effects.ids.idempotent_sink() else {
         return Ok(());
     };
-    let Context {
+    let GenerationContext {
         pipeline,
         ledger,
         effects,
@@ -91,9 +91,14 @@ pub(crate) async fn open(
         {
             let steps_differ = *earlier != numbering;
             if steps_differ || !corrected.is_empty() {
-                return Err(
-                    may_have_moved(context, sink, positions, corrected, steps_differ).await,
-                );
+                return Err(ids_may_have_changed_error(
+                    context,
+                    sink,
+                    positions,
+                    corrected,
+                    steps_differ,
+                )
+                .await);
             }
         }
     }
@@ -109,7 +114,7 @@ pub(crate) async fn open(
 /// Reads sent records again, and fails if any of their ids now names another record. Returns the
 /// notes that are still needed. `numbering` is that of the starting generation.
 async fn verify_sent(
-    context: &Context,
+    context: &GenerationContext,
     sink: &SinkId,
     numbering: &str,
     positions: &Positions,
@@ -122,23 +127,23 @@ async fn verify_sent(
         let results = compare::all(context, split, positions.get(split), &records).await?;
         for (sent, result) in of_split.into_iter().zip(results) {
             match result {
-                Found::Decided => {}
-                Found::Same => kept.push(Note::IdsSent {
+                RecordComparison::Decided => {}
+                RecordComparison::Same => kept.push(Note::IdsSent {
                     numbering: numbering.to_owned(),
                     split: split.clone(),
                     records: sent.records,
                     epoch: sent.epoch,
                 }),
-                Found::PartlyDecided => kept.push(Note::IdsUnknown {
+                RecordComparison::PartlyDecided => kept.push(Note::IdsUnknown {
                     numbering: sent.numbering.to_owned(),
                     epoch: sent.epoch,
                 }),
-                Found::Other => moved.push(sent),
+                RecordComparison::Other => moved.push(sent),
             }
         }
     }
     if !moved.is_empty() {
-        return Err(has_moved(context, sink, &moved).await);
+        return Err(ids_changed_error(context, sink, &moved).await);
     }
     Ok(kept)
 }
@@ -147,11 +152,11 @@ async fn verify_sent(
 /// generation ends cleanly. `is_done` says that it has delivered everything that earlier
 /// generations can have read.
 pub(crate) async fn close(
-    context: &Context,
+    context: &GenerationContext,
     head: Epoch,
     is_done: bool,
 ) -> Result<(), LedgerError> {
-    let Context {
+    let GenerationContext {
         pipeline,
         ledger,
         effects,
@@ -187,7 +192,11 @@ async fn read_notes(ledger: &dyn Ledger, pipeline: &PipelineId) -> Result<Vec<No
 }
 
 /// Replaces the notes `old` with the notes `new`, in one durable write.
-async fn replace_notes(context: &Context, old: &[Note], new: &[Note]) -> Result<(), LedgerError> {
+async fn replace_notes(
+    context: &GenerationContext,
+    old: &[Note],
+    new: &[Note],
+) -> Result<(), LedgerError> {
     let old: BTreeSet<Note> = old.iter().cloned().collect();
     let new: BTreeSet<Note> = new.iter().cloned().collect();
     if old == new {
@@ -207,7 +216,7 @@ async fn replace_notes(context: &Context, old: &[Note], new: &[Note]) -> Result<
 }
 
 /// A hash of the settings that give records their ids.
-fn numbering(context: &Context) -> String {
+fn numbering(context: &GenerationContext) -> String {
     let steps = Vec::from_iter(
         context
             .settings
@@ -220,7 +229,11 @@ fn numbering(context: &Context) -> String {
     format!("{:.16}", Hash::of(settings.as_bytes()).to_string())
 }
 
-async fn has_moved(context: &Context, sink: &SinkId, moved: &[RecordsToCompare<'_>]) -> Stop {
+async fn ids_changed_error(
+    context: &GenerationContext,
+    sink: &SinkId,
+    moved: &[RecordsToCompare<'_>],
+) -> Stop {
     let mut splits: BTreeMap<&SplitId, (u64, u64)> = BTreeMap::new();
     for sent in moved {
         let records = sent.records;
@@ -252,8 +265,8 @@ async fn has_moved(context: &Context, sink: &SinkId, moved: &[RecordsToCompare<'
     )
 }
 
-async fn may_have_moved(
-    context: &Context,
+async fn ids_may_have_changed_error(
+    context: &GenerationContext,
     sink: &SinkId,
     positions: &Positions,
     corrected: &Positions,
@@ -286,7 +299,7 @@ async fn may_have_moved(
     stop(context, &fact, lines, undo)
 }
 
-fn stop(context: &Context, fact: &str, mut lines: Vec<String>, undo: &str) -> Stop {
+fn stop(context: &GenerationContext, fact: &str, mut lines: Vec<String>, undo: &str) -> Stop {
     if lines.len() > SPLITS_NAMED {
         let more = lines.split_off(SPLITS_NAMED).len();
         lines.push(format!("and those of {more} more splits"));

@@ -132,8 +132,8 @@ impl Missing {
         });
     }
 
-    fn shown(&self) -> unsettled::Missing<'_> {
-        unsettled::Missing {
+    fn shown(&self) -> unsettled::MissingPipelineText<'_> {
+        unsettled::MissingPipelineText {
             pipeline: &self.pipeline,
             ran_with: self.ran_with.as_deref(),
             owed: &self.owed,

@@ -14,8 +14,8 @@ use weir_records::source::{Source, describe_slices};
 use crate::base::settings::{DEAD_LETTER_SINK, Settings};
 use crate::base::stop::Stop;
 use crate::base::target_names::clean;
-use crate::recovery::ids::rivals::has_own_ids;
-use crate::recovery::unsettled::Owing;
+use crate::recovery::ids::conflicts::has_own_ids;
+use crate::recovery::unsettled::ObligationText;
 
 /// The effects of a configuration change on the next start.
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ pub struct Changes {
     abandoned: Vec<(Abandoned, bool)>,
     /// The ranges of epochs that a sink misses, each with the records that the ledger still lists
     /// for it.
-    gaps: Vec<(Gap, Missing)>,
+    gaps: Vec<(Gap, MissedRecords)>,
     /// A warning, if the open windows hold the output of steps that have changed since.
     mixed_windows: Option<Warning>,
     /// The error that refuses the start, if the pipeline has moved to a Flink cluster.
@@ -37,7 +37,7 @@ pub struct Changes {
 
 /// The records that were read in the epochs which a sink misses.
 #[derive(Debug)]
-struct Missing {
+struct MissedRecords {
     /// One slice for each split, summed over all missed epochs.
     slices: Vec<Slice>,
     /// Whether the ledger still lists all missed epochs, so that `slices` is complete.
@@ -117,7 +117,7 @@ impl Changes {
             });
         }
         let gaps = manifest.succeed(facts, &abandon)?.into_iter().map(|gap| {
-            let missing = Missing::of(&gap, facts);
+            let missing = MissedRecords::of(&gap, facts);
             (gap, missing)
         });
         let gaps = gaps.collect();
@@ -152,7 +152,7 @@ impl Changes {
     pub fn sacrifices(&self) -> impl Iterator<Item = String> {
         self.given_up
             .iter()
-            .map(|obligation| format!("as `abandon` says: {}", Owing(obligation)))
+            .map(|obligation| format!("as `abandon` says: {}", ObligationText(obligation)))
     }
 
     /// Warnings for the operator; empty if the start is refused. `source` locates the records of a
@@ -196,7 +196,7 @@ fn mixed_windows(facts: &PipelineFacts, manifest: &Manifest) -> Option<Warning> 
     )
 }
 
-impl Missing {
+impl MissedRecords {
     fn of(gap: &Gap, facts: &PipelineFacts) -> Self {
         let mut slices: Vec<Slice> = Vec::new();
         let epochs = gap.first..=gap.last;
@@ -235,7 +235,7 @@ impl Missing {
 }
 
 /// The warning that says which records a sink does not get, and what to do about that.
-fn misses(gap: &Gap, missing: &Missing, times: &Times, source: &dyn Source) -> String {
+fn misses(gap: &Gap, missing: &MissedRecords, times: &Times, source: &dyn Source) -> String {
     let Gap {
         sink,
         first,

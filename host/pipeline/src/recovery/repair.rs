@@ -16,9 +16,9 @@ use weir_records::{Bounds, OpenWriter, Writer};
 use crate::base::ask;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
-use crate::effects::effect::{EffectError, Fill};
-use crate::recovery::held::{self, Held};
+use crate::effects::context::GenerationContext;
+use crate::effects::effect::{EffectError, RecordOrigin};
+use crate::recovery::transaction_reader::{self, TransactionReader};
 
 use crate::writing::lane::close;
 use crate::writing::window;
@@ -28,7 +28,7 @@ pub(crate) const MAX_REPAIRS: u32 = 3;
 
 /// Why a transaction is repaired.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Cause {
+pub(crate) enum RepairCause {
     /// The transaction's commit did not find it. The replacement is written with the same settings.
     Lost,
     /// An operator resolved the transaction as lost. The replacement follows the current
@@ -71,11 +71,11 @@ impl RepairCounts {
 /// durable. A failure leaves an undecided transaction for the sweep, and the next attempt first
 /// asks for the lost one's verdict again.
 pub(crate) async fn replace(
-    context: &Context,
+    context: &GenerationContext,
     lost: &PreparedHandle,
-    cause: Cause,
+    cause: RepairCause,
 ) -> Result<Durable<Replacement>, Stop> {
-    let Context {
+    let GenerationContext {
         pipeline,
         ledger,
         effects,
@@ -98,8 +98,8 @@ pub(crate) async fn replace(
 }
 
 /// The number of records in each transaction that replaces `lost`.
-async fn sizes(context: &Context, lost: &PreparedHandle) -> Result<Vec<u64>, Stop> {
-    let Context {
+async fn sizes(context: &GenerationContext, lost: &PreparedHandle) -> Result<Vec<u64>, Stop> {
+    let GenerationContext {
         pipeline,
         ledger,
         effects,
@@ -123,10 +123,10 @@ async fn sizes(context: &Context, lost: &PreparedHandle) -> Result<Vec<u64>, Sto
         .profile(&lost.transaction.sink)
         .map_or(Bounds::default(), |profile| profile.bounds)
         .and(requested);
-    if held::fits(lost, bounds) {
+    if transaction_reader::fits(lost, bounds) {
         return Ok(whole);
     }
-    let sizes = held::measure(context, lost, bounds).await?;
+    let sizes = transaction_reader::measure(context, lost, bounds).await?;
     Ok(if sizes.len() as u64 > MAX_PIECES {
         whole
     } else {
@@ -137,9 +137,9 @@ async fn sizes(context: &Context, lost: &PreparedHandle) -> Result<Vec<u64>, Sto
 /// Writes the records of `lost` into new transactions, and prepares them. `sizes` has the number of
 /// records for each.
 pub(crate) async fn prepare(
-    context: &Context,
+    context: &GenerationContext,
     lost: &PreparedHandle,
-    cause: Cause,
+    cause: RepairCause,
     sizes: &[u64],
 ) -> Result<Replacement, Stop> {
     let Transaction {
@@ -159,7 +159,7 @@ pub(crate) async fn prepare(
     tracing::info!(%sink, %epoch, lost = %label, label = %transaction.label, "repairing a lost transaction");
     let mut writer = open_writer(context, lost, cause).await?;
     let profile = writer.profile().clone();
-    let mut held = Held::open(context, &replay, lost, &profile).await?;
+    let mut held = TransactionReader::open(context, &replay, lost, &profile).await?;
     let mut handles = Vec::new();
     for due in lost.cut(sizes) {
         if !handles.is_empty() {
@@ -167,7 +167,7 @@ pub(crate) async fn prepare(
         }
         let mut open = context
             .effects
-            .begin(Fill::Again, writer, &transaction, attempt)
+            .begin(RecordOrigin::Again, writer, &transaction, attempt)
             .await
             .map_err(failed)?;
         let is_last = handles.len() + 1 == sizes.len();
@@ -179,7 +179,7 @@ pub(crate) async fn prepare(
         let prepared;
         (writer, prepared) = context
             .effects
-            .precommit(Fill::Again, open)
+            .precommit(RecordOrigin::Again, open)
             .await
             .map_err(failed)?;
         let transaction = transaction.clone();
@@ -206,27 +206,27 @@ pub(crate) async fn prepare(
 }
 
 async fn open_writer(
-    context: &Context,
+    context: &GenerationContext,
     lost: &PreparedHandle,
-    cause: Cause,
+    cause: RepairCause,
 ) -> Result<Writer, Stop> {
     let Transaction { sink, lane, .. } = &lost.transaction;
     let mut writer = match cause {
-        Cause::Lost => context
+        RepairCause::Lost => context
             .sink(sink)?
             .open_writer_like(lost)
             .await
             .map_err(|error| Stop::from_plugin(sink, error))?,
-        Cause::Resolved => context.open_writer(sink, *lane).await?,
+        RepairCause::Resolved => context.open_writer(sink, *lane).await?,
     };
     writer.announce_repairs();
     Ok(writer)
 }
 
 async fn fill(
-    context: &Context,
+    context: &GenerationContext,
     open: &mut OpenWriter,
-    held: &mut Held<'_>,
+    held: &mut TransactionReader<'_>,
     mut records: u64,
     is_last: bool,
 ) -> Result<(), EffectError> {
@@ -237,7 +237,7 @@ async fn fill(
     {
         if let Some(rejection) = context
             .effects
-            .invoke(Fill::Again, open, &batch)
+            .invoke(RecordOrigin::Again, open, &batch)
             .await?
             .first()
         {

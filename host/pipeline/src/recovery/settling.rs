@@ -21,12 +21,12 @@ use crate::base::settings::LONGEST_COMMIT_PAUSE;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::base::{ask, codes};
-use crate::effects::commit::{FIRST_PAUSE, Outcome, Tried, Tries};
-use crate::effects::context::Context;
-use crate::recovery::held;
+use crate::effects::commit::{AttemptResult, CommitOutcome, CommitRetry, FIRST_PAUSE};
+use crate::effects::context::GenerationContext;
+use crate::recovery::transaction_reader;
 
 pub(crate) struct Settling {
-    pub(crate) context: Arc<Context>,
+    pub(crate) context: Arc<GenerationContext>,
     pub(crate) handle: PreparedHandle,
     pub(crate) noted: RewriteNotes,
     /// Whether an operator has resolved the transaction as lost.
@@ -38,13 +38,13 @@ pub(crate) struct Settling {
 }
 
 pub(crate) enum Settled {
-    Answered(Outcome),
+    Answered(CommitOutcome),
     /// The transaction was withdrawn and aborted, and needs a replacement.
     Aborted(Transaction),
 }
 
 /// What to do after a failed commit.
-enum Plan {
+enum CommitPlan {
     Retry,
     Rewrite(Bounds),
     /// A rewrite is wanted but not safe, for this reason. The commit is retried.
@@ -54,16 +54,16 @@ enum Plan {
 impl Settling {
     pub(crate) async fn run(mut self, permit: CommitPermit) -> Result<Settled, Stop> {
         let context = self.context.clone();
-        let mut tries = Tries::new(&context.committers, permit, self.found_lost)?;
+        let mut retry = CommitRetry::new(&context.committers, permit, self.found_lost)?;
         if !self.noted.is_withdrawn
-            && let Some(outcome) = self.commit(&mut tries).await?
+            && let Some(outcome) = self.commit(&mut retry).await?
         {
             return Ok(Settled::Answered(outcome));
         }
-        let settled = Box::pin(self.withdraw(&mut tries)).await;
+        let settled = Box::pin(self.withdraw(&mut retry)).await;
         context
             .committers
-            .trouble
+            .commit_errors
             .answered(&self.handle.transaction);
         settled
     }
@@ -72,18 +72,18 @@ impl Settling {
     /// withdrawn instead. By then, no commit request is in flight any more.
     async fn commit(
         &mut self,
-        tries: &mut Tries<'_, CommitPermit>,
-    ) -> Result<Option<Outcome>, Stop> {
-        let mut plan = Plan::Retry;
+        retry: &mut CommitRetry<'_, CommitPermit>,
+    ) -> Result<Option<CommitOutcome>, Stop> {
+        let mut plan = CommitPlan::Retry;
         loop {
-            let tried = tries.next().await?;
-            match (tried, std::mem::replace(&mut plan, Plan::Retry)) {
-                (Tried::Ended(outcome), _) => return Ok(Some(outcome)),
-                (Tried::Unknown, _) => {
+            let tried = retry.next().await?;
+            match (tried, std::mem::replace(&mut plan, CommitPlan::Retry)) {
+                (AttemptResult::Ended(outcome), _) => return Ok(Some(outcome)),
+                (AttemptResult::Unknown, _) => {
                     self.noted.was_unknown = true;
                     self.exchange_notes().await;
                 }
-                (Tried::Failed(_), Plan::Rewrite(bounds)) => {
+                (AttemptResult::Failed(_), CommitPlan::Rewrite(bounds)) => {
                     let own = clock::now() + Duration::from_millis(self.sink()?.settle_ms.into());
                     tokio::time::sleep_until(own.max(self.quiet_at.unwrap_or(own))).await;
                     if self.candidate().check(self.sink()?).is_ok() {
@@ -91,20 +91,20 @@ impl Settling {
                         return Ok(None);
                     }
                 }
-                (Tried::Failed(error), Plan::Retry | Plan::Refused(_)) => {
+                (AttemptResult::Failed(error), CommitPlan::Retry | CommitPlan::Refused(_)) => {
                     plan = Box::pin(self.plan(&error)).await?;
                     self.report(&error, &plan);
-                    if matches!(plan, Plan::Rewrite(_)) {
-                        tries.skip_pause();
+                    if matches!(plan, CommitPlan::Rewrite(_)) {
+                        retry.skip_pause();
                     }
                 }
             }
         }
     }
 
-    async fn plan(&mut self, error: &PluginError) -> Result<Plan, Stop> {
+    async fn plan(&mut self, error: &PluginError) -> Result<CommitPlan, Stop> {
         if is_spooled(&self.handle) || self.quiet_at.is_none() {
-            return Ok(Plan::Retry);
+            return Ok(CommitPlan::Retry);
         }
         self.exchange_notes().await;
         let Self {
@@ -114,7 +114,7 @@ impl Settling {
             ..
         } = &*self;
         let Some(profile) = context.committers.profile(&handle.transaction.sink) else {
-            return Ok(Plan::Retry);
+            return Ok(CommitPlan::Retry);
         };
         let is_commanded = noted.max_records.is_some();
         let requested = Bounds {
@@ -125,19 +125,19 @@ impl Settling {
             error,
             profile.bounds,
             context
-                .shortening
+                .epoch_limit
                 .records(context.settings.checkpoint.records),
         ));
-        if !is_commanded && held::fits(handle, bounds) {
-            return Ok(Plan::Retry);
+        if !is_commanded && transaction_reader::fits(handle, bounds) {
+            return Ok(CommitPlan::Retry);
         }
         if let Err(refusal) = self.candidate().check(self.sink()?) {
-            return Ok(Plan::Refused(refusal.to_string()));
+            return Ok(CommitPlan::Refused(refusal.to_string()));
         }
         // The abort destroys the target's copy, so the source must still have the records.
-        let pieces = match held::measure(context, handle, bounds).await {
+        let pieces = match transaction_reader::measure(context, handle, bounds).await {
             Ok(sizes) => sizes.len() as u64,
-            Err(stop) => return Ok(Plan::Refused(stop.to_string())),
+            Err(stop) => return Ok(CommitPlan::Refused(stop.to_string())),
         };
         Ok(
             match (RewriteCandidate {
@@ -146,9 +146,9 @@ impl Settling {
             })
             .check(self.sink()?)
             {
-                Err(refusal) => Plan::Refused(refusal.to_string()),
-                Ok(()) if is_commanded || pieces > 1 => Plan::Rewrite(bounds),
-                Ok(()) => Plan::Retry,
+                Err(refusal) => CommitPlan::Refused(refusal.to_string()),
+                Ok(()) if is_commanded || pieces > 1 => CommitPlan::Rewrite(bounds),
+                Ok(()) => CommitPlan::Retry,
             },
         )
     }
@@ -156,7 +156,7 @@ impl Settling {
     /// Reads the operator's rewrite requests from the ledger, records an `unknown` answer for later
     /// hosts, and removes expired notes. If the ledger fails, the next retry repeats this.
     async fn exchange_notes(&mut self) {
-        let Context {
+        let GenerationContext {
             pipeline,
             ledger,
             effects,
@@ -183,8 +183,8 @@ impl Settling {
     }
 
     /// Writes the withdrawal to the ledger, and then aborts the transaction.
-    async fn withdraw(&self, tries: &mut Tries<'_, CommitPermit>) -> Result<Settled, Stop> {
-        let Context {
+    async fn withdraw(&self, retry: &mut CommitRetry<'_, CommitPermit>) -> Result<Settled, Stop> {
+        let GenerationContext {
             pipeline,
             ledger,
             effects,
@@ -210,14 +210,14 @@ impl Settling {
         while self.candidate().check(self.sink()?).is_ok() {
             match committers.abort_once(&permit).await? {
                 AbortAnswer::FoundCommitted => {
-                    return self.finish_commit(tries).await.map(Settled::Answered);
+                    return self.finish_commit(retry).await.map(Settled::Answered);
                 }
                 AbortAnswer::Gone if self.is_remembered()? => {
                     return Ok(Settled::Aborted(transaction.clone()));
                 }
                 AbortAnswer::Gone => break,
                 AbortAnswer::Failed => {
-                    committers.trouble.failed(
+                    committers.commit_errors.failed(
                         transaction,
                         plugin_codes::PLUGIN_UNAVAILABLE,
                         &format!("the abort of {label} fails; see the log"),
@@ -226,7 +226,9 @@ impl Settling {
                 }
             }
         }
-        Ok(Settled::Answered(Outcome::Unknown(transaction.clone())))
+        Ok(Settled::Answered(CommitOutcome::Unknown(
+            transaction.clone(),
+        )))
     }
 
     /// Whether the target still remembers the label, so that the answer to an abort can be trusted.
@@ -241,22 +243,27 @@ impl Settling {
 
     /// Repeats the commit of a transaction that an abort has found committed. A commit of several
     /// steps may have stopped after its first step.
-    async fn finish_commit(&self, tries: &mut Tries<'_, CommitPermit>) -> Result<Outcome, Stop> {
+    async fn finish_commit(
+        &self,
+        retry: &mut CommitRetry<'_, CommitPermit>,
+    ) -> Result<CommitOutcome, Stop> {
         let Transaction {
             sink, epoch, label, ..
         } = self.handle.transaction.clone();
         tracing::info!(%sink, %label, "the transaction is committed after all, so it is not written again");
-        tries.skip_pause();
+        retry.skip_pause();
         loop {
-            match tries.next().await? {
-                Tried::Failed(error) if error.known_cause() != Some(Cause::EpochTooLarge) => {
-                    self.report(&error, &Plan::Retry)
+            match retry.next().await? {
+                AttemptResult::Failed(error)
+                    if error.known_cause() != Some(Cause::EpochTooLarge) =>
+                {
+                    self.report(&error, &CommitPlan::Retry)
                 }
-                Tried::Ended(Outcome::Lost(transaction)) => {
-                    return Ok(Outcome::Unknown(transaction));
+                AttemptResult::Ended(CommitOutcome::Lost(transaction)) => {
+                    return Ok(CommitOutcome::Unknown(transaction));
                 }
-                Tried::Ended(_) | Tried::Unknown | Tried::Failed(_) => {
-                    return Ok(Outcome::Visible(Confirmation {
+                AttemptResult::Ended(_) | AttemptResult::Unknown | AttemptResult::Failed(_) => {
+                    return Ok(CommitOutcome::Visible(Confirmation {
                         epoch,
                         label,
                         verdict: Verdict::AlreadyCommitted,
@@ -266,12 +273,12 @@ impl Settling {
         }
     }
 
-    fn report(&self, error: &PluginError, plan: &Plan) {
+    fn report(&self, error: &PluginError, plan: &CommitPlan) {
         let transaction @ Transaction { sink, label, .. } = &self.handle.transaction;
         let (code, error) = self.explain(error, plan);
         self.context
             .committers
-            .trouble
+            .commit_errors
             .failed(transaction, code, &error);
         tracing::warn!(%sink, %label, %error, "commit failed; the decision is final, so the commit is retried");
     }
@@ -279,20 +286,20 @@ impl Settling {
     /// Returns the code and the message for a failed commit, with advice on `weir rewrite`. Most
     /// sinks cannot tell a slow commit from an outage, so every transaction gets that advice once
     /// it is older than the time limit of one call.
-    fn explain(&self, error: &PluginError, plan: &Plan) -> (Code, String) {
+    fn explain(&self, error: &PluginError, plan: &CommitPlan) -> (Code, String) {
         let Self {
             context, handle, ..
         } = self;
         let label = &handle.transaction.label;
         match plan {
-            Plan::Refused(why) => (
+            CommitPlan::Refused(why) => (
                 codes::REWRITE_REFUSED,
                 format!(
                     "{error}. Weir cannot rewrite {label}: {why} [{}]",
                     codes::REWRITE_REFUSED
                 ),
             ),
-            Plan::Retry
+            CommitPlan::Retry
                 if error.known_cause() == Some(Cause::EpochTooLarge) && !is_spooled(handle) =>
             {
                 let advice = format!(
@@ -305,7 +312,7 @@ impl Settling {
                     format!("{error}. It has {} records; {advice}", handle.records()),
                 )
             }
-            Plan::Retry
+            CommitPlan::Retry
                 if !is_spooled(handle)
                     && self.age.now()
                         >= Duration::from_millis(self.sink().map_or(0, |sink| sink.call_ms)) =>
@@ -317,7 +324,7 @@ impl Settling {
                 );
                 (error.code(), format!("{error}. {advice}"))
             }
-            Plan::Retry | Plan::Rewrite(_) => (error.code(), error.to_string()),
+            CommitPlan::Retry | CommitPlan::Rewrite(_) => (error.code(), error.to_string()),
         }
     }
 

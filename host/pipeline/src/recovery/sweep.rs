@@ -15,12 +15,12 @@ use weir_protocol::{AbortPermit, Durable, Generation, PipelineFacts, PreparedHan
 use crate::base::lease::Predecessor;
 use crate::base::stop::Stop;
 use crate::base::{ask, clock};
-use crate::effects::commit::Aborted;
-use crate::effects::context::Context;
+use crate::effects::commit::AbortOutcome;
+use crate::effects::context::GenerationContext;
 
 /// A message from the sweep to the driver.
 #[derive(Debug)]
-pub(crate) enum Report {
+pub(crate) enum SweepReport {
     /// Every transaction that an earlier generation may have left has been aborted once. This
     /// removes the prepared transactions of earlier hosts, and detects visible transactions that
     /// were never decided. The driver may now decide epochs.
@@ -123,14 +123,14 @@ pub(crate) struct Sweeper {
     debts: BTreeSet<Generation>,
     has_passed_once: bool,
     task: JoinHandle<()>,
-    reports: mpsc::UnboundedReceiver<Result<Report, Stop>>,
+    reports: mpsc::UnboundedReceiver<Result<SweepReport, Stop>>,
 }
 
 impl Sweeper {
     pub(crate) fn start(
-        context: Arc<Context>,
+        context: Arc<GenerationContext>,
         facts: Durable<PipelineFacts>,
-        gone: QuietTimes,
+        quiet_times: QuietTimes,
     ) -> Self {
         let debts = facts
             .get()
@@ -142,7 +142,7 @@ impl Sweeper {
         let sweep = Sweep {
             context,
             facts,
-            gone,
+            quiet_times,
             reports: sender,
         };
         let task = tokio::spawn(async move {
@@ -169,7 +169,7 @@ impl Sweeper {
     }
 
     /// Waits for the sweep's next report, and for ever once the sweep is done. Cancel-safe.
-    pub(crate) async fn next(&mut self) -> Result<Report, Stop> {
+    pub(crate) async fn next(&mut self) -> Result<SweepReport, Stop> {
         if self.has_passed_once && self.debts.is_empty() {
             return std::future::pending().await;
         }
@@ -179,15 +179,15 @@ impl Sweeper {
             .await
             .ok_or_else(|| Stop::internal("the sweep has ended".to_owned()))??;
         match &report {
-            Report::FirstPass => self.has_passed_once = true,
-            Report::Paid(generation) => drop(self.debts.remove(generation)),
-            Report::Lost { .. } => {}
+            SweepReport::FirstPass => self.has_passed_once = true,
+            SweepReport::Paid(generation) => drop(self.debts.remove(generation)),
+            SweepReport::Lost { .. } => {}
         }
         Ok(report)
     }
 
     /// Ends the sweep, and returns the reports that are left.
-    pub(crate) fn close(&mut self) -> Vec<Report> {
+    pub(crate) fn close(&mut self) -> Vec<SweepReport> {
         self.task.abort();
         std::iter::from_fn(|| self.reports.try_recv().ok())
             .flatten()
@@ -196,18 +196,18 @@ impl Sweeper {
 }
 
 struct Sweep {
-    context: Arc<Context>,
+    context: Arc<GenerationContext>,
     facts: Durable<PipelineFacts>,
-    gone: QuietTimes,
+    quiet_times: QuietTimes,
     /// The channel to the driver. It can be unbounded, because each swept transaction gives at most
     /// one report.
-    reports: mpsc::UnboundedSender<Result<Report, Stop>>,
+    reports: mpsc::UnboundedSender<Result<SweepReport, Stop>>,
 }
 
 impl Sweep {
     /// Sends a report to the driver. If the driver has ended, the report is dropped and the sweep
     /// debt stays in the ledger.
-    fn report(&self, report: Result<Report, Stop>) {
+    fn report(&self, report: Result<SweepReport, Stop>) {
         let _ = self.reports.send(report);
     }
 
@@ -227,7 +227,7 @@ impl Sweep {
         for permit in self.facts.in_other_lanes()? {
             self.context.abort(&permit).await?;
         }
-        self.report(Ok(Report::FirstPass));
+        self.report(Ok(SweepReport::FirstPass));
         if self.reports.is_closed() {
             return Ok(());
         }
@@ -241,7 +241,7 @@ impl Sweep {
     }
 
     fn quiet_at(&self, debt: &SweepDebt) -> Instant {
-        self.gone
+        self.quiet_times
             .quiet_at(debt, self.facts.get().manifest.after_silence)
     }
 
@@ -262,17 +262,17 @@ impl Sweep {
                 ),
                 // The sink no longer writes to that target. The start was only allowed because
                 // `abandon` gives the target up.
-                false => (Aborted::Gone, GIVEN_UP),
+                false => (AbortOutcome::Gone, GIVEN_UP),
             };
         self.context
             .effects
             .monitor
             .observe(&Event::Aborted(label))?;
         let mut perhaps_lost = facts.perhaps_lost(debt);
-        if found == Aborted::Gone
+        if found == AbortOutcome::Gone
             && let Some(once) = perhaps_lost.find(|once| once.transaction.label == *label)
         {
-            self.report(Ok(Report::Lost {
+            self.report(Ok(SweepReport::Lost {
                 once: Box::new(once.clone()),
                 reason,
             }));
@@ -295,7 +295,7 @@ impl Sweep {
             .effects
             .monitor
             .observe(&Event::DebtPaid(debt.generation))?;
-        self.report(Ok(Report::Paid(debt.generation)));
+        self.report(Ok(SweepReport::Paid(debt.generation)));
         Ok(())
     }
 }

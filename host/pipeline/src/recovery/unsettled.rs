@@ -16,7 +16,7 @@ impl Stop {
     pub(crate) fn unsettled(obligations: &[Obligation], past: &Past) -> Self {
         let owed = obligations
             .iter()
-            .map(|obligation| format!("\n  - {}", Owing(obligation)))
+            .map(|obligation| format!("\n  - {}", ObligationText(obligation)))
             .collect::<String>();
         let mut ways = vec!["Start once with the config they ran under".to_owned()];
         let renamed = obligations
@@ -84,7 +84,7 @@ impl Stop {
     }
 
     /// The stop for a pipeline that still owes commits, but is missing from the configuration.
-    pub(crate) fn missing(missing: &Missing<'_>) -> Self {
+    pub(crate) fn missing(missing: &MissingPipelineText<'_>) -> Self {
         Self::new(
             codes::UNSETTLED_OBLIGATIONS,
             Then::EndPipeline,
@@ -102,9 +102,9 @@ fn left_target(obligation: &Obligation) -> Option<&str> {
 }
 
 /// Displays an obligation as a sentence.
-pub(crate) struct Owing<'a>(pub(crate) &'a Obligation);
+pub(crate) struct ObligationText<'a>(pub(crate) &'a Obligation);
 
-impl fmt::Display for Owing<'_> {
+impl fmt::Display for ObligationText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0.owed {
             Owed::Commit { sink, label } => write!(
@@ -137,14 +137,14 @@ impl fmt::Display for Owing<'_> {
 }
 
 /// Describes the obligations of a pipeline that is missing from the configuration.
-pub(crate) struct Missing<'a> {
+pub(crate) struct MissingPipelineText<'a> {
     pub(crate) pipeline: &'a PipelineId,
     /// The configuration file that the pipeline last ran with, if the ledger knows it.
     pub(crate) ran_with: Option<&'a str>,
     pub(crate) owed: &'a owed::Owed,
 }
 
-impl fmt::Display for Missing<'_> {
+impl fmt::Display for MissingPipelineText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
             pipeline,
@@ -171,7 +171,7 @@ impl fmt::Display for Missing<'_> {
              show them:"
         )?;
         for transaction in &owed.transactions {
-            write!(f, "\n  - {}", Waiting(transaction))?;
+            write!(f, "\n  - {}", OwedTransactionText(transaction))?;
         }
         write!(
             f,
@@ -184,9 +184,9 @@ impl fmt::Display for Missing<'_> {
 }
 
 /// Displays a decided transaction that no running pipeline will commit.
-struct Waiting<'a>(&'a OwedTransaction);
+struct OwedTransactionText<'a>(&'a OwedTransaction);
 
-impl fmt::Display for Waiting<'_> {
+impl fmt::Display for OwedTransactionText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let OwedTransaction {
             sink,

@@ -4,7 +4,7 @@
 //! This file has the loop, and `phase` its state. `start` raises the generation, `open` opens the
 //! source and writers, `lanes` begins and ends epochs, `decide` writes decisions, and `settle`
 //! commits, repairs and confirms. `finish` ends the generation. `delivery` handles the two weaker
-//! deliveries, `scan_state` saves the source's scan state, and `show` publishes progress.
+//! deliveries, `scan_state` saves the source's scan state, and `publish` publishes progress.
 
 mod decide;
 mod delivery;
@@ -12,9 +12,9 @@ mod finish;
 mod lanes;
 mod open;
 mod phase;
+mod publish;
+mod scan_state;
 mod settle;
-mod show;
-mod sighting;
 mod start;
 
 use std::collections::BTreeMap;
@@ -35,22 +35,22 @@ use crate::base::settings::Settings;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::{Stop, Then};
 use crate::effects::commit::Timers;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 use crate::ports::endpoints::{Endpoints, Sink};
-use crate::recovery::filled::Unfilled;
+use crate::recovery::filled::UnfilledTables;
 
 use crate::recovery::sweep::{self, QuietTimes, Sweeper};
 use crate::status::budget::Ages;
 use crate::status::progress::Publisher;
-use crate::writing::window::Window;
+use crate::writing::window::RunningWindow;
 
 use decide::Decisions;
 use delivery::Deliveries;
-use lanes::{Event, Lanes};
-use phase::Phase;
+use lanes::{LaneEvent, Lanes};
+use phase::DriverPhase;
+use publish::SourceFigures;
+use scan_state::ScanStateSaver;
 use settle::Commits;
-use show::SourceFigures;
-use sighting::SightingSaver;
 
 /// How long decided handles may take to commit once the pipeline is asked to stop.
 pub(crate) const COMMIT_GRACE: Duration = Duration::from_secs(30);
@@ -63,7 +63,7 @@ const NOTE_WAIT: Duration = Duration::from_secs(5);
 
 /// How a generation ended without a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ending {
+pub(crate) enum GenerationEnd {
     /// The source has ended, and everything read is visible.
     EndOfInput,
     /// A shutdown was requested, and everything decided is visible.
@@ -74,7 +74,7 @@ pub(crate) enum Ending {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum GenerationPurpose {
     /// The generation reads the source and writes to the sinks.
     Run,
     /// The generation only settles earlier generations, because the pipeline has failed or its
@@ -95,18 +95,18 @@ pub(crate) struct GenerationSetup<'a> {
     pub(crate) shutdown: Shutdown,
     pub(crate) progress: Publisher,
     /// When earlier generations stopped sending requests.
-    pub(crate) gone: QuietTimes,
+    pub(crate) quiet_times: QuietTimes,
     /// How long the ledger had been unused when this process took it over. It is set only if that
     /// time is unusual, and nothing proves that the ledger is current.
     pub(crate) unused_for: Option<Duration>,
-    pub(crate) purpose: Purpose,
-    pub(crate) awaited: Arc<crate::effects::schemas::Awaited>,
-    pub(crate) shortening: Arc<crate::base::shortening::Shortening>,
+    pub(crate) purpose: GenerationPurpose,
+    pub(crate) awaited: Arc<crate::effects::schemas::AwaitedSchemas>,
+    pub(crate) epoch_limit: Arc<crate::base::epoch_limit::AdaptiveEpochLimit>,
 }
 
 /// How a generation has ended.
 pub(crate) struct GenerationResult {
-    pub(crate) result: Result<Ending, Stop>,
+    pub(crate) result: Result<GenerationEnd, Stop>,
     /// The generation, if one was raised and has worked.
     pub(crate) generation: Option<Generation>,
     /// Whether a lane had to be cancelled in the middle of a call.
@@ -127,7 +127,7 @@ pub(crate) async fn run(
         started = Driver::start(setup, requests) => started,
         // The shutdown's grace period is over. No transaction has begun, so there is nothing to
         // finish.
-        () = out_of_time(&shutdown) => return GenerationResult { result: Ok(Ending::Outstanding), generation: None, cut_off: false, timers_done: false },
+        () = out_of_time(&shutdown) => return GenerationResult { result: Ok(GenerationEnd::Outstanding), generation: None, cut_off: false, timers_done: false },
     };
     let mut driver = match started {
         Ok(driver) => driver,
@@ -144,7 +144,7 @@ pub(crate) async fn run(
     driver.publish();
     let cut_off = driver.close().await;
     driver.decisions.remove_spools().await;
-    driver.sighting.save_last().await;
+    driver.scan_state.save_last().await;
     driver.note_sent_ids(&result).await;
     driver.context.replay.source.read().await.close().await;
     let result = match result {
@@ -168,23 +168,23 @@ pub(crate) async fn run(
 
 /// The event loop of one generation, with its state.
 struct Driver<'a> {
-    context: Arc<Context>,
-    purpose: Purpose,
+    context: Arc<GenerationContext>,
+    purpose: GenerationPurpose,
     /// Whether reading comes to an end, as it does for a bounded source.
     bounded: bool,
     /// Whether the lanes have once read all that the source had.
     has_caught_up: bool,
-    phase: Phase,
+    phase: DriverPhase,
     requests: &'a mut CheckpointRequests,
     lanes: Lanes,
-    window: Option<Window>,
+    window: Option<RunningWindow>,
     decisions: Decisions,
     commits: Commits,
     deliveries: Deliveries,
     sweeper: Sweeper,
-    unfilled: Unfilled,
+    unfilled: UnfilledTables,
     ages: Ages,
-    sighting: SightingSaver,
+    scan_state: ScanStateSaver,
     figures: SourceFigures,
     /// The sinks' timers. They start once the decisions of earlier runs are committed.
     timers: Option<Timers>,
@@ -192,7 +192,7 @@ struct Driver<'a> {
 
 impl Driver<'_> {
     /// Runs the event loop until the source ends, a shutdown is requested, or something fails.
-    async fn drive(&mut self) -> Result<Ending, Stop> {
+    async fn drive(&mut self) -> Result<GenerationEnd, Stop> {
         loop {
             self.commits.start_due(self.decisions.state(), &self.ages)?;
             self.decisions.remove_spools().await;
@@ -208,8 +208,8 @@ impl Driver<'_> {
                 self.timers.get_or_insert_with(|| {
                     Timers::start(&self.context.committers, &self.context.progress)
                 });
-                if matches!(self.phase, Phase::Recovering) && self.lanes.are_open() {
-                    self.phase = Phase::Waiting;
+                if matches!(self.phase, DriverPhase::Recovering) && self.lanes.are_open() {
+                    self.phase = DriverPhase::Waiting;
                 }
             }
             self.publish();
@@ -235,7 +235,7 @@ impl Driver<'_> {
     async fn next_event(&mut self) -> Result<(), Stop> {
         let context = self.context.clone();
         let counts = self.lanes.counts().clone();
-        let is_filling = matches!(self.phase, Phase::Filling { .. });
+        let is_filling = matches!(self.phase, DriverPhase::Filling { .. });
         // Lanes take splits only while they fill an epoch.
         let follow = !self.bounded && is_filling && self.lanes.listen();
         let scans =
@@ -255,24 +255,24 @@ impl Driver<'_> {
             () = context.shutdown.wait(), if self.phase.deadline().is_none() => {
                 let deadline = clock::now() + COMMIT_GRACE;
                 self.barrier().await;
-                self.phase.close(Ending::ShutDown, Some(deadline));
+                self.phase.close(GenerationEnd::ShutDown, Some(deadline));
             }
-            () = context.shutdown.wait_now(), if !self.phase.is_overdue() => self.phase.close(Ending::ShutDown, Some(clock::now())),
+            () = context.shutdown.wait_now(), if !self.phase.is_overdue() => self.phase.close(GenerationEnd::ShutDown, Some(clock::now())),
             () = self.requests.asked() => self.barrier().await,
             event = self.lanes.next() => match event? {
-                Event::Opened(window, splits) => {
+                LaneEvent::Opened(window, splits) => {
                     self.window = window;
-                    self.sighting.save_first().await?;
+                    self.scan_state.save_first().await?;
                     // Save the scan state. Without it, the next start would mistake logs that were
                     // rotated meanwhile for old ones.
                     if !self.bounded {
-                        self.sighting.scanned().await;
+                        self.scan_state.scanned().await;
                     }
                     self.assign(&splits, splits.clone()).await;
                 }
-                Event::NotOpened(stop) => self.phase.fail(stop),
-                Event::Touched | Event::Prepared => {}
-                Event::Drained => {
+                LaneEvent::NotOpened(stop) => self.phase.fail(stop),
+                LaneEvent::Touched | LaneEvent::Prepared => {}
+                LaneEvent::Drained => {
                     self.has_caught_up |= self.lanes.are_drained();
                     self.end_if_drained().await;
                 }
@@ -284,9 +284,9 @@ impl Driver<'_> {
             },
             delivered = self.deliveries.next() => self.deliveries.take(delivered?, &mut self.decisions).await?,
             report = self.sweeper.next() => match report? {
-                sweep::Report::FirstPass => self.commits.allow_repairs(self.decisions.state()),
-                sweep::Report::Lost { once, reason } => self.deliveries.tell_lost(&once, reason),
-                sweep::Report::Paid(_) => {}
+                sweep::SweepReport::FirstPass => self.commits.allow_repairs(self.decisions.state()),
+                sweep::SweepReport::Lost { once, reason } => self.deliveries.log_lost(&once, reason),
+                sweep::SweepReport::Paid(_) => {}
             },
             () = counts.filled.notified(), if is_filling => {
                 if counts.is_full() {
@@ -298,9 +298,9 @@ impl Driver<'_> {
             changed = async { context.replay.source.read().await.changed().await }, if follow => {
                 changed.map_err(Stop::from_discovery)?;
                 self.discover().await?;
-                self.sighting.scanned().await;
+                self.scan_state.scanned().await;
             }
-            () = tokio::time::sleep_until(self.sighting.scan_due()), if scans => self.sighting.scan(self.decisions.state().positions()).await,
+            () = tokio::time::sleep_until(self.scan_state.scan_due()), if scans => self.scan_state.scan(self.decisions.state().positions()).await,
             () = until(self.phase.deadline()) => {}
             // Wake up, so that the loop publishes new counts and commit errors.
             () = clock::sleep(SHOW_EVERY), if shows => {}
@@ -311,7 +311,7 @@ impl Driver<'_> {
     /// Whether the next epoch may begin. Repairs must be finished, and any preparing epoch must be
     /// known to be non-empty.
     fn may_fill(&self) -> bool {
-        let is_free = matches!(self.phase, Phase::Waiting)
+        let is_free = matches!(self.phase, DriverPhase::Waiting)
             && self.lanes.are_numbered()
             && !self.commits.owe_repairs();
         let has_connections =
@@ -349,7 +349,7 @@ impl Driver<'_> {
         }
         let epoch = self.next_epoch();
         self.ages.begun(epoch);
-        self.phase = Phase::Filling {
+        self.phase = DriverPhase::Filling {
             epoch,
             since: clock::now(),
         };
@@ -364,7 +364,7 @@ impl Driver<'_> {
         let Some((epoch, since)) = self.phase.filling() else {
             return;
         };
-        self.phase = Phase::Waiting;
+        self.phase = DriverPhase::Waiting;
         self.ages.prepared(epoch);
         if let Some(window) = &self.window {
             window.barrier(epoch, since, self.bounded && self.lanes.are_drained());
@@ -385,7 +385,7 @@ impl Driver<'_> {
             && (self.window.is_none() || self.phase.filling().is_some())
         {
             self.barrier().await;
-            self.phase.close(Ending::EndOfInput, None);
+            self.phase.close(GenerationEnd::EndOfInput, None);
         }
     }
 

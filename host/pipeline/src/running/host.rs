@@ -23,9 +23,9 @@ use crate::recovery::missing;
 use crate::recovery::restored;
 use crate::recovery::sweep::QuietTimes;
 use crate::status::progress::{Progress, Publisher};
-use crate::status::{letters, standing};
+use crate::status::{host_status, letters};
 
-use running::Running;
+use running::RunningPipelines;
 
 /// The pipelines of a configuration.
 pub type Pipelines = BTreeMap<PipelineId, Pipeline>;
@@ -97,27 +97,28 @@ impl Host {
             Taken::Held(other) => return Err(Stop::lease_held(&self.ledger_name, &other)),
             Taken::Stopped => return Ok(Outcome::StoodBy),
         };
-        let gone = QuietTimes::since(clock::now(), predecessor);
-        let forgotten = self.tell_missing(|_| true).await;
+        let quiet_times = QuietTimes::since(clock::now(), predecessor);
+        let forgotten = self.report_missing(|_| true).await;
         let unused_for = restored::unused_for(&self.ledger)
             .await
             .unwrap_or_else(|error| {
                 tracing::warn!(%error, "cannot determine the age of this ledger");
                 None
             });
-        let mut telling = JoinSet::new();
-        telling.spawn(standing::keep_writing(
+        let mut reporters = JoinSet::new();
+        reporters.spawn(host_status::keep_writing(
             self.ledger.clone(),
             self.holder.clone(),
             self.progress.subscribe(),
         ));
         if let Some(store) = self.ledger.clone().queues() {
-            telling.spawn(letters::keep_counting(store, self.progress.clone()));
+            reporters.spawn(letters::keep_counting(store, self.progress.clone()));
         }
-        let outcome = Running::new(&self, lease.clone(), gone, unused_for, forgotten)
-            .run(&shutdown, has_stood_by)
-            .await;
-        drop(telling);
+        let outcome =
+            RunningPipelines::new(&self, lease.clone(), quiet_times, unused_for, forgotten)
+                .run(&shutdown, has_stood_by)
+                .await;
+        drop(reporters);
         if outcome.is_ok()
             && let Err(error) = self.ledger.release_lease(&self.holder).await
         {
@@ -133,7 +134,7 @@ impl Host {
     /// Reports the obligations of pipelines that are missing from the configuration. Those removed
     /// while they owed commits count as stopped. A host that runs only selected pipelines just
     /// warns.
-    async fn tell_missing(&self, among: impl Fn(&PipelineId) -> bool) -> Vec<(PipelineId, Stop)> {
+    async fn report_missing(&self, among: impl Fn(&PipelineId) -> bool) -> Vec<(PipelineId, Stop)> {
         let pipelines = self.pipelines.borrow().clone();
         let known = self.ledger.pipelines().await.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read the obligations of pipelines outside this configuration");

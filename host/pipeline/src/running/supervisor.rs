@@ -11,13 +11,15 @@ use weir_steps::Inputs;
 
 use crate::base::checkpoint::CheckpointRequests;
 use crate::base::clock::{self, Backoff};
+use crate::base::epoch_limit::AdaptiveEpochLimit;
 use crate::base::lease::Lease;
-use crate::base::shortening::Shortening;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::{Stop, Then};
 use crate::ports::endpoints::Pipeline;
 use crate::recovery::sweep::QuietTimes;
-use crate::running::driver::{self, Ending, GenerationResult, GenerationSetup, Purpose};
+use crate::running::driver::{
+    self, GenerationEnd, GenerationPurpose, GenerationResult, GenerationSetup,
+};
 use crate::status::owed::Owed;
 use crate::status::progress::{PipelineState, Publisher};
 
@@ -35,34 +37,34 @@ pub(crate) struct Supervisor {
     pub(crate) shutdown: Shutdown,
     pub(crate) publisher: Publisher,
     pub(crate) requests: CheckpointRequests,
-    pub(crate) gone: QuietTimes,
+    pub(crate) quiet_times: QuietTimes,
     /// How long the ledger had been unused when this process took it over. It is set only if that
     /// time is unusual, and nothing proves that the ledger is current.
     pub(crate) unused_for: Option<Duration>,
     /// Whether the timers of the last generation finished. It is false at first, because an earlier
     /// process may have crashed.
     pub(crate) timers_done: bool,
-    pub(crate) awaited: Arc<crate::effects::schemas::Awaited>,
-    pub(crate) shortening: Arc<Shortening>,
+    pub(crate) awaited: Arc<crate::effects::schemas::AwaitedSchemas>,
+    pub(crate) epoch_limit: Arc<AdaptiveEpochLimit>,
 }
 
 impl Supervisor {
     /// Runs the pipeline to its end. A later supervisor of the same pipeline needs the returned
     /// [`QuietTimes`].
-    pub(crate) async fn run(mut self) -> (PipelineId, QuietTimes, Result<Ending, Stop>) {
+    pub(crate) async fn run(mut self) -> (PipelineId, QuietTimes, Result<GenerationEnd, Stop>) {
         let result = match self.pipeline.settings.settles_only {
-            true => Box::pin(self.generation(Purpose::SettleOnly)).await,
+            true => Box::pin(self.generation(GenerationPurpose::SettleOnly)).await,
             false => self.restart_until_it_ends().await,
         };
         self.publisher
             .warn(self.pipeline.settings.steps.take_warnings(1));
         match &result {
             Ok(ending) => {
-                if *ending == Ending::EndOfInput {
+                if *ending == GenerationEnd::EndOfInput {
                     self.publisher.warn_of_unread();
                 }
                 tracing::info!(pipeline = %self.id, ?ending, "pipeline ended");
-                let shown = if *ending == Ending::Outstanding {
+                let shown = if *ending == GenerationEnd::Outstanding {
                     PipelineState::Stopping
                 } else {
                     PipelineState::Done
@@ -77,17 +79,17 @@ impl Supervisor {
                 });
             }
         }
-        (self.id, self.gone, result)
+        (self.id, self.quiet_times, result)
     }
 
-    async fn restart_until_it_ends(&mut self) -> Result<Ending, Stop> {
+    async fn restart_until_it_ends(&mut self) -> Result<GenerationEnd, Stop> {
         let restart = self.pipeline.settings.restart;
         let mut backoff = Backoff::new(restart.backoff, restart.max_backoff);
         let mut failures = 0;
         loop {
             let decided = self.publisher.decided();
             let records = self.publisher.records();
-            let mut stop = match self.generation(Purpose::Run).await {
+            let mut stop = match self.generation(GenerationPurpose::Run).await {
                 Ok(ending) => return Ok(ending),
                 Err(stop) => stop,
             };
@@ -107,7 +109,7 @@ impl Supervisor {
             if stop.cause == Some(Cause::EpochTooLarge)
                 && !self.shutdown.asked()
                 && self.pipeline.settings.passes_records_on()
-                && let Some(most) = self.shortening.halve(
+                && let Some(most) = self.epoch_limit.halve(
                     self.pipeline.settings.checkpoint.records,
                     self.publisher.records() - records,
                 )
@@ -159,11 +161,11 @@ impl Supervisor {
     }
 
     /// Settles open transactions when a stop is requested after a failure.
-    async fn settle_and_stop(&mut self) -> Result<Ending, Stop> {
-        match self.generation(Purpose::SettleOnly).await {
+    async fn settle_and_stop(&mut self) -> Result<GenerationEnd, Stop> {
+        match self.generation(GenerationPurpose::SettleOnly).await {
             Err(stop) if stop.then == Then::Restart => {
                 tracing::warn!(pipeline = %self.id, code = stop.code.text, "not everything could be settled: {}", stop.message);
-                Ok(Ending::Outstanding)
+                Ok(GenerationEnd::Outstanding)
             }
             settled => settled,
         }
@@ -205,11 +207,11 @@ impl Supervisor {
     /// Commits decided transactions and aborts the others, without the source. Returns only errors
     /// that end the pipeline or the host.
     async fn settle(&mut self) -> Result<(), Stop> {
-        match Box::pin(self.generation(Purpose::SettleOnly)).await {
-            Ok(Ending::ShutDown | Ending::EndOfInput) => {
+        match Box::pin(self.generation(GenerationPurpose::SettleOnly)).await {
+            Ok(GenerationEnd::ShutDown | GenerationEnd::EndOfInput) => {
                 tracing::info!(pipeline = %self.id, "the transactions of earlier runs are settled")
             }
-            Ok(Ending::Outstanding) => {
+            Ok(GenerationEnd::Outstanding) => {
                 tracing::warn!(pipeline = %self.id, "not everything could be settled; the next start settles the rest")
             }
             Err(stop) if stop.then == Then::Restart => {
@@ -272,21 +274,23 @@ impl Supervisor {
     }
 
     /// Raises one generation and runs it.
-    async fn generation(&mut self, purpose: Purpose) -> Result<Ending, Stop> {
+    async fn generation(&mut self, purpose: GenerationPurpose) -> Result<GenerationEnd, Stop> {
         let endpoints = self.pipeline.endpoints.clone();
         let mut source = endpoints.source().map_err(Stop::from_discovery)?;
         let input = match purpose {
-            Purpose::SettleOnly => endpoints.input(),
-            Purpose::Run => match self.ask_source(&mut *source).await? {
+            GenerationPurpose::SettleOnly => endpoints.input(),
+            GenerationPurpose::Run => match self.ask_source(&mut *source).await? {
                 Some(input) => input,
-                None if self.owes_commits_or_tick().await? => return Ok(Ending::Outstanding),
-                None => return Ok(Ending::ShutDown),
+                None if self.owes_commits_or_tick().await? => {
+                    return Ok(GenerationEnd::Outstanding);
+                }
+                None => return Ok(GenerationEnd::ShutDown),
             },
         };
         let inputs = match self.pipeline.settings.steps.inputs(&input).await {
             Ok(inputs) => inputs,
             // A broken step must not keep decided transactions from their commit.
-            Err(error) if purpose == Purpose::SettleOnly => {
+            Err(error) if purpose == GenerationPurpose::SettleOnly => {
                 tracing::debug!(pipeline = %self.id, code = error.code.text, "settling without the steps: {}", error.message);
                 without_steps(input)
             }
@@ -303,11 +307,11 @@ impl Supervisor {
             lease: self.lease.clone(),
             shutdown: self.shutdown.clone(),
             progress: self.publisher.clone(),
-            gone: self.gone.clone(),
+            quiet_times: self.quiet_times.clone(),
             unused_for: self.unused_for,
             purpose,
             awaited: self.awaited.clone(),
-            shortening: self.shortening.clone(),
+            epoch_limit: self.epoch_limit.clone(),
         };
         let GenerationResult {
             result,
@@ -316,7 +320,7 @@ impl Supervisor {
             timers_done,
         } = driver::run(setup, &mut self.requests).await;
         if let Some(generation) = generation {
-            self.gone.add(generation, cut_off);
+            self.quiet_times.add(generation, cut_off);
             self.timers_done = timers_done;
         }
         if let Err(stop) = &result {

@@ -90,12 +90,12 @@ pub struct Prepared {
     /// the decision if an earlier run made it.
     age: Duration,
     /// The least lifetime that any transaction had left at the time `seen`.
-    left: Option<Left>,
+    left: Option<RemainingLifetime>,
 }
 
 /// How much of its lifetime a transaction has left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Left {
+struct RemainingLifetime {
     time: Duration,
     lifetime: Duration,
 }
@@ -114,7 +114,7 @@ impl Prepared {
         let oldest = aged.iter().map(|(_, age)| *age).max()?;
         let left = aged.iter().filter_map(|(handle, age)| {
             let lifetime = lifetime(manifest.sink(&handle.transaction.sink)?)?;
-            Some(Left {
+            Some(RemainingLifetime {
                 time: lifetime.saturating_sub(*age),
                 lifetime,
             })
@@ -184,7 +184,7 @@ pub fn age(times: &Times, handle: &PreparedHandle) -> Option<Duration> {
 #[derive(Debug)]
 pub(crate) struct Ages {
     started: Instant,
-    told: Times,
+    ledger_times: Times,
     own: BTreeMap<Epoch, Instant>,
     /// When the lanes began to fill each epoch.
     begun: BTreeMap<Epoch, Instant>,
@@ -192,10 +192,10 @@ pub(crate) struct Ages {
 }
 
 impl Ages {
-    pub(crate) fn new(told: Times) -> Self {
+    pub(crate) fn new(ledger_times: Times) -> Self {
         Self {
             started: clock::now(),
-            told,
+            ledger_times,
             own: BTreeMap::new(),
             begun: BTreeMap::new(),
             replaced: BTreeMap::new(),
@@ -269,7 +269,7 @@ impl Ages {
         };
         match replaced.or_else(|| self.own.get(&handle.transaction.epoch)) {
             Some(since) => Some(now.saturating_duration_since(*since)),
-            None => age(&self.told, handle)
+            None => age(&self.ledger_times, handle)
                 .map(|age| age.saturating_add(now.saturating_duration_since(self.started))),
         }
     }
@@ -280,7 +280,7 @@ mod tests {
     use super::*;
 
     fn prepared(age: u64, left: Option<(u64, u64)>) -> Prepared {
-        let left = left.map(|(time, lifetime)| Left {
+        let left = left.map(|(time, lifetime)| RemainingLifetime {
             time: Duration::from_secs(time),
             lifetime: Duration::from_secs(lifetime),
         });

@@ -233,7 +233,7 @@ pub struct Publisher {
     /// Transactions already reported as lost, newest last. A restarted sweep finds them again.
     lost: Arc<Mutex<VecDeque<Label>>>,
     /// Warnings that were already logged.
-    said: Arc<Mutex<BTreeSet<String>>>,
+    logged_warnings: Arc<Mutex<BTreeSet<String>>>,
     letters: Arc<Mutex<UnloggedLetters>>,
 }
 
@@ -241,11 +241,11 @@ pub struct Publisher {
 #[derive(Debug, Default)]
 struct UnloggedLetters {
     letters: u64,
-    told: Option<Instant>,
+    logged: Option<Instant>,
 }
 
 /// The shortest interval between log lines about dead letters.
-const TELL_LETTERS_EVERY: Duration = Duration::from_secs(60);
+const LETTERS_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The number of lost transactions that are remembered, so that none is reported twice. One swept
 /// generation has at most one for each sink and lane.
@@ -258,7 +258,7 @@ impl Publisher {
             all,
             id,
             lost: Arc::default(),
-            said: Arc::default(),
+            logged_warnings: Arc::default(),
             letters: Arc::default(),
         }
     }
@@ -269,14 +269,14 @@ impl Publisher {
 
     /// Counts a transaction's records as lost. Returns false if they were counted before.
     pub(crate) fn lost(&self, label: &Label, records: u64) -> bool {
-        let mut told = self.lost.lock().unwrap_or_else(PoisonError::into_inner);
-        if told.contains(label) {
+        let mut logged = self.lost.lock().unwrap_or_else(PoisonError::into_inner);
+        if logged.contains(label) {
             return false;
         }
-        if told.len() >= LOST_REMEMBERED {
-            told.pop_front();
+        if logged.len() >= LOST_REMEMBERED {
+            logged.pop_front();
         }
-        told.push_back(label.clone());
+        logged.push_back(label.clone());
         self.update(|progress| progress.lost = progress.lost.saturating_add(records));
         true
     }
@@ -290,8 +290,8 @@ impl Publisher {
 
     /// Whether this warning has not been logged before. The call remembers it, because successive
     /// generations often find the same warnings.
-    pub(crate) fn is_news(&self, text: &str) -> bool {
-        self.said
+    pub(crate) fn is_new_warning(&self, text: &str) -> bool {
+        self.logged_warnings
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .insert(text.to_owned())
@@ -299,18 +299,18 @@ impl Publisher {
 
     /// Counts new dead letters. If a log line is due, returns their number since the last one.
     pub(crate) fn letters(&self, more: u64) -> Option<u64> {
-        let mut untold = self.letters.lock().unwrap_or_else(PoisonError::into_inner);
-        untold.letters += more;
+        let mut unlogged = self.letters.lock().unwrap_or_else(PoisonError::into_inner);
+        unlogged.letters += more;
         let now = clock::now();
-        if untold.letters == 0
-            || untold
-                .told
-                .is_some_and(|told| now.duration_since(told) < TELL_LETTERS_EVERY)
+        if unlogged.letters == 0
+            || unlogged
+                .logged
+                .is_some_and(|logged| now.duration_since(logged) < LETTERS_LOG_INTERVAL)
         {
             return None;
         }
-        untold.told = Some(now);
-        Some(std::mem::take(&mut untold.letters))
+        unlogged.logged = Some(now);
+        Some(std::mem::take(&mut unlogged.letters))
     }
 
     /// Changes the progress and notifies its receivers.

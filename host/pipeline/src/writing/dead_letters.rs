@@ -21,9 +21,9 @@ use weir_records::source::Undecodable;
 use weir_records::{Batch, Envelope, Format, Framing, Input};
 
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 
-pub(crate) use details::Details;
+pub(crate) use details::LetterDetails;
 pub use details::stage_from_message;
 pub(crate) use lines::{LetterBatches, lines_of};
 pub use weir_records::source::Stage;
@@ -73,7 +73,7 @@ pub fn schema() -> Schema {
 
 /// The contents of a refused record, as far as they are known.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Value {
+pub(crate) struct RefusedRecord {
     /// The record's value without its final line feed, or `None` if the value is null.
     pub(crate) bytes: Option<Bytes>,
     /// Whether `bytes` is only the beginning of a longer value.
@@ -87,7 +87,7 @@ pub(crate) struct Value {
     pub(crate) stage: Stage,
 }
 
-impl Value {
+impl RefusedRecord {
     fn new(bytes: Option<Bytes>, is_cut: bool, envelope: Envelope) -> Self {
         Self {
             bytes,
@@ -175,13 +175,13 @@ pub(crate) fn with_ends(batch: &Batch) -> Batch {
 
 /// The dead letters of one lane in one epoch, ordered by split and record number.
 #[derive(Debug, Default)]
-pub(crate) struct Letters {
-    all: BTreeMap<(SplitId, u64), (Value, Vec<Refusal>)>,
+pub(crate) struct EpochLetters {
+    all: BTreeMap<(SplitId, u64), (RefusedRecord, Vec<Refusal>)>,
     bytes: usize,
     pub(crate) have_details: bool,
 }
 
-impl Letters {
+impl EpochLetters {
     /// Records a refusal. `by` is the sink, or `None` if the source, a step or the window refused
     /// the record.
     pub(crate) fn refuse(
@@ -189,7 +189,7 @@ impl Letters {
         by: Option<&SinkId>,
         split: &SplitId,
         record: u64,
-        value: Value,
+        value: RefusedRecord,
         reason: &str,
     ) -> Result<(), Stop> {
         let reason = cut(reason);
@@ -227,9 +227,9 @@ impl Letters {
     }
 
     /// Whether any dead letter has a stage or columns to show.
-    pub(crate) fn need_details(&self, context: &Context) -> bool {
+    pub(crate) fn need_details(&self, context: &GenerationContext) -> bool {
         self.all.values().any(|(value, refusals)| {
-            Details::of(context, value.stage, refusals) != Details::default()
+            LetterDetails::of(context, value.stage, refusals) != LetterDetails::default()
         })
     }
 
@@ -264,7 +264,7 @@ impl Letters {
     }
 
     /// Iterates over the dead letters, each with the contents of its record.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (DeadLetter, &Value)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (DeadLetter, &RefusedRecord)> {
         self.all.iter().map(|((split, record), (value, refusals))| {
             (
                 DeadLetter {
@@ -351,8 +351,8 @@ mod tests {
         name.parse().unwrap()
     }
 
-    fn value(bytes: &[u8]) -> Value {
-        Value::new(
+    fn value(bytes: &[u8]) -> RefusedRecord {
+        RefusedRecord::new(
             Some(Bytes::copy_from_slice(bytes)),
             false,
             Envelope::default(),
@@ -371,7 +371,7 @@ mod tests {
 
     #[test]
     fn a_line_names_the_record_its_bytes_and_everybody_who_refuses_it() {
-        let mut letters = Letters::default();
+        let mut letters = EpochLetters::default();
         letters
             .refuse(
                 Some(&sink("doris")),
@@ -395,7 +395,7 @@ mod tests {
                 None,
                 &split(),
                 3,
-                Value {
+                RefusedRecord {
                     is_cut: true,
                     ..value(b"\xff")
                 },
@@ -407,7 +407,7 @@ mod tests {
                 None,
                 &split(),
                 4,
-                Value {
+                RefusedRecord {
                     bytes: None,
                     ..value(b"")
                 },
@@ -422,7 +422,7 @@ mod tests {
                     "in/a.jsonl",
                     &letter,
                     value,
-                    Details::default(),
+                    LetterDetails::default(),
                 ))
                 .unwrap()
             })
@@ -465,7 +465,7 @@ mod tests {
                     headers: headers.to_vec(),
                 }),
             );
-            let value = Value::of(&batch.finish(split(), 7), 0).unwrap();
+            let value = RefusedRecord::of(&batch.finish(split(), 7), 0).unwrap();
             let letter = DeadLetter {
                 has_details: false,
                 split: split(),
@@ -473,9 +473,14 @@ mod tests {
                 refusals: vec![],
                 has_envelope,
             };
-            let line =
-                String::from_utf8(line(&pipeline(), "p", &letter, &value, Details::default()))
-                    .unwrap();
+            let line = String::from_utf8(line(
+                &pipeline(),
+                "p",
+                &letter,
+                &value,
+                LetterDetails::default(),
+            ))
+            .unwrap();
             line.split_once(r#""record":7,"#)
                 .unwrap()
                 .1
@@ -512,7 +517,7 @@ mod tests {
 
     #[test]
     fn a_record_is_refused_once_by_each_and_reasons_and_records_are_bounded() {
-        let mut letters = Letters::default();
+        let mut letters = EpochLetters::default();
         letters
             .refuse(
                 Some(&sink("a")),
@@ -549,7 +554,7 @@ mod tests {
                 .code,
             codes::DEAD_LETTER_LIMIT
         );
-        let mut large = Letters::default();
+        let mut large = EpochLetters::default();
         large
             .refuse(
                 None,
@@ -590,7 +595,8 @@ mod tests {
         let texts = |batch: &Batch| {
             (0..4)
                 .map(|index| {
-                    Value::of(&super::with_ends(batch), index).map(|value| value.bytes.unwrap())
+                    RefusedRecord::of(&super::with_ends(batch), index)
+                        .map(|value| value.bytes.unwrap())
                 })
                 .collect::<Vec<_>>()
         };
@@ -603,7 +609,7 @@ mod tests {
             absent: Some(Arc::from([1])),
             ..lines
         };
-        assert_eq!(Value::of(&null, 1).unwrap().bytes, None);
+        assert_eq!(RefusedRecord::of(&null, 1).unwrap().bytes, None);
     }
 
     trait FromText {
@@ -621,7 +627,7 @@ mod tests {
         let batches = |profile: &Profile| {
             let pipeline = pipeline();
             let sink = sink("dead_letter");
-            let mut making = LetterBatches::new(&pipeline, &sink, profile);
+            let mut batcher = LetterBatches::new(&pipeline, &sink, profile);
             let mut made = Vec::new();
             for record in [1, 2, 3, 7, 8] {
                 let letter = DeadLetter {
@@ -631,9 +637,9 @@ mod tests {
                     refusals: vec![],
                     has_envelope: false,
                 };
-                made.extend(making.add("p", &letter, &value(b"x"))?);
+                made.extend(batcher.add("p", &letter, &value(b"x"))?);
             }
-            made.extend(making.finish());
+            made.extend(batcher.finish());
             assert!(
                 made.iter()
                     .all(|batch| batch.ends.as_deref().unwrap().last()

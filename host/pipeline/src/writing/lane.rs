@@ -5,9 +5,10 @@
 //! In reading order: `queue` chooses the next split, and `counts` and `bounded` detect when an
 //! epoch is full. `gate` asks the sinks about a new schema, `output` takes each batch, `part` holds
 //! the lane's share of an epoch, and `write` calls the sinks. `ending` and `letters` prepare at the
-//! barrier, and `read_log` tracks the records read. `narrow` and `search` find records that a
+//! barrier, and `read_log` tracks the records read. `narrow` and `bisect` find records that a
 //! target refuses without naming them.
 
+mod bisect;
 mod bounded;
 mod counts;
 mod ending;
@@ -18,7 +19,6 @@ mod output;
 mod part;
 mod queue;
 mod read_log;
-mod search;
 mod write;
 
 use std::collections::BTreeMap;
@@ -36,14 +36,14 @@ use weir_records::{Bounds, Writer};
 
 use crate::base::clock;
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
-use crate::effects::reread::Replay;
+use crate::effects::context::GenerationContext;
+use crate::effects::reread::SliceReplayer;
 
-use bounded::{BoundedReader, Room};
+use bounded::{BoundedReader, EpochBudget};
 pub(crate) use counts::{EpochCounters, ReadTotals};
 use ending::{PrepareResult, Preparer};
-use gate::Gate;
-pub(crate) use output::{Collector, Output};
+use gate::SchemaGate;
+pub(crate) use output::{Collector, LaneOutput};
 use part::EpochPart;
 use queue::SplitQueue;
 use read_log::TurnStart;
@@ -61,14 +61,14 @@ const FRAGMENT_BYTES: usize = 16 * 1024;
 /// turn.
 const FRAGMENTS_PER_BATCH: usize = 256;
 /// How often a lane yields to other tasks, between calls.
-const LEAVES_THREAD_EVERY: Duration = Duration::from_millis(5);
+const TASK_YIELD_INTERVAL: Duration = Duration::from_millis(5);
 /// How often a lane yields to other threads. Yielding after each batch would cost 4 % more CPU
 /// time.
-const LEAVES_CORE_EVERY: Duration = Duration::from_micros(250);
+const THREAD_YIELD_INTERVAL: Duration = Duration::from_micros(250);
 
 /// A command from the driver, or from the window's merging task, to a lane.
 #[derive(Clone, Debug)]
-pub(crate) enum Command {
+pub(crate) enum LaneCommand {
     /// Read these splits too. A split that the lane already knows may have new records.
     Splits(Vec<SplitId>),
     /// Fill this epoch until the barrier.
@@ -76,7 +76,7 @@ pub(crate) enum Command {
     /// Fill this epoch with the whole of one split, if one is given, and then end the epoch. A
     /// window's output is written this way.
     Write(Epoch, Option<SplitId>),
-    /// End the epoch: prepare at every sink, and answer with [`Report::AtBarrier`] when that is
+    /// End the epoch: prepare at every sink, and answer with [`LaneReport::AtBarrier`] when that is
     /// done. The next epoch may be filled meanwhile.
     Barrier,
 }
@@ -84,7 +84,7 @@ pub(crate) enum Command {
 /// A message from a lane to the driver. Senders ignore a closed channel, which means that the
 /// driver has ended.
 #[derive(Debug)]
-pub(crate) enum Report {
+pub(crate) enum LaneReport {
     /// The lane has ended an epoch: its sinks have prepared its part of it.
     AtBarrier(Lane, Epoch, LaneEpoch),
     /// The lane has read all its splits up to their current ends.
@@ -96,14 +96,14 @@ pub(crate) enum Report {
 /// The resources that a lane works with.
 #[derive(Clone)]
 pub(crate) struct LaneSetup {
-    pub(crate) context: Arc<Context>,
+    pub(crate) context: Arc<GenerationContext>,
     pub(crate) lane: Lane,
     /// The source that this lane reads.
-    pub(crate) replay: Replay,
+    pub(crate) replay: SliceReplayer,
     pub(crate) counts: Arc<EpochCounters>,
     /// Whether the lane's records count towards the limits of the epoch that is being filled.
     pub(crate) fills_epoch: bool,
-    pub(crate) reports: mpsc::Sender<Report>,
+    pub(crate) reports: mpsc::Sender<LaneReport>,
 }
 
 /// The state of a split after its turn.
@@ -113,10 +113,10 @@ enum TurnEnd {
     SplitEnded,
 }
 
-pub(crate) struct Worker {
+pub(crate) struct LaneWorker {
     setup: Arc<LaneSetup>,
-    commands: mpsc::Receiver<Command>,
-    pub(crate) output: Output,
+    commands: mpsc::Receiver<LaneCommand>,
+    pub(crate) output: LaneOutput,
     /// Prepares the previous epoch in the background, while the lane fills the next one.
     preparer: Preparer,
     /// The lane's share of the epoch that is being filled. It is `None` while the lane waits.
@@ -128,36 +128,36 @@ pub(crate) struct Worker {
     spans_gaps: bool,
     /// The space left in the open epoch. It is present only if a sink bounds its transactions, or
     /// checks new schemas.
-    room: Option<Arc<Room>>,
+    budget: Option<Arc<EpochBudget>>,
     /// Whether the lane's next split is parked for a table change, and no other split may overtake
     /// it.
     is_parked: bool,
-    told_drained: bool,
+    has_reported_drained: bool,
     /// When to yield to other tasks next.
-    leaves_thread: Instant,
+    next_task_yield: Instant,
     /// When to yield to other threads next.
-    leaves_core: Instant,
+    next_thread_yield: Instant,
 }
 
-impl Worker {
+impl LaneWorker {
     /// Creates a lane that writes to the sinks, and returns it with the sender for its commands.
-    pub(crate) fn new(setup: LaneSetup) -> (Self, mpsc::Sender<Command>) {
+    pub(crate) fn new(setup: LaneSetup) -> (Self, mpsc::Sender<LaneCommand>) {
         let (sender, commands) = mpsc::channel(QUEUED_MESSAGES);
         let now = clock::now();
         let worker = Self {
             queue: SplitQueue::new(setup.context.keeps_order()),
             setup: Arc::new(setup),
             commands,
-            output: Output::Sinks(BTreeMap::new()),
+            output: LaneOutput::Sinks(BTreeMap::new()),
             preparer: Preparer::default(),
             part: None,
             positions: Positions::new(),
             spans_gaps: false,
-            room: None,
+            budget: None,
             is_parked: false,
-            told_drained: false,
-            leaves_thread: now,
-            leaves_core: now,
+            has_reported_drained: false,
+            next_task_yield: now,
+            next_thread_yield: now,
         };
         (worker, sender)
     }
@@ -185,8 +185,8 @@ impl Worker {
                 _ => self.preparer.letter_writer = Some((sink.sink.clone(), writer)),
             }
         }
-        self.room = (self.setup.fills_epoch && (looks || !bounds.is_unbounded()))
-            .then(|| Arc::new(Room::new(bounds, looks.then(Gate::default))));
+        self.budget = (self.setup.fills_epoch && (looks || !bounds.is_unbounded()))
+            .then(|| Arc::new(EpochBudget::new(bounds, looks.then(SchemaGate::default))));
         Ok(())
     }
 
@@ -207,7 +207,7 @@ impl Worker {
         }
         self.preparer.close(&self.setup).await;
         if let Err(stop) = end {
-            let _ = self.setup.reports.send(Report::Failed(stop)).await;
+            let _ = self.setup.reports.send(LaneReport::Failed(stop)).await;
         }
     }
 
@@ -227,12 +227,12 @@ impl Worker {
             } else {
                 if self.part.is_some()
                     && is_drained
-                    && !std::mem::replace(&mut self.told_drained, true)
+                    && !std::mem::replace(&mut self.has_reported_drained, true)
                 {
                     let _ = self
                         .setup
                         .reports
-                        .send(Report::Drained(self.setup.lane))
+                        .send(LaneReport::Drained(self.setup.lane))
                         .await;
                 }
                 // Finish the previous epoch before taking the next command.
@@ -249,24 +249,24 @@ impl Worker {
                 }
             };
             match command {
-                Some(Command::Splits(splits)) => {
+                Some(LaneCommand::Splits(splits)) => {
                     self.queue.add(splits);
-                    self.told_drained = false;
+                    self.has_reported_drained = false;
                     self.is_parked = false;
                 }
-                Some(Command::Fill(epoch)) => {
+                Some(LaneCommand::Fill(epoch)) => {
                     self.part = Some(EpochPart::new(epoch, &self.setup));
-                    if let Some(room) = &self.room {
-                        room.clear();
+                    if let Some(budget) = &self.budget {
+                        budget.clear();
                     }
                 }
-                Some(Command::Write(epoch, split)) => {
+                Some(LaneCommand::Write(epoch, split)) => {
                     Box::pin(self.write_split(epoch, split)).await?
                 }
-                Some(Command::Barrier) => self.end_epoch().await?,
+                Some(LaneCommand::Barrier) => self.end_epoch().await?,
                 None => self.turn().await?,
             }
-            self.give_way().await;
+            self.yield_if_due().await;
         }
     }
 
@@ -281,7 +281,7 @@ impl Worker {
                 return Ok(());
             }
             self.turn().await?;
-            self.give_way().await;
+            self.yield_if_due().await;
         }
         self.end_epoch().await
     }
@@ -310,7 +310,7 @@ impl Worker {
                 self.setup.counts.touch(part.epoch);
             }
         }
-        if let Some(gate) = self.room.as_ref().and_then(|room| room.gate.as_ref())
+        if let Some(gate) = self.budget.as_ref().and_then(|budget| budget.gate.as_ref())
             && let Some((shape, writers)) = gate.take_new().zip(self.output.writers())
             && !Box::pin(gate.ask(&self.setup, writers, &split, shape)).await?
         {
@@ -341,10 +341,10 @@ impl Worker {
             .open(split, from)
             .await
             .map_err(|error| Stop::from_source(split, error))?;
-        if let Some(room) = &self.room {
+        if let Some(budget) = &self.budget {
             reader = Box::new(BoundedReader::new(
                 self.setup.clone(),
-                room.clone(),
+                budget.clone(),
                 split.clone(),
                 reader,
             ));
@@ -402,22 +402,22 @@ impl Worker {
             {
                 return Ok(TurnEnd::More);
             }
-            self.give_way().await;
+            self.yield_if_due().await;
         }
     }
 
     /// Yields regularly, so that a busy lane does not starve other work. The driver and the
     /// previous epoch's prepare may share its thread. The ledger's thread may share its core, where
     /// Linux can delay it by a 3 ms time slice several times in one decision.
-    async fn give_way(&mut self) {
+    async fn yield_if_due(&mut self) {
         let now = clock::now();
-        if now >= self.leaves_core {
+        if now >= self.next_thread_yield {
             std::thread::yield_now();
-            self.leaves_core = now + LEAVES_CORE_EVERY;
+            self.next_thread_yield = now + THREAD_YIELD_INTERVAL;
         }
-        if now >= self.leaves_thread {
+        if now >= self.next_task_yield {
             tokio::task::yield_now().await;
-            self.leaves_thread = clock::now() + LEAVES_THREAD_EVERY;
+            self.next_task_yield = clock::now() + TASK_YIELD_INTERVAL;
         }
     }
 
@@ -425,7 +425,7 @@ impl Worker {
     /// can.
     fn is_full(&self) -> bool {
         self.setup.counts.is_full()
-            || self.room.as_ref().is_some_and(|room| room.is_full())
+            || self.budget.as_ref().is_some_and(|budget| budget.is_full())
             || self
                 .part
                 .as_ref()

@@ -1,12 +1,13 @@
 //! Runs a pipeline's window. docs/design/0016-windows.md has the reasons.
 //!
-//! In an epoch, each reading lane aggregates its own records (`adding`). At the barrier, `running`
-//! fixes the `watermark`. One task then merges the lanes' aggregates into the state (`merge`). It
-//! writes what changed (`chain`) and the rows of closed windows to `files` in a `store`. Two more
-//! lanes read the rows and the late records like any source (`output`). `load` checks the state at
-//! a start, and `clean` removes old files. `stops` has the errors, and `warnings` the warnings.
+//! In an epoch, each reading lane aggregates its own records (`aggregator`). At the barrier,
+//! `running` fixes the `watermark`. One task then merges the lanes' aggregates into the state
+//! (`merge`). It writes what changed (`chain`) and the rows of closed windows to `files` in a
+//! `store`. Two more lanes read the rows and the late records like any source (`output`). `load`
+//! checks the state at a start, and `clean` removes old files. `stops` has the errors, and
+//! `warnings` the warnings.
 
-mod adding;
+mod aggregator;
 mod chain;
 mod clean;
 mod files;
@@ -30,11 +31,11 @@ pub use crate::ports::state_name::{FileKind, FileName};
 pub use crate::ports::state_store::StateStore;
 pub use crate::status::progress::WindowProgress;
 
-use adding::Aggregator;
-use files::Files;
+use aggregator::Aggregator;
+use files::WindowFiles;
 pub use files::is_whole;
 pub(crate) use output::replay_of;
-pub(crate) use running::Window;
+pub(crate) use running::RunningWindow;
 pub use store::{check_store, needed_files};
 use watermark::Watermark;
 
@@ -48,7 +49,7 @@ struct WindowSetup {
     has_filter: bool,
     /// The pipeline's `types`, if a sink has asked for schemas.
     types: Option<weir_records::schema::Schema>,
-    files: Files,
+    files: WindowFiles,
     wall_clock: Arc<dyn WallClock>,
     /// The wall-clock time before the source was listed. A bounded run may lack any record that is
     /// newer.

@@ -11,9 +11,9 @@ use crate::base::clock::{self, BootClock};
 use crate::base::shutdown::Shutdown;
 
 /// The longest interval at which a standby host polls the lease.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const LONGEST_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The minimum number of polls in a lease period.
-const LOOKS_IN_A_PERIOD: u32 = 10;
+const POLLS_IN_A_PERIOD: u32 = 10;
 
 /// The behaviour of a host while another one holds the lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,18 +79,18 @@ pub async fn take(
         locked_since: None,
         unreachable: false,
     };
-    let pause = LOOK_EVERY.min(period(&claim.holder) / LOOKS_IN_A_PERIOD);
-    let mut told: Option<Holder> = None;
+    let pause = LONGEST_POLL_INTERVAL.min(period(&claim.holder) / POLLS_IN_A_PERIOD);
+    let mut logged_holder: Option<Holder> = None;
     let taken = loop {
         // A poll may be about to take the lease, so only an immediate stop cancels it.
-        let look = tokio::select! {
+        let poll = tokio::select! {
             biased;
-            look = standby.look() => look?,
+            poll = standby.poll() => poll?,
             () = shutdown.wait_now() => break Taken::Stopped,
         };
-        match look {
-            Look::Taken { sent, predecessor } => {
-                if let Some(other) = &told {
+        match poll {
+            PollResult::Taken { sent, predecessor } => {
+                if let Some(other) = &logged_holder {
                     tracing::info!(?predecessor, "taking over from {other}");
                 }
                 break Taken::Lease {
@@ -98,13 +98,13 @@ pub async fn take(
                     predecessor,
                 };
             }
-            Look::Held(other) if claim.wait == Wait::No => return Ok(Taken::Held(other)),
-            Look::Held(other) if told.as_ref() != Some(&other) => {
+            PollResult::Held(other) if claim.wait == Wait::No => return Ok(Taken::Held(other)),
+            PollResult::Held(other) if logged_holder.as_ref() != Some(&other) => {
                 tracing::info!("standing by: {other} holds the ledger's lease");
                 show(Some(other.to_string()));
-                told = Some(other);
+                logged_holder = Some(other);
             }
-            Look::Held(_) | Look::Unreachable => {}
+            PollResult::Held(_) | PollResult::Unreachable => {}
         }
         // A shutdown request has priority over another poll.
         tokio::select! {
@@ -118,7 +118,7 @@ pub async fn take(
 }
 
 /// The result of one poll of the lease.
-enum Look {
+enum PollResult {
     Taken {
         sent: Duration,
         predecessor: Predecessor,
@@ -141,17 +141,17 @@ struct Standby<'a> {
 }
 
 impl Standby<'_> {
-    async fn look(&mut self) -> Result<Look, LedgerError> {
+    async fn poll(&mut self) -> Result<PollResult, LedgerError> {
         let sent = self.claim.clock.now();
         let held = match self.ask(None).await? {
-            None => return Ok(Look::Unreachable),
+            None => return Ok(PollResult::Unreachable),
             Some(LeaseAnswer::Taken) => {
                 let predecessor = if self.took_over {
                     Predecessor::Silent
                 } else {
                     Predecessor::Gone
                 };
-                return Ok(Look::Taken { sent, predecessor });
+                return Ok(PollResult::Taken { sent, predecessor });
             }
             Some(held @ LeaseAnswer::Held { .. }) => held,
         };
@@ -161,8 +161,8 @@ impl Standby<'_> {
         let sent = self.claim.clock.now();
         self.took_over = true;
         match self.ask(Some(&held)).await? {
-            None => Ok(Look::Unreachable),
-            Some(LeaseAnswer::Taken) => Ok(Look::Taken {
+            None => Ok(PollResult::Unreachable),
+            Some(LeaseAnswer::Taken) => Ok(PollResult::Taken {
                 sent,
                 predecessor: Predecessor::Silent,
             }),
@@ -170,10 +170,10 @@ impl Standby<'_> {
         }
     }
 
-    fn found(held: LeaseAnswer) -> Look {
+    fn found(held: LeaseAnswer) -> PollResult {
         match held {
-            LeaseAnswer::Held { holder, .. } => Look::Held(holder),
-            LeaseAnswer::Taken => Look::Unreachable,
+            LeaseAnswer::Held { holder, .. } => PollResult::Held(holder),
+            LeaseAnswer::Taken => PollResult::Unreachable,
         }
     }
 

@@ -4,8 +4,8 @@ use weir_protocol::{OncePermit, RightToCommit as _, Transaction, UndecidedPermit
 use weir_records::{Cause, CommitProblem, Committer};
 
 use super::{
-    Aborted, Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, Outcome, SinkCommitters, Tried, Tries,
-    to_retry,
+    AbortOutcome, AttemptResult, CommitOutcome, CommitRetry, Committers, FIRST_PAUSE,
+    LONGEST_COMMIT_PAUSE, SinkCommitters, to_retry,
 };
 use crate::base::clock::{self, Backoff};
 use crate::base::stop::Stop;
@@ -25,22 +25,27 @@ pub(crate) enum OnceOutcome {
 impl Committers {
     /// Commits an undecided transaction, retrying without limit. Its epoch is decided only when
     /// fully visible.
-    pub(crate) async fn commit_undecided(&self, permit: UndecidedPermit) -> Result<Outcome, Stop> {
+    pub(crate) async fn commit_undecided(
+        &self,
+        permit: UndecidedPermit,
+    ) -> Result<CommitOutcome, Stop> {
         let Transaction { sink, label, .. } = permit.transaction().clone();
-        let mut tries = Tries::new(self, permit, false)?;
+        let mut retry = CommitRetry::new(self, permit, false)?;
         loop {
-            match tries.next().await? {
-                Tried::Ended(outcome) => return Ok(outcome),
-                Tried::Unknown => {}
+            match retry.next().await? {
+                AttemptResult::Ended(outcome) => return Ok(outcome),
+                AttemptResult::Unknown => {}
                 // No decision names the transaction yet, so a restart with shorter epochs can
                 // replace it.
-                Tried::Failed(error) if error.known_cause() == Some(Cause::EpochTooLarge) => {
+                AttemptResult::Failed(error)
+                    if error.known_cause() == Some(Cause::EpochTooLarge) =>
+                {
                     return Err(Stop {
                         cause: Some(Cause::EpochTooLarge),
                         ..Stop::from_plugin(&sink, error)
                     });
                 }
-                Tried::Failed(error) => {
+                AttemptResult::Failed(error) => {
                     tracing::warn!(%sink, %label, %error, "commit failed; the epoch is decided when it is visible, so the commit is retried");
                 }
             }
@@ -81,8 +86,8 @@ impl Committers {
         };
         tracing::warn!(sink = %transaction.sink, label = %transaction.label, reason, "an at-most-once commit failed; aborting the transaction");
         match self.abort(&abort).await? {
-            Aborted::WasCommitted => Ok(OnceOutcome::Visible),
-            Aborted::Gone => Ok(OnceOutcome::Lost { reason }),
+            AbortOutcome::WasCommitted => Ok(OnceOutcome::Visible),
+            AbortOutcome::Gone => Ok(OnceOutcome::Lost { reason }),
         }
     }
 

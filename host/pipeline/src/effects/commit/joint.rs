@@ -9,18 +9,18 @@ use crate::base::stop::Stop;
 
 /// The number of attempts of a joint commit. After that, each transaction commits alone, so that
 /// one of them cannot block the others.
-const JOINT_TRIES: u32 = 3;
+const JOINT_ATTEMPTS: u32 = 3;
 
 impl Committers {
     /// Commits several transactions of a sink in one call. Returns a verdict for each permit, or
-    /// `None` after [`JOINT_TRIES`] failed attempts.
+    /// `None` after [`JOINT_ATTEMPTS`] failed attempts.
     pub(crate) async fn commit_all(
         &self,
         sink: &SinkId,
         permits: &[CommitPermit],
     ) -> Result<Option<Vec<Verdict>>, Stop> {
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
-        for _ in 0..JOINT_TRIES {
+        for _ in 0..JOINT_ATTEMPTS {
             let error = match self.try_all(sink, permits).await? {
                 Ok(verdicts) => return Ok(Some(verdicts)),
                 Err(error) => to_retry(sink, error)?,

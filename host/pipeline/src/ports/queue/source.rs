@@ -94,7 +94,7 @@ impl Source for QueueSource {
             .map_or(Ok(0), |from| from.0[..].try_into().map(u64::from_le_bytes))
             .map_err(|_| self.damaged())?;
         let next = decided.max(self.queue.waiting.start);
-        Ok(Box::new(Reader {
+        Ok(Box::new(QueueReader {
             source: self.clone(),
             split: split.clone(),
             next,
@@ -112,7 +112,7 @@ impl Source for QueueSource {
     }
 }
 
-struct Reader {
+struct QueueReader {
     source: QueueSource,
     split: SplitId,
     next: u64,
@@ -122,7 +122,7 @@ struct Reader {
 }
 
 #[async_trait]
-impl SplitReader for Reader {
+impl SplitReader for QueueReader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let QueueSource { queue, store } = &self.source;
         if self.fetched.is_empty() && self.next < queue.waiting.end {

@@ -9,7 +9,7 @@ use weir_records::source::{BatchLimits, Read, SourceError, SplitReader};
 
 use crate::base::clock;
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 use crate::effects::ids::hash;
 
 /// The pause before another read of an idle split. A source that follows its input may need a
@@ -18,7 +18,7 @@ const IDLE_PAUSE: Duration = Duration::from_millis(100);
 const IDLE_PAUSES: u32 = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Found {
+pub(super) enum RecordComparison {
     /// A later decision covers all the sent records.
     Decided,
     /// A later decision covers some of the sent records, so the others cannot be compared.
@@ -31,23 +31,23 @@ pub(super) enum Found {
 /// Compares each range in `sent` with the records that the split has now, reading from the position
 /// `from`. Returns the results in the same order.
 pub(super) async fn all(
-    context: &Context,
+    context: &GenerationContext,
     split: &SplitId,
     from: Option<&Position>,
     sent: &[SentRecords],
-) -> Result<Vec<Found>, Stop> {
+) -> Result<Vec<RecordComparison>, Stop> {
     match compare(context, split, from, sent).await {
         Err(error) if error.retry => Err(Stop::from_source(split, error)),
-        found => Ok(found.unwrap_or_else(|_| vec![Found::Other; sent.len()])),
+        found => Ok(found.unwrap_or_else(|_| vec![RecordComparison::Other; sent.len()])),
     }
 }
 
 async fn compare(
-    context: &Context,
+    context: &GenerationContext,
     split: &SplitId,
     from: Option<&Position>,
     sent: &[SentRecords],
-) -> Result<Vec<Found>, SourceError> {
+) -> Result<Vec<RecordComparison>, SourceError> {
     let mut reader = context.replay.source.read().await.open(split, from).await?;
     let next = reader.next_record();
     let undecided = || sent.iter().filter(|records| records.first >= next);
@@ -56,7 +56,7 @@ async fn compare(
             .flat_map(|records| [records.first, records.end])
             .map(|number| (number, None)),
     );
-    add_up(
+    sum_hashes(
         &mut *reader,
         &BatchLimits {
             ends: true,
@@ -71,14 +71,14 @@ async fn compare(
     let judge = |&SentRecords { first, end, sum }: &SentRecords| {
         if first < next {
             return if end <= covered {
-                Found::Decided
+                RecordComparison::Decided
             } else {
-                Found::PartlyDecided
+                RecordComparison::PartlyDecided
             };
         }
         match (sum_before(first), sum_before(end)) {
-            (Some(from), Some(to)) if to.wrapping_sub(from) == sum => Found::Same,
-            _ => Found::Other,
+            (Some(from), Some(to)) if to.wrapping_sub(from) == sum => RecordComparison::Same,
+            _ => RecordComparison::Other,
         }
     };
     Ok(sent.iter().map(judge).collect())
@@ -86,7 +86,7 @@ async fn compare(
 
 /// Reads the split, and fills `sums`: each record number in it gets the sum of the hashes of the
 /// records before it. A number beyond the split's end gets none.
-async fn add_up(
+async fn sum_hashes(
     reader: &mut dyn SplitReader,
     limits: &BatchLimits,
     sums: &mut BTreeMap<u64, Option<u64>>,

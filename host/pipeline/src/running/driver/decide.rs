@@ -14,9 +14,9 @@ use crate::base::letter_limits::LetterCount;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::base::{ask, clock};
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 use crate::writing::dead_letters;
-use crate::writing::window::Window;
+use crate::writing::window::RunningWindow;
 
 use super::lanes::Preparing;
 use super::{Driver, out_of_time};
@@ -31,7 +31,7 @@ impl Driver<'_> {
     pub(super) async fn decide(&mut self, preparing: Preparing) -> Result<(), Stop> {
         let context = self.context.clone();
         let epoch = preparing.epoch;
-        let Context {
+        let GenerationContext {
             pipeline, settings, ..
         } = &*context;
         context.effects.connections.release_epoch();
@@ -51,7 +51,7 @@ impl Driver<'_> {
         if let Some(limits) = &settings.dead_letters {
             limits
                 .allows(counted, clock::now())
-                .map_err(|many| Stop::too_many_letters(&many.told(limits), &shown()))?;
+                .map_err(|many| Stop::too_many_letters(&many.describe(limits), &shown()))?;
         }
         let told = context
             .progress
@@ -87,7 +87,7 @@ impl Driver<'_> {
         }: Preparing,
     ) -> Result<Option<Decision>, Stop> {
         let context = &*self.context;
-        let Context {
+        let GenerationContext {
             pipeline, manifest, ..
         } = context;
         let state = self.decisions.state();
@@ -115,8 +115,10 @@ impl Driver<'_> {
             state,
             lanes: parts,
         };
-        let Some(mut sealed) =
-            draft.seal_with(&forgettable, self.window.as_mut().and_then(Window::report))?
+        let Some(mut sealed) = draft.seal_with(
+            &forgettable,
+            self.window.as_mut().and_then(RunningWindow::report),
+        )?
         else {
             // An epoch with a record must have a decision, because the next epoch has already begun
             // under the following number.
@@ -170,7 +172,7 @@ impl Driver<'_> {
 
 /// The pipeline's state as derived from the durable facts, and the ledger writes that change it.
 pub(super) struct Decisions {
-    context: Arc<Context>,
+    context: Arc<GenerationContext>,
     state: PipelineState,
     /// Confirmations that are not yet in the ledger.
     unwritten: Vec<Confirmation>,
@@ -182,7 +184,7 @@ pub(super) struct Decisions {
 }
 
 impl Decisions {
-    pub(super) fn new(context: Arc<Context>, state: PipelineState) -> Self {
+    pub(super) fn new(context: Arc<GenerationContext>, state: PipelineState) -> Self {
         Self {
             context,
             state,
@@ -205,7 +207,7 @@ impl Decisions {
         decision: &Decision,
         visible: &[Confirmation],
     ) -> Result<Durable<Decision>, Stop> {
-        let Context {
+        let GenerationContext {
             pipeline,
             ledger,
             effects,
@@ -308,7 +310,7 @@ impl Decisions {
         if self.unwritten.is_empty() {
             return Ok(());
         }
-        let Context {
+        let GenerationContext {
             pipeline,
             ledger,
             effects,

@@ -21,14 +21,14 @@ use weir_records::source;
 use super::decide::Decisions;
 use super::{CLOSE_WAIT, next_ended};
 use crate::base::stop::Stop;
-use crate::effects::commit::{OnceOutcome, Outcome};
-use crate::effects::context::Context;
-use crate::recovery::repair::{self, Cause, RepairCounts};
+use crate::effects::commit::{CommitOutcome, OnceOutcome};
+use crate::effects::context::GenerationContext;
+use crate::recovery::repair::{self, RepairCause, RepairCounts};
 
 /// The result of a task of [`Deliveries`].
 pub(super) enum Delivered {
     /// Under at-least-once: the target has answered a transaction's commit.
-    Answered(Outcome),
+    Answered(CommitOutcome),
     /// Under at-least-once: a transaction was lost, and its replacement is prepared.
     Replaced(Box<Replacement>),
     /// Under at-most-once: a transaction's only commit has succeeded or failed.
@@ -37,7 +37,7 @@ pub(super) enum Delivered {
 
 /// Commits epochs under at-least-once and at-most-once delivery, one epoch at a time.
 pub(super) struct Deliveries {
-    context: Arc<Context>,
+    context: Arc<GenerationContext>,
     rights: Rights,
     tasks: JoinSet<Result<Delivered, Stop>>,
     /// Under at-least-once: the epoch to decide once it is fully visible.
@@ -48,7 +48,7 @@ pub(super) struct Deliveries {
 }
 
 impl Deliveries {
-    pub(super) fn new(context: Arc<Context>, rights: Rights) -> Self {
+    pub(super) fn new(context: Arc<GenerationContext>, rights: Rights) -> Self {
         Self {
             context,
             rights,
@@ -131,7 +131,7 @@ impl Deliveries {
         self.tasks.spawn(async move {
             context.abort(&abort).await?;
             context.attempts.aborted(&lost.transaction.label);
-            match repair::prepare(&context, &lost, Cause::Lost, &[lost.records()]).await {
+            match repair::prepare(&context, &lost, RepairCause::Lost, &[lost.records()]).await {
                 Ok(replacement) => Ok(Delivered::Replaced(Box::new(replacement))),
                 // No decision binds the next generation to these records, so a restart can read the
                 // changed ones.
@@ -148,7 +148,7 @@ impl Deliveries {
     async fn decide_if_visible(&mut self, decisions: &mut Decisions) -> Result<(), Stop> {
         match self.undecided.take().map(CommittedFirst::into_decision) {
             Some(Ok((decision, confirmations))) => {
-                let Context {
+                let GenerationContext {
                     pipeline, progress, ..
                 } = &*self.context;
                 self.repairs.keep_from(None);
@@ -207,7 +207,7 @@ impl Deliveries {
         decisions: &mut Decisions,
     ) -> Result<(), Stop> {
         match delivered {
-            Delivered::Answered(Outcome::Visible(confirmation)) => {
+            Delivered::Answered(CommitOutcome::Visible(confirmation)) => {
                 self.context
                     .effects
                     .monitor
@@ -215,10 +215,10 @@ impl Deliveries {
                 self.committed_first()?.confirm(confirmation)?;
                 self.decide_if_visible(decisions).await?;
             }
-            Delivered::Answered(Outcome::Lost(transaction)) => {
+            Delivered::Answered(CommitOutcome::Lost(transaction)) => {
                 self.repair_undecided(&transaction, "has lost")?
             }
-            Delivered::Answered(Outcome::Unknown(transaction)) => {
+            Delivered::Answered(CommitOutcome::Unknown(transaction)) => {
                 self.repair_undecided(&transaction, "no longer remembers")?
             }
             Delivered::Replaced(replacement) => {
@@ -249,7 +249,7 @@ impl Deliveries {
                     .monitor
                     .observe(&Event::Aborted(&label))?;
                 if let Some(lost) = self.once.remove(&label) {
-                    self.tell_lost(&lost, &reason);
+                    self.log_lost(&lost, &reason);
                 }
             }
         }
@@ -257,7 +257,7 @@ impl Deliveries {
     }
 
     /// Reports decided records that a sink lost under at-most-once.
-    pub(super) fn tell_lost(&self, lost: &PreparedHandle, reason: &str) {
+    pub(super) fn log_lost(&self, lost: &PreparedHandle, reason: &str) {
         let Transaction {
             sink, epoch, label, ..
         } = &lost.transaction;
@@ -305,7 +305,7 @@ impl Deliveries {
 }
 
 /// Logs a change of delivery, and the transactions that are first settled under the old one.
-pub(super) fn tell_change(pipeline: &PipelineId, facts: &PipelineFacts, manifest: &Manifest) {
+pub(super) fn log_change(pipeline: &PipelineId, facts: &PipelineFacts, manifest: &Manifest) {
     let from = facts.manifest.delivery;
     let to = manifest.delivery;
     if from == to {

@@ -5,15 +5,15 @@ use weir_ledger::LedgerError;
 
 use crate::base::stop::{Stop, Then};
 use crate::effects::commit::Timers;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 use crate::recovery::{ids, sweep};
 
 use super::phase::Closing;
-use super::{Driver, Ending, NOTE_WAIT, Purpose, out_of_time};
+use super::{Driver, GenerationEnd, GenerationPurpose, NOTE_WAIT, out_of_time};
 
 impl Driver<'_> {
     /// Returns the ending once all work is done or the grace period is over.
-    pub(super) async fn finished(&mut self) -> Result<Option<Ending>, Stop> {
+    pub(super) async fn finished(&mut self) -> Result<Option<GenerationEnd>, Stop> {
         let Some(Closing {
             outcome, deadline, ..
         }) = self.phase.closing()
@@ -25,14 +25,14 @@ impl Driver<'_> {
         let is_refused = || {
             self.context
                 .committers
-                .trouble
+                .commit_errors
                 .first()
                 .is_some_and(|(code, _)| code != weir_records::codes::PLUGIN_UNAVAILABLE)
         };
         let gives_way =
             self.context.shutdown.has_successor() && self.undecided() == 0 && is_refused();
         let is_overdue = self.phase.is_overdue() || gives_way;
-        let settles_only = self.purpose == Purpose::SettleOnly;
+        let settles_only = self.purpose == GenerationPurpose::SettleOnly;
         let is_done = self.is_all_visible();
         // A generation that only settles has no source to repair from.
         let is_stuck = settles_only
@@ -53,9 +53,9 @@ impl Driver<'_> {
                 return Ok(None);
             }
             Ok(_) if is_overdue || is_stuck => Ok(if is_done {
-                Ending::ShutDown
+                GenerationEnd::ShutDown
             } else {
-                Ending::Outstanding
+                GenerationEnd::Outstanding
             }),
             Ok(_) if !is_done || owes_sweeps => return Ok(None),
             outcome => outcome.clone(),
@@ -73,8 +73,8 @@ impl Driver<'_> {
         let lane_cut_off = self.lanes.close().await;
         let commit_cut_off = self.deliveries.close(&mut self.decisions).await;
         for report in last_reports {
-            if let sweep::Report::Lost { once, reason } = report {
-                self.deliveries.tell_lost(&once, reason);
+            if let sweep::SweepReport::Lost { once, reason } = report {
+                self.deliveries.log_lost(&once, reason);
             }
         }
         lane_cut_off || commit_cut_off || repair_cut_off
@@ -82,12 +82,14 @@ impl Driver<'_> {
 
     /// Notes which undecided records the idempotent sinks may hold. Without the note, the next
     /// start assumes that they may hold any record.
-    pub(super) async fn note_sent_ids(&self, result: &Result<Ending, Stop>) {
-        if self.context.effects.ids.keeper().is_none() || self.purpose == Purpose::SettleOnly {
+    pub(super) async fn note_sent_ids(&self, result: &Result<GenerationEnd, Stop>) {
+        if self.context.effects.ids.idempotent_sink().is_none()
+            || self.purpose == GenerationPurpose::SettleOnly
+        {
             return;
         }
-        let is_done = *result == Ok(Ending::EndOfInput)
-            || (*result == Ok(Ending::ShutDown) && self.has_caught_up);
+        let is_done = *result == Ok(GenerationEnd::EndOfInput)
+            || (*result == Ok(GenerationEnd::ShutDown) && self.has_caught_up);
         let noted = tokio::time::timeout(
             NOTE_WAIT,
             ids::close(&self.context, self.decisions.state().head().epoch, is_done),
@@ -102,8 +104,8 @@ impl Driver<'_> {
     /// this generation.
     pub(super) async fn finish_timers(
         &mut self,
-        result: Result<Ending, Stop>,
-    ) -> Result<Ending, Stop> {
+        result: Result<GenerationEnd, Stop>,
+    ) -> Result<GenerationEnd, Stop> {
         if result
             .as_ref()
             .is_err_and(|stop| stop.then != Then::EndPipeline || stop.leaves_targets_alone())
@@ -122,7 +124,7 @@ impl Driver<'_> {
                 }
                 result.and_then(|ending| finished.map(|()| ending))
             }
-            () = out_of_time(&self.context.shutdown) => result.and(Ok(Ending::Outstanding)),
+            () = out_of_time(&self.context.shutdown) => result.and(Ok(GenerationEnd::Outstanding)),
         }
     }
 
@@ -130,10 +132,12 @@ impl Driver<'_> {
     pub(super) async fn step_down(&mut self) -> Result<(), Stop> {
         // An interrupted repair leaves an undecided transaction. A generation that only settles
         // starts no repairs.
-        if self.undecided() > 0 || (self.commits.owe_repairs() && self.purpose == Purpose::Run) {
+        if self.undecided() > 0
+            || (self.commits.owe_repairs() && self.purpose == GenerationPurpose::Run)
+        {
             return Ok(());
         }
-        let Context {
+        let GenerationContext {
             pipeline,
             ledger,
             effects,

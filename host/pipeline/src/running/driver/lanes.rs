@@ -10,23 +10,23 @@ use weir_protocol::{Epoch, Lane, PipelineState, Positions, SplitId};
 use weir_records::source::SplitOrder;
 
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 use crate::effects::parked;
-use crate::writing::lane::{Command, EpochCounters, LaneSetup, QUEUED_MESSAGES, Report};
-use crate::writing::window::Window;
+use crate::writing::lane::{EpochCounters, LaneCommand, LaneReport, LaneSetup, QUEUED_MESSAGES};
+use crate::writing::window::RunningWindow;
 
 use super::CLOSE_WAIT;
-use super::open::{self, Opened};
+use super::open::{self, OpenedLanes};
 
 /// The lanes and their undecided epochs.
 pub(super) struct Lanes {
-    context: Arc<Context>,
+    context: Arc<GenerationContext>,
     /// Opens the source and the writers. Empty in a generation that only settles.
-    opening: JoinSet<Result<Opened, Stop>>,
+    opening: JoinSet<Result<OpenedLanes, Stop>>,
     tasks: JoinSet<()>,
     /// The lanes that read the source. Empty until the source and the writers are open.
-    readers: Vec<Reader>,
-    reports: mpsc::Receiver<Report>,
+    readers: Vec<ReadingLane>,
+    reports: mpsc::Receiver<LaneReport>,
     counts: Arc<EpochCounters>,
     have_filled: bool,
     /// The undecided epochs that the lanes have been told to end, oldest first.
@@ -39,11 +39,11 @@ pub(super) struct Lanes {
     corrections: Positions,
 }
 
-struct Reader {
+struct ReadingLane {
     lane: Lane,
     /// The lane's command channel. Send errors are ignored: a failed lane takes no commands, and
     /// its report says why.
-    commands: mpsc::Sender<Command>,
+    commands: mpsc::Sender<LaneCommand>,
     drained: bool,
     /// Whether the lane has been drained since a split was parked.
     has_caught_up: bool,
@@ -59,10 +59,10 @@ pub(super) struct Preparing {
     pub(super) parts: BTreeMap<Lane, LaneEpoch>,
 }
 
-pub(super) enum Event {
+pub(super) enum LaneEvent {
     /// The lanes are running, and wait for these splits to be assigned. The window is present if
     /// the pipeline has one.
-    Opened(Option<Window>, Vec<SplitId>),
+    Opened(Option<RunningWindow>, Vec<SplitId>),
     NotOpened(Stop),
     /// An epoch got its first record after its barrier, from a read that was under way.
     Touched,
@@ -75,7 +75,7 @@ pub(super) enum Event {
 impl Lanes {
     /// Opens the lanes in the background, to continue from the state `decided`. With `None`, they
     /// never open.
-    pub(super) fn new(context: Arc<Context>, decided: Option<PipelineState>) -> Self {
+    pub(super) fn new(context: Arc<GenerationContext>, decided: Option<PipelineState>) -> Self {
         let (sender, reports) = mpsc::channel(QUEUED_MESSAGES);
         let counts = Arc::new(EpochCounters::new(&context));
         let lane = context.manifest.first_reading_lane();
@@ -108,7 +108,7 @@ impl Lanes {
     }
 
     /// Waits for the next event of the lanes, and for ever if they never open. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Result<Event, Stop> {
+    pub(super) async fn next(&mut self) -> Result<LaneEvent, Stop> {
         if !self.are_open() {
             let Some(opened) = self.opening.join_next().await else {
                 return std::future::pending().await;
@@ -118,7 +118,7 @@ impl Lanes {
                 .flatten();
             return Ok(match opened {
                 Ok(opened) => self.adopt(opened),
-                Err(stop) => Event::NotOpened(stop),
+                Err(stop) => LaneEvent::NotOpened(stop),
             });
         }
         // No epoch begins after one that may still be empty, so a first record can only belong to
@@ -130,12 +130,12 @@ impl Lanes {
                 report = self.reports.recv() => report,
                 () = self.counts.until_touched(newest.epoch) => {
                     newest.touched = true;
-                    return Ok(Event::Touched);
+                    return Ok(LaneEvent::Touched);
                 }
             },
         };
         match report.ok_or_else(|| Stop::internal("every lane has ended".to_owned()))? {
-            Report::AtBarrier(lane, epoch, part) => {
+            LaneReport::AtBarrier(lane, epoch, part) => {
                 if let Some(preparing) = self
                     .preparing
                     .iter_mut()
@@ -143,24 +143,24 @@ impl Lanes {
                 {
                     preparing.parts.insert(lane, part);
                 }
-                Ok(Event::Prepared)
+                Ok(LaneEvent::Prepared)
             }
-            Report::Drained(lane) => {
+            LaneReport::Drained(lane) => {
                 for reader in &mut self.readers {
                     reader.drained |= reader.lane == lane;
                 }
-                Ok(Event::Drained)
+                Ok(LaneEvent::Drained)
             }
-            Report::Failed(stop) => Err(stop),
+            LaneReport::Failed(stop) => Err(stop),
         }
     }
 
     /// Takes over the lanes that have just opened, and returns the event that announces them.
-    fn adopt(&mut self, opened: Opened) -> Event {
+    fn adopt(&mut self, opened: OpenedLanes) -> LaneEvent {
         self.readers = opened
             .commands
             .into_iter()
-            .map(|(lane, commands)| Reader {
+            .map(|(lane, commands)| ReadingLane {
                 lane,
                 commands,
                 drained: false,
@@ -170,7 +170,7 @@ impl Lanes {
         self.tasks = opened.tasks;
         self.beginnings = opened.beginnings;
         self.corrections = opened.corrections;
-        Event::Opened(opened.window, opened.splits)
+        LaneEvent::Opened(opened.window, opened.splits)
     }
 
     pub(super) fn are_open(&self) -> bool {
@@ -193,7 +193,7 @@ impl Lanes {
 
     /// Lets parked splits try again. A lane that keeps the order of its splits still has them in
     /// its queue, so it is only woken.
-    pub(super) async fn resume(&mut self, parked: Vec<parked::Split>) {
+    pub(super) async fn resume(&mut self, parked: Vec<parked::ParkedSplit>) {
         for reader in &mut self.readers {
             let own = parked
                 .iter()
@@ -201,7 +201,7 @@ impl Lanes {
             let splits = own.map(|split| split.id.clone()).collect();
             reader.drained = false;
             reader.has_caught_up = false;
-            let _ = reader.commands.send(Command::Splits(splits)).await;
+            let _ = reader.commands.send(LaneCommand::Splits(splits)).await;
         }
     }
 
@@ -268,7 +268,7 @@ impl Lanes {
     /// Assigns each split to a lane. The lane is told even about splits that it already has,
     /// because they may have new records.
     pub(super) async fn assign(&mut self, splits: Vec<SplitId>) {
-        let mut told: BTreeMap<usize, Vec<SplitId>> = BTreeMap::new();
+        let mut by_lane: BTreeMap<usize, Vec<SplitId>> = BTreeMap::new();
         let lanes = if self.context.order == SplitOrder::Total {
             1
         } else {
@@ -277,12 +277,12 @@ impl Lanes {
         for split in splits {
             let next = self.assigned.len() % lanes;
             let index = *self.assigned.entry(split.clone()).or_insert(next);
-            told.entry(index).or_default().push(split);
+            by_lane.entry(index).or_default().push(split);
         }
-        for (index, splits) in told {
+        for (index, splits) in by_lane {
             if let Some(reader) = self.readers.get_mut(index) {
                 reader.drained = false;
-                let _ = reader.commands.send(Command::Splits(splits)).await;
+                let _ = reader.commands.send(LaneCommand::Splits(splits)).await;
             }
         }
     }
@@ -290,7 +290,7 @@ impl Lanes {
     pub(super) async fn fill(&mut self, epoch: Epoch) {
         self.have_filled = true;
         self.counts.start_anew();
-        self.tell(Command::Fill(epoch)).await;
+        self.broadcast(LaneCommand::Fill(epoch)).await;
     }
 
     pub(super) async fn barrier(&mut self, epoch: Epoch) {
@@ -300,10 +300,10 @@ impl Lanes {
             touched: self.counts.touched(epoch),
             parts: BTreeMap::new(),
         });
-        self.tell(Command::Barrier).await;
+        self.broadcast(LaneCommand::Barrier).await;
     }
 
-    async fn tell(&self, command: Command) {
+    async fn broadcast(&self, command: LaneCommand) {
         for reader in &self.readers {
             let _ = reader.commands.send(command.clone()).await;
         }

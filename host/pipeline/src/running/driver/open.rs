@@ -6,17 +6,17 @@ use tokio::task::JoinSet;
 use weir_protocol::{Lane, PipelineState, Positions, SplitId};
 
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 use crate::recovery::ids;
-use crate::writing::lane::{Command, LaneSetup, Worker};
-use crate::writing::window::Window;
+use crate::writing::lane::{LaneCommand, LaneSetup, LaneWorker};
+use crate::writing::window::RunningWindow;
 
 /// Lanes that run, and have no command yet. Dropping them ends their tasks.
-pub(super) struct Opened {
+pub(super) struct OpenedLanes {
     pub(super) tasks: JoinSet<()>,
     /// The command channel of each lane that reads the source.
-    pub(super) commands: Vec<(Lane, mpsc::Sender<Command>)>,
-    pub(super) window: Option<Window>,
+    pub(super) commands: Vec<(Lane, mpsc::Sender<LaneCommand>)>,
+    pub(super) window: Option<RunningWindow>,
     pub(super) splits: Vec<SplitId>,
     pub(super) beginnings: Positions,
     pub(super) corrections: Positions,
@@ -24,18 +24,18 @@ pub(super) struct Opened {
 
 /// Discovers the splits, opens every lane's writers and starts the lanes. `setup` belongs to the
 /// first lane that reads the source.
-pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Opened, Stop> {
+pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<OpenedLanes, Stop> {
     let context = &setup.context;
     let mut tasks = JoinSet::new();
     let (mut workers, commands): (Vec<_>, Vec<_>) = (setup.lane.0..context.manifest.lanes)
         .map(|lane| {
-            Worker::new(LaneSetup {
+            LaneWorker::new(LaneSetup {
                 lane: Lane(lane),
                 ..setup.clone()
             })
         })
         .unzip();
-    let window = Window::open(&setup, &decided, &mut workers, &mut tasks).await?;
+    let window = RunningWindow::open(&setup, &decided, &mut workers, &mut tasks).await?;
     let (splits, beginnings) = if context.settings.reads_source() {
         discover(context, decided.positions()).await?
     } else {
@@ -55,7 +55,7 @@ pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Ope
             .into_iter()
             .flat_map(Positions::clone),
     );
-    ids::rivals::refuse(context, &splits).await?;
+    ids::conflicts::refuse(context, &splits).await?;
     ids::open(
         context,
         decided.head().epoch,
@@ -70,7 +70,7 @@ pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Ope
     for worker in workers {
         tasks.spawn(worker.run(positions.clone()));
     }
-    Ok(Opened {
+    Ok(OpenedLanes {
         tasks,
         commands: (setup.lane.0..).map(Lane).zip(commands).collect(),
         window,
@@ -82,7 +82,7 @@ pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Ope
 
 /// Lists the splits that may have records, and the start positions that no decision lists yet.
 pub(super) async fn discover(
-    context: &Context,
+    context: &GenerationContext,
     decided: &Positions,
 ) -> Result<(Vec<SplitId>, Positions), Stop> {
     let mut source = context.replay.source.write().await;

@@ -1,4 +1,4 @@
-//! The phase of a generation. `show` translates it for `weir status`, the metrics and the log.
+//! The phase of a generation. `publish` translates it for `weir status`, the metrics and the log.
 
 use tokio::time::Instant;
 use weir_protocol::Epoch;
@@ -6,10 +6,10 @@ use weir_protocol::Epoch;
 use crate::base::stop::Stop;
 use crate::base::{clock, codes};
 
-use super::{COMMIT_GRACE, Ending};
+use super::{COMMIT_GRACE, GenerationEnd};
 
 #[derive(Debug)]
-pub(super) enum Phase {
+pub(super) enum DriverPhase {
     /// The generation waits until the lanes are open, and earlier generations are committed and
     /// swept once. Nothing is decided meanwhile, so every unconfirmed transaction belongs to an
     /// earlier generation.
@@ -28,17 +28,17 @@ pub(super) enum Phase {
 pub(super) struct Closing {
     /// The result once the running commits have ended. An error means that a decided handle needs
     /// an operator, or that reading or writing is impossible.
-    pub(super) outcome: Result<Ending, Stop>,
+    pub(super) outcome: Result<GenerationEnd, Stop>,
     /// The end of the grace period, if there is one.
     pub(super) deadline: Option<Instant>,
     /// Whether an epoch was being filled when closing began. That epoch gets no barrier.
     leaves_an_epoch: bool,
 }
 
-impl Phase {
+impl DriverPhase {
     /// The epoch that the lanes fill, and since when.
     pub(super) fn filling(&self) -> Option<(Epoch, Instant)> {
-        if let Phase::Filling { epoch, since } = self {
+        if let DriverPhase::Filling { epoch, since } = self {
             Some((*epoch, *since))
         } else {
             None
@@ -46,7 +46,7 @@ impl Phase {
     }
 
     pub(super) fn closing(&self) -> Option<&Closing> {
-        if let Phase::Closing(closing) = self {
+        if let DriverPhase::Closing(closing) = self {
             Some(closing)
         } else {
             None
@@ -57,8 +57,8 @@ impl Phase {
     pub(super) fn has_open_epoch(&self) -> bool {
         matches!(
             self,
-            Phase::Filling { .. }
-                | Phase::Closing(Closing {
+            DriverPhase::Filling { .. }
+                | DriverPhase::Closing(Closing {
                     leaves_an_epoch: true,
                     ..
                 })
@@ -66,13 +66,13 @@ impl Phase {
     }
 
     /// Stops beginning epochs. The first reason and the earliest deadline are kept.
-    pub(super) fn close(&mut self, ending: Ending, deadline: Option<Instant>) {
+    pub(super) fn close(&mut self, ending: GenerationEnd, deadline: Option<Instant>) {
         match self {
-            Phase::Closing(closing) => {
+            DriverPhase::Closing(closing) => {
                 closing.deadline = closing.deadline.into_iter().chain(deadline).min()
             }
             _ => {
-                *self = Phase::Closing(Closing {
+                *self = DriverPhase::Closing(Closing {
                     outcome: Ok(ending),
                     deadline,
                     leaves_an_epoch: self.has_open_epoch(),
@@ -84,8 +84,8 @@ impl Phase {
     /// Closes the generation with an error. If there are several errors, the most severe one is
     /// reported.
     pub(super) fn fail(&mut self, stop: Stop) {
-        self.close(Ending::ShutDown, Some(clock::now() + COMMIT_GRACE));
-        if let Phase::Closing(closing) = self {
+        self.close(GenerationEnd::ShutDown, Some(clock::now() + COMMIT_GRACE));
+        if let DriverPhase::Closing(closing) = self {
             closing.outcome = Err(match &closing.outcome {
                 // Prefer the repair's error. The source may have met the same edit first, but its
                 // error does not mention the lost transaction.

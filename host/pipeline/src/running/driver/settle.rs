@@ -16,23 +16,23 @@ use weir_protocol::{
 use crate::base::clock::Age;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
-use crate::effects::commit::{Aborted, Outcome};
-use crate::effects::context::Context;
-use crate::recovery::repair::{self, Cause, MAX_REPAIRS, RepairCounts};
+use crate::effects::commit::{AbortOutcome, CommitOutcome};
+use crate::effects::context::GenerationContext;
+use crate::recovery::repair::{self, MAX_REPAIRS, RepairCause, RepairCounts};
 
 use crate::recovery::settling::{Settled, Settling};
 use crate::status::budget::{self, Ages};
 
 use super::decide::Decisions;
-use super::{Purpose, next_ended};
+use super::{GenerationPurpose, next_ended};
 
 /// The commits and repairs of decided handles.
 pub(super) struct Commits {
-    context: Arc<Context>,
-    purpose: Purpose,
+    context: Arc<GenerationContext>,
+    purpose: GenerationPurpose,
     /// The permits of the commits whose turn has not come yet, by epoch.
     permits: BTreeMap<Epoch, Vec<CommitPermit>>,
-    tasks: JoinSet<Result<Step, Stop>>,
+    tasks: JoinSet<Result<CommitStep, Stop>>,
     /// Lost handles whose repair is under way, or cannot be made yet or by this generation.
     lost: BTreeSet<Label>,
     /// Whether the first sweep has shown that the ledger is current. An older copy could repeat a
@@ -53,9 +53,9 @@ pub(super) struct Inherited {
 }
 
 /// The result of one task that commits, aborts or repairs a decided transaction.
-pub(super) enum Step {
+pub(super) enum CommitStep {
     /// The target has answered the transaction's commit.
-    Answered(Outcome),
+    Answered(CommitOutcome),
     /// A joint commit has ended, with these verdicts if it was answered.
     Joint(Vec<CommitPermit>, Option<Vec<Verdict>>),
     /// The transaction was withdrawn and aborted.
@@ -63,11 +63,15 @@ pub(super) enum Step {
     /// The transaction was lost, and its replacement is in the ledger.
     Replaced(Box<Durable<Replacement>>),
     /// A transaction that an operator resolved as lost was aborted, so that its target releases it.
-    Released(Transaction, Aborted),
+    Released(Transaction, AbortOutcome),
 }
 
 impl Commits {
-    pub(super) fn new(context: Arc<Context>, purpose: Purpose, inherited: Inherited) -> Self {
+    pub(super) fn new(
+        context: Arc<GenerationContext>,
+        purpose: GenerationPurpose,
+        inherited: Inherited,
+    ) -> Self {
         Self {
             context,
             purpose,
@@ -144,7 +148,7 @@ impl Commits {
                 } else {
                     None
                 };
-                Ok(Step::Joint(permits, verdicts))
+                Ok(CommitStep::Joint(permits, verdicts))
             });
         }
         Ok(())
@@ -167,12 +171,12 @@ impl Commits {
                 .unwrap_or_default(),
             found_lost: resolved_as_lost(state, &handle.transaction.label).is_some(),
             age: Age::of(ages.of(handle)),
-            quiet_at: (self.purpose == Purpose::Run).then_some(self.inherited.quiet_at),
+            quiet_at: (self.purpose == GenerationPurpose::Run).then_some(self.inherited.quiet_at),
         };
         self.tasks.spawn(async move {
             Ok(match settling.run(permit).await? {
-                Settled::Answered(outcome) => Step::Answered(outcome),
-                Settled::Aborted(transaction) => Step::Aborted(transaction),
+                Settled::Answered(outcome) => CommitStep::Answered(outcome),
+                Settled::Aborted(transaction) => CommitStep::Aborted(transaction),
             })
         });
         Ok(())
@@ -180,7 +184,7 @@ impl Commits {
 
     /// Starts the repairs that waited for the first sweep.
     pub(super) fn allow_repairs(&mut self, state: &PipelineState) {
-        self.may_repair = self.purpose == Purpose::Run;
+        self.may_repair = self.purpose == GenerationPurpose::Run;
         let waiting = std::mem::take(&mut self.lost);
         for handle in state.unconfirmed() {
             if waiting.contains(&handle.transaction.label) {
@@ -190,7 +194,7 @@ impl Commits {
     }
 
     /// Waits for the next commit or repair to end. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Result<Result<Step, Stop>, Stop> {
+    pub(super) async fn next(&mut self) -> Result<Result<CommitStep, Stop>, Stop> {
         next_ended(&mut self.tasks).await
     }
 
@@ -198,43 +202,43 @@ impl Commits {
     /// `Ok(Some(stop))` if only that transaction cannot continue, and an error if none may.
     pub(super) fn take(
         &mut self,
-        step: Result<Step, Stop>,
+        step: Result<CommitStep, Stop>,
         decisions: &mut Decisions,
         ages: &mut Ages,
     ) -> Result<Option<Stop>, Stop> {
         match step {
-            Ok(Step::Answered(Outcome::Visible(confirmation))) => {
+            Ok(CommitStep::Answered(CommitOutcome::Visible(confirmation))) => {
                 self.visible(confirmation, decisions)?
             }
-            Ok(Step::Answered(Outcome::Lost(transaction))) => {
+            Ok(CommitStep::Answered(CommitOutcome::Lost(transaction))) => {
                 return Ok(self.lost(&transaction, decisions.state(), ages).err());
             }
             // The target has forgotten the transaction. An operator may have resolved it already.
-            Ok(Step::Answered(Outcome::Unknown(transaction))) => {
+            Ok(CommitStep::Answered(CommitOutcome::Unknown(transaction))) => {
                 match resolved_as_lost(decisions.state(), &transaction.label) {
                     Some(lost) => self.repair(lost.clone(), decisions.state()),
                     None => return Ok(Some(Stop::unknown(&transaction))),
                 }
             }
-            Ok(Step::Joint(permits, verdicts)) => {
+            Ok(CommitStep::Joint(permits, verdicts)) => {
                 return self.after_joint(permits, verdicts, decisions, ages);
             }
-            Ok(Step::Aborted(transaction)) => self.repair(
+            Ok(CommitStep::Aborted(transaction)) => self.repair(
                 owed(decisions.state(), &transaction)?.clone(),
                 decisions.state(),
             ),
-            Ok(Step::Replaced(replacement)) => {
+            Ok(CommitStep::Replaced(replacement)) => {
                 for handle in replacement.get().handles() {
                     ages.replaced(&handle.transaction.label);
                 }
                 self.replaced(*replacement, decisions)?;
             }
-            Ok(Step::Released(Transaction { sink, label, .. }, found)) => {
+            Ok(CommitStep::Released(Transaction { sink, label, .. }, found)) => {
                 self.context
                     .effects
                     .monitor
                     .observe(&Event::Aborted(&label))?;
-                if found == Aborted::WasCommitted {
+                if found == AbortOutcome::WasCommitted {
                     tracing::error!(
                         pipeline = %self.context.pipeline, %sink, %label,
                         "the target had committed a transaction that an operator resolved as lost; unless its records were deleted, they are there twice"
@@ -288,7 +292,7 @@ impl Commits {
         confirmation: Confirmation,
         decisions: &mut Decisions,
     ) -> Result<(), Stop> {
-        let Context {
+        let GenerationContext {
             pipeline,
             effects,
             progress,
@@ -355,12 +359,12 @@ impl Commits {
             .remove(&lost.transaction.label)
             .unwrap_or_default();
         let cause = resolved_as_lost(state, &lost.transaction.label)
-            .map_or(Cause::Lost, |_| Cause::Resolved);
+            .map_or(RepairCause::Lost, |_| RepairCause::Resolved);
         self.tasks.spawn(async move {
             for permit in unheard_of {
                 context.abort(&permit).await?;
             }
-            Ok(Step::Replaced(Box::new(
+            Ok(CommitStep::Replaced(Box::new(
                 repair::replace(&context, &lost, cause).await?,
             )))
         });
@@ -375,7 +379,7 @@ impl Commits {
             let context = self.context.clone();
             let lost = replacement.abort_lost();
             self.tasks.spawn(async move {
-                Ok(Step::Released(
+                Ok(CommitStep::Released(
                     lost.transaction().clone(),
                     context.committers.abort(&lost).await?,
                 ))

@@ -20,19 +20,19 @@ use crate::base::clock::Age;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::base::{clock, codes};
-use crate::effects::commit::{Committers, Opened};
+use crate::effects::commit::{Committers, OpenedCommitters};
 use crate::effects::spools::Spools;
-use crate::recovery::filled::Unfilled;
+use crate::recovery::filled::UnfilledTables;
 use crate::recovery::reconfigured;
 use crate::recovery::sweep::Sweeper;
 use crate::status::budget::{self, Ages};
-use crate::writing::deferred::{self, Notes, Surroundings};
+use crate::writing::deferred::{self, AdapterSetup, NoteCache};
 
 use super::delivery::Deliveries;
 use super::settle::Inherited;
 use super::{
-    COMMIT_GRACE, Commits, Decisions, Driver, Ending, GenerationSetup, Lanes, Phase, Purpose,
-    SightingSaver, SourceFigures,
+    COMMIT_GRACE, Commits, Decisions, Driver, DriverPhase, GenerationEnd, GenerationPurpose,
+    GenerationSetup, Lanes, ScanStateSaver, SourceFigures,
 };
 use context::{build_context, wanted_schemas};
 use raise::{raise, try_new_addresses};
@@ -50,8 +50,8 @@ impl<'a> Driver<'a> {
             .peek(setup.pipeline)
             .await
             .map_err(Stop::from_ledger)?;
-        let notes = Arc::new(Notes::new(setup.ledger.clone(), setup.pipeline.clone()));
-        let Surroundings {
+        let notes = Arc::new(NoteCache::new(setup.ledger.clone(), setup.pipeline.clone()));
+        let AdapterSetup {
             spools,
             decided: ages,
             ..
@@ -74,9 +74,9 @@ impl<'a> Driver<'a> {
         let inherited = Inherited {
             unheard_of: facts.unheard_of_repairs()?,
             noted,
-            quiet_at: setup.gone.all_quiet_at(facts.get()),
+            quiet_at: setup.quiet_times.all_quiet_at(facts.get()),
         };
-        let sighting = setup
+        let scan_state = setup
             .ledger
             .sighting(setup.pipeline)
             .await
@@ -84,7 +84,9 @@ impl<'a> Driver<'a> {
             .filter(|stored| !stored.is_empty());
         let (mut setup, intake) = add_steps(setup, &opened, &state);
         recall_finished(&mut setup).await?;
-        setup.source.recall(state.positions(), sighting.as_deref());
+        setup
+            .source
+            .recall(state.positions(), scan_state.as_deref());
         let generation = facts.get().generation;
         let decided = state.head().epoch;
         tracing::info!(pipeline = %setup.pipeline, %generation, %decided, unconfirmed = state.unconfirmed().count(), "generation raised");
@@ -100,14 +102,14 @@ impl<'a> Driver<'a> {
         }
 
         let purpose = setup.purpose;
-        let gone = setup.gone.clone();
+        let quiet_times = setup.quiet_times.clone();
         let phase = first_phase(&setup, opened.failed.take());
         let bounded = setup.source.bounded() || !setup.settings.reads_source();
         let context = Arc::new(build_context(setup, facts.get(), opened, spools));
         let mut commits = Commits::new(context.clone(), purpose, inherited);
         commits.add(permits.into_values().flatten());
         Ok(Self {
-            unfilled: Unfilled::find(&context, facts.get()).await?,
+            unfilled: UnfilledTables::find(&context, facts.get()).await?,
             lanes: Lanes::new(
                 context.clone(),
                 phase.closing().is_none().then(|| state.clone()),
@@ -115,9 +117,9 @@ impl<'a> Driver<'a> {
             window: None,
             decisions: Decisions::new(context.clone(), state),
             deliveries: Deliveries::new(context.clone(), facts.rights()),
-            sweeper: Sweeper::start(context.clone(), facts, gone),
+            sweeper: Sweeper::start(context.clone(), facts, quiet_times),
             ages: Ages::new(times),
-            sighting: SightingSaver::new(context.clone(), sighting),
+            scan_state: ScanStateSaver::new(context.clone(), scan_state),
             figures: SourceFigures::new(intake, decided),
             timers: None,
             context,
@@ -135,7 +137,7 @@ impl<'a> Driver<'a> {
 /// returns the counter of the source's own records, if steps hide those from the lanes.
 fn add_steps<'a>(
     mut setup: GenerationSetup<'a>,
-    opened: &Opened,
+    opened: &OpenedCommitters,
     state: &PipelineState,
 ) -> (GenerationSetup<'a>, Option<Arc<Intake>>) {
     // A sink that only checks values needs no schemas from the source if a window stands
@@ -159,12 +161,12 @@ fn add_steps<'a>(
 
 /// The phase in which a generation begins. It closes at once if it only settles, or if a sink has
 /// failed to open.
-fn first_phase(setup: &GenerationSetup<'_>, failed: Option<Stop>) -> Phase {
-    let mut phase = Phase::Recovering;
-    if setup.purpose == Purpose::SettleOnly || failed.is_some() {
+fn first_phase(setup: &GenerationSetup<'_>, failed: Option<Stop>) -> DriverPhase {
+    let mut phase = DriverPhase::Recovering;
+    if setup.purpose == GenerationPurpose::SettleOnly || failed.is_some() {
         // The grace period counts from an earlier stop request, if there was one.
         phase.close(
-            Ending::ShutDown,
+            GenerationEnd::ShutDown,
             Some(setup.shutdown.asked_since().unwrap_or_else(clock::now) + COMMIT_GRACE),
         );
     }
@@ -230,7 +232,10 @@ async fn noted(
 }
 
 /// Replaces each deferred sink with its adapter.
-fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Surroundings, Stop> {
+fn adapt_sinks(
+    setup: &mut GenerationSetup<'_>,
+    notes: Arc<NoteCache>,
+) -> Result<AdapterSetup, Stop> {
     let ledger = setup.ledger.id();
     let progress = setup.progress.clone();
     let spools = setup
@@ -239,7 +244,7 @@ fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Sur
         .map(|folder| Arc::new(Spools::new(folder, progress.clone())));
     let keeps_order = setup.settings.keeps_order(setup.source.order());
     let has_steps = !setup.settings.steps.is_empty();
-    let around = Surroundings {
+    let adapter_setup = AdapterSetup {
         ledger,
         lease: setup.lease.clone(),
         progress,
@@ -249,14 +254,14 @@ fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Sur
         keeps_order,
         has_steps,
     };
-    deferred::adapt(&mut setup.sinks, &around)?;
-    Ok(around)
+    deferred::adapt(&mut setup.sinks, &adapter_setup)?;
+    Ok(adapter_setup)
 }
 
 /// Whether the source may deliver CSV files with differing headers. Every sink must accept them,
 /// and there must be no steps, because a step knows only the first header and would mix up the
 /// columns of another.
-fn takes_headers(setup: &GenerationSetup<'_>, opened: &Opened) -> bool {
+fn takes_headers(setup: &GenerationSetup<'_>, opened: &OpenedCommitters) -> bool {
     let mut sinks = setup
         .sinks
         .iter()

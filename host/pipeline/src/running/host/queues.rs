@@ -16,12 +16,12 @@ use crate::base::settings::{CheckpointConfig, RecordIds, Settings};
 use crate::ports::endpoints::Pipeline;
 use crate::ports::queue::QueueSource;
 
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The most records in an epoch of a replay. It is low because every record may become a dead
 /// letter again.
 const RECORDS_PER_EPOCH: u64 = 1_000;
 
-pub(super) struct Watcher {
+pub(super) struct QueueWatcher {
     store: Option<Arc<dyn Queues>>,
     listed: watch::Receiver<Vec<Queue>>,
     /// Each queue as it was at its last start. A queue whose pipeline has failed waits for another
@@ -30,17 +30,17 @@ pub(super) struct Watcher {
     _task: JoinSet<()>,
 }
 
-impl Watcher {
+impl QueueWatcher {
     /// Starts polling the ledger for replay queues, and returns after the first poll.
     pub(super) async fn start(store: Option<Arc<dyn Queues>>) -> Self {
         let (sender, listed) = watch::channel(Vec::new());
         let mut task = JoinSet::new();
         if let Some(store) = store.clone() {
-            look(&*store, &sender).await;
+            poll(&*store, &sender).await;
             task.spawn(async move {
                 loop {
-                    clock::sleep(LOOK_EVERY).await;
-                    look(&*store, &sender).await;
+                    clock::sleep(POLL_INTERVAL).await;
+                    poll(&*store, &sender).await;
                 }
             });
         }
@@ -77,7 +77,7 @@ impl Watcher {
     }
 }
 
-async fn look(store: &dyn Queues, sender: &watch::Sender<Vec<Queue>>) {
+async fn poll(store: &dyn Queues, sender: &watch::Sender<Vec<Queue>>) {
     match store.list().await {
         Ok(queues) => drop(sender.send_replace(queues)),
         Err(error) => tracing::debug!(%error, "cannot look for records to replay"),

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use weir_protocol::PipelineId;
 
-use super::queues::Watcher;
+use super::queues::QueueWatcher;
 use super::{Host, Outcome, Pipeline, Pipelines};
 use crate::base::codes;
 use crate::base::lease::Lease;
@@ -20,47 +20,47 @@ use crate::base::shutdown::{self, Shutdown, Stopper};
 use crate::base::stop::{Stop, Then};
 use crate::ports::queue::QueueSource;
 use crate::recovery::sweep::QuietTimes;
-use crate::running::driver::Ending;
+use crate::running::driver::GenerationEnd;
 use crate::running::supervisor::Supervisor;
 use crate::status::progress::{PipelineState, Publisher};
 
-pub(super) struct Running<'a> {
+pub(super) struct RunningPipelines<'a> {
     host: &'a Host,
     lease: Lease,
     /// The initial [`QuietTimes`] of a pipeline that has not run in this process yet.
-    first_gone: QuietTimes,
+    first_quiet_times: QuietTimes,
     /// The [`QuietTimes`] of each pipeline that has run in this process, for its next supervisor.
-    gone: BTreeMap<PipelineId, QuietTimes>,
+    quiet_times: BTreeMap<PipelineId, QuietTimes>,
     unused_for: Option<Duration>,
     configured: Pipelines,
-    states: BTreeMap<PipelineId, State>,
-    tasks: JoinSet<(PipelineId, QuietTimes, Result<Ending, Stop>)>,
+    states: BTreeMap<PipelineId, SupervisorState>,
+    tasks: JoinSet<(PipelineId, QuietTimes, Result<GenerationEnd, Stop>)>,
 }
 
-enum State {
+enum SupervisorState {
     Running(Stopper),
     /// A reload has changed or removed the pipeline, and it finishes its epoch.
     Draining(Stopper),
-    Ended(Result<Ending, Stop>),
+    Ended(Result<GenerationEnd, Stop>),
 }
 
-impl<'a> Running<'a> {
+impl<'a> RunningPipelines<'a> {
     pub(super) fn new(
         host: &'a Host,
         lease: Lease,
-        first_gone: QuietTimes,
+        first_quiet_times: QuietTimes,
         unused_for: Option<Duration>,
         stopped: Vec<(PipelineId, Stop)>,
     ) -> Self {
         let states = stopped
             .into_iter()
-            .map(|(id, stop)| (id, State::Ended(Err(stop))))
+            .map(|(id, stop)| (id, SupervisorState::Ended(Err(stop))))
             .collect();
         Self {
             host,
             lease,
-            first_gone,
-            gone: BTreeMap::new(),
+            first_quiet_times,
+            quiet_times: BTreeMap::new(),
             unused_for,
             configured: Pipelines::new(),
             states,
@@ -83,8 +83,8 @@ impl<'a> Running<'a> {
         let mut outstanding = Vec::new();
         for (id, state) in self.states {
             match state {
-                State::Ended(Err(stop)) => stopped.push((id, stop)),
-                State::Ended(Ok(Ending::Outstanding)) => outstanding.push(id),
+                SupervisorState::Ended(Err(stop)) => stopped.push((id, stop)),
+                SupervisorState::Ended(Ok(GenerationEnd::Outstanding)) => outstanding.push(id),
                 _ => {}
             }
         }
@@ -99,7 +99,7 @@ impl<'a> Running<'a> {
 
     async fn supervise(&mut self, shutdown: &Shutdown, has_stood_by: bool) -> Result<(), Stop> {
         let mut pipelines = self.host.pipelines.clone();
-        let mut queues = Watcher::start(self.host.ledger.clone().queues()).await;
+        let mut queues = QueueWatcher::start(self.host.ledger.clone().queues()).await;
         self.configure(pipelines.borrow_and_update().clone());
         // A reload during standby may have removed pipelines.
         for id in self
@@ -146,8 +146,8 @@ impl<'a> Running<'a> {
                 }
                 ended = self.tasks.join_next() => {
                     let Some(ended) = ended else { return Ok(()) };
-                    let (id, gone, result) = ended.map_err(|error| Stop::internal(format!("a pipeline's task failed: {error}")))?;
-                    self.gone.insert(id.clone(), gone);
+                    let (id, quiet_times, result) = ended.map_err(|error| Stop::internal(format!("a pipeline's task failed: {error}")))?;
+                    self.quiet_times.insert(id.clone(), quiet_times);
                     // A mistake in a reload must not end the other pipelines.
                     if !finishing && !has_reloaded && self.must_give_way(&id, &result, has_stood_by) {
                         tracing::warn!(
@@ -171,7 +171,7 @@ impl<'a> Running<'a> {
     fn must_give_way(
         &self,
         id: &PipelineId,
-        result: &Result<Ending, Stop>,
+        result: &Result<GenerationEnd, Stop>,
         has_stood_by: bool,
     ) -> bool {
         let may_be_elsewhere = has_stood_by
@@ -188,8 +188,8 @@ impl<'a> Running<'a> {
 
     fn stoppers(&self) -> impl Iterator<Item = &Stopper> {
         self.states.values().filter_map(|state| match state {
-            State::Running(stopper) | State::Draining(stopper) => Some(stopper),
-            State::Ended(_) => None,
+            SupervisorState::Running(stopper) | SupervisorState::Draining(stopper) => Some(stopper),
+            SupervisorState::Ended(_) => None,
         })
     }
 
@@ -206,15 +206,15 @@ impl<'a> Running<'a> {
                 continue;
             }
             match self.states.remove(&id) {
-                Some(State::Running(stopper) | State::Draining(stopper)) => {
+                Some(SupervisorState::Running(stopper) | SupervisorState::Draining(stopper)) => {
                     if pipelines.contains_key(&id) {
                         stopper.announce_successor();
                     }
                     stopper.finish();
-                    self.states.insert(id, State::Draining(stopper));
+                    self.states.insert(id, SupervisorState::Draining(stopper));
                 }
                 _ if pipelines.contains_key(&id) => {}
-                Some(State::Ended(Err(stop))) => {
+                Some(SupervisorState::Ended(Err(stop))) => {
                     tracing::warn!(pipeline = %id, code = stop.code.text, "the removed pipeline had failed, and its sinks may hold hidden records: {}", stop.message);
                     removed.push(id);
                 }
@@ -224,7 +224,9 @@ impl<'a> Running<'a> {
         for (id, pipeline) in pipelines {
             if matches!(
                 self.states.get(&id),
-                None | Some(State::Ended(Err(_) | Ok(Ending::Outstanding)))
+                None | Some(SupervisorState::Ended(
+                    Err(_) | Ok(GenerationEnd::Outstanding)
+                ))
             ) {
                 self.start(id, pipeline);
             }
@@ -234,20 +236,23 @@ impl<'a> Running<'a> {
 
     /// Stops the running replay pipelines at a reload, so that they start again under the new
     /// configuration.
-    fn interrupt_replays(&self, queues: &mut Watcher) {
+    fn interrupt_replays(&self, queues: &mut QueueWatcher) {
         for id in std::mem::take(&mut queues.started).keys() {
-            if let Some(State::Running(stopper)) = self.states.get(id) {
+            if let Some(SupervisorState::Running(stopper)) = self.states.get(id) {
                 stopper.announce_successor();
                 stopper.finish();
             }
         }
     }
 
-    fn replay(&mut self, source: QueueSource, queues: &mut Watcher) {
+    fn replay(&mut self, source: QueueSource, queues: &mut QueueWatcher) {
         let QueueSource { queue, store } = source.clone();
         let of = self.host.pipelines.borrow().get(&queue.pipeline).cloned();
         let may_start = (self.host.runs(&queue.pipeline) || self.host.runs(&queue.id))
-            && matches!(self.states.get(&queue.id), None | Some(State::Ended(_)));
+            && matches!(
+                self.states.get(&queue.id),
+                None | Some(SupervisorState::Ended(_))
+            );
         if !may_start {
             return;
         }
@@ -263,9 +268,9 @@ impl<'a> Running<'a> {
         let lease = self.lease.clone();
         let checkpoints = self.host.checkpoints.clone();
         self.tasks.spawn(async move {
-            let (id, gone, mut result) = supervisor.run().await;
+            let (id, quiet_times, mut result) = supervisor.run().await;
             checkpoints.remove(&id);
-            if matches!(result, Ok(Ending::EndOfInput)) {
+            if matches!(result, Ok(GenerationEnd::EndOfInput)) {
                 let removed =
                     crate::base::ask::until_answered(&lease, "the replay is noted as done", || {
                         store.remove_delivered(&id, queue.waiting.end)
@@ -275,7 +280,7 @@ impl<'a> Running<'a> {
                     .and_then(|removed| removed.map_err(Stop::from_ledger))
                     .and(result);
             }
-            (id, gone, result)
+            (id, quiet_times, result)
         });
     }
 
@@ -286,14 +291,15 @@ impl<'a> Running<'a> {
 
     fn supervisor(&mut self, id: PipelineId, pipeline: Pipeline) -> Supervisor {
         let (stopper, shutdown) = shutdown::channel();
-        self.states.insert(id.clone(), State::Running(stopper));
+        self.states
+            .insert(id.clone(), SupervisorState::Running(stopper));
         let publisher = Publisher::new(self.host.progress.clone(), id.clone());
         publisher.update(|progress| progress.state = PipelineState::Starting);
-        let gone = self.gone.remove(&id);
-        let may_be_restored = gone.is_none() && !self.host.ledger.is_vouched_for(&id);
+        let quiet_times = self.quiet_times.remove(&id);
+        let may_be_restored = quiet_times.is_none() && !self.host.ledger.is_vouched_for(&id);
         Supervisor {
             awaited: Default::default(),
-            shortening: Default::default(),
+            epoch_limit: Default::default(),
             publisher,
             requests: self.host.checkpoints.receiver(&id),
             unused_for: if may_be_restored {
@@ -301,7 +307,7 @@ impl<'a> Running<'a> {
             } else {
                 None
             },
-            gone: gone.unwrap_or_else(|| self.first_gone.clone()),
+            quiet_times: quiet_times.unwrap_or_else(|| self.first_quiet_times.clone()),
             id,
             pipeline,
             ledger: self.host.ledger.clone(),
@@ -314,25 +320,27 @@ impl<'a> Running<'a> {
     async fn ended(
         &mut self,
         id: PipelineId,
-        result: Result<Ending, Stop>,
+        result: Result<GenerationEnd, Stop>,
         finishing: bool,
     ) -> Result<(), Stop> {
-        let drained = matches!(self.states.remove(&id), Some(State::Draining(_))) && !finishing;
+        let drained =
+            matches!(self.states.remove(&id), Some(SupervisorState::Draining(_))) && !finishing;
         match (result, self.configured.get(&id)) {
             (Err(stop), _) if stop.then == Then::EndHost => return Err(stop),
             (result, Some(pipeline)) if drained => {
-                if matches!(result, Err(_) | Ok(Ending::Outstanding)) {
+                if matches!(result, Err(_) | Ok(GenerationEnd::Outstanding)) {
                     tracing::warn!(pipeline = %id, "the changed pipeline could not finish its work; a removed or moved sink may hold hidden records until you put it back");
                 }
                 self.start(id, pipeline.clone());
             }
-            (result @ (Err(_) | Ok(Ending::Outstanding)), None) if drained => {
+            (result @ (Err(_) | Ok(GenerationEnd::Outstanding)), None) if drained => {
                 tracing::warn!(pipeline = %id, "the removed pipeline could not finish its work; put it back to let it finish");
-                self.states.insert(id.clone(), State::Ended(result));
+                self.states
+                    .insert(id.clone(), SupervisorState::Ended(result));
                 self.forget(&id).await;
             }
             (_, None) if drained => self.forget(&id).await,
-            (result, _) => drop(self.states.insert(id, State::Ended(result))),
+            (result, _) => drop(self.states.insert(id, SupervisorState::Ended(result))),
         }
         Ok(())
     }
@@ -344,8 +352,8 @@ impl<'a> Running<'a> {
         self.host
             .progress
             .send_modify(|progress| drop(progress.pipelines.remove(removed)));
-        for (id, stop) in self.host.tell_missing(|id| id == removed).await {
-            self.states.insert(id, State::Ended(Err(stop)));
+        for (id, stop) in self.host.report_missing(|id| id == removed).await {
+            self.states.insert(id, SupervisorState::Ended(Err(stop)));
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::base::{clock, codes};
 use crate::writing::window::check_store;
 
 /// How often a standby looks for the state of each window.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Host {
     /// Checks the state of each window periodically, while this host waits for the lease. It does
@@ -53,7 +53,7 @@ impl Host {
                     Ok(()) | Err(_) => {}
                 }
             }
-            clock::sleep(LOOK_EVERY).await;
+            clock::sleep(POLL_INTERVAL).await;
         }
     }
 }

@@ -6,16 +6,16 @@ use weir_protocol::{DeadLetter, PreparedHandle, Refusal, SplitId};
 use weir_records::{Batch, Profile};
 
 use super::lines::LetterBatches;
-use super::{Stage, Value, stage_from_message};
+use super::{RefusedRecord, Stage, stage_from_message};
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
-use crate::effects::reread::{Replay, Reread};
+use crate::effects::context::GenerationContext;
+use crate::effects::reread::{Reread, SliceReplayer};
 
-impl Replay {
+impl SliceReplayer {
     /// Rebuilds the batches of dead letters that the transaction `lost` held.
     pub(crate) async fn letters_again(
         &self,
-        context: &Context,
+        context: &GenerationContext,
         profile: &Profile,
         lost: &PreparedHandle,
     ) -> Result<Vec<Batch>, Stop> {
@@ -26,7 +26,7 @@ impl Replay {
             .map(|letter| (named(letter), letter))
             .collect();
         let mut places: BTreeMap<SplitId, String> = BTreeMap::new();
-        let mut making = LetterBatches::within(context, &lost.transaction.sink, profile);
+        let mut batcher = LetterBatches::within(context, &lost.transaction.sink, profile);
         let mut batches = Vec::new();
         let has_window = context.settings.steps.window.is_some();
         let mut again = self.again(&lost.slices);
@@ -44,10 +44,10 @@ impl Replay {
                         places.entry(split.clone()).or_insert(place)
                     }
                 };
-                batches.extend(making.add(place, letter, &value)?);
+                batches.extend(batcher.add(place, letter, &value)?);
             }
         }
-        batches.extend(making.finish());
+        batches.extend(batcher.finish());
         match due.keys().next() {
             Some((split, record)) => Err(Stop::internal(format!(
                 "record {record} of split {split} is a dead letter and was not read again"
@@ -61,16 +61,16 @@ impl Replay {
 fn values(
     read: &Reread,
     due: &BTreeMap<(SplitId, u64), &DeadLetter>,
-) -> Vec<((SplitId, u64), Value)> {
+) -> Vec<((SplitId, u64), RefusedRecord)> {
     let (split, first, count) = match read {
         Reread::Batch(batch) => (&batch.split, batch.first, u64::from(batch.count)),
         Reread::Undecodable(bad, _) => (&bad.split, bad.record, 1),
     };
     let value = |record: u64| match read {
         Reread::Batch(batch) => {
-            Value::of(batch, u32::try_from(record.checked_sub(batch.first)?).ok()?)
+            RefusedRecord::of(batch, u32::try_from(record.checked_sub(batch.first)?).ok()?)
         }
-        Reread::Undecodable(bad, stage) => Some(Value::of_undecodable(bad, *stage)),
+        Reread::Undecodable(bad, stage) => Some(RefusedRecord::of_undecodable(bad, *stage)),
     };
     let named = due.range((split.clone(), first)..(split.clone(), first.saturating_add(count)));
     named

@@ -6,7 +6,7 @@ use weir_protocol::Refusal;
 use weir_records::source::Stage;
 use weir_steps::codes::STEP_REJECTED;
 
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 
 /// Derives the stage of a dead letter from the text of its refusals. Use this only for a line
 /// without the key `stage`, such as one that an earlier release has written.
@@ -32,7 +32,7 @@ fn stage_to_show(stage: Stage, refusals: &[Refusal], has_steps: bool) -> Option<
 
 /// The optional keys of a dead letter's JSON line. The default value adds no key.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct Details<'a> {
+pub(crate) struct LetterDetails<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stage: Option<Stage>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
@@ -43,11 +43,11 @@ pub(crate) struct Details<'a> {
     pub(crate) stored_nothing: bool,
 }
 
-impl<'a> Details<'a> {
+impl<'a> LetterDetails<'a> {
     pub(super) fn of(
-        Context {
+        GenerationContext {
             settings, inputs, ..
-        }: &'a Context,
+        }: &'a GenerationContext,
         stage: Stage,
         refusals: &[Refusal],
     ) -> Self {

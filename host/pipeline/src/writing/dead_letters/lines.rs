@@ -8,9 +8,9 @@ use serde::Serialize;
 use weir_protocol::{DeadLetter, PipelineId, Refusal, SinkId, SplitId};
 use weir_records::{Batch, Framing, Profile};
 
-use super::{Details, Value, cut};
+use super::{LetterDetails, RefusedRecord, cut};
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 
 /// Largest batch of dead letters, in bytes, unless one of them is larger.
 const BATCH_BYTES: usize = 1024 * 1024;
@@ -19,7 +19,7 @@ const BATCH_RECORDS: usize = 65_536;
 
 /// A dead letter as its sink gets it.
 #[derive(Serialize)]
-struct Line<'a> {
+struct LetterLine<'a> {
     pipeline: &'a PipelineId,
     split: &'a SplitId,
     place: &'a str,
@@ -36,7 +36,7 @@ struct Line<'a> {
     value_is_cut: bool,
     refusals: Vec<LineRefusal<'a>>,
     #[serde(flatten)]
-    details: Details<'a>,
+    details: LetterDetails<'a>,
 }
 
 #[derive(Serialize)]
@@ -84,8 +84,8 @@ pub(crate) fn line(
     pipeline: &PipelineId,
     place: &str,
     letter: &DeadLetter,
-    value: &Value,
-    details: Details<'_>,
+    value: &RefusedRecord,
+    details: LetterDetails<'_>,
 ) -> Vec<u8> {
     let envelope = letter.has_envelope.then_some(&value.envelope);
     let (key, key_base64) = match LineValue::new(
@@ -102,7 +102,7 @@ pub(crate) fn line(
             name: String::from_utf8_lossy(name),
             value: LineValue::new(value.as_deref(), text_without_zeros),
         });
-    let line = Line {
+    let line = LetterLine {
         pipeline,
         split: &letter.split,
         place,
@@ -135,7 +135,7 @@ pub(crate) fn lines_of(
     sink: &SinkId,
     batches: &[Batch],
     reason: &str,
-    details: Details<'_>,
+    details: LetterDetails<'_>,
 ) -> Result<Vec<u8>, Stop> {
     let mut lines = Vec::new();
     for batch in batches {
@@ -151,7 +151,7 @@ pub(crate) fn lines_of(
             has_envelope: true,
         };
         for index in 0..batch.count {
-            let value = Value::of(batch, index).ok_or_else(|| {
+            let value = RefusedRecord::of(batch, index).ok_or_else(|| {
                 Stop::internal(format!("a batch of {} cannot be cut", batch.split))
             })?;
             letter.record = batch.first + u64::from(index);
@@ -172,7 +172,7 @@ pub(crate) fn lines_of(
 pub(crate) struct LetterBatches<'a> {
     pipeline: &'a PipelineId,
     sink: &'a SinkId,
-    context: Option<&'a Context>,
+    context: Option<&'a GenerationContext>,
     wished_bytes: Option<usize>,
     /// The longest dead letter that the sink accepts, in bytes.
     limit: Option<usize>,
@@ -188,7 +188,8 @@ struct OpenBatch {
 }
 
 impl<'a> LetterBatches<'a> {
-    /// Creates a batcher with the limits from the sink's profile. Its lines have no [`Details`].
+    /// Creates a batcher with the limits from the sink's profile. Its lines have no
+    /// [`LetterDetails`].
     pub(crate) fn new(pipeline: &'a PipelineId, sink: &'a SinkId, profile: &Profile) -> Self {
         let wished_records = profile
             .max_batch_records
@@ -210,8 +211,13 @@ impl<'a> LetterBatches<'a> {
         }
     }
 
-    /// Like [`LetterBatches::new`], but the lines may have [`Details`], which come from `context`.
-    pub(crate) fn within(context: &'a Context, sink: &'a SinkId, profile: &Profile) -> Self {
+    /// Like [`LetterBatches::new`], but the lines may have [`LetterDetails`], which come from
+    /// `context`.
+    pub(crate) fn within(
+        context: &'a GenerationContext,
+        sink: &'a SinkId,
+        profile: &Profile,
+    ) -> Self {
         Self {
             context: Some(context),
             ..Self::new(&context.pipeline, sink, profile)
@@ -223,11 +229,11 @@ impl<'a> LetterBatches<'a> {
         &mut self,
         place: &str,
         letter: &DeadLetter,
-        value: &Value,
+        value: &RefusedRecord,
     ) -> Result<Option<Batch>, Stop> {
         let mut details = match self.context {
             Some(context) if letter.has_details => {
-                Some(Details::of(context, value.stage, &letter.refusals))
+                Some(LetterDetails::of(context, value.stage, &letter.refusals))
             }
             _ => None,
         };

@@ -6,7 +6,7 @@ use weir_records::source::MAX_UNDECODABLE_BYTES;
 use weir_records::{Batch, Profile};
 
 use super::lines::LetterBatches;
-use super::{Value, cut, shown};
+use super::{RefusedRecord, cut, shown};
 use crate::base::clock;
 use crate::base::letter_limits::{LetterCount, Limits};
 use crate::base::stop::Stop;
@@ -15,7 +15,7 @@ use crate::base::stop::Stop;
 #[derive(Debug)]
 pub struct Letter {
     fact: DeadLetter,
-    value: Value,
+    value: RefusedRecord,
 }
 
 impl Letter {
@@ -28,7 +28,7 @@ impl Letter {
         by: Option<&SinkId>,
         reason: &str,
     ) -> Result<Self, Stop> {
-        let value = Value::of(batch, index)
+        let value = RefusedRecord::of(batch, index)
             .ok_or_else(|| Stop::internal(format!("a batch of {} cannot be cut", batch.split)))?;
         let refusals = vec![Refusal {
             sink: by.cloned(),
@@ -113,12 +113,12 @@ impl LetterStream {
             records: u64::MAX,
             ..self.epoch
         })?;
-        let mut making = LetterBatches::new(&self.pipeline, &self.sink, profile);
+        let mut batcher = LetterBatches::new(&self.pipeline, &self.sink, profile);
         let mut batches = Vec::new();
         for Letter { fact, value } in &letters {
-            batches.extend(making.add(place, fact, value)?);
+            batches.extend(batcher.add(place, fact, value)?);
         }
-        batches.extend(making.finish());
+        batches.extend(batcher.finish());
         Ok(batches)
     }
 
@@ -132,8 +132,8 @@ impl LetterStream {
     }
 
     fn check(&self, epoch: LetterCount) -> Result<(), Stop> {
-        self.limits
-            .allows(epoch, clock::now())
-            .map_err(|too_many| Stop::too_many_letters(&too_many.told(&self.limits), &self.first))
+        self.limits.allows(epoch, clock::now()).map_err(|too_many| {
+            Stop::too_many_letters(&too_many.describe(&self.limits), &self.first)
+        })
     }
 }

@@ -12,10 +12,10 @@ use weir_records::schema::{Schema, TableWishes, Wanted};
 use weir_records::sink::PARTS_FORMAT;
 use weir_records::{Call, Cause, Committer, PluginError, Profile, Sender, Writer};
 
-use super::instance::Instance;
-use super::sending::Sending;
-use super::spool::{Cut, Handle};
-use super::{DeferredSink, Keys, Notes, PartLimits};
+use super::instance::AdapterInstance;
+use super::sending::SpoolCommit;
+use super::spool::{PartRules, SpoolHandle};
+use super::{DeferredSink, Keys, NoteCache, PartLimits};
 use crate::base::clock::Age;
 use crate::base::codes;
 use crate::base::lease::Lease;
@@ -27,11 +27,11 @@ use crate::ports::endpoints::Sink;
 use crate::status::progress::Publisher;
 
 /// The resources of a generation that the adapters of its deferred sinks need.
-pub(crate) struct Surroundings {
+pub(crate) struct AdapterSetup {
     pub(crate) ledger: LedgerId,
     pub(crate) lease: Lease,
     pub(crate) progress: Publisher,
-    pub(crate) notes: Arc<Notes>,
+    pub(crate) notes: Arc<NoteCache>,
     /// The ages of the decisions of earlier generations. They are set once this generation is
     /// raised.
     pub(crate) decided: Arc<OnceLock<BTreeMap<Epoch, Age>>>,
@@ -44,28 +44,32 @@ pub(crate) struct Surroundings {
 /// Replaces each deferred sink in `sinks` with an adapter.
 pub(crate) fn adapt(
     sinks: &mut BTreeMap<SinkId, Arc<dyn Sink>>,
-    around: &Surroundings,
+    adapter_setup: &AdapterSetup,
 ) -> Result<(), Stop> {
     for (id, place) in sinks {
         let Some(sink) = Arc::clone(place).deferred() else {
             continue;
         };
-        let spools = around
+        let spools = adapter_setup
             .spools
             .clone()
             .ok_or_else(|| Stop::internal(format!("sink {id} has no spool folder")))?;
-        *place = Arc::new(Adapter(Arc::new(Adapted {
-            keys: Keys::new(&around.ledger.to_string(), around.progress.pipeline(), id),
-            lease: around.lease.clone(),
-            progress: around.progress.clone(),
+        *place = Arc::new(Adapter(Arc::new(AdapterState {
+            keys: Keys::new(
+                &adapter_setup.ledger.to_string(),
+                adapter_setup.progress.pipeline(),
+                id,
+            ),
+            lease: adapter_setup.lease.clone(),
+            progress: adapter_setup.progress.clone(),
             // Dead letters are first written by split and number, but a repair writes them in the
             // order of the slices. Their spools must therefore be sorted.
-            keeps_order: around.keeps_order && !sink.takes_dead_letters(),
-            has_steps: around.has_steps,
+            keeps_order: adapter_setup.keeps_order && !sink.takes_dead_letters(),
+            has_steps: adapter_setup.has_steps,
             profile: OnceLock::new(),
             has_writers: AtomicBool::new(false),
-            notes: around.notes.clone(),
-            decided: around.decided.clone(),
+            notes: adapter_setup.notes.clone(),
+            decided: adapter_setup.decided.clone(),
             begun: Mutex::default(),
             interrupted: Mutex::default(),
             setting_aside: tokio::sync::Mutex::default(),
@@ -77,7 +81,7 @@ pub(crate) fn adapt(
 }
 
 /// The state that all instances of one deferred sink share.
-pub(super) struct Adapted {
+pub(super) struct AdapterState {
     pub(super) sink: Arc<dyn DeferredSink>,
     pub(super) spools: Arc<Spools>,
     pub(super) keys: Keys,
@@ -88,19 +92,19 @@ pub(super) struct Adapted {
     has_writers: AtomicBool,
     /// The profile of the first sender. Writers take the limits from it.
     profile: OnceLock<Profile>,
-    pub(super) notes: Arc<Notes>,
-    /// See [`Surroundings::decided`].
+    pub(super) notes: Arc<NoteCache>,
+    /// See [`AdapterSetup::decided`].
     pub(super) decided: Arc<OnceLock<BTreeMap<Epoch, Age>>>,
     /// The recent epochs and lanes that this generation has begun to send, each with the time since
     /// their parts may first have been sent.
     pub(super) begun: Mutex<BTreeMap<(u64, Lane), Age>>,
     /// Commits whose last `send` failed. Their retry continues with the failed part.
-    pub(super) interrupted: Mutex<BTreeMap<Label, Sending>>,
+    pub(super) interrupted: Mutex<BTreeMap<Label, SpoolCommit>>,
     /// A lock that is held while a part is set aside, so that all lanes together respect `at_most`.
     pub(super) setting_aside: tokio::sync::Mutex<()>,
 }
 
-impl Adapted {
+impl AdapterState {
     pub(super) fn error(&self, call: Call, code: Code, message: String) -> PluginError {
         PluginError::new(self.sink.plugin_name(), call, code, message)
     }
@@ -173,24 +177,24 @@ impl Adapted {
     }
 }
 
-struct Adapter(Arc<Adapted>);
+struct Adapter(Arc<AdapterState>);
 
 impl Adapter {
     /// Opens a writer of spools. It takes the part limits from the handle `lost` in a repair, and
     /// from the sink's profile otherwise.
-    async fn writer(&self, lane: Lane, lost: Option<Handle>) -> Result<Writer, PluginError> {
+    async fn writer(&self, lane: Lane, lost: Option<SpoolHandle>) -> Result<Writer, PluginError> {
         let mut profile = self.0.sender_profile().await?;
         // A repair must not add schema checks, which could refuse a record that the first attempt
         // may have sent.
         if profile.schemas == Wanted::Values && lost.is_some_and(|lost| !lost.has_schemas) {
             profile.schemas = Wanted::Nothing;
         }
-        let cut = lost.map(|lost| lost.cut).unwrap_or(Cut {
+        let cut = lost.map(|lost| lost.cut).unwrap_or(PartRules {
             limits: PartLimits::of(&profile),
             keeps_order: self.0.keeps_order,
         });
         let request = self.0.sink.open_request(lane);
-        let instance = Instance::writer(self.0.clone(), request.input.clone(), cut);
+        let instance = AdapterInstance::writer(self.0.clone(), request.input.clone(), cut);
         Ok(Writer::new(
             Box::new(instance),
             presented(&profile),
@@ -245,7 +249,7 @@ impl Sink for Adapter {
     /// with other keys, and so duplicate the records that were already sent.
     async fn open_writer_like(&self, lost: &PreparedHandle) -> Result<Writer, PluginError> {
         let handle = if is_spooled(lost) {
-            Handle::read(&lost.handle)
+            SpoolHandle::read(&lost.handle)
         } else {
             None
         };
@@ -257,7 +261,7 @@ impl Sink for Adapter {
         let profile = presented(sender.profile());
         let request = self.0.sink.open_request(Lane(0));
         Ok(Committer::new(
-            Box::new(Instance::committer(self.0.clone(), sender)),
+            Box::new(AdapterInstance::committer(self.0.clone(), sender)),
             profile,
             &request,
             vec![PARTS_FORMAT.to_owned()],

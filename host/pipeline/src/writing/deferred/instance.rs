@@ -11,28 +11,28 @@ use weir_records::{
     SinkInstance, codes,
 };
 
-use super::adapter::Adapted;
-use super::spool::{Cut, NewSpool};
+use super::adapter::AdapterState;
+use super::spool::{NewSpool, PartRules};
 
-pub(super) struct Instance {
-    adapted: Arc<Adapted>,
-    role: Role,
+pub(super) struct AdapterInstance {
+    adapted: Arc<AdapterState>,
+    role: InstanceRole,
 }
 
-enum Role {
+enum InstanceRole {
     Writer {
         input: Input,
-        cut: Cut,
+        cut: PartRules,
         open: Option<Box<NewSpool>>,
     },
     Committer(Box<Sender>),
 }
 
-impl Instance {
-    pub(super) fn writer(adapted: Arc<Adapted>, input: Input, cut: Cut) -> Self {
+impl AdapterInstance {
+    pub(super) fn writer(adapted: Arc<AdapterState>, input: Input, cut: PartRules) -> Self {
         Self {
             adapted,
-            role: Role::Writer {
+            role: InstanceRole::Writer {
                 input,
                 cut,
                 open: None,
@@ -40,10 +40,10 @@ impl Instance {
         }
     }
 
-    pub(super) fn committer(adapted: Arc<Adapted>, sender: Sender) -> Self {
+    pub(super) fn committer(adapted: Arc<AdapterState>, sender: Sender) -> Self {
         Self {
             adapted,
-            role: Role::Committer(Box::new(sender)),
+            role: InstanceRole::Committer(Box::new(sender)),
         }
     }
 
@@ -57,9 +57,9 @@ impl Instance {
 }
 
 #[async_trait]
-impl SinkInstance for Instance {
+impl SinkInstance for AdapterInstance {
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError> {
-        let Role::Writer { input, cut, open } = &mut self.role else {
+        let InstanceRole::Writer { input, cut, open } = &mut self.role else {
             return Err(self.out_of_order(Call::Begin));
         };
         let adapted = &self.adapted;
@@ -79,7 +79,7 @@ impl SinkInstance for Instance {
         batch: &Batch,
         profile: &Profile,
     ) -> Result<Vec<Rejection>, PluginError> {
-        let Role::Writer {
+        let InstanceRole::Writer {
             open: Some(spool), ..
         } = &mut self.role
         else {
@@ -98,7 +98,7 @@ impl SinkInstance for Instance {
     }
 
     async fn precommit(&mut self, _label: &Label) -> Result<Prepared, PluginError> {
-        let Role::Writer { open, .. } = &mut self.role else {
+        let InstanceRole::Writer { open, .. } = &mut self.role else {
             return Err(self.out_of_order(Call::Precommit));
         };
         let Some(spool) = open.take() else {
@@ -109,7 +109,7 @@ impl SinkInstance for Instance {
     }
 
     async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError> {
-        let Role::Committer(sender) = &mut self.role else {
+        let InstanceRole::Committer(sender) = &mut self.role else {
             return Err(self.out_of_order(Call::Commit));
         };
         self.adapted
@@ -124,8 +124,8 @@ impl SinkInstance for Instance {
 
     fn is_alive(&self) -> bool {
         match &self.role {
-            Role::Writer { .. } => true,
-            Role::Committer(sender) => sender.usable(),
+            InstanceRole::Writer { .. } => true,
+            InstanceRole::Committer(sender) => sender.usable(),
         }
     }
 
@@ -138,10 +138,10 @@ impl SinkInstance for Instance {
     }
 
     async fn close(self: Box<Self>) -> Result<(), PluginError> {
-        let Instance { role, .. } = *self;
+        let AdapterInstance { role, .. } = *self;
         match role {
-            Role::Writer { .. } => Ok(()),
-            Role::Committer(sender) => Sender::close(*sender).await,
+            InstanceRole::Writer { .. } => Ok(()),
+            InstanceRole::Committer(sender) => Sender::close(*sender).await,
         }
     }
 }

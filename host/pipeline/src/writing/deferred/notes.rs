@@ -1,5 +1,5 @@
 //! A generation's cache of the ledger's notes about deferred sinks. A new note binds this
-//! generation at once, and [`Notes::sync`] makes it bind all later ones.
+//! generation at once, and [`NoteCache::sync`] makes it bind all later ones.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -9,20 +9,20 @@ use weir_ledger::{Ledger, LedgerError};
 use weir_protocol::notes::{Note, PartFact};
 use weir_protocol::{Epoch, Generation, PipelineId};
 
-use super::verdict::{Later, Noted};
+use super::verdict::{LaterPieces, PieceNote};
 
 /// The ledger's notes as one generation knows them, with the changes that it has not yet written.
-pub(crate) struct Notes {
+pub(crate) struct NoteCache {
     ledger: Arc<dyn Ledger>,
     pipeline: PipelineId,
     /// The running generation, and the last epoch that was decided before it. Both are set by
-    /// [`Notes::load`].
+    /// [`NoteCache::load`].
     start: OnceLock<(Generation, Epoch)>,
-    known: Mutex<Known>,
+    known: Mutex<CachedNotes>,
 }
 
 #[derive(Default)]
-struct Known {
+struct CachedNotes {
     /// The notes that the ledger had at the start, with this generation's changes.
     notes: BTreeSet<Note>,
     /// New notes that the ledger may not have yet.
@@ -33,7 +33,7 @@ struct Known {
     pruned_in: u64,
 }
 
-impl Known {
+impl CachedNotes {
     /// The notes that state `fact` about the part with this key, whatever their epochs are.
     fn matching(&self, fact: PartFact, key: &str) -> impl Iterator<Item = &Note> + use<'_> {
         self.notes
@@ -47,7 +47,7 @@ impl Known {
     }
 }
 
-impl Notes {
+impl NoteCache {
     pub(crate) fn new(ledger: Arc<dyn Ledger>, pipeline: PipelineId) -> Self {
         Self {
             ledger,
@@ -71,24 +71,24 @@ impl Notes {
 
     /// Whether an earlier generation may have sent parts of this epoch. That is so for every epoch
     /// that an earlier generation has decided.
-    pub(super) fn sent_before(&self, epoch: Epoch) -> Later {
+    pub(super) fn sent_before(&self, epoch: Epoch) -> LaterPieces {
         match self.start.get() {
-            Some((_, decided)) if epoch > *decided => Later::Unsent,
-            _ => Later::MaybeSent,
+            Some((_, decided)) if epoch > *decided => LaterPieces::Unsent,
+            _ => LaterPieces::MaybeSent,
         }
     }
 
     /// What the ledger notes about the piece with this key. `sent_key` differs from `key` if an
     /// operator has given the piece a new key.
-    pub(super) fn about(&self, key: &str, sent_key: &str) -> Noted {
+    pub(super) fn about(&self, key: &str, sent_key: &str) -> PieceNote {
         if self.has(PartFact::Split, key) {
-            Noted::Split
+            PieceNote::Split
         } else if self.has(PartFact::SetAside, sent_key) {
-            Noted::SetAside
+            PieceNote::SetAside
         } else if self.has(PartFact::Found, sent_key) {
-            Noted::Found
+            PieceNote::Found
         } else {
-            Noted::Nothing
+            PieceNote::Nothing
         }
     }
 
@@ -124,7 +124,7 @@ impl Notes {
         });
     }
 
-    /// Writes the new notes to the ledger. On success, every earlier [`Notes::add`] is durable.
+    /// Writes the new notes to the ledger. On success, every earlier [`NoteCache::add`] is durable.
     pub(super) async fn sync(&self) -> Result<(), LedgerError> {
         let (added, removed) = {
             let known = &mut *self.lock();
@@ -173,7 +173,7 @@ impl Notes {
             .map_or(Generation(0), |(generation, _)| *generation)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, CachedNotes> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

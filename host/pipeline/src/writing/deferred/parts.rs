@@ -81,8 +81,8 @@ impl Cutter {
         self.records = 0;
         self.bytes = 0;
         let pieces = std::mem::take(&mut self.pieces);
-        let runs =
-            pieces.chunk_by(|one, next| goes_on(one, next) && one.schema_id() == next.schema_id());
+        let runs = pieces
+            .chunk_by(|one, next| is_consecutive(one, next) && one.schema_id() == next.schema_id());
         (!pieces.is_empty()).then(|| runs.filter_map(join).collect())
     }
 
@@ -159,14 +159,14 @@ pub(super) fn is_text(batch: &Batch) -> bool {
         && batch.metadata(0).is_none()
 }
 
-fn goes_on(one: &Batch, next: &Batch) -> bool {
+fn is_consecutive(one: &Batch, next: &Batch) -> bool {
     one.first + u64::from(one.count) == next.first && one.split == next.split
 }
 
 /// Returns one batch for each run of consecutive records in a part, even if the schema changes
 /// within the run.
 pub(super) fn runs(part: &[Batch]) -> impl Iterator<Item = Batch> {
-    part.chunk_by(goes_on).filter_map(join)
+    part.chunk_by(is_consecutive).filter_map(join)
 }
 
 /// Joins consecutive batches into one. Only plain text keeps its line feeds. Returns `None` if

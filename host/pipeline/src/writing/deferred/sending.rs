@@ -9,30 +9,30 @@ use weir_protocol::notes::{EPOCHS_KEPT, PartFact};
 use weir_protocol::{Label, Transaction, Verdict};
 use weir_records::{Batch, Call, PluginError, SendCall, Sender, codes};
 
-use super::adapter::Adapted;
+use super::adapter::AdapterState;
 use super::mark;
 use super::parts::halves;
-use super::spool::{Handle, Spool, Unreadable};
-use super::verdict::{AfterError, Begin, Later, Stored};
+use super::spool::{Spool, SpoolError, SpoolHandle};
+use super::verdict::{AfterError, LaterPieces, PieceAction, PieceState};
 use crate::base::clock::Age;
 
 use crate::effects::effect::{self, EffectError};
 use crate::effects::spools::{mark_name, spool_name};
 
 /// The state of a spool's commit that is in progress.
-pub(super) struct Sending {
+pub(super) struct SpoolCommit {
     spool: Spool,
     checksum: u64,
     /// How many parts the target has accepted, or Weir has set aside.
     done: u64,
     /// The unsent pieces of the current part, as a stack: the last piece is sent first.
     pieces: Vec<Vec<Batch>>,
-    stored: Stored,
+    stored: PieceState,
     /// The time since the earliest request that can have stored the next piece, or a later one.
     first_sent: Age,
 }
 
-impl Adapted {
+impl AdapterState {
     /// Sends the parts of a spool. Answers `lost` if the spool is missing or damaged. Some parts
     /// may be at the target then, but the repair repeats their keys.
     pub(super) async fn commit(
@@ -52,14 +52,14 @@ impl Adapted {
             .send_all(
                 sender,
                 transaction,
-                &Handle::read(handle).ok_or_else(unknown)?,
+                &SpoolHandle::read(handle).ok_or_else(unknown)?,
             )
             .await
         {
             Ok(sent) => sent.map(|()| Verdict::Committed),
-            Err(Unreadable::Missing) => Ok(self.lost(transaction, "missing")),
-            Err(Unreadable::Damaged) => Ok(self.lost(transaction, "damaged")),
-            Err(Unreadable::Failed(error)) => Err(self.spool_error(Call::Commit, "read", &error)),
+            Err(SpoolError::Missing) => Ok(self.lost(transaction, "missing")),
+            Err(SpoolError::Damaged) => Ok(self.lost(transaction, "damaged")),
+            Err(SpoolError::Failed(error)) => Err(self.spool_error(Call::Commit, "read", &error)),
         };
         self.progress
             .update(|progress| progress.sending_ended(transaction, answer.as_ref().err()));
@@ -75,8 +75,8 @@ impl Adapted {
         &self,
         sender: &mut Sender,
         transaction: &Transaction,
-        handle: &Handle,
-    ) -> Result<Result<(), PluginError>, Unreadable> {
+        handle: &SpoolHandle,
+    ) -> Result<Result<(), PluginError>, SpoolError> {
         let label = &transaction.label;
         let interrupted = self.interrupted().remove(label);
         let mut sending = match interrupted {
@@ -121,8 +121,8 @@ impl Adapted {
         Transaction {
             label, epoch, lane, ..
         }: &Transaction,
-        handle: &Handle,
-    ) -> Result<Sending, Unreadable> {
+        handle: &SpoolHandle,
+    ) -> Result<SpoolCommit, SpoolError> {
         let folder = self.spools.folder.as_ref();
         let checksum = handle.checksum();
         let mut spool = Spool::open(folder, label, handle).await?;
@@ -135,8 +135,8 @@ impl Adapted {
         let is_first_try = !begun.contains_key(&(epoch.0, *lane));
         let first_sent = *begun.entry((epoch.0, *lane)).or_insert_with(|| {
             match self.notes.sent_before(*epoch) {
-                Later::Unsent => Age::zero(),
-                Later::MaybeSent => self
+                LaterPieces::Unsent => Age::zero(),
+                LaterPieces::MaybeSent => self
                     .decided
                     .get()
                     .and_then(|ages| ages.get(epoch).copied())
@@ -146,14 +146,14 @@ impl Adapted {
         let sent = if is_first_try {
             self.notes.sent_before(*epoch)
         } else {
-            Later::MaybeSent
+            LaterPieces::MaybeSent
         };
-        Ok(Sending {
+        Ok(SpoolCommit {
             spool,
             checksum,
             done,
             pieces: Vec::new(),
-            stored: Stored::untried(sent),
+            stored: PieceState::untried(sent),
             first_sent,
         })
     }
@@ -163,7 +163,7 @@ impl Adapted {
         &self,
         sender: &mut Sender,
         transaction: &Transaction,
-        sending: &mut Sending,
+        sending: &mut SpoolCommit,
         piece: &[Batch],
     ) -> Result<(), PluginError> {
         let key = self.keys.of(transaction.epoch.0, piece);
@@ -186,7 +186,7 @@ impl Adapted {
                 .pieces
                 .extend(halves(piece).ok_or_else(whole)?.into_iter().rev());
         }
-        sending.stored = Stored::untried(sending.stored.later());
+        sending.stored = PieceState::untried(sending.stored.later());
         Ok(())
     }
 
@@ -196,19 +196,19 @@ impl Adapted {
         &self,
         sender: &mut Sender,
         transaction: &Transaction,
-        Sending {
+        SpoolCommit {
             spool,
             stored,
             first_sent,
             ..
-        }: &mut Sending,
+        }: &mut SpoolCommit,
         key: &str,
         piece: &[Batch],
     ) -> Result<(), PluginError> {
         let sent_key = self.current_key(key);
         let answer = match stored.begin(self.notes.about(key, &sent_key)) {
-            Begin::Halve | Begin::Skip => return Ok(()),
-            Begin::SetAside => {
+            PieceAction::Halve | PieceAction::Skip => return Ok(()),
+            PieceAction::SetAside => {
                 let answer = self.error(
                     Call::Send,
                     codes::PLUGIN_BAD_DATA,
@@ -224,8 +224,8 @@ impl Adapted {
                     )
                     .await;
             }
-            Begin::Recall(error) => Err(EffectError::Plugin(error)),
-            Begin::Send => {
+            PieceAction::Recall(error) => Err(EffectError::Plugin(error)),
+            PieceAction::Send => {
                 let sent_before = self
                     .time_since_first_send(&sent_key, stored, first_sent)
                     .await?;
@@ -298,7 +298,7 @@ impl Adapted {
     async fn time_since_first_send(
         &self,
         sent_key: &str,
-        stored: &Stored,
+        stored: &PieceState,
         first_sent: &mut Age,
     ) -> Result<Option<Duration>, PluginError> {
         let is_missing = self
@@ -306,7 +306,7 @@ impl Adapted {
             .take(PartFact::Missing, sent_key)
             .await
             .map_err(|error| self.note_error(Call::Commit, &error))?;
-        if is_missing || matches!(stored, Stored::Nothing) {
+        if is_missing || matches!(stored, PieceState::Nothing) {
             *first_sent = Age::zero();
             return Ok(None);
         }
@@ -339,15 +339,15 @@ impl Adapted {
         Verdict::Lost
     }
 
-    fn interrupted(&self) -> MutexGuard<'_, BTreeMap<Label, Sending>> {
+    fn interrupted(&self) -> MutexGuard<'_, BTreeMap<Label, SpoolCommit>> {
         self.interrupted
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Sending {
-    async fn next_piece(&mut self) -> Result<Option<Vec<Batch>>, Unreadable> {
+impl SpoolCommit {
+    async fn next_piece(&mut self) -> Result<Option<Vec<Batch>>, SpoolError> {
         match self.pieces.pop() {
             Some(part) => Ok(Some(part)),
             None => self.spool.next_part().await,

@@ -7,14 +7,14 @@ use weir_protocol::{Epoch, Transaction};
 use weir_records::{Batch, Call, Cause, Input, PluginError};
 
 use super::SetAside;
-use super::adapter::Adapted;
+use super::adapter::AdapterState;
 use crate::base::codes;
 use crate::effects::effect;
-use crate::writing::dead_letters::{Details, lines_of};
+use crate::writing::dead_letters::{LetterDetails, lines_of};
 
 const SUFFIX: &str = ".jsonl";
 
-impl Adapted {
+impl AdapterState {
     /// Sets a refused part aside. An error says why the part has to wait instead.
     pub(super) async fn refused(
         &self,
@@ -45,7 +45,7 @@ impl Adapted {
         let aside = self.sink.set_aside().ok_or_else(|| {
             waits("the part waits, because the sink has no `set_aside`".to_owned())
         })?;
-        let details = Details {
+        let details = LetterDetails {
             stage: None,
             columns: &input.columns,
             stored_nothing: !is_doubtful,

@@ -27,7 +27,7 @@ const BLOCK_BYTES: usize = 64 * 1024;
 
 /// How a transaction's records become parts. A repair takes this from the lost handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Cut {
+pub(super) struct PartRules {
     pub(super) limits: PartLimits,
     /// Whether a repair reads the records in the order of their first read. They then stay in that
     /// order. Otherwise they are sorted by split and number.
@@ -36,15 +36,15 @@ pub(super) struct Cut {
 
 /// The handle of a spooled transaction. It is stored as JSON, in the handle format `weir-parts/1`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct Handle {
-    pub(super) cut: Cut,
-    index: Extent,
+pub(super) struct SpoolHandle {
+    pub(super) cut: PartRules,
+    index: SpoolExtent,
     /// Whether the spool holds schemas. Handles of Weir 0.4.0 lack this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_schemas: bool,
 }
 
-impl Handle {
+impl SpoolHandle {
     pub(super) fn read(bytes: &[u8]) -> Option<Self> {
         serde_json::from_slice(bytes).ok()
     }
@@ -58,36 +58,36 @@ impl Handle {
 
 /// A range of bytes in the spool file, with its checksum.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct Extent {
+struct SpoolExtent {
     offset: u64,
     bytes: usize,
     checksum: u64,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Index {
+struct SpoolIndex {
     label: Label,
     input: Input,
-    cut: Cut,
+    cut: PartRules,
     /// The spool's blocks, in the order in which they are sent.
-    blocks: Vec<Block>,
+    blocks: Vec<SpoolBlock>,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Block {
+struct SpoolBlock {
     split: SplitId,
     first: u64,
-    extent: Extent,
+    extent: SpoolExtent,
 }
 
 #[derive(Default, Serialize, Deserialize)]
-struct Schemas {
+struct SpoolSchemas {
     all: Vec<Schema>,
     /// The index in `all` of each batch's schema, by the batch's split and first record.
     of_batches: BTreeMap<SplitId, BTreeMap<u64, usize>>,
 }
 
-impl Schemas {
+impl SpoolSchemas {
     fn add(&mut self, batch: &Batch) {
         let Some(schema) = batch.schema.as_deref() else {
             return;
@@ -108,7 +108,7 @@ impl Schemas {
 }
 
 /// Small batches of one split that are collected until they fill a block.
-struct Gathered {
+struct PendingBlock {
     split: SplitId,
     first: u64,
     /// The record number that follows the last collected record.
@@ -119,9 +119,9 @@ struct Gathered {
 /// A spool that is being filled.
 pub(super) struct NewSpool {
     file: Box<dyn NewFile>,
-    index: Index,
-    schemas: Schemas,
-    gathered: Option<Gathered>,
+    index: SpoolIndex,
+    schemas: SpoolSchemas,
+    gathered: Option<PendingBlock>,
     written: u64,
     records: u64,
 }
@@ -131,18 +131,18 @@ impl NewSpool {
         folder: &dyn Folder,
         label: &Label,
         input: Input,
-        cut: Cut,
+        cut: PartRules,
     ) -> io::Result<Self> {
         let file = folder.create(&spool_name(label)).await?;
         Ok(Self {
             file,
-            index: Index {
+            index: SpoolIndex {
                 label: label.clone(),
                 input,
                 cut,
                 blocks: Vec::new(),
             },
-            schemas: Schemas::default(),
+            schemas: SpoolSchemas::default(),
             gathered: None,
             written: 0,
             records: 0,
@@ -164,7 +164,7 @@ impl NewSpool {
         self.schemas.add(batch);
         let pieces = batches::encode(batch)?;
         let is_large = pieces.iter().map(Bytes::len).sum::<usize>() >= BLOCK_BYTES;
-        let has_room = |open: &Gathered| {
+        let has_room = |open: &PendingBlock| {
             open.split == batch.split && open.end <= batch.first && open.bytes.len() < BLOCK_BYTES
         };
         if is_large || !self.gathered.as_ref().is_some_and(has_room) {
@@ -176,7 +176,7 @@ impl NewSpool {
                 .write_block(batch.split.clone(), batch.first, pieces)
                 .await;
         }
-        let open = self.gathered.get_or_insert_with(|| Gathered {
+        let open = self.gathered.get_or_insert_with(|| PendingBlock {
             split: batch.split.clone(),
             first: batch.first,
             end: 0,
@@ -205,7 +205,7 @@ impl NewSpool {
         };
         let index = self.write(vec![index.into()]).await?;
         self.file.sync().await?;
-        let handle = Handle {
+        let handle = SpoolHandle {
             cut: self.index.cut,
             index,
             has_schemas: !self.schemas.all.is_empty(),
@@ -217,7 +217,7 @@ impl NewSpool {
     }
 
     async fn write_gathered(&mut self) -> io::Result<()> {
-        let Some(Gathered {
+        let Some(PendingBlock {
             split,
             first,
             bytes,
@@ -236,7 +236,7 @@ impl NewSpool {
         pieces: Vec<Bytes>,
     ) -> io::Result<()> {
         let extent = self.write(pieces).await?;
-        self.index.blocks.push(Block {
+        self.index.blocks.push(SpoolBlock {
             split,
             first,
             extent,
@@ -244,8 +244,8 @@ impl NewSpool {
         Ok(())
     }
 
-    async fn write(&mut self, pieces: Vec<Bytes>) -> io::Result<Extent> {
-        let extent = Extent {
+    async fn write(&mut self, pieces: Vec<Bytes>) -> io::Result<SpoolExtent> {
+        let extent = SpoolExtent {
             offset: self.written,
             bytes: pieces.iter().map(Bytes::len).sum(),
             checksum: checksum(&pieces),
@@ -266,7 +266,7 @@ fn checksum(pieces: &[Bytes]) -> u64 {
 
 /// Why a spool cannot be read.
 #[derive(Debug)]
-pub(super) enum Unreadable {
+pub(super) enum SpoolError {
     Missing,
     Damaged,
     /// Reading failed with an I/O error, and a later read may succeed.
@@ -277,7 +277,7 @@ pub(super) enum Unreadable {
 pub(super) struct Spool {
     file: Box<dyn OpenFile>,
     pub(super) input: Input,
-    blocks: VecDeque<Block>,
+    blocks: VecDeque<SpoolBlock>,
     cutter: Cutter,
     schemas: Vec<Arc<Schema>>,
     of_batches: BTreeMap<SplitId, BTreeMap<u64, usize>>,
@@ -287,24 +287,24 @@ impl Spool {
     pub(super) async fn open(
         folder: &dyn Folder,
         label: &Label,
-        handle: &Handle,
-    ) -> Result<Self, Unreadable> {
+        handle: &SpoolHandle,
+    ) -> Result<Self, SpoolError> {
         let mut file = folder
             .open(&spool_name(label))
             .await
-            .map_err(Unreadable::Failed)?
-            .ok_or(Unreadable::Missing)?;
+            .map_err(SpoolError::Failed)?
+            .ok_or(SpoolError::Missing)?;
         let index = read(file.as_mut(), handle.index).await?;
         let (
-            Index {
+            SpoolIndex {
                 input, cut, blocks, ..
             },
             rest,
-        ) = postcard::take_from_bytes(&index).map_err(|_| Unreadable::Damaged)?;
-        let Schemas { all, of_batches } = if rest.is_empty() {
-            Schemas::default()
+        ) = postcard::take_from_bytes(&index).map_err(|_| SpoolError::Damaged)?;
+        let SpoolSchemas { all, of_batches } = if rest.is_empty() {
+            SpoolSchemas::default()
         } else {
-            postcard::from_bytes(rest).map_err(|_| Unreadable::Damaged)?
+            postcard::from_bytes(rest).map_err(|_| SpoolError::Damaged)?
         };
         Ok(Self {
             file,
@@ -318,9 +318,9 @@ impl Spool {
 
     /// Returns the next part, after verifying the checksums of all its bytes. Do not call this
     /// again after an error.
-    pub(super) async fn next_part(&mut self) -> Result<Option<Vec<Batch>>, Unreadable> {
+    pub(super) async fn next_part(&mut self) -> Result<Option<Vec<Batch>>, SpoolError> {
         loop {
-            if let Some(part) = self.cutter.take_full().map_err(|_| Unreadable::Damaged)? {
+            if let Some(part) = self.cutter.take_full().map_err(|_| SpoolError::Damaged)? {
                 return Ok(Some(part));
             }
             let Some(block) = self.blocks.pop_front() else {
@@ -328,7 +328,7 @@ impl Spool {
             };
             let mut bytes = read(self.file.as_mut(), block.extent).await?;
             while !bytes.is_empty() {
-                let batch = batches::decode(&block.split, &mut bytes).ok_or(Unreadable::Damaged)?;
+                let batch = batches::decode(&block.split, &mut bytes).ok_or(SpoolError::Damaged)?;
                 let schema = self
                     .of_batches
                     .get(&block.split)
@@ -342,14 +342,14 @@ impl Spool {
     }
 }
 
-async fn read(file: &mut dyn OpenFile, extent: Extent) -> Result<Bytes, Unreadable> {
+async fn read(file: &mut dyn OpenFile, extent: SpoolExtent) -> Result<Bytes, SpoolError> {
     let bytes = file
         .read(extent.offset, extent.bytes)
         .await
-        .map_err(Unreadable::Failed)?;
+        .map_err(SpoolError::Failed)?;
     if bytes.len() == extent.bytes && XxHash3_64::oneshot(&bytes) == extent.checksum {
         Ok(bytes)
     } else {
-        Err(Unreadable::Damaged)
+        Err(SpoolError::Damaged)
     }
 }

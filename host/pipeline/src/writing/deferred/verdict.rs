@@ -7,26 +7,26 @@ use weir_records::{Cause, PluginError, codes};
 
 /// What the target may already hold of the piece that is sent next.
 #[derive(Clone, Debug)]
-pub(super) enum Stored {
+pub(super) enum PieceState {
     /// The target holds nothing of the piece, and no host has sent a later piece.
     Nothing,
     /// The target may hold any of the piece's records.
-    Unknown(Later),
+    Unknown(LaterPieces),
     /// The target holds some of the piece's records, as this answer says. A retry could duplicate
     /// them.
-    Partly(Later, PluginError),
+    Partly(LaterPieces, PluginError),
 }
 
 /// Whether any host has sent a later piece of the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Later {
+pub(super) enum LaterPieces {
     Unsent,
     MaybeSent,
 }
 
 /// What the ledger notes about a piece.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Noted {
+pub(super) enum PieceNote {
     Nothing,
     Split,
     SetAside,
@@ -35,7 +35,7 @@ pub(super) enum Noted {
 
 /// The first action to take with a piece.
 #[derive(Debug)]
-pub(super) enum Begin {
+pub(super) enum PieceAction {
     Send,
     /// Skip the piece, because an operator has found it at the target.
     Skip,
@@ -64,18 +64,18 @@ pub(super) enum AfterError {
     },
 }
 
-impl Stored {
+impl PieceState {
     /// The state of a piece that this commit has not yet tried.
-    pub(super) fn untried(sent: Later) -> Self {
+    pub(super) fn untried(sent: LaterPieces) -> Self {
         match sent {
-            Later::Unsent => Self::Nothing,
-            Later::MaybeSent => Self::Unknown(Later::MaybeSent),
+            LaterPieces::Unsent => Self::Nothing,
+            LaterPieces::MaybeSent => Self::Unknown(LaterPieces::MaybeSent),
         }
     }
 
-    pub(super) fn later(&self) -> Later {
+    pub(super) fn later(&self) -> LaterPieces {
         match self {
-            Self::Nothing => Later::Unsent,
+            Self::Nothing => LaterPieces::Unsent,
             Self::Unknown(later) | Self::Partly(later, _) => *later,
         }
     }
@@ -85,18 +85,18 @@ impl Stored {
     pub(super) fn having_waited(&self) -> Self {
         match self {
             Self::Nothing => Self::Nothing,
-            Self::Unknown(_) => Self::Unknown(Later::Unsent),
-            Self::Partly(_, answer) => Self::Partly(Later::Unsent, answer.clone()),
+            Self::Unknown(_) => Self::Unknown(LaterPieces::Unsent),
+            Self::Partly(_, answer) => Self::Partly(LaterPieces::Unsent, answer.clone()),
         }
     }
 
-    pub(super) fn begin(&self, noted: Noted) -> Begin {
+    pub(super) fn begin(&self, noted: PieceNote) -> PieceAction {
         match (noted, self) {
-            (Noted::Split, _) => Begin::Halve,
-            (Noted::Found, _) => Begin::Skip,
-            (Noted::SetAside, _) => Begin::SetAside,
-            (Noted::Nothing, Self::Partly(_, answer)) => Begin::Recall(answer.clone()),
-            (Noted::Nothing, Self::Nothing | Self::Unknown(_)) => Begin::Send,
+            (PieceNote::Split, _) => PieceAction::Halve,
+            (PieceNote::Found, _) => PieceAction::Skip,
+            (PieceNote::SetAside, _) => PieceAction::SetAside,
+            (PieceNote::Nothing, Self::Partly(_, answer)) => PieceAction::Recall(answer.clone()),
+            (PieceNote::Nothing, Self::Nothing | Self::Unknown(_)) => PieceAction::Send,
         }
     }
 
@@ -124,7 +124,7 @@ impl Stored {
         } else {
             AfterError::Refuse {
                 is_doubtful,
-                may_note_wait: stored_nothing && self.later() == Later::Unsent,
+                may_note_wait: stored_nothing && self.later() == LaterPieces::Unsent,
             }
         };
         (state, step)

@@ -13,20 +13,20 @@ use weir_records::source::{BatchLimits, Read, SourceError, SplitReader, Stage};
 use weir_records::{Bounds, Size};
 
 use super::LaneSetup;
-use super::gate::Gate;
+use super::gate::SchemaGate;
 use super::read_log::TurnStart;
 
 /// Tracks how much of its sinks' transaction bounds a lane's open epoch has used.
-pub(super) struct Room {
+pub(super) struct EpochBudget {
     bounds: Bounds,
     /// The records and bytes in the open epoch. It is `None` once the epoch must end.
     used: Mutex<Option<Size>>,
     /// The gate for new schemas, if any sink checks them against its table.
-    pub(super) gate: Option<Gate>,
+    pub(super) gate: Option<SchemaGate>,
 }
 
-impl Room {
-    pub(super) fn new(bounds: Bounds, gate: Option<Gate>) -> Self {
+impl EpochBudget {
+    pub(super) fn new(bounds: Bounds, gate: Option<SchemaGate>) -> Self {
         Self {
             bounds,
             used: Mutex::default(),
@@ -76,7 +76,7 @@ impl Room {
 /// A split reader that never lets an epoch exceed the bounds of its sinks.
 pub(super) struct BoundedReader {
     setup: Arc<LaneSetup>,
-    room: Arc<Room>,
+    budget: Arc<EpochBudget>,
     split: SplitId,
     /// The underlying reader. It is `None` if it has read too much, and must be opened again at
     /// `at`.
@@ -98,14 +98,14 @@ pub(super) struct BoundedReader {
 impl BoundedReader {
     pub(super) fn new(
         setup: Arc<LaneSetup>,
-        room: Arc<Room>,
+        budget: Arc<EpochBudget>,
         split: SplitId,
         inner: Box<dyn SplitReader>,
     ) -> Self {
         let at = TurnStart::of(inner.as_ref());
         Self {
             setup,
-            room,
+            budget,
             split,
             inner: Some(inner),
             spans_gaps: false,
@@ -124,7 +124,7 @@ impl BoundedReader {
         &mut self,
         limits: &BatchLimits,
     ) -> Result<(VecDeque<Read>, TurnStart), SourceError> {
-        let bounds = self.room.bounds;
+        let bounds = self.budget.bounds;
         loop {
             let mut inner = match self.inner.take() {
                 Some(inner) => inner,
@@ -142,7 +142,7 @@ impl BoundedReader {
                 inner.span_gaps();
             }
             let records = self
-                .room
+                .budget
                 .records_left()
                 .clamp(1, limits.records.min(self.most).into()) as u32;
             let limits = BatchLimits {
@@ -192,18 +192,18 @@ impl SplitReader for BoundedReader {
                 None => self.read_ahead(limits).await?,
             };
             if self
-                .room
+                .budget
                 .gate
                 .as_ref()
                 .is_none_or(|gate| gate.is_open_for(&reads))
-                && self.room.take(size_of_all(&reads))
+                && self.budget.take(size_of_all(&reads))
             {
                 self.taken = reads;
                 self.at = behind;
             } else {
                 self.held = Some((reads, behind));
             }
-            if self.room.is_full() {
+            if self.budget.is_full() {
                 self.setup.counts.end_early();
             }
         }

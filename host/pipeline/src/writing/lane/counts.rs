@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use tokio::sync::Notify;
 use weir_protocol::Epoch;
 
-use crate::base::shortening::Shortening;
-use crate::effects::context::Context;
-use crate::effects::parked::Parked;
+use crate::base::epoch_limit::AdaptiveEpochLimit;
+use crate::effects::context::GenerationContext;
+use crate::effects::parked::ParkedSplits;
 
 /// An epoch ends once its handles have this many slices together. That keeps the decision of many
 /// small files far below [`weir_protocol::MAX_DECISION_BYTES`], because a slice takes about 700
@@ -26,8 +26,8 @@ pub(crate) struct EpochCounters {
     counts: [AtomicU64; 3],
     limits: [AtomicU64; 3],
     configured_records: Option<u64>,
-    shortening: Arc<Shortening>,
-    parked: Arc<Parked>,
+    epoch_limit: Arc<AdaptiveEpochLimit>,
+    parked: Arc<ParkedSplits>,
     /// The newest epoch in which a split has moved past a record.
     touched: AtomicU64,
     first_touch: Notify,
@@ -51,7 +51,7 @@ pub(crate) struct ReadTotals {
 }
 
 impl EpochCounters {
-    pub(crate) fn new(context: &Context) -> Self {
+    pub(crate) fn new(context: &GenerationContext) -> Self {
         let epoch = context.settings.checkpoint;
         let slices = MAX_SLICES_PER_DECISION / (context.sinks.len() as u64).max(1);
         let slices = if context.finishes_splits {
@@ -59,13 +59,17 @@ impl EpochCounters {
         } else {
             slices
         };
-        let shortening = context.shortening.clone();
-        let limits = [shortening.records(epoch.records), epoch.bytes, Some(slices)]
-            .map(|limit| limit.unwrap_or(u64::MAX).into());
+        let epoch_limit = context.epoch_limit.clone();
+        let limits = [
+            epoch_limit.records(epoch.records),
+            epoch.bytes,
+            Some(slices),
+        ]
+        .map(|limit| limit.unwrap_or(u64::MAX).into());
         Self {
             limits,
             configured_records: epoch.records,
-            shortening,
+            epoch_limit,
             parked: context.parked.clone(),
             ..Self::default()
         }
@@ -138,9 +142,9 @@ impl EpochCounters {
     /// Resets the counters for the next epoch. A lane still in the previous one may add to them,
     /// which only ends the new epoch earlier.
     pub(crate) fn start_anew(&self) {
-        self.shortening.epoch_ended(self.counts[0].load(Relaxed));
+        self.epoch_limit.epoch_ended(self.counts[0].load(Relaxed));
         self.limits[0].store(
-            self.shortening
+            self.epoch_limit
                 .records(self.configured_records)
                 .unwrap_or(u64::MAX),
             Relaxed,

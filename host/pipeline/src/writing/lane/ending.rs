@@ -12,8 +12,8 @@ use weir_records::Writer;
 
 use super::narrow::RefusalSearch;
 use super::part::EpochPart;
-use super::write::{self, Prepared, WriterState};
-use super::{LaneSetup, Report, letters};
+use super::write::{self, PrecommitResult, WriterState};
+use super::{LaneReport, LaneSetup, letters};
 use crate::base::stop::Stop;
 
 /// Prepares a lane's finished epoch in a background task, and keeps the writers that are not in
@@ -22,7 +22,7 @@ use crate::base::stop::Stop;
 pub(super) struct Preparer {
     /// The task that prepares an epoch. There is at most one, and cancelling the lane cancels it
     /// too.
-    task: JoinSet<(Writers, Result<(), Stop>)>,
+    task: JoinSet<(EpochWriters, Result<(), Stop>)>,
     handle: Option<AbortHandle>,
     /// Whether the lane is closing, which tells a running search for refused records to give up.
     given_up: Arc<AtomicBool>,
@@ -34,13 +34,13 @@ pub(super) struct Preparer {
 }
 
 /// The writers of an epoch that is being prepared.
-struct Writers {
+struct EpochWriters {
     writing: BTreeMap<SinkId, WriterState>,
     letter_writer: Option<(SinkId, Writer)>,
 }
 
 /// The result of the task that prepared an epoch. Pass it to [`Preparer::take_back`].
-pub(super) struct PrepareResult(Result<(Writers, Result<(), Stop>), JoinError>);
+pub(super) struct PrepareResult(Result<(EpochWriters, Result<(), Stop>), JoinError>);
 
 impl Preparer {
     /// Starts preparing an epoch in the background. The driver gets a report when every sink has
@@ -51,7 +51,7 @@ impl Preparer {
         part: EpochPart,
         writing: BTreeMap<SinkId, WriterState>,
     ) {
-        let mut writers = Writers {
+        let mut writers = EpochWriters {
             writing,
             letter_writer: self.letter_writer.take(),
         };
@@ -137,7 +137,7 @@ impl Preparer {
 async fn end(
     setup: &LaneSetup,
     mut part: EpochPart,
-    writers: &mut Writers,
+    writers: &mut EpochWriters,
     given_up: &AtomicBool,
 ) -> Result<(), Stop> {
     let read = part.log.slices();
@@ -152,11 +152,11 @@ async fn end(
     let mut refused = Vec::new();
     for (id, answer) in answers {
         match answer {
-            Ok(Prepared::All(writing, handle)) => {
+            Ok(PrecommitResult::All(writing, handle)) => {
                 writers.writing.insert(id.clone(), *writing);
                 prepared.extend(handle.map(|handle| (id, *handle)));
             }
-            Ok(Prepared::Refused(one)) => refused.push((id, one)),
+            Ok(PrecommitResult::Refused(one)) => refused.push((id, one)),
             Err(stop) => failed = Some(stop.more_severe(failed)),
         }
     }
@@ -167,7 +167,7 @@ async fn end(
         let (writer, handle) = RefusalSearch::new(setup, &id, &mut part, given_up, &refused)
             .run(refused)
             .await?;
-        part.tell_letters(setup);
+        part.report_letters(setup);
         writers
             .writing
             .insert(id.clone(), WriterState::Idle(writer));
@@ -182,7 +182,7 @@ async fn end(
     } = part;
     let _ = setup
         .reports
-        .send(Report::AtBarrier(
+        .send(LaneReport::AtBarrier(
             setup.lane,
             epoch,
             LaneEpoch {

@@ -10,32 +10,32 @@ use weir_records::source::Read;
 use super::LaneSetup;
 use super::write::{self, WriterState};
 use crate::base::stop::Stop;
-use crate::effects::parked::Split;
-use crate::effects::schemas::Shape;
+use crate::effects::parked::ParkedSplit;
+use crate::effects::schemas::BatchShape;
 
 /// The number of accepted schemas that a lane remembers. If an older one returns, the lane asks its
 /// writers again.
 const SHAPES_KEPT: usize = 256;
 
 #[derive(Default)]
-pub(super) struct Gate(Mutex<Shapes>);
+pub(super) struct SchemaGate(Mutex<KnownShapes>);
 
 #[derive(Default)]
-struct Shapes {
+struct KnownShapes {
     /// The schemas that the writers have accepted, newest first.
-    passed: VecDeque<Shape>,
+    passed: VecDeque<BatchShape>,
     /// The unknown schema of the batch that a reader has just held back.
-    new: Option<Shape>,
+    new: Option<BatchShape>,
 }
 
-impl Gate {
+impl SchemaGate {
     /// Whether the writers have accepted the schemas of all these reads. If not, the first unknown
-    /// schema is kept for [`Gate::take_new`].
+    /// schema is kept for [`SchemaGate::take_new`].
     pub(super) fn is_open_for(&self, reads: &VecDeque<Read>) -> bool {
-        let Shapes { passed, new } = &mut *self.lock();
+        let KnownShapes { passed, new } = &mut *self.lock();
         let mut shapes = reads.iter().filter_map(|read| {
             if let Read::Batch(batch) = read {
-                Some(Shape::of(batch))
+                Some(BatchShape::of(batch))
             } else {
                 None
             }
@@ -44,7 +44,7 @@ impl Gate {
         new.is_none()
     }
 
-    pub(super) fn take_new(&self) -> Option<Shape> {
+    pub(super) fn take_new(&self) -> Option<BatchShape> {
         self.lock().new.take()
     }
 
@@ -55,7 +55,7 @@ impl Gate {
         setup: &LaneSetup,
         writers: &mut BTreeMap<SinkId, WriterState>,
         split: &SplitId,
-        shape: Shape,
+        shape: BatchShape,
     ) -> Result<bool, Stop> {
         let context = &setup.context;
         let mut fit = Fit::Fits;
@@ -64,7 +64,7 @@ impl Gate {
                 fit = fit.max(write::look(setup, id, writing, schema).await?);
             }
         }
-        let passes = context.parked.pass(Split {
+        let passes = context.parked.pass(ParkedSplit {
             id: split.clone(),
             lane: setup.lane,
             shape: shape.clone(),
@@ -74,7 +74,7 @@ impl Gate {
             let passed = &mut self.lock().passed;
             passed.push_front(shape);
             passed.truncate(SHAPES_KEPT);
-        } else if fit == Fit::Stops && context.progress.is_news(&format!("parked {split}")) {
+        } else if fit == Fit::Stops && context.progress.is_new_warning(&format!("parked {split}")) {
             let place = setup.replay.source.read().await.describe(split, None);
             tracing::warn!(pipeline = %context.pipeline, "the next records of {place} do not fit a table, so they wait until all others are delivered");
         }
@@ -84,7 +84,7 @@ impl Gate {
         Ok(passes)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Shapes> {
+    fn lock(&self) -> MutexGuard<'_, KnownShapes> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -8,11 +8,11 @@ use weir_records::{Batch, OpenWriter, Prepared, Profile, Writer};
 
 use super::{EpochPart, LaneSetup, narrow, write};
 use crate::base::stop::Stop;
-use crate::effects::effect::{EffectError, Fill};
-use crate::writing::dead_letters::{LetterBatches, Letters};
+use crate::effects::effect::{EffectError, RecordOrigin};
+use crate::writing::dead_letters::{EpochLetters, LetterBatches};
 
 /// Why a transaction of dead letters is not prepared.
-enum Failure {
+enum LetterFailure {
     /// The target refuses a dead letter, with this message. The transaction has no request in
     /// flight.
     Refused(String),
@@ -53,18 +53,20 @@ pub(super) async fn prepare(
         }
     };
     let (mut transaction, mut open) = write::begin(setup, &id, *epoch, writer, None).await?;
-    let mut fill = Fill::Epoch;
+    let mut fill = RecordOrigin::Epoch;
     let (writer, prepared) = loop {
         match send(setup, fill, open, &batches, letters.have_extras()).await {
             Ok(prepared) => break prepared,
-            Err(Failure::Stop(stop)) => return Err(stop),
-            Err(Failure::Refused(words)) => drop_extras(setup, letters, &words),
+            Err(LetterFailure::Stop(stop)) => return Err(stop),
+            Err(LetterFailure::Refused(target_message)) => {
+                drop_extras(setup, letters, &target_message)
+            }
         }
         narrow::give_up(setup, &transaction).await?;
         batches = letter_batches(setup, &id, letters, &profile).await?;
         let (next, attempt) = context.next_attempt(&id, setup.lane, *epoch).await?;
         let writer = context.open_writer(&id, setup.lane).await?;
-        fill = Fill::Again;
+        fill = RecordOrigin::Again;
         transaction = next;
         open = context
             .effects
@@ -91,16 +93,16 @@ pub(super) async fn prepare(
 /// unless `may_retry` is set.
 async fn send(
     setup: &LaneSetup,
-    fill: Fill,
+    fill: RecordOrigin,
     mut open: OpenWriter,
     batches: &[Batch],
     may_retry: bool,
-) -> Result<(Writer, Prepared), Failure> {
+) -> Result<(Writer, Prepared), LetterFailure> {
     let effects = &setup.context.effects;
     let id = &open.transaction().sink.clone();
     let failure = |error: EffectError| match write::bad_data(setup, &error) {
-        Some(words) if may_retry => Failure::Refused(words),
-        _ => Failure::Stop(error.stop(id)),
+        Some(target_message) if may_retry => LetterFailure::Refused(target_message),
+        _ => LetterFailure::Stop(error.stop(id)),
     };
     for batch in batches {
         let failure = match effects
@@ -114,7 +116,7 @@ async fn send(
                 // an abort is final.
                 let (writer, _) = effects.precommit(fill, open).await.map_err(failure)?;
                 write::close(id, writer.close().await);
-                return Err(Failure::Refused(rejection.reason));
+                return Err(LetterFailure::Refused(rejection.reason));
             }
             Ok(Some(rejection)) => {
                 let place = setup
@@ -123,7 +125,7 @@ async fn send(
                     .read()
                     .await
                     .describe(&batch.split, None);
-                Failure::Stop(Stop::letter_rejected(
+                LetterFailure::Stop(Stop::letter_rejected(
                     id,
                     &place,
                     batch.first + u64::from(rejection.index),
@@ -138,7 +140,7 @@ async fn send(
     effects.precommit(fill, open).await.map_err(failure)
 }
 
-fn drop_extras(setup: &LaneSetup, letters: &mut Letters, words: &str) {
+fn drop_extras(setup: &LaneSetup, letters: &mut EpochLetters, target_message: &str) {
     let (what, columns) = if std::mem::take(&mut letters.have_details) {
         (
             "the stage and the columns of a value",
@@ -151,10 +153,10 @@ fn drop_extras(setup: &LaneSetup, letters: &mut Letters, words: &str) {
             "`key`, `key_base64` and `headers`",
         )
     };
-    if setup.context.progress.is_news(what) {
+    if setup.context.progress.is_new_warning(what) {
         tracing::warn!(
             pipeline = %setup.context.pipeline,
-            "the dead-letter sink refuses letters with {what}, so Weir writes them without: {words}. To keep them, give its table the columns {columns}"
+            "the dead-letter sink refuses letters with {what}, so Weir writes them without: {target_message}. To keep them, give its table the columns {columns}"
         );
     }
 }
@@ -163,19 +165,19 @@ fn drop_extras(setup: &LaneSetup, letters: &mut Letters, words: &str) {
 async fn letter_batches(
     setup: &LaneSetup,
     sink: &SinkId,
-    letters: &Letters,
+    letters: &EpochLetters,
     profile: &Profile,
 ) -> Result<Vec<Batch>, Stop> {
     let source = setup.replay.source.read().await;
     let mut places = BTreeMap::new();
-    let mut making = LetterBatches::within(&setup.context, sink, profile);
+    let mut batcher = LetterBatches::within(&setup.context, sink, profile);
     let mut batches = Vec::new();
     for (letter, value) in letters.iter() {
         let place: &String = places
             .entry(letter.split.clone())
             .or_insert_with(|| source.describe(&letter.split, None));
-        batches.extend(making.add(place, &letter, value)?);
+        batches.extend(batcher.add(place, &letter, value)?);
     }
-    batches.extend(making.finish());
+    batches.extend(batcher.finish());
     Ok(batches)
 }

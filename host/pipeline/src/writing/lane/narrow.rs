@@ -2,7 +2,7 @@
 //! without naming them. Replays the epoch in ever smaller transactions to isolate them, then writes
 //! the rest in one.
 //!
-//! `search` chooses the attempts, and this module runs them.
+//! `bisect` chooses the attempts, and this module runs them.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,14 +11,14 @@ use weir_protocol::{Attempt, Epoch, PreparedHandle, SinkId, Slice, Transaction};
 use weir_records::{Batch, OpenWriter, Prepared, Writer, codes};
 
 use super::LaneSetup;
+use super::bisect::{Bisection, BisectionStep};
 use super::part::EpochPart;
 use super::read_log::{ReadLog, within};
-use super::search::{Next, Search};
 use super::write::close;
 use crate::base::stop::Stop;
-use crate::effects::effect::{EffectError, Fill};
+use crate::effects::effect::{EffectError, RecordOrigin};
 use crate::effects::reread::{ReplayCursor, Reread};
-use crate::writing::dead_letters::{Letters, Value};
+use crate::writing::dead_letters::{EpochLetters, RefusedRecord};
 
 /// The most transactions that one search for refused records tries.
 const MAX_TRIES: u32 = 20_000;
@@ -29,10 +29,10 @@ pub(super) struct RefusalSearch<'a> {
     sink: &'a SinkId,
     epoch: Epoch,
     log: &'a ReadLog,
-    letters: &'a mut Letters,
+    letters: &'a mut EpochLetters,
     /// Whether the lane is closing, so that the search must give up.
     given_up: &'a AtomicBool,
-    search: Search,
+    search: Bisection,
     /// The number of refused records that the search has isolated.
     found: u64,
     tries: u32,
@@ -41,11 +41,11 @@ pub(super) struct RefusalSearch<'a> {
 
 /// A transaction that the target refuses because of some of its records.
 #[derive(Debug)]
-pub(crate) struct Refused {
+pub(crate) struct RefusedTransaction {
     /// The refused transaction, which must never be decided.
     pub(super) transaction: Transaction,
     /// The target's error message.
-    pub(super) words: String,
+    pub(super) target_message: String,
     /// The number of records read before the refusal. The refused ones are among them.
     pub(super) among: u64,
 }
@@ -62,7 +62,7 @@ impl<'a> RefusalSearch<'a> {
         sink: &'a SinkId,
         part: &'a mut EpochPart,
         given_up: &'a AtomicBool,
-        refused: &Refused,
+        refused: &RefusedTransaction,
     ) -> Self {
         let EpochPart {
             epoch,
@@ -75,7 +75,12 @@ impl<'a> RefusalSearch<'a> {
             .iter()
             .filter_map(|record| log.number(&record.split, record.record))
             .collect();
-        let search = Search::new(log.records(), out, refused.among, refused.words.clone());
+        let search = Bisection::new(
+            log.records(),
+            out,
+            refused.among,
+            refused.target_message.clone(),
+        );
         Self {
             setup,
             sink,
@@ -94,24 +99,24 @@ impl<'a> RefusalSearch<'a> {
     /// Also returns a writer for the next epoch.
     pub(super) async fn run(
         mut self,
-        refused: Refused,
+        refused: RefusedTransaction,
     ) -> Result<(Writer, Option<PreparedHandle>), Stop> {
         let all = 0..self.log.records();
         tracing::warn!(
-            sink = %self.sink, epoch = %self.epoch, records = all.end, words = refused.words,
+            sink = %self.sink, epoch = %self.epoch, records = all.end, words = refused.target_message,
             "the target refuses some of the epoch's records; searching for them with smaller transactions"
         );
         give_up(self.setup, &refused.transaction).await?;
         let handle = loop {
             match self.search.next() {
-                Next::Probe(range) => match self.attempt(&range).await? {
+                BisectionStep::Probe(range) => match self.attempt(&range).await? {
                     TrialOutcome::Taken(transaction, _) => {
                         give_up(self.setup, &transaction).await?;
                         self.search.taken();
                     }
-                    TrialOutcome::Refused(words) => self.refused(words).await?,
+                    TrialOutcome::Refused(target_message) => self.refused(target_message).await?,
                 },
-                Next::All => match self.attempt(&all).await? {
+                BisectionStep::All => match self.attempt(&all).await? {
                     TrialOutcome::Taken(transaction, prepared) => {
                         break Some(super::write::handle(
                             self.setup.context.sink(self.sink)?,
@@ -120,10 +125,12 @@ impl<'a> RefusalSearch<'a> {
                             self.log.slices(),
                         ));
                     }
-                    TrialOutcome::Refused(words) => self.refused(words).await?,
+                    TrialOutcome::Refused(target_message) => self.refused(target_message).await?,
                 },
-                Next::Condemn(range, words) => self.condemn(&range, &words).await?,
-                Next::Nothing => break None,
+                BisectionStep::Isolate(range, target_message) => {
+                    self.isolate(&range, &target_message).await?
+                }
+                BisectionStep::Nothing => break None,
             }
         };
         tracing::warn!(
@@ -133,12 +140,12 @@ impl<'a> RefusalSearch<'a> {
         Ok((self.take_writer().await?, handle))
     }
 
-    async fn refused(&mut self, words: String) -> Result<(), Stop> {
-        let Some(words) = self.search.refused(words) else {
+    async fn refused(&mut self, target_message: String) -> Result<(), Stop> {
+        let Some(target_message) = self.search.refused(target_message) else {
             return Ok(());
         };
         let records = super::write::ranges(self.setup, &self.log.slices()).await;
-        Err(Stop::refused_together(self.sink, &records, &words))
+        Err(Stop::refused_together(self.sink, &records, &target_message))
     }
 
     /// Writes a range of records in a transaction of its own. If the target refuses that
@@ -185,7 +192,7 @@ impl<'a> RefusalSearch<'a> {
             .setup
             .context
             .effects
-            .begin(Fill::Again, writer, transaction, attempt)
+            .begin(RecordOrigin::Again, writer, transaction, attempt)
             .await?;
         if let Err(error) = self.write(&mut open, range).await {
             // Close the writer, so that none of its requests takes effect after the abort.
@@ -195,7 +202,7 @@ impl<'a> RefusalSearch<'a> {
         self.setup
             .context
             .effects
-            .precommit(Fill::Again, open)
+            .precommit(RecordOrigin::Again, open)
             .await
     }
 
@@ -216,12 +223,12 @@ impl<'a> RefusalSearch<'a> {
                     .setup
                     .context
                     .effects
-                    .invoke(Fill::Again, open, &part)
+                    .invoke(RecordOrigin::Again, open, &part)
                     .await?
                 {
                     let index = rejection.index;
                     let record = part.first + u64::from(rejection.index);
-                    let value = Value::of(&part, index)
+                    let value = RefusedRecord::of(&part, index)
                         .ok_or_else(|| EffectError::Forbidden(uncut(&part)))?;
                     self.letters
                         .refuse(
@@ -240,8 +247,8 @@ impl<'a> RefusalSearch<'a> {
     }
 
     /// Makes a dead letter of the only record that is left in `range`. The target has refused it
-    /// with the message `words`.
-    async fn condemn(&mut self, range: &Range<u64>, words: &str) -> Result<(), Stop> {
+    /// with the message `target_message`.
+    async fn isolate(&mut self, range: &Range<u64>, target_message: &str) -> Result<(), Stop> {
         let most = self
             .setup
             .context
@@ -258,19 +265,24 @@ impl<'a> RefusalSearch<'a> {
         }
         let mut slices = Vec::new();
         let mut reader = RangeReader::new(self.setup, self.log, range, &mut slices);
-        let mut condemned = None;
+        let mut isolated = None;
         while let Some(parts) = reader.next(&self.search).await? {
-            condemned = condemned.or(parts.into_iter().next());
+            isolated = isolated.or(parts.into_iter().next());
         }
-        let Some((number, one)) = condemned else {
+        let Some((number, one)) = isolated else {
             return Err(Stop::internal(
                 "a record that was refused cannot be read again".to_owned(),
             ));
         };
-        let value = Value::of(&one, 0).ok_or_else(|| uncut(&one))?;
-        self.letters
-            .refuse(Some(self.sink), &one.split, one.first, value, words)?;
-        self.search.condemned(number);
+        let value = RefusedRecord::of(&one, 0).ok_or_else(|| uncut(&one))?;
+        self.letters.refuse(
+            Some(self.sink),
+            &one.split,
+            one.first,
+            value,
+            target_message,
+        )?;
+        self.search.isolated(number);
         self.found += 1;
         Ok(())
     }
@@ -322,7 +334,7 @@ impl<'a> RangeReader<'a> {
 
     /// Reads once, and returns the batches of the records that are in the range and not refused.
     /// Each batch comes with the number of its first record within the epoch.
-    async fn next(&mut self, search: &Search) -> Result<Option<Vec<(u64, Batch)>>, Stop> {
+    async fn next(&mut self, search: &Bisection) -> Result<Option<Vec<(u64, Batch)>>, Stop> {
         let batch = match self.again.next_of_any().await? {
             Some(Reread::Batch(batch)) => batch,
             Some(Reread::Undecodable(..)) => {

@@ -7,13 +7,13 @@ use weir_records::source::{EventTimes, SourceError, Stage};
 use weir_records::{Batch, Rejection};
 use weir_steps::codes::STEP_REJECTED;
 
-use super::read_log::{Reading, TurnStart};
-use super::write::{Invoke, WriterState};
+use super::read_log::{RecordsRead, TurnStart};
+use super::write::{BatchInvocation, WriterState};
 use super::{EpochPart, LaneSetup, TurnEnd};
 use crate::base::stop::Stop;
-use crate::writing::dead_letters::{Value, with_ends};
+use crate::writing::dead_letters::{RefusedRecord, with_ends};
 
-pub(crate) enum Output {
+pub(crate) enum LaneOutput {
     /// The writers of all sinks except the dead-letter sink.
     Sinks(BTreeMap<SinkId, WriterState>),
     Window(Box<dyn Collector>),
@@ -45,7 +45,7 @@ pub(crate) trait Collector: Send + Sync {
     fn barrier(&mut self, has_read: bool);
 }
 
-impl Output {
+impl LaneOutput {
     pub(super) fn writers(&mut self) -> Option<&mut BTreeMap<SinkId, WriterState>> {
         if let Self::Sinks(writers) = self {
             Some(writers)
@@ -66,10 +66,10 @@ impl Output {
         setup.counts.touch(part.epoch);
         let rejections: Vec<_> = match self {
             Self::Sinks(writers) => {
-                if setup.context.effects.ids.keeper().is_some() {
+                if setup.context.effects.ids.idempotent_sink().is_some() {
                     setup.context.effects.ids.sending(&with_ends(batch));
                 }
-                let rejections = Invoke {
+                let rejections = BatchInvocation {
                     setup,
                     epoch: part.epoch,
                     batch,
@@ -83,9 +83,9 @@ impl Output {
                     .map(|(sink, rejection)| (Some(sink), rejection))
                     .collect()
             }
-            Self::Window(adding) => {
-                let rejections = adding.add(batch, times)?;
-                if adding.fills_an_epoch() {
+            Self::Window(window) => {
+                let rejections = window.add(batch, times)?;
+                if window.fills_an_epoch() {
                     setup.counts.end_early();
                 }
                 rejections
@@ -98,7 +98,7 @@ impl Output {
         for (first, records, bytes) in batch.runs() {
             part.note(
                 setup,
-                Reading {
+                RecordsRead {
                     split: &batch.split,
                     first,
                     records: records.into(),
@@ -116,15 +116,15 @@ impl Output {
 
     /// Notes the event times of a read without a batch: those of records that a filter dropped.
     pub(super) fn saw(&mut self, split: &SplitId, times: Option<&EventTimes>) {
-        if let (Self::Window(adding), Some(times)) = (self, times) {
-            adding.passed_over(split, times);
+        if let (Self::Window(window), Some(times)) = (self, times) {
+            window.passed_over(split, times);
         }
     }
 
     pub(super) fn turn_ended(&mut self, split: &SplitId, end: &TurnEnd) {
         match (self, end) {
-            (Self::Window(adding), TurnEnd::Idle) => adding.caught_up(split),
-            (Self::Window(adding), TurnEnd::SplitEnded) => adding.ended(split),
+            (Self::Window(window), TurnEnd::Idle) => window.caught_up(split),
+            (Self::Window(window), TurnEnd::SplitEnded) => window.ended(split),
             (Self::Sinks(_), _) | (_, TurnEnd::More) => {}
         }
     }
@@ -136,8 +136,8 @@ impl Output {
         &self,
         mut splits: impl Iterator<Item = &'a SplitId>,
     ) -> Option<(usize, bool)> {
-        if let Self::Window(adding) = self {
-            adding
+        if let Self::Window(window) = self {
+            window
                 .slowest(&mut splits)
                 .map(|(index, newest)| (index, newest.is_none()))
         } else {
@@ -147,8 +147,8 @@ impl Output {
 
     /// Tells a window that the epoch gets no more batches.
     pub(super) fn barrier(&mut self, has_read: bool) {
-        if let Self::Window(adding) = self {
-            adding.barrier(has_read);
+        if let Self::Window(window) = self {
+            window.barrier(has_read);
         }
     }
 }
@@ -176,7 +176,7 @@ async fn refuse(
         if setup.context.settings.dead_letters.is_none() {
             let place = setup.replay.source.read().await.describe(split, None);
             let stop = match &sink {
-                Some(sink) => Stop::rejected(sink, &place, record, &reason, ids.keeper()),
+                Some(sink) => Stop::rejected(sink, &place, record, &reason, ids.idempotent_sink()),
                 None => Stop::from_source(
                     split,
                     SourceError::stop(
@@ -194,7 +194,7 @@ async fn refuse(
                 Stage::BeforeSteps,
             ),
         };
-        let mut value = Value::of(&batch, index)
+        let mut value = RefusedRecord::of(&batch, index)
             .ok_or_else(|| Stop::internal(format!("a batch of {split} cannot be cut")))?;
         value.stage = stage;
         part.refuse(

@@ -3,9 +3,9 @@
 use weir_protocol::{Epoch, Position, Positions, SinkId, SplitId};
 
 use super::LaneSetup;
-use super::read_log::{ReadLog, Reading, TurnStart};
+use super::read_log::{ReadLog, RecordsRead, TurnStart};
 use crate::base::stop::Stop;
-use crate::writing::dead_letters::{Letters, Value};
+use crate::writing::dead_letters::{EpochLetters, RefusedRecord};
 use weir_records::source::{Stage, Undecodable};
 
 /// One lane's part of an epoch.
@@ -14,7 +14,7 @@ pub(crate) struct EpochPart {
     /// The new position of each split that moved.
     pub(super) positions: Positions,
     pub(super) log: ReadLog,
-    pub(crate) letters: Letters,
+    pub(crate) letters: EpochLetters,
     /// The number of dead letters already reported to the driver.
     counted_letters: usize,
 }
@@ -27,7 +27,7 @@ impl EpochPart {
             epoch,
             positions: Positions::new(),
             log,
-            letters: Letters::default(),
+            letters: EpochLetters::default(),
             counted_letters: 0,
         }
     }
@@ -38,7 +38,7 @@ impl EpochPart {
         self.log.moved(split, to);
     }
 
-    pub(super) fn note(&mut self, setup: &LaneSetup, reading: Reading<'_>) {
+    pub(super) fn note(&mut self, setup: &LaneSetup, reading: RecordsRead<'_>) {
         let records = reading.records;
         let bytes = reading.bytes.len() as u64;
         let begins_a_slice = self.log.add(reading);
@@ -56,7 +56,7 @@ impl EpochPart {
         stage: Stage,
         start: &TurnStart,
     ) -> Result<(), Stop> {
-        let value = Value::of_undecodable(&bad, stage);
+        let value = RefusedRecord::of_undecodable(&bad, stage);
         let Undecodable {
             split,
             record,
@@ -71,7 +71,7 @@ impl EpochPart {
         let reason = format!("{} [{}]", error.message, error.code);
         self.note(
             setup,
-            Reading {
+            RecordsRead {
                 split: &split,
                 first: record,
                 records: 1,
@@ -90,7 +90,7 @@ impl EpochPart {
         by: Option<&SinkId>,
         split: &SplitId,
         (record, from_end): (u64, u32),
-        value: Value,
+        value: RefusedRecord,
         reason: &str,
     ) -> Result<(), Stop> {
         self.log.mark_refused(record, from_end);
@@ -111,7 +111,7 @@ impl EpochPart {
             );
             return Err(Stop::too_many_letters(&what, &self.letters.shown(None)));
         }
-        self.tell_letters(setup);
+        self.report_letters(setup);
         if self.letters.fill_an_epoch() {
             setup.counts.end_early();
         }
@@ -119,7 +119,7 @@ impl EpochPart {
     }
 
     /// Adds the new dead letters to the shared counter.
-    pub(super) fn tell_letters(&mut self, setup: &LaneSetup) {
+    pub(super) fn report_letters(&mut self, setup: &LaneSetup) {
         let more = self.letters.len().saturating_sub(self.counted_letters) as u64;
         setup.counts.add_letters(more);
         self.counted_letters = self.letters.len();

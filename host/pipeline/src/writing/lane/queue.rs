@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet, VecDeque};
 use weir_protocol::SplitId;
 use weir_records::source::SplitReader;
 
-use super::Output;
+use super::LaneOutput;
 
 /// The limit on readers open in the middle of a split. At the limit, a reader is closed before
 /// another one opens.
@@ -68,7 +68,7 @@ impl SplitQueue {
         &mut self,
         split: SplitId,
         reader: Box<dyn SplitReader>,
-        output: &Output,
+        output: &LaneOutput,
     ) {
         let same = self.waiting.len();
         self.waiting.push_back(split.clone());

@@ -31,7 +31,7 @@ pub(super) struct ReadLog {
     /// Whether the last stretch still waits for the position at its end.
     in_turn: bool,
     /// The number of stretches that were left after the last merge.
-    thinned_to: usize,
+    merged_to: usize,
     records: u64,
 }
 
@@ -56,7 +56,7 @@ impl TurnStart {
 
 /// Consecutive records that one read has returned.
 #[derive(Debug)]
-pub(super) struct Reading<'a> {
+pub(super) struct RecordsRead<'a> {
     pub(super) split: &'a SplitId,
     pub(super) first: u64,
     pub(super) records: u64,
@@ -68,12 +68,12 @@ pub(super) struct Reading<'a> {
 
 /// A slice to re-read. `start` is the number of its first record within the lane's epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Run {
+pub(super) struct RereadRun {
     pub(super) start: u64,
     pub(super) slice: Slice,
 }
 
-impl Reading<'_> {
+impl RecordsRead<'_> {
     /// Creates the empty slice that will begin with these records.
     fn begin(&self, is_hashed: bool) -> GrowingSlice {
         let TurnStart {
@@ -106,7 +106,7 @@ impl ReadLog {
 
     /// Adds one read, and returns true if it begins a slice. [`ReadLog::moved`] must follow at the
     /// end of the turn.
-    pub(super) fn add(&mut self, reading: Reading<'_>) -> bool {
+    pub(super) fn add(&mut self, reading: RecordsRead<'_>) -> bool {
         let known = self.slices.len();
         if !std::mem::replace(&mut self.in_turn, true) {
             let index = self.continued_by(&reading).unwrap_or_else(|| {
@@ -131,9 +131,9 @@ impl ReadLog {
     /// a new slice.
     fn continued_by(
         &self,
-        Reading {
+        RecordsRead {
             split, first, from, ..
-        }: &Reading<'_>,
+        }: &RecordsRead<'_>,
     ) -> Option<usize> {
         let index = self
             .newest
@@ -162,7 +162,7 @@ impl ReadLog {
             && let Some((_, stretch)) = self.stretches.last_mut()
         {
             stretch.slice.to = to.clone();
-            self.thin();
+            self.merge_stretches();
         }
     }
 
@@ -183,7 +183,7 @@ impl ReadLog {
 
     /// The runs that cover a range of records, numbered in reading order. The first and last run
     /// may extend beyond the range.
-    pub(super) fn runs(&self, range: &Range<u64>) -> Vec<Run> {
+    pub(super) fn runs(&self, range: &Range<u64>) -> Vec<RereadRun> {
         let mut runs: Vec<(u64, usize, GrowingSlice)> = Vec::new();
         let mut start = 0;
         for (index, stretch) in &self.stretches {
@@ -197,7 +197,7 @@ impl ReadLog {
             start = end;
         }
         runs.into_iter()
-            .map(|(start, _, run)| Run {
+            .map(|(start, _, run)| RereadRun {
                 start,
                 slice: run.done(),
             })
@@ -222,8 +222,8 @@ impl ReadLog {
 
     /// Merges adjacent stretches of the same slice in pairs, once there are twice
     /// [`MAX_STRETCHES`].
-    fn thin(&mut self) {
-        if self.stretches.len() < 2 * MAX_STRETCHES.max(self.thinned_to) {
+    fn merge_stretches(&mut self) {
+        if self.stretches.len() < 2 * MAX_STRETCHES.max(self.merged_to) {
             return;
         }
         let mut may_grow = true;
@@ -235,7 +235,7 @@ impl ReadLog {
             may_grow = !joins;
             joins
         });
-        self.thinned_to = self.stretches.len();
+        self.merged_to = self.stretches.len();
     }
 }
 
@@ -273,7 +273,7 @@ mod tests {
         };
         let mut begins = false;
         for first in range.clone() {
-            begins |= log.add(Reading {
+            begins |= log.add(RecordsRead {
                 split,
                 first,
                 records: 1,
@@ -330,7 +330,7 @@ mod tests {
             (log.slices(), log.records()),
             (vec![decided("a", 5..201), decided("b", 0..3)], 199)
         );
-        let run = |start, slice| Run { start, slice };
+        let run = |start, slice| RereadRun { start, slice };
         assert_eq!(
             log.runs(&(0..199)),
             [
@@ -371,7 +371,7 @@ mod tests {
             let begins = firsts
                 .iter()
                 .filter(|first| {
-                    log.add(Reading {
+                    log.add(RecordsRead {
                         split,
                         first: **first,
                         records: 1,
@@ -433,7 +433,7 @@ mod tests {
         );
         assert_eq!(
             log.runs(&(0..10_000)),
-            [Run {
+            [RereadRun {
                 start: 0,
                 slice: slice("a", 0..10_000)
             }]

@@ -12,11 +12,11 @@ use weir_records::schema::{Fit, Schema};
 use weir_records::{Batch, OpenWriter, PluginError, Rejection, Writer, codes};
 
 use super::LaneSetup;
-use super::narrow::Refused;
+use super::narrow::RefusedTransaction;
 use super::read_log::TurnStart;
 use crate::base::stop::Stop;
-use crate::effects::effect::{EffectError, Fill};
-use crate::effects::schemas::Shape;
+use crate::effects::effect::{EffectError, RecordOrigin};
+use crate::effects::schemas::BatchShape;
 use crate::ports::endpoints::Sink;
 
 /// The state of one sink's writer in a lane.
@@ -29,17 +29,17 @@ pub(crate) enum WriterState {
     Open(Transaction, OpenWriter, Option<OwnedMutexGuard<()>>),
     /// The target refused the transaction because of some records. The sink gets no more batches
     /// until the search at the barrier.
-    Refused(Refused),
+    Refused(RefusedTransaction),
     /// The writer is taken out for a call, or was lost in a failed call.
     Gone,
 }
 
 /// A sink's result at the barrier.
-pub(crate) enum Prepared {
+pub(crate) enum PrecommitResult {
     /// The sink has prepared all its records. There is no handle if it got none. The writer can
     /// serve the next epoch.
     All(Box<WriterState>, Option<Box<PreparedHandle>>),
-    Refused(Refused),
+    Refused(RefusedTransaction),
 }
 
 impl WriterState {
@@ -53,7 +53,7 @@ impl WriterState {
 }
 
 /// A batch on its way to the sinks.
-pub(super) struct Invoke<'a> {
+pub(super) struct BatchInvocation<'a> {
     pub(super) setup: &'a LaneSetup,
     pub(super) epoch: Epoch,
     pub(super) batch: &'a Batch,
@@ -63,7 +63,7 @@ pub(super) struct Invoke<'a> {
     pub(super) read: u64,
 }
 
-impl Invoke<'_> {
+impl BatchInvocation<'_> {
     /// Writes the batch to all sinks concurrently, and returns the records that each sink rejects.
     pub(super) async fn all(
         &self,
@@ -106,7 +106,7 @@ impl Invoke<'_> {
             .setup
             .context
             .effects
-            .invoke(Fill::Epoch, writer, self.batch)
+            .invoke(RecordOrigin::Epoch, writer, self.batch)
             .await
         {
             Ok(rejected) => Ok(rejected
@@ -158,15 +158,15 @@ impl Invoke<'_> {
             return Err(no_writer(id));
         };
         close(id, writer.close().await);
-        let Some(words) = bad_data(setup, &error) else {
+        let Some(target_message) = bad_data(setup, &error) else {
             let records = batch.number(batch.count).saturating_sub(start.record);
             return Err(error
                 .stop(id)
                 .about(&range(setup, &batch.split, &start.position, start.record, records).await));
         };
-        *writing = WriterState::Refused(Refused {
+        *writing = WriterState::Refused(RefusedTransaction {
             transaction,
-            words,
+            target_message,
             among: read + u64::from(batch.count),
         });
         Ok(())
@@ -226,7 +226,7 @@ pub(crate) async fn begin(
         Attempt::FIRST,
     )?;
     let schemas = &setup.context.effects.schemas;
-    let schema = first.and_then(|batch| schemas.of(id, Shape::of(batch)));
+    let schema = first.and_then(|batch| schemas.of(id, BatchShape::of(batch)));
     let checks_schemas = first.is_some() && writer.profile().table.looks;
     let admitted = if checks_schemas {
         setup.context.parked.admitted()
@@ -244,7 +244,7 @@ pub(crate) async fn begin(
     let begun = setup
         .context
         .effects
-        .begin(Fill::Epoch, writer, &transaction, Attempt::FIRST)
+        .begin(RecordOrigin::Epoch, writer, &transaction, Attempt::FIRST)
         .await;
     if let Err(EffectError::Plugin(error)) = &begun {
         schemas.failed(id, schema, error);
@@ -259,17 +259,22 @@ pub(crate) async fn precommit(
     id: SinkId,
     writing: WriterState,
     read: &[Slice],
-) -> (SinkId, Result<Prepared, Stop>) {
+) -> (SinkId, Result<PrecommitResult, Stop>) {
     let done = async {
         let (transaction, writer, _turn) = match writing {
             nothing @ (WriterState::Unopened | WriterState::Idle(_)) => {
-                return Ok(Prepared::All(Box::new(nothing), None));
+                return Ok(PrecommitResult::All(Box::new(nothing), None));
             }
             WriterState::Open(transaction, writer, turn) => (transaction, writer, turn),
-            WriterState::Refused(refused) => return Ok(Prepared::Refused(refused)),
+            WriterState::Refused(refused) => return Ok(PrecommitResult::Refused(refused)),
             WriterState::Gone => return Err(no_writer(&id)),
         };
-        let error = match setup.context.effects.precommit(Fill::Epoch, writer).await {
+        let error = match setup
+            .context
+            .effects
+            .precommit(RecordOrigin::Epoch, writer)
+            .await
+        {
             Ok((writer, prepared)) => {
                 let handle = handle(
                     setup.context.sink(&id)?,
@@ -277,7 +282,7 @@ pub(crate) async fn precommit(
                     prepared,
                     read.to_vec(),
                 );
-                return Ok(Prepared::All(
+                return Ok(PrecommitResult::All(
                     Box::new(WriterState::Idle(writer)),
                     Some(Box::new(handle)),
                 ));
@@ -285,9 +290,9 @@ pub(crate) async fn precommit(
             Err(error) => error,
         };
         match bad_data(setup, &error) {
-            Some(words) => Ok(Prepared::Refused(Refused {
+            Some(target_message) => Ok(PrecommitResult::Refused(RefusedTransaction {
                 transaction,
-                words,
+                target_message,
                 among: u64::MAX,
             })),
             None => Err(error.stop(&id).about(&ranges(setup, read).await)),
@@ -377,7 +382,7 @@ mod tests {
         fn size_of_answer<A, B, F>(_: impl FnOnce(A, B) -> F) -> usize {
             size_of::<F>()
         }
-        let bytes = size_of_answer(Invoke::all);
+        let bytes = size_of_answer(BatchInvocation::all);
         assert!(
             bytes <= 1024,
             "{bytes} bytes; box the rare path that has grown"

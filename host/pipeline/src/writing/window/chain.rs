@@ -17,9 +17,9 @@ const MAX_FILES: usize = 16;
 
 /// The state files that together give the open windows, oldest first.
 #[derive(Default)]
-pub(super) struct StateChain(Vec<Link>);
+pub(super) struct StateChain(Vec<ChainFile>);
 
-struct Link {
+struct ChainFile {
     file: StateFile,
     /// The memory that the file's groups take. Unlike the file's size, this can be compared with
     /// the open windows.
@@ -28,12 +28,12 @@ struct Link {
 
 /// The contents of a state file, without its header. The order of its values is part of the stored
 /// format.
-pub(super) struct Contents {
+pub(super) struct StateContents {
     bytes: Vec<u8>,
     weight: u64,
 }
 
-impl Contents {
+impl StateContents {
     pub(super) fn of(times: &SavedTimes, groups: &Groups) -> Result<Self, Stop> {
         let mut bytes = Vec::new();
         compute(|| files::append(&mut bytes, &(&times.seen, groups, &times.arrivals)))?;
@@ -62,7 +62,7 @@ fn decode(bytes: &[u8]) -> postcard::Result<(SavedTimes, Groups, Schema)> {
 
 /// The state that results from merging several files of a chain.
 #[derive(Default)]
-pub(super) struct Sum {
+pub(super) struct LoadedState {
     pub(super) chain: StateChain,
     /// The event times from the newest of the files.
     pub(super) times: SavedTimes,
@@ -70,7 +70,7 @@ pub(super) struct Sum {
     pub(super) groups: Groups,
 }
 
-impl Sum {
+impl LoadedState {
     /// Reads a decided state, and checks that it has every record.
     pub(super) async fn load(setup: &WindowSetup, state: &WindowState) -> Result<Self, Stop> {
         let sum = Self::read(setup, state.files.clone(), state.closed_ms).await?;
@@ -94,7 +94,7 @@ impl Sum {
             let bytes = setup.files.read(&file.name, Some(file.hash)).await?;
             let (times, mut more, schema) =
                 decode(&bytes).map_err(|error| setup.files.undecodable(&file.name, &error))?;
-            sum.chain.0.push(Link {
+            sum.chain.0.push(ChainFile {
                 file,
                 weight: more.memory(),
             });
@@ -110,7 +110,7 @@ impl Sum {
 }
 
 /// A window's whole state in memory, after an epoch.
-pub(super) struct Latest<'a> {
+pub(super) struct LatestState<'a> {
     pub(super) times: &'a SavedTimes,
     pub(super) groups: &'a Groups,
     pub(super) closed: Option<i64>,
@@ -127,8 +127,8 @@ impl StateChain {
         &mut self,
         setup: &WindowSetup,
         epoch: Epoch,
-        change: Contents,
-        latest: Latest<'_>,
+        change: StateContents,
+        latest: LatestState<'_>,
     ) -> Result<(), Stop> {
         let weights: Vec<_> = self.0.iter().map(|link| link.weight).collect();
         let replaced =
@@ -139,11 +139,11 @@ impl StateChain {
             (false, true) => Some(change),
             (false, false) => fold(setup, replaced, change, &latest).await?,
         };
-        let Contents { mut bytes, weight } = match change {
+        let StateContents { mut bytes, weight } = match change {
             Some(change) => change,
             None => {
                 self.0.clear();
-                Contents::of(latest.times, latest.groups)?
+                StateContents::of(latest.times, latest.groups)?
             }
         };
         if latest.schema.id() != 0 {
@@ -154,7 +154,7 @@ impl StateChain {
             .last()
             .and_then(|link| FileName::parse(&link.file.name))
             .map(|file| file.epoch);
-        self.0.push(Link {
+        self.0.push(ChainFile {
             file: setup
                 .files
                 .write(FileKind::State, epoch, builds_on, bytes)
@@ -167,7 +167,7 @@ impl StateChain {
     /// Checks that the store still lists every file of the chain. If one is missing, returns its
     /// name and clears the chain, so that the next file is a base.
     pub(super) fn take_missing(&mut self, listed: &[FileName]) -> Option<String> {
-        let is_listed = |link: &&Link| {
+        let is_listed = |link: &&ChainFile| {
             FileName::parse(&link.file.name).is_some_and(|file| listed.contains(&file))
         };
         let missing = self
@@ -186,11 +186,11 @@ impl StateChain {
 /// in which case the caller writes a base from memory.
 async fn fold(
     setup: &WindowSetup,
-    replaced: Vec<Link>,
-    change: Contents,
-    latest: &Latest<'_>,
-) -> Result<Option<Contents>, Stop> {
-    let mut groups = match Sum::read(
+    replaced: Vec<ChainFile>,
+    change: StateContents,
+    latest: &LatestState<'_>,
+) -> Result<Option<StateContents>, Stop> {
+    let mut groups = match LoadedState::read(
         setup,
         replaced.into_iter().map(|link| link.file).collect(),
         latest.closed,
@@ -204,7 +204,7 @@ async fn fold(
     let (_, newest, _) = decode(&change.bytes)
         .map_err(|error| Stop::internal(format!("cannot decode a window's change: {error}")))?;
     compute(|| groups.merge(&setup.step.window, newest));
-    Contents::of(latest.times, &groups).map(Some)
+    StateContents::of(latest.times, &groups).map(Some)
 }
 
 /// The number of a chain's files that stay when an epoch's file is added. The new file replaces the
@@ -220,8 +220,8 @@ fn files_kept(weights: &[u64], change: u64, open: u64) -> usize {
         && let Some(next) = kept.checked_sub(1).and_then(|last| weights.get(last))
         && (kept >= MAX_FILES || *next <= 2 * folded)
     {
-        kept = kept - 1;
-        folded = folded + next;
+        kept -= 1;
+        folded += next;
     }
     kept
 }

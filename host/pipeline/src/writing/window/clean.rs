@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use weir_protocol::{Epoch, PipelineState};
 
-use super::{FileKind, FileName, Files};
+use super::{FileKind, FileName, WindowFiles};
 use crate::base::codes;
 use crate::base::stop::Stop;
 use crate::status::progress::Publisher;
@@ -73,7 +73,7 @@ impl NeededFiles {
     /// file that cannot be removed costs only space, so the next decision tries again.
     pub(super) async fn remove_others(
         &self,
-        files: &Files,
+        files: &WindowFiles,
         progress: &Publisher,
     ) -> Result<Option<Vec<FileName>>, Stop> {
         let removed = async {
@@ -93,7 +93,7 @@ impl NeededFiles {
         };
         match removed.await {
             Err(stop) if stop.code == codes::STATE_FOLDER => {
-                if progress.is_news(stop.code.text) {
+                if progress.is_new_warning(stop.code.text) {
                     tracing::warn!(pipeline = %files.pipeline, code = stop.code.text, "{}", stop.message);
                 }
                 Ok(None)

@@ -12,10 +12,10 @@ use weir_protocol::window::StateFile;
 use weir_protocol::{Epoch, LedgerId, PipelineId, SplitId};
 
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 use crate::effects::effect::Effects;
 use crate::ports::state_name::{FileKind, FileName, SPLIT_PREFIX};
-use crate::ports::state_store::{StateStore, patiently};
+use crate::ports::state_store::{StateStore, retry_while_unavailable};
 
 const FORMAT: &str = "weir-window 1";
 /// The format name of a change file. Version 0.2.0 must refuse it, because it would not skip closed
@@ -24,15 +24,15 @@ const CHANGE_FORMAT: &str = "weir-window 2";
 
 /// Reads and writes the window files of one pipeline.
 #[derive(Clone)]
-pub(super) struct Files {
+pub(super) struct WindowFiles {
     pub(super) store: Arc<dyn StateStore>,
     pub(super) ledger: LedgerId,
     pub(super) pipeline: PipelineId,
     pub(super) effects: Effects,
 }
 
-impl Files {
-    pub(super) fn new(context: &Context) -> Self {
+impl WindowFiles {
+    pub(super) fn new(context: &GenerationContext) -> Self {
         let ledger = context.ledger.id();
         let pipeline = context.pipeline.clone();
         let effects = context.effects.clone();
@@ -101,10 +101,11 @@ impl Files {
     /// Returns a file's values. `hash` is the checksum that a decision names.
     pub(super) async fn read(&self, name: &str, hash: Option<u64>) -> Result<Bytes, Stop> {
         let store = self.store.as_ref();
-        let found = patiently(&self.effects.lease, store, &format!("read {name}"), || {
-            store.read(name)
-        })
-        .await?;
+        let found =
+            retry_while_unavailable(&self.effects.lease, store, &format!("read {name}"), || {
+                store.read(name)
+            })
+            .await?;
         self.check_lease().await?;
         let all = Bytes::from(found.ok_or_else(|| self.gone(name, "is missing"))?);
         let whole = checked(&all).filter(|(_, found)| hash.is_none_or(|named| named == *found));
@@ -120,7 +121,7 @@ impl Files {
 
     pub(super) async fn list(&self) -> Result<Vec<FileName>, Stop> {
         let store = self.store.as_ref();
-        let names = patiently(&self.effects.lease, store, "list the files", || {
+        let names = retry_while_unavailable(&self.effects.lease, store, "list the files", || {
             store.list()
         })
         .await?;

@@ -7,8 +7,8 @@ use weir_protocol::{MAX_UNDECIDED_EPOCHS, PipelineId, PipelineState};
 use weir_steps::WindowStep;
 use weir_steps::window::format_time;
 
-use super::chain::Sum;
-use super::merge::Merger;
+use super::chain::LoadedState;
+use super::merge::WindowMerger;
 use super::{FileName, WindowSetup};
 use crate::base::stop::Stop;
 
@@ -43,7 +43,10 @@ pub(super) fn is_abandoned(state: &WindowState, step: &WindowStep) -> bool {
 }
 
 /// Restores the watermark, and returns the open windows. No file is changed.
-pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Result<Merger, Stop> {
+pub(super) async fn load(
+    setup: Arc<WindowSetup>,
+    decided: &PipelineState,
+) -> Result<WindowMerger, Stop> {
     let WindowSetup { step, files, .. } = setup.as_ref();
     let head = decided.head().epoch;
     if let Some(newer) = files
@@ -56,18 +59,18 @@ pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Re
     }
     let state = decided.window().cloned().unwrap_or_default();
     let abandons = is_abandoned(&state, step);
-    let Sum {
+    let LoadedState {
         chain,
         mut times,
         schema,
         groups,
     } = if abandons {
         tracing::warn!(pipeline = %files.pipeline, "the records in open windows ({}) are given up, as `state.abandon` says", state.held);
-        Sum::default()
+        LoadedState::default()
     } else if state.held > 0 && state.definition != step.window.to_string() {
         return Err(Stop::window_changed(&files.pipeline, &state, "changed").or_abandon(&state));
     } else {
-        Sum::load(&setup, &state)
+        LoadedState::load(&setup, &state)
             .await
             .map_err(|stop| stop.or_abandon(&state))?
     };
@@ -94,7 +97,7 @@ pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Re
         .restore(times, state.time_ms.max(closed), closed);
     setup.watermark.set_full(groups.memory() > step.memory);
     let after = step.open_after().await.map_err(Stop::from_discovery)?;
-    Ok(Merger {
+    Ok(WindowMerger {
         setup,
         groups,
         chain,

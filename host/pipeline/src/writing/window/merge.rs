@@ -15,19 +15,19 @@ use weir_steps::output::Entry;
 use weir_steps::window::{Groups, format_time};
 use weir_steps::{AtEnd, Chain, RECORDS_BEFORE_WARNING};
 
-use super::adding::Sums;
-use super::chain::{Contents, Latest, StateChain};
+use super::aggregator::LaneAggregates;
+use super::chain::{LatestState, StateChain, StateContents};
 use super::clean::NeededFiles;
 use super::output::with_schema;
 use super::watermark::{BarrierTime, Closes};
 use super::{FileKind, WindowProgress, WindowSetup, files, warnings};
 use crate::base::stop::Stop;
 use crate::status::progress::Publisher;
-use crate::writing::lane::{Command, Report};
+use crate::writing::lane::{LaneCommand, LaneReport};
 
 /// A message from the driver to the window's merging task.
 #[derive(Debug)]
-pub(super) enum Job {
+pub(super) enum MergeJob {
     /// Merge this epoch, which the reading lanes have been told to end.
     Merge(Epoch, BarrierTime),
     /// Remove the files that are no longer needed. The driver sends this after each decision.
@@ -35,19 +35,19 @@ pub(super) enum Job {
 }
 
 /// The channels of the merging task.
-pub(super) struct Links {
-    pub(super) jobs: mpsc::UnboundedReceiver<Job>,
+pub(super) struct MergerChannels {
+    pub(super) jobs: mpsc::UnboundedReceiver<MergeJob>,
     /// One channel from each reading lane, which sends its aggregates once for each barrier.
-    pub(super) sums: Vec<mpsc::UnboundedReceiver<Sums>>,
+    pub(super) aggregates: Vec<mpsc::UnboundedReceiver<LaneAggregates>>,
     /// Sends the state after each barrier to the driver, or `None` if it has not changed.
     pub(super) merged: mpsc::UnboundedSender<Option<Box<WindowState>>>,
     /// The lanes that write the rows and the late records.
-    pub(super) outputs: Vec<mpsc::Sender<Command>>,
+    pub(super) outputs: Vec<mpsc::Sender<LaneCommand>>,
 }
 
 /// The task that owns the open windows. They may be ahead of the newest decision, so they end with
 /// their generation.
-pub(super) struct Merger {
+pub(super) struct WindowMerger {
     pub(super) setup: Arc<WindowSetup>,
     pub(super) groups: Groups,
     pub(super) chain: StateChain,
@@ -70,38 +70,38 @@ struct Merged {
     output: [Option<weir_protocol::SplitId>; 2],
 }
 
-impl Merger {
+impl WindowMerger {
     /// Runs the driver's jobs until their channel closes.
     pub(super) async fn run(
         mut self,
-        mut links: Links,
-        reports: mpsc::Sender<Report>,
+        mut channels: MergerChannels,
+        reports: mpsc::Sender<LaneReport>,
         progress: Publisher,
     ) {
         // A closed channel means that the generation is ending, and the driver knows why.
         let work = async {
             self.publish(&progress);
-            while let Some(job) = links.jobs.recv().await {
+            while let Some(job) = channels.jobs.recv().await {
                 match job {
-                    Job::Clean(needed) => self.clean(&needed, &progress).await?,
-                    Job::Merge(epoch, cut) => {
-                        let sums: Option<Vec<_>> =
-                            join_all(links.sums.iter_mut().map(|lane| lane.recv()))
+                    MergeJob::Clean(needed) => self.clean(&needed, &progress).await?,
+                    MergeJob::Merge(epoch, cut) => {
+                        let aggregates: Option<Vec<_>> =
+                            join_all(channels.aggregates.iter_mut().map(|lane| lane.recv()))
                                 .await
                                 .into_iter()
                                 .collect();
-                        let Some(sums) = sums else {
+                        let Some(aggregates) = aggregates else {
                             continue;
                         };
-                        if links.jobs.is_closed() {
+                        if channels.jobs.is_closed() {
                             continue;
                         }
                         let Merged { state, output } =
-                            self.merge(epoch, cut, sums, &progress).await?;
+                            self.merge(epoch, cut, aggregates, &progress).await?;
                         self.publish(&progress);
-                        let _ = links.merged.send(state);
-                        for (lane, split) in links.outputs.iter().zip(output) {
-                            let _ = lane.send(Command::Write(epoch, split)).await;
+                        let _ = channels.merged.send(state);
+                        for (lane, split) in channels.outputs.iter().zip(output) {
+                            let _ = lane.send(LaneCommand::Write(epoch, split)).await;
                         }
                     }
                 }
@@ -112,7 +112,7 @@ impl Merger {
         if let Err(stop) =
             ended.unwrap_or_else(|_| Err(Stop::internal("the window panicked".to_owned())))
         {
-            let _ = reports.send(Report::Failed(stop)).await;
+            let _ = reports.send(LaneReport::Failed(stop)).await;
         }
     }
 
@@ -133,12 +133,12 @@ impl Merger {
         &mut self,
         epoch: Epoch,
         mut cut: BarrierTime,
-        lanes: Vec<Sums>,
+        lanes: Vec<LaneAggregates>,
         progress: &Publisher,
     ) -> Result<Merged, Stop> {
         let setup = self.setup.clone();
         let step = &setup.step;
-        let Sums {
+        let LaneAggregates {
             groups: mut added,
             has_read,
             newest,
@@ -146,7 +146,7 @@ impl Merger {
             late_time,
             late_entries,
             ..
-        } = self.add_up(lanes);
+        } = self.aggregate(lanes);
         // A lane may have read more records after the driver fixed the watermark, and before its
         // barrier.
         for (split, time) in &newest {
@@ -168,7 +168,7 @@ impl Merger {
             && !self.abandons
             && !self.needs_base;
         let change = (!is_idle)
-            .then(|| Contents::of(&cut.times, &added))
+            .then(|| StateContents::of(&cut.times, &added))
             .transpose()?;
         compute(|| self.groups.merge(&step.window, added));
         setup.watermark.set_full(self.groups.memory() > step.memory);
@@ -201,7 +201,7 @@ impl Merger {
                 &setup,
                 epoch,
                 change,
-                Latest {
+                LatestState {
                     times: &cut.times,
                     groups: &self.groups,
                     closed: closed_ms,
@@ -280,23 +280,23 @@ impl Merger {
     }
 
     /// Merges the aggregates of all lanes.
-    fn add_up(&mut self, lanes: Vec<Sums>) -> Sums {
+    fn aggregate(&mut self, lanes: Vec<LaneAggregates>) -> LaneAggregates {
         let step = &self.setup.step;
-        let mut all = Sums::default();
-        for mut sums in lanes {
-            if let Some(fields) = &sums.missing_fields {
-                step.missing.add(fields, || sums.groups.records());
+        let mut all = LaneAggregates::default();
+        for mut aggregates in lanes {
+            if let Some(fields) = &aggregates.missing_fields {
+                step.missing.add(fields, || aggregates.groups.records());
             }
-            for schema in sums.schemas.values() {
+            for schema in aggregates.schemas.values() {
                 self.schema = self.schema.merged(schema);
             }
             // Each split has one lane.
-            all.newest.append(&mut sums.newest);
-            all.has_read |= sums.has_read;
-            all.late += sums.late;
-            all.late_time = all.late_time.or(sums.late_time);
-            all.late_entries.append(&mut sums.late_entries);
-            compute(|| all.groups.merge(&step.window, sums.groups));
+            all.newest.append(&mut aggregates.newest);
+            all.has_read |= aggregates.has_read;
+            all.late += aggregates.late;
+            all.late_time = all.late_time.or(aggregates.late_time);
+            all.late_entries.append(&mut aggregates.late_entries);
+            compute(|| all.groups.merge(&step.window, aggregates.groups));
         }
         all
     }

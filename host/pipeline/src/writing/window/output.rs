@@ -12,10 +12,10 @@ use weir_records::schema::Schema;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Stage};
 use weir_steps::output::{self, Entry};
 
-use super::{FileKind, FileName, Files};
+use super::{FileKind, FileName, WindowFiles};
 use crate::base::stop::{Stop, Then};
-use crate::effects::context::Context;
-use crate::effects::reread::Replay;
+use crate::effects::context::GenerationContext;
+use crate::effects::reread::SliceReplayer;
 
 /// The first byte of an output file that has a schema before its entries. An entry begins with 0 or
 /// 1.
@@ -32,12 +32,12 @@ pub(super) fn with_schema(entries: Vec<u8>, schema: Option<&Schema>) -> Result<V
 }
 
 /// Reads the output files of a generation's window.
-pub(super) fn replay(context: &Context) -> Replay {
+pub(super) fn replay(context: &GenerationContext) -> SliceReplayer {
     let files = OutputFiles {
-        files: Files::new(context),
+        files: WindowFiles::new(context),
         input: context.inputs.sinks.clone(),
     };
-    Replay {
+    SliceReplayer {
         source: Arc::new(RwLock::new(Box::new(files))),
         ..context.replay.clone()
     }
@@ -45,7 +45,10 @@ pub(super) fn replay(context: &Context) -> Replay {
 
 /// Returns a reader for the records of a lost transaction, which are in the source or in a window's
 /// output files.
-pub(crate) fn replay_of(context: &Context, lost: &PreparedHandle) -> Result<Replay, Stop> {
+pub(crate) fn replay_of(
+    context: &GenerationContext,
+    lost: &PreparedHandle,
+) -> Result<SliceReplayer, Stop> {
     let is_output = lost
         .slices
         .iter()
@@ -59,13 +62,13 @@ pub(crate) fn replay_of(context: &Context, lost: &PreparedHandle) -> Result<Repl
 }
 
 struct OutputFiles {
-    files: Files,
+    files: WindowFiles,
     /// The format of the rows.
     input: Input,
 }
 
 impl OutputFiles {
-    async fn reader(&self, split: &SplitId, from: Option<&Position>) -> Result<Reader, Stop> {
+    async fn reader(&self, split: &SplitId, from: Option<&Position>) -> Result<OutputReader, Stop> {
         let next = from.map_or(Some(0), |from| {
             Some(u64::from_le_bytes(*from.0.first_chunk()?))
         });
@@ -88,7 +91,7 @@ impl OutputFiles {
             (_, rest) = postcard::take_from_bytes::<Entry<'_>>(rest)
                 .map_err(|error| self.files.undecodable(&name, &error))?;
         }
-        Ok(Reader {
+        Ok(OutputReader {
             split: split.clone(),
             entries,
             schema,
@@ -159,7 +162,7 @@ fn describe(split: &SplitId) -> String {
     }
 }
 
-struct Reader {
+struct OutputReader {
     split: SplitId,
     entries: Bytes,
     schema: Option<Arc<Schema>>,
@@ -171,7 +174,7 @@ struct Reader {
 }
 
 #[async_trait]
-impl SplitReader for Reader {
+impl SplitReader for OutputReader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let mut entries = self
             .starts

@@ -12,34 +12,34 @@ use weir_steps::window::Retiming;
 use weir_steps::{BeforeEnd, WindowStep};
 
 use super::clean::NeededFiles;
-use super::merge::{Job, Links};
+use super::merge::{MergeJob, MergerChannels};
 use super::watermark::Closes;
-use super::{Aggregator, Files, Watermark, WindowSetup, load, output};
+use super::{Aggregator, Watermark, WindowFiles, WindowSetup, load, output};
 use crate::base::clock;
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
-use crate::writing::lane::{LaneSetup, Output, Worker};
+use crate::effects::context::GenerationContext;
+use crate::writing::lane::{LaneOutput, LaneSetup, LaneWorker};
 
 /// The driver's handle to a running window. Dropping it ends the merging task and the output lanes.
 ///
 /// The limit on epochs in flight bounds its queues. A send fails only if a task has failed, and
 /// that task's report says why.
-pub(crate) struct Window {
-    context: Arc<Context>,
+pub(crate) struct RunningWindow {
+    context: Arc<GenerationContext>,
     setup: Arc<WindowSetup>,
     /// Tells each reading lane which windows a barrier closes.
     closed: Vec<UnboundedSender<Option<i64>>>,
-    jobs: UnboundedSender<Job>,
+    jobs: UnboundedSender<MergeJob>,
     merged: UnboundedReceiver<Option<Box<WindowState>>>,
 }
 
-impl Window {
+impl RunningWindow {
     /// Loads the state, if the pipeline has a window. Makes the window the output of `lanes`, adds
     /// the lanes of its own output, and starts the merging task.
     pub(crate) async fn open(
         lane: &LaneSetup,
         decided: &PipelineState,
-        lanes: &mut Vec<Worker>,
+        lanes: &mut Vec<LaneWorker>,
         tasks: &mut JoinSet<()>,
     ) -> Result<Option<Self>, Stop> {
         let context = lane.context.clone();
@@ -49,23 +49,23 @@ impl Window {
         context.progress.warn(
             step.warnings
                 .iter()
-                .filter(|warning| context.progress.is_news(warning))
+                .filter(|warning| context.progress.is_new_warning(warning))
                 .cloned(),
         );
         let setup = Arc::new(setup(&context, step).await);
         let merger = load::load(setup.clone(), decided).await?;
         let mut closed = Vec::new();
-        let mut sums = Vec::new();
+        let mut aggregates = Vec::new();
         for lane in lanes.iter_mut() {
             let (to_lane, from_driver) = unbounded_channel();
             let (to_merger, from_lane) = unbounded_channel();
-            lane.output = Output::Window(Box::new(Aggregator::new(
+            lane.output = LaneOutput::Window(Box::new(Aggregator::new(
                 setup.clone(),
                 from_driver,
                 to_merger,
             )));
             closed.push(to_lane);
-            sums.push(from_lane);
+            aggregates.push(from_lane);
         }
         // The output lanes do not count towards the epoch's limits. Those apply to the source's
         // records, which are in the next epoch by then.
@@ -76,15 +76,15 @@ impl Window {
             ..lane.clone()
         };
         let (writers, outputs): (Vec<_>, _) = (0..OUTPUT_LANES)
-            .map(|number| Worker::new(writing(number)))
+            .map(|number| LaneWorker::new(writing(number)))
             .unzip();
         lanes.splice(..0, writers);
         let (jobs, to_do) = unbounded_channel();
         let (to_driver, merged) = unbounded_channel();
         tasks.spawn(merger.run(
-            Links {
+            MergerChannels {
                 jobs: to_do,
-                sums,
+                aggregates,
                 merged: to_driver,
                 outputs,
             },
@@ -149,7 +149,7 @@ impl Window {
         for lane in &self.closed {
             let _ = lane.send(cut.closed);
         }
-        let _ = self.jobs.send(Job::Merge(epoch, cut));
+        let _ = self.jobs.send(MergeJob::Merge(epoch, cut));
     }
 
     /// The state after the oldest undecided epoch, if it has changed. Call this once for each
@@ -171,11 +171,11 @@ impl Window {
                 .progress
                 .update(|progress| *progress.late_dropped.get_or_insert(0) += change.late);
         }
-        let _ = self.jobs.send(Job::Clean(NeededFiles::by(state)));
+        let _ = self.jobs.send(MergeJob::Clean(NeededFiles::by(state)));
     }
 }
 
-async fn setup(context: &Context, step: WindowStep) -> WindowSetup {
+async fn setup(context: &GenerationContext, step: WindowStep) -> WindowSetup {
     let source = context.replay.source.read().await;
     let steps = &context.settings.steps;
     let wall_clock = context.endpoints.wall_clock();
@@ -189,7 +189,7 @@ async fn setup(context: &Context, step: WindowStep) -> WindowSetup {
             .schemas
             .are_wanted
             .then(|| steps.types.clone()),
-        files: Files::new(context),
+        files: WindowFiles::new(context),
         began_ms: wall_clock.now_ms(),
         wall_clock,
         watermark: Watermark::new(source.splits_precede_records()),

@@ -16,7 +16,7 @@ const LONGEST_REPEAT_MS: i64 = 2 * 3_600_000;
 pub(super) fn of_records(setup: &WindowSetup, late: Option<(u64, i64)>, progress: &Publisher) {
     let pipeline = progress.pipeline();
     if let Some((late, time)) = late
-        && progress.is_news("late records")
+        && progress.is_new_warning("late records")
     {
         let fate = setup
             .step
@@ -31,7 +31,7 @@ pub(super) fn of_records(setup: &WindowSetup, late: Option<(u64, i64)>, progress
     }
     if !setup.bounded
         && setup.retiming(Retiming::Unknown) == Retiming::Changed
-        && progress.is_news("time changed")
+        && progress.is_new_warning("time changed")
     {
         tracing::warn!(
             %pipeline,
@@ -83,7 +83,7 @@ pub(super) fn of_closing(
     let pipeline = progress.pipeline();
     if let Some(until) = closed
         && closes == Closes::ForMemory
-        && progress.is_news("closed early")
+        && progress.is_new_warning("closed early")
     {
         tracing::warn!(
             %pipeline,

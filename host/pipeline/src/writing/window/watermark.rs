@@ -12,14 +12,14 @@ use weir_steps::WindowStep;
 #[derive(Debug, Default)]
 pub(super) struct SavedTimes {
     pub(super) seen: NewestTimes,
-    pub(super) arrivals: BTreeMap<SplitId, Arrival>,
+    pub(super) arrivals: BTreeMap<SplitId, FileArrival>,
 }
 
 /// A newly listed file. More files for the same period may follow, so a new file holds the
 /// watermark where it was, for the duration `silence`. The fields and their order are part of the
 /// stored format.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Arrival {
+pub(super) struct FileArrival {
     /// The newest event time of all splits when the file was listed.
     before: i64,
     /// The time since the file gave its first event time.
@@ -91,12 +91,12 @@ pub(super) struct BarrierTime {
 /// The watermark of a window. The lanes report event times to it, and the driver advances it at
 /// each barrier.
 #[derive(Debug)]
-pub(super) struct Watermark(Mutex<Times>);
+pub(super) struct Watermark(Mutex<WatermarkState>);
 
 #[derive(Debug, Default)]
-struct Times {
+struct WatermarkState {
     seen: NewestTimes,
-    arrivals: BTreeMap<SplitId, Arrival>,
+    arrivals: BTreeMap<SplitId, FileArrival>,
     time: Option<i64>,
     closed: Option<i64>,
     /// See [`weir_records::source::Source::splits_precede_records`].
@@ -112,13 +112,13 @@ struct Times {
 
 impl Watermark {
     pub(super) fn new(splits_precede_records: bool) -> Self {
-        Self(Mutex::new(Times {
+        Self(Mutex::new(WatermarkState {
             splits_precede_records,
-            ..Times::default()
+            ..WatermarkState::default()
         }))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Times> {
+    fn lock(&self) -> MutexGuard<'_, WatermarkState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -144,7 +144,7 @@ impl Watermark {
                 && !times.splits_precede_records
                 && let Some(before) = times.seen.newest
             {
-                times.arrivals.entry(split.clone()).or_insert(Arrival {
+                times.arrivals.entry(split.clone()).or_insert(FileArrival {
                     before,
                     age: Duration::ZERO,
                 });
@@ -255,7 +255,7 @@ impl Watermark {
     }
 }
 
-impl Times {
+impl WatermarkState {
     /// Counts down the time for which the watermark waits for splits that may be about to get
     /// records.
     fn expect_more(&mut self, silence: Duration, filled: Duration) {
@@ -299,8 +299,8 @@ impl Times {
             if !std::mem::take(&mut known.active) && !has_unread {
                 known.quiet += filled;
             }
-            let may_speak = known.newest.is_some() || self.splits_precede_records;
-            if has_unread || (may_speak && known.quiet < silence) {
+            let may_get_records = known.newest.is_some() || self.splits_precede_records;
+            if has_unread || (may_get_records && known.quiet < silence) {
                 holding.insert(split.clone(), known.clone());
             }
         }

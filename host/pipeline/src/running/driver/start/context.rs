@@ -1,4 +1,5 @@
-//! Builds the [`Context`] that all tasks of a generation share, from its settings and its sinks.
+//! Builds the [`GenerationContext`] that all tasks of a generation share, from its settings and its
+//! sinks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,14 +14,14 @@ use weir_records::source::{
 
 use crate::base::settings::{CheckpointConfig, DEAD_LETTER_SINK, Settings};
 use crate::effects::attempts::Attempts;
-use crate::effects::commit::{Committers, Opened};
-use crate::effects::connections::Share;
-use crate::effects::context::Context;
+use crate::effects::commit::{Committers, OpenedCommitters};
+use crate::effects::connections::ConnectionShare;
+use crate::effects::context::GenerationContext;
 use crate::effects::effect::Effects;
-use crate::effects::ids::Ids;
+use crate::effects::ids::RecordIdTracker;
 use crate::effects::monitor::SharedMonitor;
-use crate::effects::reread::Replay;
-use crate::effects::schemas::{Declared, Schemas};
+use crate::effects::reread::SliceReplayer;
+use crate::effects::schemas::{Declared, SinkSchemas};
 use crate::effects::spools::Spools;
 use crate::running::driver::GenerationSetup;
 
@@ -28,9 +29,9 @@ use crate::running::driver::GenerationSetup;
 pub(super) fn build_context(
     setup: GenerationSetup<'_>,
     facts: &PipelineFacts,
-    opened: Opened,
+    opened: OpenedCommitters,
     spools: Option<Arc<Spools>>,
-) -> Context {
+) -> GenerationContext {
     let settings = Settings {
         checkpoint: checkpoint(&setup),
         ..setup.settings.clone()
@@ -43,7 +44,10 @@ pub(super) fn build_context(
         .sinks
         .iter()
         .filter_map(|(id, sink)| Some((id.clone(), sink.server()?)));
-    let connections = Arc::new(Share::new(servers.collect(), facts.manifest.lanes));
+    let connections = Arc::new(ConnectionShare::new(
+        servers.collect(),
+        facts.manifest.lanes,
+    ));
     let effects = Effects {
         schemas,
         ids,
@@ -61,12 +65,12 @@ pub(super) fn build_context(
         progress,
         ..
     } = setup;
-    Context {
+    GenerationContext {
         pipeline: setup.pipeline.clone(),
         manifest: facts.manifest.clone(),
         order: setup.source.order(),
         finishes_splits: setup.source.finishes_splits(),
-        replay: Replay {
+        replay: SliceReplayer {
             source: Arc::new(RwLock::new(setup.source)),
             limits,
             effects: effects.clone(),
@@ -75,7 +79,7 @@ pub(super) fn build_context(
         attempts: Attempts::default(),
         parked: Arc::default(),
         settings,
-        shortening: setup.shortening,
+        epoch_limit: setup.epoch_limit,
         spools,
         labels,
         endpoints,
@@ -104,26 +108,30 @@ fn checkpoint(setup: &GenerationSetup<'_>) -> CheckpointConfig {
 
 /// Sets up the record ids for the idempotent sinks. The records of a replay queue never change, so
 /// they are not tracked.
-fn ids(setup: &GenerationSetup<'_>, facts: &PipelineFacts) -> Ids {
+fn ids(setup: &GenerationSetup<'_>, facts: &PipelineFacts) -> RecordIdTracker {
     let idempotent = || setup.sinks.values().filter(|sink| sink.is_idempotent());
     let may_change = setup.endpoints.replayed_pipeline().is_none();
     let of_records = idempotent()
         .find(|sink| may_change && !sink.takes_dead_letters())
         .map(|sink| sink.id().clone());
     let prefix = facts.manifest.past.own_ids.then(|| setup.pipeline.clone());
-    Ids::new(
+    RecordIdTracker::new(
         idempotent().map(|sink| sink.id().clone()).collect(),
         prefix,
         of_records,
     )
 }
 
-fn schemas(setup: &GenerationSetup<'_>, generation: Generation, opened: &Opened) -> Schemas {
+fn schemas(
+    setup: &GenerationSetup<'_>,
+    generation: Generation,
+    opened: &OpenedCommitters,
+) -> SinkSchemas {
     let of_records = setup
         .sinks
         .iter()
         .filter(|(_, sink)| !sink.takes_dead_letters());
-    Schemas {
+    SinkSchemas {
         declared: of_records
             .filter_map(|(id, _)| {
                 Some((
@@ -144,7 +152,7 @@ fn schemas(setup: &GenerationSetup<'_>, generation: Generation, opened: &Opened)
 }
 
 /// The most detailed schemas that any sink of records asks for.
-pub(super) fn wanted_schemas(opened: &Opened) -> Wanted {
+pub(super) fn wanted_schemas(opened: &OpenedCommitters) -> Wanted {
     let of_records = opened
         .profiles
         .iter()
@@ -163,7 +171,7 @@ fn batch_limits(
 ) -> BatchLimits {
     // An epoch ends at a batch boundary, so a batch is no larger than an epoch may become.
     let records = setup
-        .shortening
+        .epoch_limit
         .records(checkpoint.records)
         .map_or(MAX_BATCH_RECORDS, |most| {
             most.min(MAX_BATCH_RECORDS.into()) as u32

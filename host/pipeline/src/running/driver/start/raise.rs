@@ -8,7 +8,7 @@ use crate::base::stop::Stop;
 use crate::base::target_names;
 use crate::recovery::reconfigured::Changes;
 use crate::recovery::restored;
-use crate::running::driver::{GenerationSetup, Purpose, delivery};
+use crate::running::driver::{GenerationPurpose, GenerationSetup, delivery};
 
 /// Checks that the manifest can settle what is owed, and raises the generation.
 pub(super) async fn raise(
@@ -23,7 +23,7 @@ pub(super) async fn raise(
     if let Some(stop) = changes.refusal(&manifest) {
         return Err(stop);
     }
-    tell(setup, &changes).await;
+    log_warnings(setup, &changes).await;
     abandon(setup, &changes).await?;
     if let Some(facts) = &known {
         let unnoticed = setup.unused_for.map(|unused| {
@@ -32,12 +32,12 @@ pub(super) async fn raise(
         for text in unnoticed
             .into_iter()
             .flatten()
-            .filter(|text| setup.progress.is_news(text))
+            .filter(|text| setup.progress.is_new_warning(text))
         {
             tracing::warn!(pipeline = %setup.pipeline, "{text}");
         }
-        delivery::tell_change(setup.pipeline, facts, &manifest);
-        manifest.after_silence = setup.gone.may_be_alive(facts);
+        delivery::log_change(setup.pipeline, facts, &manifest);
+        manifest.after_silence = setup.quiet_times.may_be_alive(facts);
     }
     let seen = known.map_or(Generation(0), |facts| facts.generation);
     setup.lease.ready().await.map_err(Stop::from_lease)?;
@@ -65,7 +65,7 @@ pub(super) async fn try_new_addresses(
         !crate::status::owed::Owed::of(facts, &weir_ledger::Times::default())
             .is_ok_and(|owed| owed.is_nothing())
     };
-    if setup.purpose != Purpose::Run {
+    if setup.purpose != GenerationPurpose::Run {
         return Ok(());
     }
     for (id, sink) in &setup.sinks {
@@ -108,10 +108,10 @@ async fn remove_passwords(
 
 /// Logs each warning about a changed configuration once per process. Runs before the generation is
 /// raised, because later generations no longer see the change.
-async fn tell(setup: &GenerationSetup<'_>, changes: &Changes) {
+async fn log_warnings(setup: &GenerationSetup<'_>, changes: &Changes) {
     let times = setup.ledger.times(setup.pipeline).await.unwrap_or_default();
     for warning in changes.warnings(&times, setup.source.as_ref()) {
-        if setup.progress.is_news(&warning.about)
+        if setup.progress.is_new_warning(&warning.about)
             && let Some(text) = warning.text
         {
             tracing::warn!(pipeline = %setup.pipeline, "{text}");

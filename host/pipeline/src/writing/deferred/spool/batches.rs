@@ -9,25 +9,25 @@ use weir_protocol::SplitId;
 use weir_records::{Batch, Column, Framing, HeaderColumns};
 
 #[derive(Serialize, Deserialize)]
-struct Head {
+struct BatchHeader {
     first: u64,
     has_line_feeds: bool,
-    values: Shape,
-    keys: Option<Shape>,
+    values: ColumnLayout,
+    keys: Option<ColumnLayout>,
     timestamps: Option<Vec<i64>>,
     /// The records' headers: where the headers of each record end, their names, and their values.
-    headers: Option<(Vec<u32>, Shape, Shape)>,
+    headers: Option<(Vec<u32>, ColumnLayout, ColumnLayout)>,
 }
 
 /// The layout of a column, without its bytes.
 #[derive(Serialize, Deserialize)]
-struct Shape {
+struct ColumnLayout {
     bytes: usize,
     ends: Vec<u32>,
     absent: Vec<u32>,
 }
 
-impl Shape {
+impl ColumnLayout {
     fn of(column: &Column) -> Self {
         Self {
             bytes: column.bytes.len(),
@@ -57,17 +57,17 @@ pub(super) fn encode(batch: &Batch) -> io::Result<Vec<Bytes>> {
         ends,
         absent: batch.absent.clone().unwrap_or_default(),
     };
-    let head = Head {
+    let head = BatchHeader {
         first: batch.first,
         has_line_feeds: batch.framing == Framing::LineFeed,
-        values: Shape::of(&values),
-        keys: batch.keys.as_ref().map(Shape::of),
+        values: ColumnLayout::of(&values),
+        keys: batch.keys.as_ref().map(ColumnLayout::of),
         timestamps: batch.timestamps.as_deref().map(<[i64]>::to_vec),
         headers: batch.headers.as_ref().map(|headers| {
             (
                 headers.ends.to_vec(),
-                Shape::of(&headers.names),
-                Shape::of(&headers.values),
+                ColumnLayout::of(&headers.names),
+                ColumnLayout::of(&headers.values),
             )
         }),
     };
@@ -91,7 +91,7 @@ pub(super) fn encode(batch: &Batch) -> io::Result<Vec<Bytes>> {
 
 /// Takes one batch from the beginning of `rest`.
 pub(super) fn decode(split: &SplitId, rest: &mut Bytes) -> Option<Batch> {
-    let (head, left) = postcard::take_from_bytes::<Head>(&rest[..])
+    let (head, left) = postcard::take_from_bytes::<BatchHeader>(&rest[..])
         .map(|(head, left)| (head, left.len()))
         .ok()?;
     let head_bytes = rest.len() - left;

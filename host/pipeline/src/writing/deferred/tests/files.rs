@@ -10,7 +10,7 @@ use weir_records::{Batch, BatchBuilder, Format, Input};
 
 use super::{PartLimits, key, runs, split, text};
 use crate::effects::spools::generation_of;
-use crate::writing::deferred::spool::{Cut, Handle, NewSpool, Spool, Unreadable};
+use crate::writing::deferred::spool::{NewSpool, PartRules, Spool, SpoolError, SpoolHandle};
 use crate::writing::deferred::{Folder, NewFile, OpenFile, mark};
 
 /// A folder in which every name leads to the same file.
@@ -85,8 +85,8 @@ fn input() -> Input {
     }
 }
 
-fn sorted(records: u32) -> Cut {
-    Cut {
+fn sorted(records: u32) -> PartRules {
+    PartRules {
         limits: PartLimits {
             records,
             bytes: 1 << 20,
@@ -96,7 +96,7 @@ fn sorted(records: u32) -> Cut {
 }
 
 impl OneFile {
-    async fn fill(&self, name: &str, cut: Cut, batches: &[Batch]) -> Handle {
+    async fn fill(&self, name: &str, cut: PartRules, batches: &[Batch]) -> SpoolHandle {
         let mut spool = NewSpool::create(self, &label(name), input(), cut)
             .await
             .unwrap();
@@ -113,10 +113,10 @@ impl OneFile {
                     .sum::<u64>()
             )
         );
-        Handle::read(&prepared.handle).unwrap()
+        SpoolHandle::read(&prepared.handle).unwrap()
     }
 
-    async fn parts(&self, handle: &Handle) -> Result<Vec<Vec<Batch>>, Unreadable> {
+    async fn parts(&self, handle: &SpoolHandle) -> Result<Vec<Vec<Batch>>, SpoolError> {
         let mut spool = Spool::open(self, &label("any"), handle).await?;
         let mut parts = Vec::new();
         assert_eq!(spool.input, input());
@@ -146,7 +146,7 @@ async fn interleaved_splits_are_sorted_unless_a_repair_keeps_their_order() {
     let handle = file
         .fill(
             "t",
-            Cut {
+            PartRules {
                 keeps_order: true,
                 ..sorted(4)
             },
@@ -196,7 +196,7 @@ async fn a_spool_keeps_its_schemas_and_they_change_no_part_or_key() {
     );
 }
 
-/// Such slices come from 4,000 small files, or from a compacted topic.
+/// Slices of one record come from 4,000 small files, or from a compacted topic.
 #[tokio::test]
 async fn four_thousand_slices_of_one_record_fill_four_parts() {
     let of_files: Vec<Batch> = (0..4_000)
@@ -274,7 +274,7 @@ async fn any_changed_or_missing_byte_is_damage() {
         for bytes in [changed, whole[..at].to_vec()] {
             *file.0.lock().unwrap() = bytes;
             assert!(
-                matches!(file.parts(&handle).await, Err(Unreadable::Damaged)),
+                matches!(file.parts(&handle).await, Err(SpoolError::Damaged)),
                 "byte {at}"
             );
         }
@@ -308,7 +308,7 @@ async fn a_torn_mark_and_that_of_another_spool_count_as_zero() {
 #[test]
 fn the_handle_has_the_limits_and_the_checksum() {
     let stored = r#"{"cut":{"limits":{"records":5,"bytes":1048576},"keeps_order":false},"index":{"offset":1,"bytes":2,"checksum":3}}"#;
-    let handle = Handle::read(stored.as_bytes()).unwrap();
+    let handle = SpoolHandle::read(stored.as_bytes()).unwrap();
     assert_eq!((handle.cut, handle.checksum()), (sorted(5), 3));
     assert_eq!(serde_json::to_string(&handle).unwrap(), stored);
 }

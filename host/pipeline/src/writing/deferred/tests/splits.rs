@@ -8,8 +8,10 @@ use weir_protocol::notes::PartFact;
 use weir_protocol::{Delivery, Epoch, Generation, Manifest, Past, PipelineId};
 use weir_records::{Call, Cause, PluginError, codes};
 
-use crate::writing::deferred::Notes;
-use crate::writing::deferred::verdict::{AfterError, Begin, Later, Noted, Stored};
+use crate::writing::deferred::NoteCache;
+use crate::writing::deferred::verdict::{
+    AfterError, LaterPieces, PieceAction, PieceNote, PieceState,
+};
 
 const EPOCH: Epoch = Epoch(1);
 const STAYS_WHOLE: AfterError = AfterError::Refuse {
@@ -25,7 +27,7 @@ fn outage(cause: Option<Cause>) -> PluginError {
     PluginError::new("hook", Call::Send, codes::PLUGIN_UNAVAILABLE, "the answer").with_cause(cause)
 }
 
-fn after_a_clean_refusal(stored: &Stored) -> AfterError {
+fn after_a_clean_refusal(stored: &PieceState) -> AfterError {
     stored
         .after_error(&refusal(Some(Cause::StoredNothing)), true)
         .1
@@ -42,7 +44,7 @@ fn ledger() -> Arc<dyn Ledger> {
 }
 
 /// Starts a generation. The first one decides [`EPOCH`].
-async fn host(ledger: &Arc<dyn Ledger>, generation: u64) -> Result<Notes, LedgerError> {
+async fn host(ledger: &Arc<dyn Ledger>, generation: u64) -> Result<NoteCache, LedgerError> {
     let manifest = Manifest {
         lanes: 1,
         source: "orders".to_owned(),
@@ -56,7 +58,7 @@ async fn host(ledger: &Arc<dyn Ledger>, generation: u64) -> Result<Notes, Ledger
         .raise_generation(&pipeline(), Generation(generation - 1), &manifest)
         .await
         .unwrap();
-    let notes = Notes::new(ledger.clone(), pipeline());
+    let notes = NoteCache::new(ledger.clone(), pipeline());
     notes
         .load(
             Generation(generation),
@@ -68,23 +70,26 @@ async fn host(ledger: &Arc<dyn Ledger>, generation: u64) -> Result<Notes, Ledger
 
 #[test]
 fn a_target_that_may_have_stored_some_records_gets_no_halves() {
-    assert_eq!(after_a_clean_refusal(&Stored::Nothing), AfterError::Split);
     assert_eq!(
-        Stored::Nothing.after_error(&refusal(None), true).1,
+        after_a_clean_refusal(&PieceState::Nothing),
+        AfterError::Split
+    );
+    assert_eq!(
+        PieceState::Nothing.after_error(&refusal(None), true).1,
         STAYS_WHOLE
     );
-    let (stored, step) = Stored::Nothing.after_error(&refusal(Some(Cause::PartlyStored)), true);
+    let (stored, step) = PieceState::Nothing.after_error(&refusal(Some(Cause::PartlyStored)), true);
     assert_eq!(step, STAYS_WHOLE);
     assert!(
-        matches!(stored.begin(Noted::Nothing), Begin::Recall(answer) if answer.known_cause() == Some(Cause::PartlyStored))
+        matches!(stored.begin(PieceNote::Nothing), PieceAction::Recall(answer) if answer.known_cause() == Some(Cause::PartlyStored))
     );
 }
 
 #[test]
 fn one_lost_answer_keeps_only_that_piece_whole() {
-    let (after_a_loss, step) = Stored::Nothing.after_error(&outage(None), true);
+    let (after_a_loss, step) = PieceState::Nothing.after_error(&outage(None), true);
     assert_eq!(step, AfterError::Retry);
-    for stored in [after_a_loss, Stored::Nothing.after_success()] {
+    for stored in [after_a_loss, PieceState::Nothing.after_success()] {
         assert_eq!(
             after_a_clean_refusal(&stored),
             AfterError::Refuse {
@@ -93,11 +98,12 @@ fn one_lost_answer_keeps_only_that_piece_whole() {
             }
         );
         assert_eq!(
-            after_a_clean_refusal(&Stored::untried(stored.later())),
+            after_a_clean_refusal(&PieceState::untried(stored.later())),
             AfterError::Split
         );
     }
-    let (never_arrived, _) = Stored::Nothing.after_error(&outage(Some(Cause::StoredNothing)), true);
+    let (never_arrived, _) =
+        PieceState::Nothing.after_error(&outage(Some(Cause::StoredNothing)), true);
     assert_eq!(after_a_clean_refusal(&never_arrived), AfterError::Split);
 }
 
@@ -106,10 +112,10 @@ async fn all_pieces_of_an_earlier_host_count_as_sent() {
     let ledger = ledger();
     assert_eq!(
         host(&ledger, 1).await.unwrap().sent_before(EPOCH),
-        Later::Unsent
+        LaterPieces::Unsent
     );
-    let first = Stored::untried(host(&ledger, 2).await.unwrap().sent_before(EPOCH));
-    let second = Stored::untried(first.after_success().later());
+    let first = PieceState::untried(host(&ledger, 2).await.unwrap().sent_before(EPOCH));
+    let second = PieceState::untried(first.after_success().later());
     assert_eq!(
         [&first, &second].map(after_a_clean_refusal),
         [STAYS_WHOLE; 2]
@@ -125,8 +131,8 @@ async fn a_later_host_never_sends_a_split_piece_whole() {
     let second = host(&ledger, 2).await.unwrap();
     for sent_key in ["key", "new-key"] {
         assert!(matches!(
-            Stored::untried(second.sent_before(EPOCH)).begin(second.about("key", sent_key)),
-            Begin::Halve
+            PieceState::untried(second.sent_before(EPOCH)).begin(second.about("key", sent_key)),
+            PieceAction::Halve
         ));
     }
 }
@@ -145,13 +151,13 @@ async fn a_replaced_host_cannot_split() {
     }
     assert!(matches!(
         host(&ledger, 3).await.unwrap().about("key", "key"),
-        Noted::Nothing
+        PieceNote::Nothing
     ));
 }
 
 #[test]
 fn the_pieces_behind_one_that_waited_can_be_split_after_a_restart() {
-    let (_, step) = Stored::Nothing.after_error(&refusal(Some(Cause::StoredNothing)), false);
+    let (_, step) = PieceState::Nothing.after_error(&refusal(Some(Cause::StoredNothing)), false);
     assert_eq!(
         step,
         AfterError::Refuse {
@@ -159,10 +165,10 @@ fn the_pieces_behind_one_that_waited_can_be_split_after_a_restart() {
             may_note_wait: true
         }
     );
-    let waited = Stored::untried(Later::MaybeSent).having_waited();
+    let waited = PieceState::untried(LaterPieces::MaybeSent).having_waited();
     assert_ne!(after_a_clean_refusal(&waited), AfterError::Split);
     assert_eq!(
-        after_a_clean_refusal(&Stored::untried(waited.later())),
+        after_a_clean_refusal(&PieceState::untried(waited.later())),
         AfterError::Split
     );
 }

@@ -6,13 +6,13 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// The lowest limit on an epoch's records that Weir sets by itself.
 const SHORTEST_EPOCH: u64 = 500;
 /// The number of epochs that must reach the limit before the limit doubles for the first time.
-const FIRST_PATIENCE: u64 = 16;
+const EPOCHS_BEFORE_GROWTH: u64 = 16;
 
 #[derive(Debug, Default)]
-pub(crate) struct Shortening(Mutex<State>);
+pub(crate) struct AdaptiveEpochLimit(Mutex<LimitState>);
 
 #[derive(Debug, Default)]
-struct State {
+struct LimitState {
     records: Option<u64>,
     full_epochs: u64,
     has_grown: bool,
@@ -21,7 +21,7 @@ struct State {
     setbacks: u32,
 }
 
-impl Shortening {
+impl AdaptiveEpochLimit {
     /// The current limit on an epoch's records: the lower of the adaptive and the configured limit.
     pub(crate) fn records(&self, configured: Option<u64>) -> Option<u64> {
         self.lock().records.into_iter().chain(configured).min()
@@ -40,10 +40,10 @@ impl Shortening {
             return None;
         }
         let mut state = self.lock();
-        *state = State {
+        *state = LimitState {
             records: Some(most),
             setbacks: state.setbacks + u32::from(state.has_grown),
-            ..State::default()
+            ..LimitState::default()
         };
         Some(most)
     }
@@ -54,8 +54,8 @@ impl Shortening {
             return;
         };
         state.full_epochs += 1;
-        if state.full_epochs >= FIRST_PATIENCE << state.setbacks {
-            *state = State {
+        if state.full_epochs >= EPOCHS_BEFORE_GROWTH << state.setbacks {
+            *state = LimitState {
                 records: Some(2 * limit),
                 full_epochs: 0,
                 has_grown: true,
@@ -64,7 +64,7 @@ impl Shortening {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, LimitState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -79,19 +79,19 @@ mod tests {
     fn epochs_grow_again_and_a_lasting_limit_costs_ever_fewer_restarts() {
         let configured = Some(100_000);
         for (too_large_until, last, most_restarts) in [(10, 100_000, 6), (10_000, 1562, 15)] {
-            let shortening = Shortening::default();
+            let epoch_limit = AdaptiveEpochLimit::default();
             let mut restarts = 0;
             for epoch in 0..10_000 {
-                let records = shortening.records(configured).unwrap();
+                let records = epoch_limit.records(configured).unwrap();
                 if epoch < too_large_until && records > 3000 {
                     restarts += 1;
-                    shortening.halve(configured, records).unwrap();
+                    epoch_limit.halve(configured, records).unwrap();
                 } else {
-                    shortening.epoch_ended(records);
+                    epoch_limit.epoch_ended(records);
                 }
             }
             assert_eq!(
-                (shortening.records(configured), restarts),
+                (epoch_limit.records(configured), restarts),
                 (Some(last), most_restarts)
             );
         }

@@ -13,12 +13,12 @@ use crate::base::clock;
 use crate::status::progress::{Blocked, PipelineProgress, PipelineState, Progress, WindowProgress};
 
 /// The shortest time between two writes of the host status.
-const TELL_EVERY: Duration = Duration::from_millis(200);
+const WRITE_INTERVAL: Duration = Duration::from_millis(200);
 /// The shortest time between two writes of the host status if only figures have changed, and no
 /// state.
-const TELL_FIGURES_EVERY: Duration = Duration::from_secs(5);
+const FIGURES_WRITE_INTERVAL: Duration = Duration::from_secs(5);
 /// The pause before a failed write of the host status is retried.
-const TRY_AGAIN: Duration = Duration::from_secs(5);
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// The status of a host's pipelines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +59,7 @@ impl HostStatus {
 
     fn states(&self) -> impl Iterator<Item = (&PipelineId, PipelineState, &Option<String>, usize)> {
         self.iter()
-            .map(|(id, told)| (id, told.state, &told.note, told.blocked.len()))
+            .map(|(id, written)| (id, written.state, &written.note, written.blocked.len()))
     }
 
     /// Parses a stored status. An unreadable one, such as another version's, counts as empty.
@@ -124,23 +124,23 @@ pub async fn keep_writing(
     holder: Holder,
     mut progress: watch::Receiver<Progress>,
 ) {
-    let mut told = HostStatus::default();
+    let mut written = HostStatus::default();
     let mut figures_due = clock::now();
     loop {
         let now = HostStatus::of(&progress.borrow_and_update());
-        let has_news = now != told;
-        let has_new_state = !now.states().eq(told.states());
+        let has_news = now != written;
+        let has_new_state = !now.states().eq(written.states());
         if has_new_state || (has_news && clock::now() >= figures_due) {
             // Names and texts cannot fail to serialize.
             let bytes = serde_json::to_vec(&now).unwrap_or_default();
             if let Err(error) = ledger.write_status(&holder, &bytes).await {
                 tracing::debug!(%error, "cannot write the status of the pipelines to the ledger");
-                clock::sleep(TRY_AGAIN).await;
+                clock::sleep(RETRY_PAUSE).await;
                 continue;
             }
-            told = now;
-            figures_due = clock::now() + TELL_FIGURES_EVERY;
-            clock::sleep(TELL_EVERY).await;
+            written = now;
+            figures_due = clock::now() + FIGURES_WRITE_INTERVAL;
+            clock::sleep(WRITE_INTERVAL).await;
         }
         // The order of the branches does not matter, because both lead to the same check.
         tokio::select! {

@@ -10,13 +10,13 @@ pub(super) const REMIND_EVERY: Duration = Duration::from_secs(30);
 /// The current run of failed heartbeats, if any.
 #[derive(Debug, Default)]
 pub(super) struct HeartbeatErrors {
-    lasts: Option<Outage>,
+    outage: Option<Outage>,
 }
 
 #[derive(Debug)]
 struct Outage {
     since: Instant,
-    told: Instant,
+    logged_at: Instant,
 }
 
 /// How to log a failed heartbeat.
@@ -33,27 +33,27 @@ pub(super) enum LogAction {
 impl HeartbeatErrors {
     /// Records a failed heartbeat that was sent at `sent`, and says whether to log the failure.
     pub(super) fn failed(&mut self, sent: Instant, now: Instant) -> LogAction {
-        match &mut self.lasts {
+        match &mut self.outage {
             None => {
-                self.lasts = Some(Outage {
+                self.outage = Some(Outage {
                     since: sent,
-                    told: now,
+                    logged_at: now,
                 });
                 LogAction::Begins
             }
-            Some(lasting) if now.duration_since(lasting.told) >= REMIND_EVERY => {
-                lasting.told = now;
-                LogAction::Lasts(now.duration_since(lasting.since))
+            Some(outage) if now.duration_since(outage.logged_at) >= REMIND_EVERY => {
+                outage.logged_at = now;
+                LogAction::Lasts(now.duration_since(outage.since))
             }
             Some(_) => LogAction::Nothing,
         }
     }
 
     /// Records a successful heartbeat. Returns the duration of the outage that it ends, if any.
-    pub(super) fn over(&mut self, now: Instant) -> Option<Duration> {
-        self.lasts
+    pub(super) fn succeeded(&mut self, now: Instant) -> Option<Duration> {
+        self.outage
             .take()
-            .map(|lasting| now.duration_since(lasting.since))
+            .map(|outage| now.duration_since(outage.since))
     }
 }
 
@@ -63,23 +63,23 @@ mod tests {
 
     #[test]
     fn trouble_is_told_when_it_begins_then_now_and_then_and_when_it_is_over() {
-        let mut trouble = HeartbeatErrors::default();
+        let mut errors = HeartbeatErrors::default();
         let start = Instant::now();
         let after = |seconds| start + Duration::from_secs(seconds);
-        assert_eq!(trouble.over(start), None, "there was none");
+        assert_eq!(errors.succeeded(start), None, "there was none");
 
-        assert_eq!(trouble.failed(start, after(1)), LogAction::Begins);
-        let words = (2..=100).map(|seconds| trouble.failed(after(seconds - 1), after(seconds)));
+        assert_eq!(errors.failed(start, after(1)), LogAction::Begins);
+        let words = (2..=100).map(|seconds| errors.failed(after(seconds - 1), after(seconds)));
         let told: Vec<LogAction> = words.filter(|word| *word != LogAction::Nothing).collect();
         assert_eq!(
             told,
             [31, 61, 91].map(|seconds| LogAction::Lasts(Duration::from_secs(seconds)))
         );
-        assert_eq!(trouble.over(after(101)), Some(Duration::from_secs(101)));
+        assert_eq!(errors.succeeded(after(101)), Some(Duration::from_secs(101)));
 
-        assert_eq!(trouble.over(after(102)), None, "it was told already");
+        assert_eq!(errors.succeeded(after(102)), None, "it was told already");
         assert_eq!(
-            trouble.failed(after(103), after(104)),
+            errors.failed(after(103), after(104)),
             LogAction::Begins,
             "the next one is another"
         );

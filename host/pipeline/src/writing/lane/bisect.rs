@@ -6,14 +6,14 @@ use std::ops::Range;
 
 /// The state of a bisection for the records that a target refuses.
 #[derive(Debug)]
-pub(super) struct Search {
+pub(super) struct Bisection {
     all: Range<u64>,
     /// Records excluded from further attempts.
     out: BTreeSet<u64>,
     /// The ranges that remain to be examined, as a stack, each with what is known about it.
-    pending: Vec<(Range<u64>, Finding)>,
+    pending: Vec<(Range<u64>, RangeState)>,
     /// The attempt whose result is awaited.
-    asked: Option<Trial>,
+    asked: Option<BisectionAttempt>,
     /// Whether all remaining records were already tried together after the first refused record was
     /// found. Often there is only one, and that attempt ends the search early.
     tried_early: bool,
@@ -23,7 +23,7 @@ pub(super) struct Search {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Finding {
+enum RangeState {
     Nothing,
     /// The range must hold a refused record, because the other half of its parent was accepted.
     Bad,
@@ -32,7 +32,7 @@ enum Finding {
 }
 
 #[derive(Debug)]
-enum Trial {
+enum BisectionAttempt {
     Range(Range<u64>),
     /// An attempt with the first half of a refused range. The second field is the other half.
     Half(Range<u64>, Range<u64>),
@@ -42,25 +42,30 @@ enum Trial {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Next {
+pub(super) enum BisectionStep {
     /// Try the remaining records of a range, then abort the transaction.
     Probe(Range<u64>),
     /// Try all remaining records. If the target accepts them, the search ends.
     All,
     /// The range's only remaining record was refused alone, with this message.
-    Condemn(Range<u64>, String),
+    Isolate(Range<u64>, String),
     /// No record is left, so the search ends.
     Nothing,
 }
 
-impl Search {
+impl Bisection {
     /// Starts a search among `records` records. `out` lists records that are already excluded. The
-    /// target refused the first `among` records with the message `words`.
-    pub(super) fn new(records: u64, out: BTreeSet<u64>, among: u64, words: String) -> Self {
+    /// target refused the first `among` records with the message `target_message`.
+    pub(super) fn new(
+        records: u64,
+        out: BTreeSet<u64>,
+        among: u64,
+        target_message: String,
+    ) -> Self {
         let among = among.min(records);
         let pending = vec![
-            (among..records, Finding::Nothing),
-            (0..among, Finding::Refused(words)),
+            (among..records, RangeState::Nothing),
+            (0..among, RangeState::Refused(target_message)),
         ];
         Self {
             all: 0..records,
@@ -79,64 +84,72 @@ impl Search {
     }
 
     /// Returns the next step of the search. Report the result of the previous step first.
-    pub(super) fn next(&mut self) -> Next {
+    pub(super) fn next(&mut self) -> BisectionStep {
         if std::mem::take(&mut self.try_early) && self.left(&self.all) > 0 {
-            self.asked = Some(Trial::AllEarly);
-            return Next::All;
+            self.asked = Some(BisectionAttempt::AllEarly);
+            return BisectionStep::All;
         }
         while let Some((range, known)) = self.pending.pop() {
             match (self.left(&range), known) {
                 (0, _) => {}
-                (1, Finding::Refused(words)) => return Next::Condemn(range, words),
-                (1, _) | (_, Finding::Nothing) => {
-                    self.asked = Some(Trial::Range(range.clone()));
-                    return Next::Probe(range);
+                (1, RangeState::Refused(target_message)) => {
+                    return BisectionStep::Isolate(range, target_message);
                 }
-                (left, Finding::Bad | Finding::Refused(_)) => {
+                (1, _) | (_, RangeState::Nothing) => {
+                    self.asked = Some(BisectionAttempt::Range(range.clone()));
+                    return BisectionStep::Probe(range);
+                }
+                (left, RangeState::Bad | RangeState::Refused(_)) => {
                     let middle = self.cut(&range, left / 2);
                     let first = range.start..middle;
-                    self.asked = Some(Trial::Half(first.clone(), middle..range.end));
-                    return Next::Probe(first);
+                    self.asked = Some(BisectionAttempt::Half(first.clone(), middle..range.end));
+                    return BisectionStep::Probe(first);
                 }
             }
         }
         if self.left(&self.all) == 0 {
-            return Next::Nothing;
+            return BisectionStep::Nothing;
         }
-        self.asked = Some(Trial::All);
-        Next::All
+        self.asked = Some(BisectionAttempt::All);
+        BisectionStep::All
     }
 
     /// Reports that the target has accepted the last attempt.
     pub(super) fn taken(&mut self) {
         match self.asked.take() {
             // The first half was accepted, so a refused record must be in the second half.
-            Some(Trial::Half(_, second)) => self.pending.push((second, Finding::Bad)),
-            Some(Trial::Range(_) | Trial::AllEarly | Trial::All) | None => {}
+            Some(BisectionAttempt::Half(_, second)) => self.pending.push((second, RangeState::Bad)),
+            Some(
+                BisectionAttempt::Range(_) | BisectionAttempt::AllEarly | BisectionAttempt::All,
+            )
+            | None => {}
         }
     }
 
     /// Reports that the target has refused the last attempt. Returns the message if the search
     /// fails, because the target accepts the parts but refuses the whole.
-    pub(super) fn refused(&mut self, words: String) -> Option<String> {
+    pub(super) fn refused(&mut self, target_message: String) -> Option<String> {
         match self.asked.take() {
-            Some(Trial::Range(range)) => self.pending.push((range, Finding::Refused(words))),
-            Some(Trial::Half(first, second)) => self
+            Some(BisectionAttempt::Range(range)) => self
                 .pending
-                .extend([(second, Finding::Nothing), (first, Finding::Refused(words))]),
-            Some(Trial::AllEarly) | None => {}
-            Some(Trial::All) if self.found == 0 => return Some(words),
-            Some(Trial::All) => {
+                .push((range, RangeState::Refused(target_message))),
+            Some(BisectionAttempt::Half(first, second)) => self.pending.extend([
+                (second, RangeState::Nothing),
+                (first, RangeState::Refused(target_message)),
+            ]),
+            Some(BisectionAttempt::AllEarly) | None => {}
+            Some(BisectionAttempt::All) if self.found == 0 => return Some(target_message),
+            Some(BisectionAttempt::All) => {
                 self.found = 0;
                 self.pending
-                    .push((self.all.clone(), Finding::Refused(words)));
+                    .push((self.all.clone(), RangeState::Refused(target_message)));
             }
         }
         None
     }
 
     /// Reports that the search has isolated a refused record, which is now excluded.
-    pub(super) fn condemned(&mut self, record: u64) {
+    pub(super) fn isolated(&mut self, record: u64) {
         self.rejected(record);
         let more = self.pending.iter().any(|(range, _)| self.left(range) > 0);
         self.try_early = more && !self.tried_early;
@@ -178,30 +191,34 @@ mod tests {
     use super::*;
 
     #[derive(Debug, Default)]
-    struct Found {
-        condemned: BTreeSet<u64>,
+    struct SearchResult {
+        isolated: BTreeSet<u64>,
         /// The number of transactions that were tried. `sent` counts the records in them.
         tries: u64,
         sent: u64,
     }
 
     /// Searches with a target that refuses these records.
-    fn search(records: u64, bad: &BTreeSet<u64>, among: u64) -> Found {
-        let words = |held: &[u64]| format!("{held:?}");
+    fn search(records: u64, bad: &BTreeSet<u64>, among: u64) -> SearchResult {
+        let target_message = |held: &[u64]| format!("{held:?}");
         let first: Vec<u64> = (0..among.min(records)).collect();
-        let mut search = Search::new(records, BTreeSet::new(), among, words(&first));
-        let mut found = Found::default();
+        let mut search = Bisection::new(records, BTreeSet::new(), among, target_message(&first));
+        let mut found = SearchResult::default();
         loop {
             let (range, is_all) = match search.next() {
-                Next::Probe(range) => (range, false),
-                Next::All => (0..records, true),
-                Next::Nothing => return found,
-                Next::Condemn(range, said) => {
+                BisectionStep::Probe(range) => (range, false),
+                BisectionStep::All => (0..records, true),
+                BisectionStep::Nothing => return found,
+                BisectionStep::Isolate(range, said) => {
                     let left: Vec<u64> = range.filter(|record| !search.is_out(*record)).collect();
                     assert_eq!(left.len(), 1);
-                    assert_eq!(said, words(&left), "the words are about another record");
-                    assert!(found.condemned.insert(left[0]), "condemned twice");
-                    search.condemned(left[0]);
+                    assert_eq!(
+                        said,
+                        target_message(&left),
+                        "the words are about another record"
+                    );
+                    assert!(found.isolated.insert(left[0]), "condemned twice");
+                    search.isolated(left[0]);
                     continue;
                 }
             };
@@ -210,7 +227,7 @@ mod tests {
             found.tries += 1;
             found.sent += held.len() as u64;
             match (held.iter().any(|record| bad.contains(record)), is_all) {
-                (true, _) => assert_eq!(search.refused(words(&held)), None),
+                (true, _) => assert_eq!(search.refused(target_message(&held)), None),
                 (false, true) => return found,
                 (false, false) => search.taken(),
             }
@@ -230,7 +247,7 @@ mod tests {
             // The target refuses the transaction once it has seen the first bad record, or later.
             let among = bad.first().unwrap() + 1 + late;
             let found = search(records, &bad, among);
-            prop_assert_eq!(&found.condemned, &bad);
+            prop_assert_eq!(&found.isolated, &bad);
             let levels = u64::from(records.ilog2()) + 2;
             prop_assert!(found.tries <= 2 * levels * bad.len() as u64 + 3, "{} tries", found.tries);
         }
@@ -258,26 +275,29 @@ mod tests {
 
     #[test]
     fn what_was_refused_once_and_is_taken_now_condemns_nobody() {
-        let mut search = Search::new(100, BTreeSet::new(), 100, "no".to_owned());
-        while let Next::Probe(_) = search.next() {
+        let mut search = Bisection::new(100, BTreeSet::new(), 100, "no".to_owned());
+        while let BisectionStep::Probe(_) = search.next() {
             search.taken();
         }
-        assert!(matches!(search.asked, Some(Trial::All)));
+        assert!(matches!(search.asked, Some(BisectionAttempt::All)));
         assert_eq!(search.refused("never".to_owned()), Some("never".to_owned()));
     }
 
     #[test]
     fn records_that_the_target_names_by_itself_are_left_out_from_then_on() {
-        let mut search = Search::new(4, [3].into(), 4, "no".to_owned());
-        assert_eq!(search.next(), Next::Probe(0..1));
+        let mut search = Bisection::new(4, [3].into(), 4, "no".to_owned());
+        assert_eq!(search.next(), BisectionStep::Probe(0..1));
         search.rejected(0);
         search.taken();
         // Records 1 and 2 are left of the refused range.
-        assert_eq!(search.next(), Next::Probe(1..2));
+        assert_eq!(search.next(), BisectionStep::Probe(1..2));
         search.refused("one".to_owned());
-        assert_eq!(search.next(), Next::Condemn(1..2, "one".to_owned()));
-        search.condemned(1);
-        assert_eq!(search.next(), Next::All);
+        assert_eq!(
+            search.next(),
+            BisectionStep::Isolate(1..2, "one".to_owned())
+        );
+        search.isolated(1);
+        assert_eq!(search.next(), BisectionStep::All);
         search.taken();
     }
 }

@@ -7,11 +7,11 @@ use weir_protocol::{PreparedHandle, ProtocolError, SplitId, Transaction};
 use weir_records::{Batch, Bounds, Profile, Size};
 
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
-use crate::effects::reread::{Replay, ReplayCursor};
+use crate::effects::context::GenerationContext;
+use crate::effects::reread::{ReplayCursor, SliceReplayer};
 use crate::writing::window;
 
-pub(super) struct Held<'a> {
+pub(super) struct TransactionReader<'a> {
     handle: &'a PreparedHandle,
     cursor: ReplayCursor<'a>,
     rejected: BTreeSet<(&'a SplitId, u64)>,
@@ -20,12 +20,12 @@ pub(super) struct Held<'a> {
     passed: u64,
 }
 
-impl<'a> Held<'a> {
+impl<'a> TransactionReader<'a> {
     /// Opens a reader at the first record of `handle`. `profile` limits the size of batches of dead
     /// letters.
     pub(super) async fn open(
-        context: &Context,
-        replay: &'a Replay,
+        context: &GenerationContext,
+        replay: &'a SliceReplayer,
         handle: &'a PreparedHandle,
         profile: &Profile,
     ) -> Result<Self, Stop> {
@@ -125,7 +125,7 @@ pub(super) fn fits(handle: &PreparedHandle, bounds: Bounds) -> bool {
 /// Cuts a transaction into the fewest pieces that fit `bounds`, and returns the number of records
 /// in each. Fails unless the source still has all the records.
 pub(super) async fn measure(
-    context: &Context,
+    context: &GenerationContext,
     handle: &PreparedHandle,
     bounds: Bounds,
 ) -> Result<Vec<u64>, Stop> {
@@ -135,7 +135,7 @@ pub(super) async fn measure(
         .profile(&handle.transaction.sink)
         .cloned()
         .unwrap_or_default();
-    let mut held = Held::open(context, &replay, handle, &profile).await?;
+    let mut held = TransactionReader::open(context, &replay, handle, &profile).await?;
     let mut sizes = Vec::new();
     let mut piece = Size::default();
     let mut left = handle.records();

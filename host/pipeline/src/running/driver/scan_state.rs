@@ -9,32 +9,32 @@ use weir_protocol::Positions;
 
 use crate::base::clock;
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 
 use super::NOTE_WAIT;
 
 /// The shortest interval between two writes of the scan state, and the scan interval while the
 /// lanes wait for a sink.
-const EVERY: Duration = Duration::from_secs(5);
+const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 /// Each multiple of this size in the scan state delays its next write by another interval.
-const BYTES_AT_A_TIME: usize = 256 * 1024;
+const BYTES_PER_INTERVAL: usize = 256 * 1024;
 
-pub(super) struct SightingSaver {
-    context: Arc<Context>,
+pub(super) struct ScanStateSaver {
+    context: Arc<GenerationContext>,
     /// The scan state that was last written to the ledger.
     written: Option<Vec<u8>>,
     write_due: Instant,
     scan_due: Instant,
 }
 
-impl SightingSaver {
-    pub(super) fn new(context: Arc<Context>, written: Option<Vec<u8>>) -> Self {
+impl ScanStateSaver {
+    pub(super) fn new(context: Arc<GenerationContext>, written: Option<Vec<u8>>) -> Self {
         let now = clock::now();
         Self {
             context,
             written,
             write_due: now,
-            scan_due: now + EVERY,
+            scan_due: now + SAVE_INTERVAL,
         }
     }
 
@@ -47,17 +47,17 @@ impl SightingSaver {
     /// generation is synced.
     pub(super) async fn scanned(&mut self) {
         let now = clock::now();
-        self.scan_due = now + EVERY;
+        self.scan_due = now + SAVE_INTERVAL;
         if now < self.write_due {
             return;
         }
-        self.write_due = now + EVERY;
+        self.write_due = now + SAVE_INTERVAL;
         let Some(seen) = self.context.replay.source.read().await.sighting() else {
             return;
         };
         if self.written.as_ref() != Some(&seen) {
             self.write_due +=
-                EVERY * u32::try_from(seen.len() / BYTES_AT_A_TIME).unwrap_or(u32::MAX);
+                SAVE_INTERVAL * u32::try_from(seen.len() / BYTES_PER_INTERVAL).unwrap_or(u32::MAX);
             self.save(seen, false).await;
         }
     }
@@ -82,7 +82,7 @@ impl SightingSaver {
     /// Saves the scan state durably, before an idempotent sink gets a record. That lets a corrected
     /// file keep its split id.
     pub(super) async fn save_first(&mut self) -> Result<(), Stop> {
-        let Context {
+        let GenerationContext {
             pipeline,
             ledger,
             effects,
@@ -90,7 +90,7 @@ impl SightingSaver {
             ..
         } = &*self.context;
         let source = replay.source.read().await;
-        let Some(seen) = (effects.ids.keeper().is_some() && source.is_correctable())
+        let Some(seen) = (effects.ids.idempotent_sink().is_some() && source.is_correctable())
             .then(|| source.sighting())
             .flatten()
         else {

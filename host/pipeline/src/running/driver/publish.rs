@@ -9,13 +9,13 @@ use weir_records::source::Source;
 use weir_steps::{Intake, RECORDS_BEFORE_WARNING};
 
 use crate::base::clock;
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 use crate::status::budget::Prepared;
 use crate::status::progress::{PipelineState as Shown, Waiting};
 use crate::writing::lane::{EpochCounters, ReadTotals};
 
-use super::phase::Phase;
-use super::{Driver, Purpose};
+use super::phase::DriverPhase;
+use super::{Driver, GenerationPurpose};
 
 /// How often the driver asks the source for its unread bytes. The source visits every file to count
 /// them.
@@ -23,7 +23,7 @@ const ASK_UNREAD_EVERY: Duration = Duration::from_secs(1);
 
 impl Driver<'_> {
     pub(super) fn publish(&mut self) {
-        let Context {
+        let GenerationContext {
             manifest,
             committers,
             replay,
@@ -59,12 +59,12 @@ impl Driver<'_> {
         });
         progress.update(|progress| {
             progress.state = self.shown_state();
-            if let Some((code, note)) = committers.trouble.first()
-                && self.purpose == Purpose::Run
+            if let Some((code, note)) = committers.commit_errors.first()
+                && self.purpose == GenerationPurpose::Run
             {
                 progress.note_error(code, note);
             }
-            progress.set_refusals(committers.trouble.refusals());
+            progress.set_refusals(committers.commit_errors.refusals());
             progress.records += read.records;
             progress.bytes += read.bytes;
             progress.dead_letters += read.dead_letters;
@@ -89,7 +89,7 @@ impl Driver<'_> {
             self.ages
                 .expired_keys(state, manifest)
                 .into_iter()
-                .filter(|text| progress.is_news(text)),
+                .filter(|text| progress.is_new_warning(text)),
         );
         self.answer_checkpoints();
     }
@@ -97,30 +97,32 @@ impl Driver<'_> {
     /// The phase as operators see it.
     fn shown_state(&self) -> Shown {
         match &self.phase {
-            Phase::Recovering => Shown::Recovering,
-            Phase::Waiting | Phase::Filling { .. }
-                if self.context.committers.trouble.first().is_some() =>
+            DriverPhase::Recovering => Shown::Recovering,
+            DriverPhase::Waiting | DriverPhase::Filling { .. }
+                if self.context.committers.commit_errors.first().is_some() =>
             {
                 Shown::Stalled
             }
-            Phase::Waiting
+            DriverPhase::Waiting
                 if !self.lanes.has_prepared()
                     && (self.lanes.preparing() > 0 || self.may_fill()) =>
             {
                 Shown::Running
             }
-            Phase::Waiting => Shown::Stalled,
-            Phase::Filling { .. } if self.bounded || !self.lanes.are_drained() => Shown::Running,
-            Phase::Filling { .. } => Shown::Idle,
-            Phase::Closing(_)
+            DriverPhase::Waiting => Shown::Stalled,
+            DriverPhase::Filling { .. } if self.bounded || !self.lanes.are_drained() => {
+                Shown::Running
+            }
+            DriverPhase::Filling { .. } => Shown::Idle,
+            DriverPhase::Closing(_)
                 if self.bounded
                     && !self.context.shutdown.asked()
-                    && self.context.committers.trouble.first().is_some() =>
+                    && self.context.committers.commit_errors.first().is_some() =>
             {
                 Shown::Stalled
             }
-            Phase::Closing(closing) => {
-                let is_regular = self.purpose == Purpose::Run && closing.outcome.is_ok();
+            DriverPhase::Closing(closing) => {
+                let is_regular = self.purpose == GenerationPurpose::Run && closing.outcome.is_ok();
                 if is_regular || self.context.shutdown.asked() {
                     Shown::Stopping
                 } else {

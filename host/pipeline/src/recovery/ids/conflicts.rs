@@ -9,7 +9,7 @@ use weir_protocol::{Manifest, PipelineFacts, PipelineState, SplitId};
 use crate::base::codes;
 use crate::base::settings::{RecordIds, Settings};
 use crate::base::stop::{Stop, Then};
-use crate::effects::context::Context;
+use crate::effects::context::GenerationContext;
 
 /// Whether the record ids that idempotent sinks see include the pipeline's name. `facts` is `None`
 /// for a new pipeline.
@@ -25,15 +25,15 @@ pub(crate) fn has_own_ids(settings: &Settings, facts: Option<&PipelineFacts>) ->
 
 /// Fails if another pipeline would write different records under this pipeline's ids. Call this
 /// before a generation writes. `listed` are the splits that it will read.
-pub(crate) async fn refuse(context: &Context, listed: &[SplitId]) -> Result<(), Stop> {
-    let Context {
+pub(crate) async fn refuse(context: &GenerationContext, listed: &[SplitId]) -> Result<(), Stop> {
+    let GenerationContext {
         pipeline,
         settings,
         manifest,
         ledger,
         ..
     } = context;
-    if context.effects.ids.keeper().is_none()
+    if context.effects.ids.idempotent_sink().is_none()
         || manifest.past.own_ids
         || settings.record_ids != RecordIds::Auto
     {
@@ -70,7 +70,7 @@ pub(crate) async fn refuse(context: &Context, listed: &[SplitId]) -> Result<(), 
     Ok(())
 }
 
-fn shared_target<'a>(context: &'a Context, other: &Manifest) -> Option<&'a str> {
+fn shared_target<'a>(context: &'a GenerationContext, other: &Manifest) -> Option<&'a str> {
     let of_records = context
         .manifest
         .sinks

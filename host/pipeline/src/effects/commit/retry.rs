@@ -9,12 +9,12 @@ use weir_protocol::{Retry, RightToCommit, Transaction, Verdict};
 use weir_records::sink::PARTS_FORMAT;
 use weir_records::{Cause, CommitProblem, PluginError};
 
-use super::{Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, Outcome, retry_after, to_retry};
+use super::{CommitOutcome, Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, retry_after, to_retry};
 use crate::base::clock::{self, Backoff};
 use crate::base::stop::Stop;
 
 /// A commit that is retried until its outcome is known.
-pub(crate) struct Tries<'a, P> {
+pub(crate) struct CommitRetry<'a, P> {
     committers: &'a Committers,
     /// The right to commit. It is `None` once the outcome is known.
     permit: Option<P>,
@@ -26,14 +26,14 @@ pub(crate) struct Tries<'a, P> {
 }
 
 /// The result of one attempt to commit.
-pub(crate) enum Tried {
-    Ended(Outcome),
+pub(crate) enum AttemptResult {
+    Ended(CommitOutcome),
     /// The target does not remember the transaction, but may only lag behind.
     Unknown,
     Failed(PluginError),
 }
 
-impl<'a, P: RightToCommit<AfterFailure = P>> Tries<'a, P> {
+impl<'a, P: RightToCommit<AfterFailure = P>> CommitRetry<'a, P> {
     pub(crate) fn new(
         committers: &'a Committers,
         permit: P,
@@ -66,7 +66,7 @@ impl<'a, P: RightToCommit<AfterFailure = P>> Tries<'a, P> {
     /// Makes the next attempt to commit, after the backoff pause. If an operator has resolved the
     /// transaction as lost, a permanent error counts as `unknown`. For a spool every error does,
     /// because a part that is too large may get no answer at all.
-    pub(crate) async fn next(&mut self) -> Result<Tried, Stop> {
+    pub(crate) async fn next(&mut self) -> Result<AttemptResult, Stop> {
         let permit = self.permit.take().ok_or_else(|| {
             Stop::internal("a right to commit was used up without an outcome".to_owned())
         })?;
@@ -88,24 +88,26 @@ impl<'a, P: RightToCommit<AfterFailure = P>> Tries<'a, P> {
                     tracing::warn!(%sink, %label, %error, "commit failed, and an operator resolved the transaction as lost");
                     self.judge(transaction, Verdict::Unknown)
                 }
-                error => Tried::Failed(error),
+                error => AttemptResult::Failed(error),
             },
         };
-        if !matches!(tried, Tried::Ended(_)) {
+        if !matches!(tried, AttemptResult::Ended(_)) {
             self.pause = Some(self.backoff.pause().max(asked));
         }
         Ok(tried)
     }
 
-    fn judge(&mut self, transaction: Transaction, verdict: Verdict) -> Tried {
-        self.committers.trouble.answered(&transaction);
+    fn judge(&mut self, transaction: Transaction, verdict: Verdict) -> AttemptResult {
+        self.committers.commit_errors.answered(&transaction);
         match after_commit(&transaction, verdict, self.unknown_answers) {
-            AfterCommit::Confirm(confirmation) => Tried::Ended(Outcome::Visible(confirmation)),
-            AfterCommit::Repair => Tried::Ended(Outcome::Lost(transaction)),
-            AfterCommit::AskOperator => Tried::Ended(Outcome::Unknown(transaction)),
+            AfterCommit::Confirm(confirmation) => {
+                AttemptResult::Ended(CommitOutcome::Visible(confirmation))
+            }
+            AfterCommit::Repair => AttemptResult::Ended(CommitOutcome::Lost(transaction)),
+            AfterCommit::AskOperator => AttemptResult::Ended(CommitOutcome::Unknown(transaction)),
             AfterCommit::AskAgain => {
                 self.unknown_answers += 1;
-                Tried::Unknown
+                AttemptResult::Unknown
             }
         }
     }

@@ -15,11 +15,11 @@ use crate::base::stop::Stop;
 use crate::writing::lane::Collector;
 
 /// An epoch ends when one lane's aggregates and late records take this much memory.
-const SUMS_BYTES_PER_EPOCH: u64 = 64 * 1024 * 1024;
+const AGGREGATE_BYTES_PER_EPOCH: u64 = 64 * 1024 * 1024;
 
 /// The aggregates that one lane has computed in one epoch.
 #[derive(Debug, Default)]
-pub(super) struct Sums {
+pub(super) struct LaneAggregates {
     pub(super) groups: Groups,
     /// Whether any record reached the window, or became a dead letter before it.
     pub(super) has_read: bool,
@@ -44,11 +44,11 @@ pub(super) struct Aggregator {
     closed: Option<i64>,
     /// Receives the next value of `closed`, which the driver sends before each barrier.
     next_closed: UnboundedReceiver<Option<i64>>,
-    merger: UnboundedSender<Sums>,
+    merger: UnboundedSender<LaneAggregates>,
     /// Adds records to their groups. It is created for the first batch, which shows whether the
     /// steps have already read the event times.
     adder: Option<Adder>,
-    sums: Sums,
+    aggregates: LaneAggregates,
     /// The splits whose last read had only event times in the future.
     ahead: BTreeSet<SplitId>,
 }
@@ -57,7 +57,7 @@ impl Aggregator {
     pub(super) fn new(
         setup: Arc<WindowSetup>,
         next_closed: UnboundedReceiver<Option<i64>>,
-        merger: UnboundedSender<Sums>,
+        merger: UnboundedSender<LaneAggregates>,
     ) -> Self {
         Self {
             closed: setup.watermark.closed(),
@@ -65,7 +65,7 @@ impl Aggregator {
             next_closed,
             merger,
             adder: None,
-            sums: Sums::default(),
+            aggregates: LaneAggregates::default(),
             ahead: BTreeSet::new(),
         }
     }
@@ -101,7 +101,7 @@ impl Aggregator {
 
     fn move_time(&mut self, split: &SplitId, time: i64) {
         self.setup.watermark.saw(split, time);
-        self.sums
+        self.aggregates
             .newest
             .entry(split.clone())
             .and_modify(|newest| *newest = time.max(*newest))
@@ -120,19 +120,19 @@ impl Collector for Aggregator {
             ),
         };
         let added = adder.add(
-            &mut self.sums.groups,
+            &mut self.aggregates.groups,
             batch,
             times.map(|times| times.of_batch.as_slice()),
             self.closed,
         );
-        self.sums.schemas.extend(
+        self.aggregates.schemas.extend(
             batch
                 .schema
                 .iter()
                 .map(|schema| (schema.id(), schema.clone())),
         );
-        self.sums.late += added.late.len() as u64;
-        self.sums.late_time = added.late_time.or(self.sums.late_time);
+        self.aggregates.late += added.late.len() as u64;
+        self.aggregates.late_time = added.late_time.or(self.aggregates.late_time);
         if step.late.is_some() {
             for index in added.late {
                 let entry = Entry {
@@ -140,7 +140,7 @@ impl Collector for Aggregator {
                     metadata: batch.metadata(index),
                     rejected: None,
                 };
-                files::append(&mut self.sums.late_entries, &entry)?;
+                files::append(&mut self.aggregates.late_entries, &entry)?;
             }
         }
         self.saw(&batch.split, &added.times, times, added.retiming);
@@ -176,17 +176,17 @@ impl Collector for Aggregator {
     }
 
     fn fills_an_epoch(&self) -> bool {
-        self.sums.groups.memory() + self.sums.late_entries.len() as u64
-            >= SUMS_BYTES_PER_EPOCH.min(self.setup.step.memory)
+        self.aggregates.groups.memory() + self.aggregates.late_entries.len() as u64
+            >= AGGREGATE_BYTES_PER_EPOCH.min(self.setup.step.memory)
     }
 
     /// Hands the epoch's aggregates to the merging task.
     fn barrier(&mut self, has_read: bool) {
         let missing_fields = self.adder.as_ref().map(Adder::missing_fields);
-        let _ = self.merger.send(Sums {
+        let _ = self.merger.send(LaneAggregates {
             has_read,
             missing_fields,
-            ..std::mem::take(&mut self.sums)
+            ..std::mem::take(&mut self.aggregates)
         });
         self.closed = self.next_closed.try_recv().unwrap_or(self.closed);
     }
