@@ -15,14 +15,14 @@ pub trait Catalog {
 
     /// A sink plugin's description, or `None` if the plugin does not exist. This is called only for
     /// plugins that the file names.
-    fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, Unusable>>;
+    fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, UnusablePlugin>>;
 
     /// The names of the plugins that may be steps, sorted.
     fn step_names(&self) -> Vec<String>;
 
     /// The step plugin with this name, or `None` if it does not exist. This is called only for
     /// plugins that a step needs.
-    fn step(&self, plugin: &str) -> Option<Result<&StepPlugin, Unusable>>;
+    fn step(&self, plugin: &str) -> Option<Result<&StepPlugin, UnusablePlugin>>;
 }
 
 /// The parts of a plugin's description that a configuration depends on.
@@ -50,7 +50,7 @@ pub trait PluginFacts {
 
 /// A plugin that exists but cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unusable {
+pub struct UnusablePlugin {
     /// The error code, which `weir explain` describes.
     pub code: Code,
     /// Why the plugin cannot be used.
@@ -59,7 +59,7 @@ pub struct Unusable {
     pub remedy: String,
 }
 
-impl From<&EngineError> for Unusable {
+impl From<&EngineError> for UnusablePlugin {
     fn from(error: &EngineError) -> Self {
         let remedy = if error.code() == codes::CONTRACT_MISSING {
             "name a plugin that was built for this place; `weir plugins` lists the sinks and the \
@@ -133,11 +133,11 @@ impl Catalog for LoadedPlugins {
         self.sinks.names.iter().cloned().collect()
     }
 
-    fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, Unusable>> {
+    fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, UnusablePlugin>> {
         let loaded = self.sinks.used.get(plugin)?;
         Some(match loaded {
             Ok(plugin) => Ok(plugin),
-            Err(error) => Err(Unusable::from(error)),
+            Err(error) => Err(UnusablePlugin::from(error)),
         })
     }
 
@@ -145,9 +145,9 @@ impl Catalog for LoadedPlugins {
         self.steps.names.iter().cloned().collect()
     }
 
-    fn step(&self, plugin: &str) -> Option<Result<&StepPlugin, Unusable>> {
+    fn step(&self, plugin: &str) -> Option<Result<&StepPlugin, UnusablePlugin>> {
         let loaded = self.steps.used.get(plugin)?;
-        Some(loaded.as_ref().map_err(Unusable::from))
+        Some(loaded.as_ref().map_err(UnusablePlugin::from))
     }
 }
 

@@ -29,7 +29,7 @@
 //! | [`catalog`], [`hints`], [`reach`] | describe the plugins, and what their keys mean |
 //! | `check`, `pipeline` | read the top-level keys and each pipeline into a [`Config`] |
 //! | `steps`, `sinks`, [`pin`] | check steps and sinks against their plugins |
-//! | `state`, `state_place`, `deferred` | find where state files and spools are stored |
+//! | `state`, `state_location`, `deferred` | find where state files and spools are stored |
 //! | `changes`, `own_output` | refuse pipelines that would lose deletes or read their own output |
 //! | `report`, [`codes`] | format the errors, and define their codes |
 //!
@@ -74,7 +74,7 @@ pub mod short_source;
 mod sinks;
 mod spelling;
 mod state;
-mod state_place;
+mod state_location;
 mod steps;
 mod variables;
 pub mod verify;
@@ -104,7 +104,7 @@ pub use report::{ConfigError, Report};
 pub use short_source::editor_schema;
 pub use spelling::{list, nearest};
 pub use state::state_folder_beside;
-pub use state_place::{BucketWarnings, StateBucket, StatePlace};
+pub use state_location::{BucketWarnings, StateBucket, StateLocation};
 pub use steps::raw::Test;
 pub use variables::{ProcessVariables, Variables};
 pub use weir_pipeline::settings::DEAD_LETTER_SINK;
@@ -177,7 +177,7 @@ pub struct PipelineConfig {
     /// The sink for undecodable or rejected records. Without it, such a record stops the pipeline.
     pub dead_letter: Option<SinkConfig>,
     /// Where the window's state files are stored. `None` if the pipeline has no window.
-    pub state: Option<StatePlace>,
+    pub state: Option<StateLocation>,
     /// The absolute path of the folder that holds the pipeline's spools. It is always present if
     /// the pipeline has a deferred sink.
     pub spool: Option<PathBuf>,

@@ -65,7 +65,7 @@ impl Draft {
         .read()
         .await;
         let state = match ledger {
-            Some(ledger) if steps.window.is_some() => self.read_state_place(at, ledger),
+            Some(ledger) if steps.window.is_some() => self.read_state_location(at, ledger),
             _ => None,
         };
         let spool = ledger.and_then(|ledger| self.read_spool(at, ledger, catalog));

@@ -9,7 +9,7 @@ use weir_records::Guarantee;
 use weir_sources::values::{Share, Size, Time};
 
 use self::grants::{read_folder, read_grants, refuse_missing_grants};
-use crate::catalog::{Catalog, PluginFacts, Unusable};
+use crate::catalog::{Catalog, PluginFacts, UnusablePlugin};
 use crate::draft::{Draft, under};
 use crate::hints::Hint as _;
 use crate::node::{PathSegment, YamlNode};
@@ -155,7 +155,7 @@ pub(crate) fn require_plugin<P>(
     draft: &mut Draft,
     at: &[PathSegment],
     plugin: &str,
-    found: Option<Result<P, Unusable>>,
+    found: Option<Result<P, UnusablePlugin>>,
     names: &[String],
 ) -> Option<P> {
     match found {

@@ -8,7 +8,7 @@ use weir_protocol::PipelineId;
 use crate::bucket::StateS3;
 use crate::draft::{Draft, under};
 use crate::node::PathSegment;
-use crate::{LedgerConfig, Report, StateBucket, StatePlace, codes};
+use crate::{LedgerConfig, Report, StateBucket, StateLocation, codes};
 
 /// The default folder for state files with the SQLite ledger at `ledger`, such as `weir.db.state`.
 pub fn state_folder_beside(ledger: &Path) -> PathBuf {
@@ -19,26 +19,26 @@ pub fn state_folder_beside(ledger: &Path) -> PathBuf {
 
 impl Draft {
     /// Reads only where a pipeline's state files are stored, for commands that load no plugins.
-    pub fn state_place(
+    pub fn state_location(
         mut self,
         pipeline: &PipelineId,
         ledger: &LedgerConfig,
-    ) -> Result<StatePlace, Report> {
+    ) -> Result<StateLocation, Report> {
         let at = [
             PathSegment::Key("pipelines".to_owned()),
             PathSegment::Key(pipeline.to_string()),
         ];
-        self.read_state_place(&at, ledger)
+        self.read_state_location(&at, ledger)
             .ok_or_else(|| self.report())
     }
 
     /// Reads where a pipeline's state files are stored: in `state.s3`, in `state.folder`, or by
     /// default beside or in the ledger. Returns `None` after an error.
-    pub(crate) fn read_state_place(
+    pub(crate) fn read_state_location(
         &mut self,
         at_pipeline: &[PathSegment],
         ledger: &LedgerConfig,
-    ) -> Option<StatePlace> {
+    ) -> Option<StateLocation> {
         let at_state = under(at_pipeline, "state");
         let at = under(&at_state, "folder");
         let at_s3 = under(&at_state, "s3");
@@ -53,18 +53,18 @@ impl Draft {
                     help,
                 );
             }
-            return self.read_state_bucket(&at_s3).map(StatePlace::Bucket);
+            return self.read_state_bucket(&at_s3).map(StateLocation::Bucket);
         }
         let named = self
             .value_or::<Option<String>>(&at_state, "folder", None)?
             .map(|path| self.absolute(&path));
         match (named, ledger) {
-            (Some(folder), _) if folder.is_dir() => Some(StatePlace::Folder(folder)),
+            (Some(folder), _) if folder.is_dir() => Some(StateLocation::Folder(folder)),
             (Some(folder), _) => self.refuse_missing_folder(&at, &folder),
             (None, LedgerConfig::Sqlite { path }) => {
-                Some(StatePlace::Folder(state_folder_beside(path)))
+                Some(StateLocation::Folder(state_folder_beside(path)))
             }
-            (None, LedgerConfig::Postgres { url }) => Some(StatePlace::Ledger(url.clone())),
+            (None, LedgerConfig::Postgres { url }) => Some(StateLocation::Ledger(url.clone())),
         }
     }
 

@@ -127,9 +127,9 @@ impl<D: Database> Ledger for D {
             .await
     }
 
-    async fn write_status(&self, holder: &Holder, standing: &[u8]) -> Result<(), LedgerError> {
+    async fn write_status(&self, holder: &Holder, host_status: &[u8]) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Heartbeat).await?;
-        let written = write::write_status(session.conn(), holder, standing).await;
+        let written = write::write_status(session.conn(), holder, host_status).await;
         session.finish(written, Step::WriteStatus).await
     }
 
@@ -257,11 +257,11 @@ impl<D: Database> Ledger for D {
         session.finish(written, Step::RecordAttempt).await
     }
 
-    async fn save_sighting(
+    async fn save_scan_state(
         &self,
         pipeline: &PipelineId,
         generation: Generation,
-        sighting: &[u8],
+        scan_state: &[u8],
         durable: bool,
     ) -> Result<(), LedgerError> {
         let mut session = self
@@ -272,14 +272,14 @@ impl<D: Database> Ledger for D {
             })
             .await?;
         let written =
-            write::save_sighting(session.conn(), pipeline, generation, sighting, durable).await;
-        session.finish(written, Step::SaveSighting).await
+            write::save_scan_state(session.conn(), pipeline, generation, scan_state, durable).await;
+        session.finish(written, Step::SaveScanState).await
     }
 
-    async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
+    async fn scan_state(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
         let mut session = self.begin(Work::Read).await?;
-        let sighting = rows::sighting(session.conn(), pipeline).await?;
-        session.end_with(Ok(sighting)).await
+        let scan_state = rows::scan_state(session.conn(), pipeline).await?;
+        session.end_with(Ok(scan_state)).await
     }
 
     async fn write_notes(

@@ -12,7 +12,7 @@
 //! * [`Ledger::raise_generation`] is a synced write, and the facts that it returns were read after
 //!   it. Rights to commit come only from those facts and from decisions made.
 //! * A write that was reported as done survives a crash of the machine. The exceptions are
-//!   heartbeats, discharged debts and non-durable sightings. Losing those only repeats work.
+//!   heartbeats, discharged debts and non-durable scan states. Losing those only repeats work.
 
 #![warn(
     clippy::indexing_slicing,
@@ -135,7 +135,7 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// Stores the status of the holder's pipelines for operators, in a format that the holder
     /// chooses. The status replaces the previous one, and is removed with the lease. Does nothing
     /// if another host holds the lease. Costs no fsync.
-    async fn write_status(&self, _holder: &Holder, _standing: &[u8]) -> Result<(), LedgerError> {
+    async fn write_status(&self, _holder: &Holder, _host_status: &[u8]) -> Result<(), LedgerError> {
         Ok(())
     }
 
@@ -228,20 +228,20 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         aborted: &[Label],
     ) -> Result<(), LedgerError>;
 
-    /// Stores a sighting (the source's observations, in the source's format) in place of the
+    /// Stores a scan state (the source's observations, in the source's format) in place of the
     /// previous one. Fenced by the generation, and allowed after [`Ledger::step_down`]. If
     /// `durable`, the write is synced on return. Otherwise it costs no fsync, and a crash of the
-    /// machine can bring back an older sighting.
-    async fn save_sighting(
+    /// machine can bring back an older scan state.
+    async fn save_scan_state(
         &self,
         pipeline: &PipelineId,
         generation: Generation,
-        sighting: &[u8],
+        scan_state: &[u8],
         durable: bool,
     ) -> Result<(), LedgerError>;
 
-    /// The last sighting that [`Ledger::save_sighting`] wrote.
-    async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
+    /// The last scan state that [`Ledger::save_scan_state`] wrote.
+    async fn scan_state(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
 
     /// Removes some notes and then adds others, in one write. The write is fenced by the
     /// generation, and durable on return.

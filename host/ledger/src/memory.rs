@@ -57,7 +57,7 @@ struct Pipeline {
     /// Second and later attempts that are still undecided, of the running generation and of those
     /// with a debt.
     attempts: BTreeMap<Label, (Generation, AttemptRecord)>,
-    sighting: Option<Vec<u8>>,
+    scan_state: Option<Vec<u8>>,
     /// The finished splits after each epoch that has changed them.
     finished: BTreeMap<Epoch, Positions>,
     notes: std::collections::BTreeSet<String>,
@@ -188,7 +188,7 @@ impl Pipeline {
             replacements: Vec::new(),
             resolutions: BTreeMap::new(),
             attempts: BTreeMap::new(),
-            sighting: None,
+            scan_state: None,
             finished: BTreeMap::new(),
             notes: Default::default(),
             debts: BTreeMap::new(),
@@ -655,23 +655,23 @@ impl Ledger for MemoryLedger {
         Ok(())
     }
 
-    async fn save_sighting(
+    async fn save_scan_state(
         &self,
         pipeline: &PipelineId,
         generation: Generation,
-        sighting: &[u8],
+        scan_state: &[u8],
         _durable: bool,
     ) -> Result<(), LedgerError> {
-        self.lock().fenced(pipeline, generation)?.sighting = Some(sighting.to_owned());
+        self.lock().fenced(pipeline, generation)?.scan_state = Some(scan_state.to_owned());
         Ok(())
     }
 
-    async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
+    async fn scan_state(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
         Ok(self
             .lock()
             .pipelines
             .get(pipeline)
-            .and_then(|known| known.sighting.clone()))
+            .and_then(|known| known.scan_state.clone()))
     }
 
     async fn write_notes(

@@ -33,7 +33,7 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
 
     /// The pipeline status that the holder stored with
     /// [`Ledger::write_status`](crate::Ledger::write_status).
-    async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError>;
+    async fn host_status(&self) -> Result<Option<Vec<u8>>, LedgerError>;
 
     /// See [`Ledger::finished`](crate::Ledger::finished).
     async fn finished(

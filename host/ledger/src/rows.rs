@@ -232,7 +232,7 @@ async fn attempts(
 }
 
 /// The pipeline status that the lease holder stored. Older ledgers lack this column.
-pub(crate) async fn standing(sql: &mut impl Sql) -> Result<Option<Vec<u8>>, LedgerError> {
+pub(crate) async fn host_status(sql: &mut impl Sql) -> Result<Option<Vec<u8>>, LedgerError> {
     let row = sql.row("SELECT * FROM lease", &[]).await?;
     Ok(row.and_then(|row| {
         row.bytes_or_null("standing")
@@ -257,7 +257,7 @@ pub(crate) async fn notes(
         .collect()
 }
 
-pub(crate) async fn sighting(
+pub(crate) async fn scan_state(
     sql: &mut impl Sql,
     pipeline: &PipelineId,
 ) -> Result<Option<Vec<u8>>, LedgerError> {

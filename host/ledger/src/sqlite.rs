@@ -1,7 +1,7 @@
 //! The embedded ledger: one SQLite file with a write-ahead log.
 //!
 //! It uses four connections, each opened on first use. One decides and syncs every commit. One
-//! writes heartbeats and one writes sightings, both without syncing. One reads. SQLite allows one
+//! writes heartbeats and one writes scan states, both without syncing. One reads. SQLite allows one
 //! writer at a time. A process that is frozen during a write keeps the file's lock. Other processes
 //! wait five seconds, and then fail with an error that names the lease holder.
 

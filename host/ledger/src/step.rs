@@ -28,8 +28,8 @@ pub enum Step {
     Replace,
     /// [`Ledger::record_attempt`](crate::Ledger::record_attempt).
     RecordAttempt,
-    /// [`Ledger::save_sighting`](crate::Ledger::save_sighting).
-    SaveSighting,
+    /// [`Ledger::save_scan_state`](crate::Ledger::save_scan_state).
+    SaveScanState,
     /// [`Ledger::write_notes`](crate::Ledger::write_notes), and the writes of
     /// [`Queues`](crate::queues::Queues).
     WriteNotes,
@@ -54,7 +54,7 @@ impl Step {
         Self::Confirm,
         Self::Replace,
         Self::RecordAttempt,
-        Self::SaveSighting,
+        Self::SaveScanState,
         Self::WriteNotes,
         Self::Discharge,
         Self::StepDown,
@@ -90,7 +90,7 @@ impl Step {
                 "ledger.record-attempt.after",
             ),
             Self::WriteNotes => ("ledger.note.before", "ledger.note.after"),
-            Self::SaveSighting => ("ledger.sight.before", "ledger.sight.after"),
+            Self::SaveScanState => ("ledger.sight.before", "ledger.sight.after"),
             Self::Discharge => ("ledger.discharge.before", "ledger.discharge.after"),
             Self::StepDown => ("ledger.step-down.before", "ledger.step-down.after"),
             Self::Resolve => ("ledger.resolve.before", "ledger.resolve.after"),

@@ -82,11 +82,11 @@ pub(crate) async fn beat(sql: &mut impl Sql, holder: &Holder) -> Result<bool, Le
 pub(crate) async fn write_status(
     sql: &mut impl Sql,
     holder: &Holder,
-    standing: &[u8],
+    host_status: &[u8],
 ) -> Result<(), LedgerError> {
     sql.run(
         "UPDATE lease SET standing = $2 WHERE holder_id = $1",
-        &[Value::Text(&holder.id), Value::Bytes(standing)],
+        &[Value::Text(&holder.id), Value::Bytes(host_status)],
     )
     .await?;
     Ok(())
@@ -411,17 +411,17 @@ pub(crate) async fn attempt(
 }
 
 /// With `durable`, syncs even if the same bytes were written earlier without a sync.
-pub(crate) async fn save_sighting(
+pub(crate) async fn save_scan_state(
     sql: &mut impl Sql,
     pipeline: &PipelineId,
     generation: Generation,
-    sighting: &[u8],
+    scan_state: &[u8],
     durable: bool,
 ) -> Result<(), LedgerError> {
     fenced(sql, pipeline, generation).await?;
     let write = "INSERT INTO sighting (pipeline, body) VALUES ($1, $2) ON CONFLICT (pipeline) DO \
                  UPDATE SET body = excluded.body";
-    sql.run(write, &[pipeline.into(), Value::Bytes(sighting)])
+    sql.run(write, &[pipeline.into(), Value::Bytes(scan_state)])
         .await?;
     if durable {
         touch(sql, pipeline).await?;

@@ -69,7 +69,7 @@ mod ports;
 pub use ports::{endpoints, queue, server};
 
 mod status;
-pub use status::{budget, host_status as standing, owed, progress};
+pub use status::{budget, host_status, owed, progress};
 
 mod base;
 pub use base::{

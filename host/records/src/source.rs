@@ -24,8 +24,8 @@ pub const MAX_LARGE_BATCH_BYTES: usize = 4 * 1024 * 1024;
 /// Most records in a batch.
 pub const MAX_BATCH_RECORDS: u32 = 65_536;
 
-/// Largest sighting, in bytes.
-pub const MAX_SIGHTING_BYTES: usize = 16 * 1024 * 1024;
+/// Largest scan state, in bytes.
+pub const MAX_SCAN_STATE_BYTES: usize = 16 * 1024 * 1024;
 
 /// An input, divided into splits. Each generation of a pipeline gets a new source, so its in-memory
 /// state lasts for one generation.
@@ -48,13 +48,13 @@ pub trait Source: Send + Sync {
         SplitOrder::Interleaved
     }
 
-    /// Restores the decided positions and an earlier [`Source::sighting`], which may come from
+    /// Restores the decided positions and an earlier [`Source::scan_state`], which may come from
     /// another process or version of Weir. Called once, before `discover` and `open`.
-    fn recall(&mut self, _decided: &Positions, _sighting: Option<&[u8]>) {}
+    fn recall(&mut self, _decided: &Positions, _scan_state: Option<&[u8]>) {}
 
     /// Observations that the decided positions do not cover, for the ledger to keep. Called after
-    /// scans and whenever a generation ends. At most [`MAX_SIGHTING_BYTES`].
-    fn sighting(&self) -> Option<Vec<u8>> {
+    /// scans and whenever a generation ends. At most [`MAX_SCAN_STATE_BYTES`].
+    fn scan_state(&self) -> Option<Vec<u8>> {
         None
     }
 

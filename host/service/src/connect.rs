@@ -23,7 +23,7 @@ mod trial;
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use weir_config::{Config, PipelineConfig, SinkConfig, StateBucket, StatePlace};
+use weir_config::{Config, PipelineConfig, SinkConfig, StateBucket, StateLocation};
 use weir_ledger::Times;
 use weir_pipeline::stop::Stop;
 use weir_pipeline::window::check_store;
@@ -31,7 +31,7 @@ use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, codes, missing}
 use weir_protocol::{Code, Fault, PipelineFacts, PipelineId, Positions, SinkId};
 use weir_records::Profile;
 
-use crate::endpoints::{Configured, Plugins, pipelines};
+use crate::endpoints::{ConfiguredPipeline, Plugins, pipelines};
 use crate::{ledger, sample};
 use pipeline::check_pipeline;
 
@@ -101,7 +101,7 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
             findings.warn(id, place.bucket().warnings());
         }
         findings.warn(id, changes::warnings(pipeline, plugins));
-        let endpoints = Configured::new(id, pipeline, config, plugins);
+        let endpoints = ConfiguredPipeline::new(id, pipeline, config, plugins);
         let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
             Ok(inputs) => inputs,
             Err(error) => {
@@ -152,7 +152,7 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
 
 /// Opens and closes a committer of each sink of a pipeline, and returns the first failure. A target
 /// that is merely unavailable does not count as a failure.
-pub async fn try_sinks(endpoints: &Configured) -> Result<(), Stop> {
+pub async fn try_sinks(endpoints: &ConfiguredPipeline) -> Result<(), Stop> {
     let inputs = endpoints
         .config
         .settings
@@ -191,7 +191,7 @@ pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Finding
         probe_state_bucket(id, pipeline, &mut findings).await;
         let finished = finished.remove(id).unwrap_or_default();
         check_pipeline(
-            &Configured::new(id, pipeline, config, plugins),
+            &ConfiguredPipeline::new(id, pipeline, config, plugins),
             facts.get(id),
             finished,
             plans,
@@ -208,8 +208,8 @@ pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Finding
 
 fn state_bucket(pipeline: &PipelineConfig) -> Option<&StateBucket> {
     match pipeline.state.as_ref()? {
-        StatePlace::Bucket(bucket) => Some(bucket),
-        StatePlace::Folder(_) | StatePlace::Ledger(_) => None,
+        StateLocation::Bucket(bucket) => Some(bucket),
+        StateLocation::Folder(_) | StateLocation::Ledger(_) => None,
     }
 }
 

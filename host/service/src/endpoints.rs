@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use weir_config::{Config, LedgerConfig, PipelineConfig, StatePlace};
+use weir_config::{Config, LedgerConfig, PipelineConfig, StateLocation};
 use weir_engine::Plugin;
 use weir_pipeline::clock::WallClock;
 use weir_pipeline::deferred::Folder;
@@ -24,7 +24,7 @@ use weir_steps::{Inputs, Steps};
 use crate::clock::SystemClock;
 use crate::servers;
 use crate::spool_folder::SpoolFolder;
-use crate::state_store::Stores;
+use crate::state_store::StateStores;
 
 pub use plugin_sink::PluginSink;
 
@@ -45,13 +45,13 @@ pub fn pipelines(
     for (address, connections) in servers::wanted(config, plugins) {
         servers::at(&address).want(connections);
     }
-    let stores = Stores::default();
+    let stores = StateStores::default();
     let pipeline = |(id, pipeline): (&PipelineId, &PipelineConfig)| {
         let source_state = states.entry(id.clone()).or_default().clone();
-        let endpoints = Configured {
+        let endpoints = ConfiguredPipeline {
             source_state,
             stores: stores.clone(),
-            ..Configured::new(id, pipeline, config, plugins)
+            ..ConfiguredPipeline::new(id, pipeline, config, plugins)
         };
         (
             id.clone(),
@@ -66,7 +66,7 @@ pub fn pipelines(
 
 /// One configured pipeline, from which its source, sinks and stores can be opened.
 #[derive(Clone)]
-pub struct Configured {
+pub struct ConfiguredPipeline {
     /// The name under which the ledger knows the pipeline.
     pub id: PipelineId,
     /// The pipeline's checked configuration.
@@ -76,17 +76,17 @@ pub struct Configured {
     /// The loaded plugins of all sinks in the configuration.
     pub plugins: Plugins,
     source_state: SourceState,
-    stores: Stores,
+    stores: StateStores,
     /// Whether hosts on other machines can use the ledger.
     is_shared: bool,
     /// In a replay of dead letters, the queue that replaces the configured source.
     queue: Option<QueueSource>,
     /// The other pipelines whose record ids may conflict with this pipeline's in an idempotent
     /// sink.
-    rivals: Vec<PipelineId>,
+    id_conflicts: Vec<PipelineId>,
 }
 
-impl Configured {
+impl ConfiguredPipeline {
     /// Describes the pipeline `id` of `config`, with a fresh source state. Nothing is opened.
     pub fn new(
         id: &PipelineId,
@@ -96,9 +96,9 @@ impl Configured {
     ) -> Self {
         let folder = config.folder.clone();
         let source_state = SourceState::default();
-        let stores = Stores::default();
+        let stores = StateStores::default();
         let is_shared = matches!(config.ledger, LedgerConfig::Postgres { .. });
-        let rivals = rivals(id, pipeline, config, plugins);
+        let id_conflicts = id_conflicts(id, pipeline, config, plugins);
         let plugins = plugins.clone();
         Self {
             id: id.clone(),
@@ -109,7 +109,7 @@ impl Configured {
             stores,
             is_shared,
             queue: None,
-            rivals,
+            id_conflicts,
         }
     }
 
@@ -148,7 +148,7 @@ impl Configured {
 /// Finds the other pipelines whose record ids may conflict with those of `pipeline`. Two pipelines
 /// may conflict if they use the same idempotent plugin and either has steps, unless the other one
 /// puts its name into its ids.
-fn rivals(
+fn id_conflicts(
     id: &PipelineId,
     pipeline: &PipelineConfig,
     config: &Config,
@@ -182,7 +182,7 @@ fn rivals(
         .collect()
 }
 
-impl Endpoints for Configured {
+impl Endpoints for ConfiguredPipeline {
     fn source(&self) -> Result<Box<dyn Source>, SourceError> {
         if let Some(queue) = &self.queue {
             return Ok(Box::new(queue.clone()));
@@ -220,14 +220,14 @@ impl Endpoints for Configured {
             self.config
                 .state
                 .as_ref()
-                .unwrap_or(&StatePlace::Folder(self.folder.clone())),
+                .unwrap_or(&StateLocation::Folder(self.folder.clone())),
             ledger,
             &self.id,
         )
     }
 
     fn state_may_be_elsewhere(&self) -> bool {
-        self.is_shared && matches!(self.config.state, Some(StatePlace::Folder(_)))
+        self.is_shared && matches!(self.config.state, Some(StateLocation::Folder(_)))
     }
 
     fn spool_folder(&self, ledger: LedgerId) -> Option<Arc<dyn Folder>> {
@@ -242,8 +242,8 @@ impl Endpoints for Configured {
         Some(&self.queue.as_ref()?.queue.pipeline)
     }
 
-    fn rivals(&self) -> &[PipelineId] {
-        &self.rivals
+    fn id_conflicts(&self) -> &[PipelineId] {
+        &self.id_conflicts
     }
 
     fn wall_clock(&self) -> Arc<dyn WallClock> {

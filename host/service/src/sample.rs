@@ -85,7 +85,7 @@ pub async fn finished(
 }
 
 /// How many records a sample should have, and whether to wait for them.
-pub struct Wanted {
+pub struct SampleSize {
     /// Reading stops once the sample has the range's start, and never exceeds its end.
     pub records: RangeInclusive<usize>,
     /// Whether to wait for splits that have no records yet.
@@ -101,7 +101,7 @@ pub struct Sample(
 
 impl Sample {
     /// Reads a prepared source from its beginning, for at most [`TIME_LIMIT`].
-    pub async fn read(source: &mut dyn Source, wanted: &Wanted) -> Result<Self, SourceError> {
+    pub async fn read(source: &mut dyn Source, wanted: &SampleSize) -> Result<Self, SourceError> {
         let mut sample = Self::default();
         tokio::time::timeout(TIME_LIMIT, sample.read_splits(source, wanted))
             .await
@@ -140,7 +140,7 @@ impl Sample {
     async fn read_splits(
         &mut self,
         source: &mut dyn Source,
-        wanted: &Wanted,
+        wanted: &SampleSize,
     ) -> Result<(), SourceError> {
         let mut idle = Vec::new();
         for split in source.discover(&Positions::new()).await? {
@@ -172,7 +172,7 @@ impl Sample {
     async fn read_split(
         &mut self,
         mut reader: Box<dyn SplitReader>,
-        wanted: &Wanted,
+        wanted: &SampleSize,
     ) -> Result<Option<Box<dyn SplitReader>>, SourceError> {
         while self.0.len() < *wanted.records.start() {
             let records = (wanted.records.end() - self.0.len()) as u32;

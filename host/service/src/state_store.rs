@@ -7,7 +7,7 @@ mod s3;
 
 use std::sync::{Arc, OnceLock};
 
-use weir_config::StatePlace;
+use weir_config::StateLocation;
 use weir_pipeline::window::StateStore;
 use weir_protocol::{LedgerId, PipelineId};
 
@@ -19,19 +19,19 @@ pub(crate) use s3::probe_bucket;
 /// Opens the state stores of one ledger's pipelines. All clones of this value share one connection
 /// to that ledger.
 #[derive(Clone, Default)]
-pub struct Stores(Arc<OnceLock<Arc<StateFileConnection>>>);
+pub struct StateStores(Arc<OnceLock<Arc<StateFileConnection>>>);
 
-impl Stores {
+impl StateStores {
     /// Returns the state store of `pipeline` at `place`. Nothing is read or created yet.
     pub fn open(
         &self,
-        place: &StatePlace,
+        place: &StateLocation,
         ledger: LedgerId,
         pipeline: &PipelineId,
     ) -> Arc<dyn StateStore> {
         match place {
-            StatePlace::Folder(root) => Arc::new(StateFolder::new(root, ledger, pipeline)),
-            StatePlace::Ledger(url) => {
+            StateLocation::Folder(root) => Arc::new(StateFolder::new(root, ledger, pipeline)),
+            StateLocation::Ledger(url) => {
                 let connection = self
                     .0
                     .get_or_init(|| Arc::new(StateFileConnection::new(url, ledger)))
@@ -41,7 +41,7 @@ impl Stores {
                     pipeline: pipeline.clone(),
                 })
             }
-            StatePlace::Bucket(bucket) => Arc::new(BucketStore::new(bucket, ledger, pipeline)),
+            StateLocation::Bucket(bucket) => Arc::new(BucketStore::new(bucket, ledger, pipeline)),
         }
     }
 }

@@ -45,8 +45,6 @@ use scan::tracker::Tracker;
 use scan::watch::FileWatch;
 
 pub use crate::common::config::{FileFormat, FileSourceConfig, Identity};
-pub use crate::layout;
-pub use crate::objects::config::S3SourceConfig;
 pub use scan::history::FileState;
 
 /// Minimum time between two scans of one discovery.
@@ -140,13 +138,13 @@ impl Source for FileSource {
         }
     }
 
-    fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {
+    fn recall(&mut self, decided: &Positions, scan_state: Option<&[u8]>) {
         // The first discovery reports positions that cannot be decoded.
         let _ = update(Arc::make_mut(&mut self.decided), decided);
-        self.scanner.recall(&self.decided, sighting);
+        self.scanner.recall(&self.decided, scan_state);
     }
 
-    fn sighting(&self) -> Option<Vec<u8>> {
+    fn scan_state(&self) -> Option<Vec<u8>> {
         self.scanner.scan_state(&self.decided)
     }
 

@@ -180,11 +180,11 @@ impl Source for KafkaSource {
         !self.shared.config.follow
     }
 
-    fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {
+    fn recall(&mut self, decided: &Positions, scan_state: Option<&[u8]>) {
         let state = &mut *self.shared.state();
         // `discover` reports a position of another source.
         drop(state.take_decided(decided));
-        state.memory = sighting
+        state.memory = scan_state
             .and_then(|bytes| serde_json::from_slice(bytes).ok())
             .unwrap_or_default();
         state.memory.handover = state
@@ -194,8 +194,8 @@ impl Source for KafkaSource {
             .or_else(|| state.marks.handover());
     }
 
-    fn sighting(&self) -> Option<Vec<u8>> {
-        Some(self.shared.state().sighting())
+    fn scan_state(&self) -> Option<Vec<u8>> {
+        Some(self.shared.state().scan_state())
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {

@@ -166,8 +166,8 @@ impl Source for Stepped {
         )))
     }
 
-    fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {
-        self.inner.recall(&all_of_source(decided), sighting);
+    fn recall(&mut self, decided: &Positions, scan_state: Option<&[u8]>) {
+        self.inner.recall(&all_of_source(decided), scan_state);
     }
 
     fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {
@@ -218,8 +218,8 @@ impl Source for Stepped {
         self.inner.blocked()
     }
 
-    fn sighting(&self) -> Option<Vec<u8>> {
-        self.inner.sighting()
+    fn scan_state(&self) -> Option<Vec<u8>> {
+        self.inner.scan_state()
     }
 
     fn beginnings(&self) -> Positions {

@@ -56,7 +56,7 @@ use weir_config::verify::VerifyConfig;
 use weir_engine::Plugin;
 use weir_pipeline::clock;
 
-pub use answer::{Breach, SuiteError, SuiteError as Trouble};
+pub use answer::{Breach, SuiteError};
 pub use cases::{Case, all, deferred};
 pub use unchecked::Unchecked;
 

@@ -306,17 +306,17 @@ impl Ledger for HostLedger {
         recorded.await
     }
 
-    async fn save_sighting(
+    async fn save_scan_state(
         &self,
         _pipeline: &PipelineId,
         _generation: Generation,
-        _sighting: &[u8],
+        _scan_state: &[u8],
         _durable: bool,
     ) -> Result<(), LedgerError> {
         Ok(())
     }
 
-    async fn sighting(&self, _pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
+    async fn scan_state(&self, _pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
         Ok(None)
     }
 

@@ -196,7 +196,7 @@ impl Point {
             (LedgerStep::StepDown | LedgerStep::ReleaseLease, Some(ledger)) => {
                 ledger.open.is_empty() && ledger.debts == 0
             }
-            (LedgerStep::SaveSighting, Some(_)) => notes.has_sighting().await.unwrap() == done,
+            (LedgerStep::SaveScanState, Some(_)) => notes.has_scan_state().await.unwrap() == done,
             // A heartbeat changes no fact, so only the output after the restart judges this crash.
             (LedgerStep::Heartbeat, Some(_)) => true,
             (LedgerStep::Resolve | LedgerStep::WriteNotes, Some(_)) => false,

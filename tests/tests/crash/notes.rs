@@ -1,5 +1,5 @@
-//! Reads what a ledger notes besides its facts: the status, the sighting, and SQLite's witness. No
-//! command shows these after a crash.
+//! Reads what a ledger notes besides its facts: the status, the scan state, and SQLite's witness.
+//! No command shows these after a crash.
 
 use std::path::{Path, PathBuf};
 
@@ -36,23 +36,28 @@ impl Notes {
     /// Whether the holder of the lease has stored its status.
     pub(crate) async fn has_status(&self) -> Result<bool, LedgerError> {
         let status = match self {
-            Self::Sqlite(file) => SqliteLedger::open_read_only(file).await?.standing().await?,
+            Self::Sqlite(file) => {
+                SqliteLedger::open_read_only(file)
+                    .await?
+                    .host_status()
+                    .await?
+            }
             Self::Postgres(url) => {
                 PostgresLedger::open_read_only(url)
                     .await?
                     .expect("the ledger exists")
-                    .standing()
+                    .host_status()
                     .await?
             }
         };
         Ok(status.is_some())
     }
 
-    /// Only a writer can ask for the sighting. For SQLite it opens a copy, so that the restart
+    /// Only a writer can ask for the scan state. For SQLite it opens a copy, so that the restart
     /// finds the files as the crash left them.
-    pub(crate) async fn has_sighting(&self) -> Result<bool, LedgerError> {
+    pub(crate) async fn has_scan_state(&self) -> Result<bool, LedgerError> {
         let pipeline = PIPELINE.parse().unwrap();
-        let sighting = match self {
+        let scan_state = match self {
             Self::Sqlite(file) => {
                 let folder = tempfile::tempdir().unwrap();
                 let copy = folder.path().join("copy.db");
@@ -60,18 +65,18 @@ impl Notes {
                 SqliteLedger::open(&copy, false)
                     .await?
                     .0
-                    .sighting(&pipeline)
+                    .scan_state(&pipeline)
                     .await?
             }
             Self::Postgres(url) => {
                 PostgresLedger::open(url, false)
                     .await?
                     .0
-                    .sighting(&pipeline)
+                    .scan_state(&pipeline)
                     .await?
             }
         };
-        Ok(sighting.is_some())
+        Ok(scan_state.is_some())
     }
 
     /// `None` for PostgreSQL, which has no witness.

@@ -159,8 +159,8 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
             (Scenario::LostLetters, &[1, 2]),
         ],
         // Of a source of files, at the end of its generation at the latest. The ledger must be new,
-        // so that it has no earlier sighting.
-        LedgerStep::SaveSighting => &[(Scenario::Window, &[1])],
+        // so that it has no earlier scan state.
+        LedgerStep::SaveScanState => &[(Scenario::Window, &[1])],
         // Only the pipeline of `crate::deferred` passes it.
         LedgerStep::WriteNotes => &[],
         LedgerStep::Discharge => &[(Scenario::Leftovers, &[1])],

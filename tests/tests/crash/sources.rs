@@ -19,7 +19,7 @@ const READS: &[(&str, &str)] = &[
     ("is_vouched_for", "is known since it was opened"),
     ("times", "reads, for people"),
     ("pipelines", "reads"),
-    ("sighting", "reads"),
+    ("scan_state", "reads"),
     ("notes", "reads"),
     ("finished", "reads"),
     (

@@ -1,17 +1,20 @@
 //! Guesses the types of fields from their values. A guessed type takes each of these values without
-//! a change. `seen` finds the type of one field. `habits` finds how all records write null, numbers
-//! and dates.
+//! a change. `seen` finds the type of one field. `conventions` finds how all records write null,
+//! numbers and dates.
 
-mod habits;
+mod conventions;
 mod seen;
 
 use std::collections::BTreeMap;
 
 use crate::time::Order;
 use crate::{Mark, Value, csv, json};
-use habits::FieldStats;
-pub use habits::Habits;
+pub use conventions::Conventions;
+use conventions::FieldStats;
 use seen::Seen;
+
+/// Another name for [`Conventions`]. Released sinks may use it through the Rust SDK.
+pub type Habits = Conventions;
 
 /// A guessed column.
 #[derive(Debug, PartialEq, Eq)]
@@ -145,9 +148,15 @@ impl Guess {
             .any(|field| field.name.is_empty() && (!self.is_csv || field.seen.has_values()))
     }
 
-    /// The keys that would give more fields a type. Guess again with them.
-    pub fn habits(&self) -> Habits {
-        Habits::of(
+    /// Another name for [`Guess::conventions`]. Released sinks may call it through the Rust SDK.
+    pub fn habits(&self) -> Conventions {
+        self.conventions()
+    }
+
+    /// Finds the spellings of null, numbers and dates with which more fields would get a type. The
+    /// caller should guess again with them.
+    pub fn conventions(&self) -> Conventions {
+        Conventions::of(
             &Vec::from_iter(self.fields.iter().map(|field| &field.stats)),
             self.reading,
         )

@@ -1,7 +1,7 @@
 //! The columns that `weir check --columns` prints, and the types that `weir init` writes.
 
 use weir_formats::Mark;
-use weir_formats::guess::{Guess, Habits, Reading};
+use weir_formats::guess::{Conventions, Guess, Reading};
 use weir_formats::time::Order;
 
 fn kind(mut guess: Guess, records: impl Iterator<Item = String>) -> String {
@@ -106,7 +106,7 @@ fn columns_keep_the_order_of_the_fields_and_bad_records_add_none() {
 }
 
 /// Guesses twice, as `weir init` does. Rows are divided by `|`, and cells by `;`.
-fn with_habits(rows: &str, reading: Reading) -> (Habits, String) {
+fn with_conventions(rows: &str, reading: Reading) -> (Conventions, String) {
     let guess = |reading, null: Option<&str>| {
         let header = Vec::from_iter(
             (0..rows
@@ -130,18 +130,18 @@ fn with_habits(rows: &str, reading: Reading) -> (Habits, String) {
         }
         guess
     };
-    let habits = guess(reading, None).habits();
+    let conventions = guess(reading, None).conventions();
     let columns = guess(
         Reading {
-            decimal_mark: habits.decimal_mark,
-            date_order: habits.date_order,
+            decimal_mark: conventions.decimal_mark,
+            date_order: conventions.date_order,
             ..reading
         },
-        habits.null,
+        conventions.null,
     )
     .columns();
     (
-        habits,
+        conventions,
         Vec::from_iter(columns.into_iter().map(|column| column.kind)).join(" "),
     )
 }
@@ -157,11 +157,11 @@ const FOR_TABLES: Reading = Reading {
 
 #[test]
 fn one_field_settles_what_another_leaves_open() {
-    let none = Habits::default();
-    for (rows, habits, kinds) in [
+    let none = Conventions::default();
+    for (rows, conventions, kinds) in [
         (
             "1;a|NA;NA",
-            Habits {
+            Conventions {
                 null: Some("NA"),
                 ..none
             },
@@ -169,7 +169,7 @@ fn one_field_settles_what_another_leaves_open() {
         ),
         (
             "1;|;b",
-            Habits {
+            Conventions {
                 null: Some(""),
                 ..none
             },
@@ -177,7 +177,7 @@ fn one_field_settles_what_another_leaves_open() {
         ),
         (
             "1.234,50;3|19,99;1.200",
-            Habits {
+            Conventions {
                 decimal_mark: Some(Mark::Comma),
                 ..none
             },
@@ -185,7 +185,7 @@ fn one_field_settles_what_another_leaves_open() {
         ),
         (
             "1,234,567;1,200|3;4",
-            Habits {
+            Conventions {
                 decimal_mark: Some(Mark::Point),
                 ..none
             },
@@ -193,7 +193,7 @@ fn one_field_settles_what_another_leaves_open() {
         ),
         (
             "1,5;555 123 456",
-            Habits {
+            Conventions {
                 decimal_mark: Some(Mark::Comma),
                 ..none
             },
@@ -201,7 +201,7 @@ fn one_field_settles_what_another_leaves_open() {
         ),
         (
             "13/02/2024;01.02.2024",
-            Habits {
+            Conventions {
                 date_order: Some(Order::DayFirst),
                 ..none
             },
@@ -209,7 +209,7 @@ fn one_field_settles_what_another_leaves_open() {
         ),
         (
             "6/1/1930 22:00|6/30/1930 22:00",
-            Habits {
+            Conventions {
                 date_order: Some(Order::MonthFirst),
                 ..none
             },
@@ -222,8 +222,8 @@ fn one_field_settles_what_another_leaves_open() {
         ),
     ] {
         assert_eq!(
-            with_habits(rows, FOR_TABLES),
-            (habits, kinds.to_owned()),
+            with_conventions(rows, FOR_TABLES),
+            (conventions, kinds.to_owned()),
             "{rows}"
         );
     }
@@ -243,14 +243,14 @@ fn what_is_ambiguous_stays_text() {
         ("2024-01-01 10:00|2024-01-01T10:00Z", "string"),
     ] {
         assert_eq!(
-            with_habits(rows, FOR_TABLES),
-            (Habits::default(), kinds.to_owned()),
+            with_conventions(rows, FOR_TABLES),
+            (Conventions::default(), kinds.to_owned()),
             "{rows}"
         );
     }
-    assert_eq!(with_habits("1.200|3", FOR_TABLES).1, "double");
+    assert_eq!(with_conventions("1.200|3", FOR_TABLES).1, "double");
     assert_eq!(
-        with_habits(
+        with_conventions(
             "2|2,2|0",
             Reading {
                 has_semicolons: true,
@@ -261,7 +261,7 @@ fn what_is_ambiguous_stays_text() {
         "double"
     );
     assert_eq!(
-        with_habits(
+        with_conventions(
             "1.200|3",
             Reading {
                 has_semicolons: true,
@@ -272,7 +272,7 @@ fn what_is_ambiguous_stays_text() {
         "string"
     );
     assert_eq!(
-        with_habits(
+        with_conventions(
             "Jun 12 1998; 12;2024-01-01",
             Reading {
                 is_strict: true,

@@ -77,11 +77,11 @@ impl LedgerReader for PostgresReader {
         Ok(lease)
     }
 
-    async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError> {
+    async fn host_status(&self) -> Result<Option<Vec<u8>>, LedgerError> {
         let mut session = self.slot.begin_reading().await?;
-        let standing = rows::standing(session.conn()).await?;
+        let host_status = rows::host_status(session.conn()).await?;
         session.rollback().await?;
-        Ok(standing)
+        Ok(host_status)
     }
 
     async fn finished(

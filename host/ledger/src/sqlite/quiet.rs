@@ -14,7 +14,7 @@ use super::session::{FileIdentity, Slot, options};
 /// Idle time before a checkpoint. Shorter than the one second after which confirmations are written
 /// without a decision.
 const QUIET: Duration = Duration::from_millis(500);
-/// Checkpoint interval while there are no decisions. Heartbeats and sightings also fill the log.
+/// Checkpoint interval while there are no decisions. Heartbeats and scan states also fill the log.
 const AT_LEAST_EVERY: Duration = Duration::from_secs(600);
 
 /// Checkpoints in the background until the slot is dropped.

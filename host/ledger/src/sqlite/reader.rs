@@ -86,8 +86,8 @@ impl LedgerReader for SqliteReader {
         read(&self.path, &Lease).await
     }
 
-    async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError> {
-        read(&self.path, &Standing).await
+    async fn host_status(&self) -> Result<Option<Vec<u8>>, LedgerError> {
+        read(&self.path, &HostStatusQuery).await
     }
 
     async fn finished(
@@ -160,12 +160,12 @@ impl Question for Lease {
     }
 }
 
-struct Standing;
+struct HostStatusQuery;
 
-impl Question for Standing {
+impl Question for HostStatusQuery {
     type Answer = Option<Vec<u8>>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Option<Vec<u8>>, LedgerError> {
-        rows::standing(conn).await
+        rows::host_status(conn).await
     }
 }
 

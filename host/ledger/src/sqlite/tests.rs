@@ -246,12 +246,12 @@ async fn a_call_that_finds_its_fact_already_there_writes_and_syncs_all_the_same(
         assert!(log() > before, "nothing was written, so nothing was synced");
     }
     ledger
-        .save_sighting(&pipeline(), Generation(1), b"seen", false)
+        .save_scan_state(&pipeline(), Generation(1), b"seen", false)
         .await
         .unwrap();
     let before = log();
     ledger
-        .save_sighting(&pipeline(), Generation(1), b"seen", true)
+        .save_scan_state(&pipeline(), Generation(1), b"seen", true)
         .await
         .unwrap();
     assert!(log() > before, "nothing was written, so nothing was synced");

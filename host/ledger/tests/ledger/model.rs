@@ -45,7 +45,7 @@ enum Step {
         ahead: u64,
         attempt: u32,
     },
-    SaveSighting {
+    SaveScanState {
         stale_generation: bool,
         durable: bool,
     },
@@ -70,7 +70,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         3 => (any::<Index>(), 2..5_u32, rarely())
             .prop_map(|(lost, attempt, stale_generation)| Step::Replace { lost, attempt, stale_generation }),
         2 => (0..3_u64, 2..5_u32).prop_map(|(ahead, attempt)| Step::Attempt { ahead, attempt }),
-        2 => (rarely(), any::<bool>()).prop_map(|(stale_generation, durable)| Step::SaveSighting { stale_generation, durable }),
+        2 => (rarely(), any::<bool>()).prop_map(|(stale_generation, durable)| Step::SaveScanState { stale_generation, durable }),
         2 => any::<Index>().prop_map(Step::Discharge),
         2 => (any::<Index>(), prop_oneof![Just(Answer::Committed), Just(Answer::Lost)])
             .prop_map(|(label, answer)| Step::Resolve { label, answer }),
@@ -223,12 +223,12 @@ async fn step(ledgers: &[Arc<dyn Ledger>; 2], history: &mut History, step: &Step
                     |()| "recorded".to_owned(),
                 )
             }
-            Step::SaveSighting {
+            Step::SaveScanState {
                 stale_generation,
                 durable,
             } => {
                 let written = ledger
-                    .save_sighting(
+                    .save_scan_state(
                         &name,
                         ours(*stale_generation),
                         &history.decisions.len().to_be_bytes(),
@@ -236,8 +236,8 @@ async fn step(ledgers: &[Arc<dyn Ledger>; 2], history: &mut History, step: &Step
                     )
                     .await;
                 told(written, |()| "seen".to_owned())
-                    + &told(ledger.sighting(&name).await, |sighting| {
-                        format!("{sighting:?}")
+                    + &told(ledger.scan_state(&name).await, |scan_state| {
+                        format!("{scan_state:?}")
                     })
             }
             Step::Discharge(index) => {

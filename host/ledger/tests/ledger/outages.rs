@@ -34,8 +34,8 @@ enum Method {
     Confirm,
     Replace,
     RecordAttempt,
-    SaveSighting,
-    Sighting,
+    SaveScanState,
+    ScanState,
     Discharge,
     StepDown,
     Resolve,
@@ -108,14 +108,14 @@ impl Scene {
                 .record_attempt(&name, ours, &self.attempt, &[])
                 .await
                 .map(done),
-            Method::SaveSighting => ledger
-                .save_sighting(&name, ours, b"seen", false)
+            Method::SaveScanState => ledger
+                .save_scan_state(&name, ours, b"seen", false)
                 .await
                 .map(done),
-            Method::Sighting => ledger
-                .sighting(&name)
+            Method::ScanState => ledger
+                .scan_state(&name)
                 .await
-                .map(|sighting| format!("{sighting:?}")),
+                .map(|scan_state| format!("{scan_state:?}")),
             Method::Discharge => ledger.discharge(&name, ours, Generation(1)).await.map(done),
             Method::StepDown => ledger.step_down(&name, ours).await.map(done),
             Method::Resolve => {
@@ -276,8 +276,8 @@ cut_everywhere! {
     of_confirm: Confirm from Begin,
     of_replace: Replace from Begin,
     of_record_attempt: RecordAttempt from Begin,
-    of_save_sighting: SaveSighting from Begin,
-    of_sighting: Sighting from Begin,
+    of_save_scan_state: SaveScanState from Begin,
+    of_scan_state: ScanState from Begin,
     of_discharge: Discharge from Begin,
     of_step_down: StepDown from Begin,
     of_resolve: Resolve from Begin,

@@ -137,13 +137,13 @@ suite! {
         let mut host = case.start().await;
         let base = host.draft();
         let decided = host.decide(&[]).await;
-        let mut rival = base;
-        rival.handles.clear();
-        let answer = host.ledger.decide(&rival, &[]).await.unwrap();
+        let mut other = base;
+        other.handles.clear();
+        let answer = host.ledger.decide(&other, &[]).await.unwrap();
         let Decided::Refused { generation, head } = answer else { panic!("{answer:?}") };
         assert_eq!((generation, head), (Generation(1), decided.head().unwrap()));
         let mut wrong_hash = host.draft();
-        wrong_hash.base_hash = rival.head().unwrap().hash;
+        wrong_hash.base_hash = other.head().unwrap().hash;
         assert!(matches!(host.ledger.decide(&wrong_hash, &[]).await.unwrap(), Decided::Refused { .. }));
         assert_eq!(host.facts().await.decisions, [decided]);
     }
@@ -284,31 +284,31 @@ suite! {
     async fn what_a_source_has_seen_is_kept_until_it_has_seen_more(case: Case) {
         let old = case.start().await;
         let ledger = &old.ledger;
-        assert_eq!(ledger.sighting(&pipeline()).await.unwrap(), None);
-        for (sighting, durable) in [(b"one".as_slice(), false), (b"one", true), (b"two", true), (&[0, 255], false)] {
-            ledger.save_sighting(&pipeline(), Generation(1), sighting, durable).await.unwrap();
-            assert_eq!(ledger.sighting(&pipeline()).await.unwrap().as_deref(), Some(sighting));
+        assert_eq!(ledger.scan_state(&pipeline()).await.unwrap(), None);
+        for (scan_state, durable) in [(b"one".as_slice(), false), (b"one", true), (b"two", true), (&[0, 255], false)] {
+            ledger.save_scan_state(&pipeline(), Generation(1), scan_state, durable).await.unwrap();
+            assert_eq!(ledger.scan_state(&pipeline()).await.unwrap().as_deref(), Some(scan_state));
         }
         // At the end of a generation, and for the next one.
         ledger.step_down(&pipeline(), Generation(1)).await.unwrap();
-        ledger.save_sighting(&pipeline(), Generation(1), b"last", true).await.unwrap();
+        ledger.save_scan_state(&pipeline(), Generation(1), b"last", true).await.unwrap();
         let new = case.start().await;
         for durable in [false, true] {
-            is_fenced(ledger.save_sighting(&pipeline(), Generation(1), b"late", durable).await, 1, 2);
-            is_fenced(ledger.save_sighting(&"other".parse().unwrap(), Generation(1), b"late", durable).await, 1, 0);
+            is_fenced(ledger.save_scan_state(&pipeline(), Generation(1), b"late", durable).await, 1, 2);
+            is_fenced(ledger.save_scan_state(&"other".parse().unwrap(), Generation(1), b"late", durable).await, 1, 0);
         }
-        assert_eq!(new.ledger.sighting(&pipeline()).await.unwrap().as_deref(), Some(b"last".as_slice()));
-        assert_eq!(new.ledger.sighting(&"other".parse().unwrap()).await.unwrap(), None);
+        assert_eq!(new.ledger.scan_state(&pipeline()).await.unwrap().as_deref(), Some(b"last".as_slice()));
+        assert_eq!(new.ledger.scan_state(&"other".parse().unwrap()).await.unwrap(), None);
         let note = |key| PartFact::Split.note(key, Epoch(1));
         let notes = ["b", "a", "c"].map(note);
         is_fenced(ledger.write_notes(&pipeline(), Generation(1), &[note("late")], &[]).await, 1, 2);
         new.ledger.write_notes(&pipeline(), Generation(2), &notes, &[]).await.unwrap();
         new.ledger.write_notes(&pipeline(), Generation(2), &notes[..1], &notes[2..]).await.unwrap();
         assert_eq!(new.ledger.notes(&pipeline()).await.unwrap(), ["a", "b"].map(note));
-        // A sighting grows with the number of the source's files.
+        // A scan state grows with the number of the source's files.
         let large = vec![7; 9 << 20];
-        new.ledger.save_sighting(&pipeline(), Generation(2), &large, false).await.unwrap();
-        assert!(new.ledger.sighting(&pipeline()).await.unwrap() == Some(large));
+        new.ledger.save_scan_state(&pipeline(), Generation(2), &large, false).await.unwrap();
+        assert!(new.ledger.scan_state(&pipeline()).await.unwrap() == Some(large));
     }
 
     async fn confirmations_come_with_a_decision_or_alone_and_a_repeat_changes_nothing(case: Case) {

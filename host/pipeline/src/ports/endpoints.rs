@@ -75,7 +75,7 @@ pub trait Endpoints: Send + Sync {
 
     /// The other pipelines that might give this pipeline's record ids to other records in one of
     /// its sinks.
-    fn rivals(&self) -> &[PipelineId] {
+    fn id_conflicts(&self) -> &[PipelineId] {
         &[]
     }
 

@@ -110,7 +110,7 @@ pub async fn start_over(
         .await
         .map_err(Stop::from_ledger)?;
     Ok(ledger
-        .save_sighting(&facts.pipeline, facts.generation, &[], true)
+        .save_scan_state(&facts.pipeline, facts.generation, &[], true)
         .await
         .map_err(Stop::from_ledger)?)
 }

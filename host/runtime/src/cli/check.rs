@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use weir_config::Config;
 use weir_records::{Guarantee, Profile};
 use weir_service::connect::{Findings, configs, connect, stay_offline};
-use weir_service::endpoints::{Configured, Plugins};
+use weir_service::endpoints::{ConfiguredPipeline, Plugins};
 use weir_service::units::time;
 
 use super::Failure;
@@ -34,9 +34,9 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
             .any(|problem| problem.pipeline.as_ref() == Some(id));
         let is_reported = args.connect && has_problem;
         if !is_reported {
-            found
-                .problems
-                .extend(configs::mistakes(&Configured::new(id, pipeline, &config, &plugins)).await);
+            found.problems.extend(
+                configs::mistakes(&ConfiguredPipeline::new(id, pipeline, &config, &plugins)).await,
+            );
         }
     }
     let exit = if found.problems.is_empty() {

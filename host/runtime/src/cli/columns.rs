@@ -12,7 +12,7 @@ use weir_records::schema::{self, Type};
 use weir_records::source::{Source, SourceError};
 use weir_service::connect::Problem;
 use weir_service::evaluate::evaluate;
-use weir_service::sample::{self, Sample, Wanted};
+use weir_service::sample::{self, Sample, SampleSize};
 use weir_service::units::counted;
 use weir_steps::guess::{Column, Guess, Reading};
 
@@ -226,7 +226,7 @@ async fn read_samples(
             }
         }
     } else {
-        let wanted = Wanted {
+        let wanted = SampleSize {
             records: SAMPLE_RECORDS..=SAMPLE_RECORDS,
             waits: true,
         };

@@ -8,11 +8,11 @@ use std::io;
 use std::path::Path;
 
 use serde_json::json;
-use weir_config::StatePlace;
+use weir_config::StateLocation;
 use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_pipeline::window::{FileName, StateStore, is_whole, needed_files};
 use weir_protocol::PipelineState;
-use weir_service::state_store::Stores;
+use weir_service::state_store::StateStores;
 use weir_service::units::counted;
 
 use super::Failure;
@@ -35,11 +35,11 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
     }
     let places = [
         old_place(&args.from, &config)?,
-        draft.state_place(id, &config)?,
+        draft.state_location(id, &config)?,
     ];
     let reader = look(&config).await?;
     history(reader.as_ref(), id).await?;
-    let stores = Stores::default();
+    let stores = StateStores::default();
     let [from, to] = places
         .each_ref()
         .map(|place| stores.open(place, reader.id(), id));
@@ -51,7 +51,7 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
     }
     if places
         .iter()
-        .any(|place| matches!(place, StatePlace::Ledger(_)))
+        .any(|place| matches!(place, StateLocation::Ledger(_)))
     {
         // Opening the ledger for writing adds the table for state files, which a ledger of an
         // earlier version lacks.
@@ -94,9 +94,9 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
 }
 
 /// Interprets `--from`, which is either the word `ledger` or an existing folder.
-fn old_place(from: &Path, ledger: &LedgerConfig) -> Result<StatePlace, Failure> {
+fn old_place(from: &Path, ledger: &LedgerConfig) -> Result<StateLocation, Failure> {
     match (from.as_os_str() == "ledger", ledger) {
-        (true, LedgerConfig::Postgres { url }) => Ok(StatePlace::Ledger(url.clone())),
+        (true, LedgerConfig::Postgres { url }) => Ok(StateLocation::Ledger(url.clone())),
         (true, LedgerConfig::Sqlite { .. }) => Err(not_copied(
             "a SQLite ledger holds no state; name a folder, such as weir.db.state".to_owned(),
         )),
@@ -105,7 +105,7 @@ fn old_place(from: &Path, ledger: &LedgerConfig) -> Result<StatePlace, Failure> 
                 .to_owned(),
         )),
         (false, _) => match std::path::absolute(from) {
-            Ok(folder) if folder.is_dir() => Ok(StatePlace::Folder(folder)),
+            Ok(folder) if folder.is_dir() => Ok(StateLocation::Folder(folder)),
             _ => Err(not_copied(format!(
                 "{} is not a folder; name the earlier `state.folder`, or write `ledger`",
                 from.display()

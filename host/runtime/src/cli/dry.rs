@@ -8,7 +8,7 @@ use weir_protocol::PipelineId;
 use weir_records::secrets::hide;
 use weir_records::source::SourceError;
 use weir_service::evaluate::{Trace, evaluate, text};
-use weir_service::sample::{self, Sample, Wanted};
+use weir_service::sample::{self, Sample, SampleSize};
 use weir_service::units::counted;
 
 use super::Failure;
@@ -70,7 +70,7 @@ impl DryRunPreview {
         };
         let sample = Sample::read(
             source.as_mut(),
-            &Wanted {
+            &SampleSize {
                 records: RECORDS..=RECORDS,
                 waits: true,
             },

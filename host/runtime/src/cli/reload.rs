@@ -9,7 +9,7 @@ use weir_config::Config;
 use weir_pipeline::host::Pipelines;
 use weir_protocol::PipelineId;
 use weir_service::connect::{configs, try_sinks};
-use weir_service::endpoints::{Configured, SourceStates, pipelines};
+use weir_service::endpoints::{ConfiguredPipeline, SourceStates, pipelines};
 
 use super::Failure;
 use super::args::EngineArgs;
@@ -119,7 +119,7 @@ impl Reloader {
     }
 
     /// The selected pipelines that are new or different in `next`.
-    fn changed(&self, next: &LoadedConfig) -> Vec<Configured> {
+    fn changed(&self, next: &LoadedConfig) -> Vec<ConfiguredPipeline> {
         let runs = |id| self.only.is_empty() || self.only.contains(id);
         let changed = next
             .config
@@ -127,7 +127,9 @@ impl Reloader {
             .iter()
             .filter(|(id, _)| runs(*id) && !self.is_unchanged(id, next));
         changed
-            .map(|(id, pipeline)| Configured::new(id, pipeline, &next.config, &next.plugins))
+            .map(|(id, pipeline)| {
+                ConfiguredPipeline::new(id, pipeline, &next.config, &next.plugins)
+            })
             .collect()
     }
 

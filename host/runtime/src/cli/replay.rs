@@ -21,7 +21,7 @@ use weir_config::{Config, PipelineConfig};
 use weir_ledger::letters::Discard;
 use weir_ledger::queues::{Queue, Queues, Taken};
 use weir_protocol::{PipelineId, SinkId};
-use weir_service::endpoints::Configured;
+use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::units::counted;
 
 use super::Failure;
@@ -100,7 +100,7 @@ struct Counts {
 /// A pipeline, its ledger and its letters.
 struct Found {
     config: Config,
-    ends: Configured,
+    ends: ConfiguredPipeline,
     store: Arc<dyn Queues>,
     letters: OpenLetters,
     left_out: LeftOut,
@@ -133,7 +133,7 @@ impl Found {
             ));
         }
         let (ends, mut left_out) = (
-            Configured::new(id, pipeline, &config, &plugins),
+            ConfiguredPipeline::new(id, pipeline, &config, &plugins),
             LeftOut::default(),
         );
         // The ledger lists a letter before its file appears, so the files come first.
@@ -305,7 +305,7 @@ async fn discard(
 
 fn report(
     args: &ReplayArgs,
-    ends: &Configured,
+    ends: &ConfiguredPipeline,
     sinks: &BTreeMap<SinkId, Counts>,
     letters: &OpenLetters,
     left_out: &LeftOut,

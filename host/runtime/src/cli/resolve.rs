@@ -7,11 +7,11 @@ use serde_json::json;
 use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_ledger::{Ledger, LedgerError, Times};
 use weir_pipeline::deferred::is_deferred;
+use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::ids;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::owed::{Owed, OwedState, OwedTransaction};
 use weir_pipeline::progress::PipelineState;
-use weir_pipeline::standing::HostStatus;
 use weir_protocol::notes::PartFact;
 use weir_protocol::{Answer, Label, PipelineFacts, PipelineId, ProtocolError, Resolution};
 use weir_service::units::grouped;
@@ -120,7 +120,7 @@ async fn resolve_ids(
     let is_stopped = async {
         let said = look(config)
             .await?
-            .standing()
+            .host_status()
             .await
             .map_err(refused)?
             .map(|bytes| HostStatus::read(&bytes))

@@ -12,7 +12,7 @@ use weir_pipeline::rewind::{RewindError, set_back};
 use weir_pipeline::stop::Stop;
 use weir_protocol::decide::{CannotRewind, Rewind, rewind, rewindable};
 use weir_protocol::{Epoch, PipelineFacts};
-use weir_service::state_store::Stores;
+use weir_service::state_store::StateStores;
 use weir_service::units::grouped;
 
 use super::Failure;
@@ -98,8 +98,8 @@ async fn require_state(draft: Draft, facts: &PipelineFacts, to: Epoch) -> Result
         return Ok(());
     }
     let ledger = draft.clone().ledger()?;
-    let store = Stores::default().open(
-        &draft.state_place(&facts.pipeline, &ledger)?,
+    let store = StateStores::default().open(
+        &draft.state_location(&facts.pipeline, &ledger)?,
         facts.ledger,
         &facts.pipeline,
     );

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use weir_config::{Draft, ProcessVariables};
 use weir_ledger::{Holder, LedgerReader, Times};
+use weir_pipeline::host_status::{HostStatus, PipelineStatus};
 use weir_pipeline::owed::Owed;
-use weir_pipeline::standing::{HostStatus, PipelineStatus};
 use weir_pipeline::window::WindowProgress;
 use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId};
 use weir_service::units::{ago, counted, grouped, time};
@@ -32,7 +32,7 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         exit: Exit::Internal,
     })?;
     let gone = holder.as_ref().is_some_and(|holder| holder.is_gone(&here));
-    let host_status = match reader.standing().await.map_err(refused)? {
+    let host_status = match reader.host_status().await.map_err(refused)? {
         Some(bytes) if !gone => HostStatus::read(&bytes),
         _ => Default::default(),
     };

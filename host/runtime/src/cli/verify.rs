@@ -8,7 +8,7 @@ use weir_config::{ProcessVariables, list, nearest, verify};
 use weir_engine::{AnyPlugin, Plugin, StepPlugin};
 use weir_protocol::Hash;
 use weir_records::text::clean_line;
-use weir_verify::{Case, CaseReport, Outcome, Suite, Trouble, Unchecked, all, deferred, steps};
+use weir_verify::{Case, CaseReport, Outcome, Suite, SuiteError, Unchecked, all, deferred, steps};
 
 use super::Failure;
 use super::args::VerifyArgs;
@@ -119,7 +119,7 @@ fn left_out(all: usize, chosen: usize) -> Option<Unchecked> {
 }
 
 /// Prints the report of a finished case, unless the output is JSON, and returns it.
-fn shown(ended: Result<CaseReport, Trouble>, output: Output) -> Result<CaseReport, Failure> {
+fn shown(ended: Result<CaseReport, SuiteError>, output: Output) -> Result<CaseReport, Failure> {
     let report = ended.map_err(failure)?;
     if !output.json {
         output.data(&text(&report));
@@ -204,7 +204,7 @@ fn refuse_unknown(only: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-fn failure(trouble: Trouble) -> Failure {
+fn failure(trouble: SuiteError) -> Failure {
     let exit = if trouble.code == code::INTERNAL {
         Exit::Internal
     } else {

@@ -11,7 +11,7 @@ use std::path::Path;
 use futures_util::FutureExt as _;
 use serde::Deserialize;
 use serde_json::Value;
-use weir_config::catalog::{PluginFacts, Unusable};
+use weir_config::catalog::{PluginFacts, UnusablePlugin};
 use weir_config::{Catalog, Config, Draft, Report, Variables};
 use weir_engine::{Grants, MissingGrant, Remedy, StepPlugin};
 use weir_protocol::Code;
@@ -44,14 +44,14 @@ impl Catalog for Described {
     }
 
     /// The transcripts in `tests/golden/steps` have the cases that need a step plugin.
-    fn step(&self, _plugin: &str) -> Option<Result<&StepPlugin, Unusable>> {
+    fn step(&self, _plugin: &str) -> Option<Result<&StepPlugin, UnusablePlugin>> {
         None
     }
 
-    fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, Unusable>> {
+    fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, UnusablePlugin>> {
         Some(match self.0.get(plugin)? {
             Entry::Usable(facts) => Ok(facts),
-            Entry::Unusable { unusable } => Err(Unusable {
+            Entry::Unusable { unusable } => Err(UnusablePlugin {
                 code: Code {
                     text: "plugin-version",
                     ..weir_records::codes::CONTRACT_VERSION

@@ -10,7 +10,7 @@ use weir_records::codes::PLUGIN_REFUSED;
 
 use super::Problem;
 
-use crate::endpoints::Configured;
+use crate::endpoints::ConfiguredPipeline;
 
 /// A hint in a plugin's config schema. It promises that `open` without a network answers `refused`
 /// only if the config is wrong.
@@ -23,7 +23,7 @@ impl Hint for ChecksConfigHint {
 
 /// Finds the mistakes in the sinks' configs and grants that would stop the pipeline at its start,
 /// whatever its targets do.
-pub async fn mistakes(endpoints: &Configured) -> Vec<Problem> {
+pub async fn mistakes(endpoints: &ConfiguredPipeline) -> Vec<Problem> {
     let mut problems = Vec::new();
     let pipeline = Some(&endpoints.id);
     let Ok(inputs) = endpoints

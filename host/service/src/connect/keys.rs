@@ -9,7 +9,7 @@ use weir_records::source::Source;
 use weir_steps::{Inputs, Steps};
 
 use crate::evaluate::{Record, evaluate};
-use crate::sample::{Sample, Wanted};
+use crate::sample::{Sample, SampleSize};
 
 /// Reads up to 100 records, and sets their field names as the columns of the JSON `inputs`. Returns
 /// the steps' warnings about these records. Invalid records are left for `weir run` to report.
@@ -21,7 +21,7 @@ pub(super) async fn add(
     if !has_json(inputs, steps).await {
         return Vec::new();
     }
-    let wanted = Wanted {
+    let wanted = SampleSize {
         records: 1..=100,
         waits: false,
     };

@@ -18,14 +18,14 @@ use weir_steps::Inputs;
 
 use super::trial::RecordTrial;
 use super::{Findings, Problem, check_budget, keys, schemas};
-use crate::endpoints::{Configured, PluginSink};
+use crate::endpoints::{ConfiguredPipeline, PluginSink};
 use crate::sample;
 
 /// Probes the source and the sinks of a pipeline, and compares them with the ledger's `facts`. The
 /// caller passes the positions of the finished splits in `decided`, and this function adds those of
 /// the newest decision.
 pub(super) async fn check_pipeline(
-    endpoints: &Configured,
+    endpoints: &ConfiguredPipeline,
     facts: Option<&(PipelineFacts, Times)>,
     mut decided: Positions,
     plans: bool,
@@ -80,14 +80,14 @@ pub(super) async fn check_pipeline(
 /// Probes all sinks of a pipeline at once, with their `next` schemas and the records of `trial`.
 /// Returns the sinks' entries for the manifest.
 async fn probe_sinks(
-    endpoints: &Configured,
+    endpoints: &ConfiguredPipeline,
     inputs: &Inputs,
     mut next: BTreeMap<SinkId, Vec<Arc<Schema>>>,
     trial: &RecordTrial,
     facts: Option<&PipelineFacts>,
     findings: &mut Findings,
 ) -> Vec<SinkManifest> {
-    let Configured { id, config, .. } = endpoints;
+    let ConfiguredPipeline { id, config, .. } = endpoints;
     let probes = config.all_sinks().filter_map(|(sink, sink_config)| {
         let next = next.remove(&sink).unwrap_or_default();
         let sink = endpoints.sink(sink, sink_config, inputs)?;
@@ -139,13 +139,13 @@ async fn probe_sinks(
 /// Reports what the next start would give up, warn about or refuse, because the pipeline differs
 /// from the one in the ledger.
 fn compare_with_ledger(
-    endpoints: &Configured,
+    endpoints: &ConfiguredPipeline,
     source: &dyn Source,
     sinks: Vec<SinkManifest>,
     facts: Option<&(PipelineFacts, Times)>,
     findings: &mut Findings,
 ) {
-    let Configured { id, config, .. } = endpoints;
+    let ConfiguredPipeline { id, config, .. } = endpoints;
     let mut manifest = manifest(&config.settings, source.identity(), sinks);
     let mut known = facts.map(|(facts, _)| facts.clone());
     if let Some(known) = &mut known {
@@ -196,7 +196,7 @@ async fn plan(
 /// Opens the pipeline's source, and returns it with the record formats of the steps and sinks. The
 /// formats are `None` if the source does not report its own within `sample::TIME_LIMIT`.
 async fn ask_source(
-    endpoints: &Configured,
+    endpoints: &ConfiguredPipeline,
     notes: &mut Vec<String>,
 ) -> Result<(Box<dyn Source>, Option<Inputs>), Stop> {
     let mut source = endpoints.source().map_err(Stop::from_discovery)?;

@@ -12,7 +12,7 @@ use weir_records::schema::{Header, Schema, Wanted};
 use weir_records::source::{Read, SourceError};
 use weir_steps::Inputs;
 
-use crate::endpoints::Configured;
+use crate::endpoints::ConfiguredPipeline;
 use crate::sample::{self, Unread};
 
 type Schemas = Vec<Arc<Schema>>;
@@ -27,7 +27,7 @@ struct SourceSchemas {
 
 /// A scan for schemas in the records after the decided positions.
 pub(super) struct SchemaScan<'a> {
-    pub(super) endpoints: &'a Configured,
+    pub(super) endpoints: &'a ConfiguredPipeline,
     pub(super) inputs: &'a Inputs,
     /// Whether the scan reads beyond the first batch of each split.
     pub(super) reads_all: bool,

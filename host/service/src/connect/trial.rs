@@ -13,7 +13,7 @@ use weir_steps::Inputs;
 use weir_steps::codes::STEP_REJECTED;
 
 use super::{Findings, Problem};
-use crate::endpoints::Configured;
+use crate::endpoints::ConfiguredPipeline;
 use crate::evaluate::evaluate;
 use crate::sample::{self, Unread};
 use crate::units::counted;
@@ -38,7 +38,7 @@ impl RecordTrial {
     /// Reads the first unread records, and passes them through the steps. A source or a step that
     /// fails as a whole is ignored here, because other checks report it.
     pub(super) async fn of(
-        endpoints: &Configured,
+        endpoints: &ConfiguredPipeline,
         inputs: &Inputs,
         decided: &Positions,
         wanted: Wanted,
@@ -83,7 +83,7 @@ impl RecordTrial {
     }
 
     /// Reports the records that reach no sink.
-    pub(super) fn report_source(&self, endpoints: &Configured, findings: &mut Findings) {
+    pub(super) fn report_source(&self, endpoints: &ConfiguredPipeline, findings: &mut Findings) {
         if let Some((code, first)) = self.refusals.first() {
             let records = counted(self.refusals.len() as u64, "record");
             let message = format!(
@@ -102,7 +102,7 @@ impl RecordTrial {
     /// Reports the records that a probe has rejected.
     pub(super) fn report_sink(
         &self,
-        endpoints: &Configured,
+        endpoints: &ConfiguredPipeline,
         sink: &SinkId,
         rejected: &BTreeMap<u32, String>,
         findings: &mut Findings,
@@ -136,7 +136,7 @@ impl RecordTrial {
     /// Reads up to `MAX_RECORDS` records from the first split that has any.
     async fn read(
         &mut self,
-        endpoints: &Configured,
+        endpoints: &ConfiguredPipeline,
         decided: &Positions,
         wanted: Wanted,
     ) -> Result<(), SourceError> {
@@ -192,7 +192,7 @@ impl RecordTrial {
 /// Reports rejected records. If the pipeline would set them aside and continue, they are only a
 /// note; otherwise they are a problem.
 fn report(
-    endpoints: &Configured,
+    endpoints: &ConfiguredPipeline,
     continues: bool,
     code: Code,
     message: String,

@@ -22,7 +22,7 @@ use weir_records::{
 };
 use weir_steps::Inputs;
 
-use super::Configured;
+use super::ConfiguredPipeline;
 use crate::servers;
 use crate::spool_folder::SpoolFolder;
 
@@ -53,7 +53,7 @@ pub struct PluginSink {
     epoch_locks: std::sync::Mutex<BTreeMap<Lane, Arc<tokio::sync::Mutex<()>>>>,
 }
 
-impl Configured {
+impl ConfiguredPipeline {
     /// Why this pipeline may deliver the records of a key out of order, or `None` if it keeps their
     /// order.
     fn missing_order(&self) -> Option<String> {

@@ -102,11 +102,11 @@ impl Folder {
 
     /// Simulates a new process, which knows only the ledger's contents.
     fn forget(&mut self, run: &Run) {
-        let sighting = run.source.sighting();
+        let scan_state = run.source.scan_state();
         self.state.restart();
         let mut source =
             FileSource::new(self.config.clone(), self.dir.path(), 1, self.state.clone()).unwrap();
-        source.recall(&self.known, sighting.as_deref());
+        source.recall(&self.known, scan_state.as_deref());
     }
 
     fn path(&self, name: &str) -> PathBuf {

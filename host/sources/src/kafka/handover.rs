@@ -76,11 +76,11 @@ impl KafkaSourceConfig {
     pub async fn handover(
         &self,
         folder: &Path,
-        (decided, sighting): (&Positions, Option<&[u8]>),
+        (decided, scan_state): (&Positions, Option<&[u8]>),
         needs_records: impl Fn(&SplitId) -> bool,
     ) -> Result<Handover, SourceError> {
         let mut source = KafkaSource::new(self, folder, Schemas::default())?;
-        source.recall(decided, sighting);
+        source.recall(decided, scan_state);
         source.prepare().await?;
         source.discover(decided).await?;
         // The tasks would report to the group.

@@ -37,7 +37,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 #[derive(Clone, Default)]
 struct Ledger {
     positions: Positions,
-    sighting: Option<Vec<u8>>,
+    scan_state: Option<Vec<u8>>,
     schemas: super::Schemas,
 }
 
@@ -86,7 +86,7 @@ impl Run {
         let config = config(cluster, keys);
         assert_eq!(config.contradiction(Path::new("")), None);
         let mut source = KafkaSource::new(&config, Path::new(""), ledger.schemas.clone()).unwrap();
-        source.recall(&ledger.positions, ledger.sighting.as_deref());
+        source.recall(&ledger.positions, ledger.scan_state.as_deref());
         Self {
             source,
             ledger: ledger.clone(),
@@ -115,7 +115,7 @@ impl Run {
         let splits = self.source.discover(&self.ledger.positions).await?;
         self.ledger.positions.extend(self.source.beginnings());
         self.source.decided(&self.ledger.positions);
-        self.ledger.sighting = self.source.sighting();
+        self.ledger.scan_state = self.source.scan_state();
         for split in splits {
             if !self.readers.contains_key(&split) {
                 self.readers.insert(

@@ -97,9 +97,9 @@ impl ObjectCatalog {
         Ok(())
     }
 
-    pub(super) fn recall(&mut self, sighting: Option<&[u8]>) {
+    pub(super) fn recall(&mut self, scan_state: Option<&[u8]>) {
         self.seen_earlier = Some(
-            sighting
+            scan_state
                 .and_then(|bytes| serde_json::from_slice(bytes).ok())
                 .unwrap_or_default(),
         );
@@ -108,7 +108,7 @@ impl ObjectCatalog {
     /// Encodes the names of the unfinished objects as the scan state. Returns `None` before the
     /// first comparison, so that the ledger keeps the earlier state until all its names are
     /// accounted for.
-    pub(super) fn sighting(&self) -> Option<Vec<u8>> {
+    pub(super) fn scan_state(&self) -> Option<Vec<u8>> {
         if !self.has_compared() {
             return None;
         }

@@ -129,12 +129,12 @@ impl Source for ObjectSource {
         self.catalog().merge_decided(positions)
     }
 
-    fn recall(&mut self, _decided: &Positions, sighting: Option<&[u8]>) {
-        self.catalog().recall(sighting);
+    fn recall(&mut self, _decided: &Positions, scan_state: Option<&[u8]>) {
+        self.catalog().recall(scan_state);
     }
 
-    fn sighting(&self) -> Option<Vec<u8>> {
-        self.catalog().sighting()
+    fn scan_state(&self) -> Option<Vec<u8>> {
+        self.catalog().scan_state()
     }
 
     fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {

@@ -39,9 +39,9 @@ pub(crate) async fn refuse(context: &GenerationContext, listed: &[SplitId]) -> R
     {
         return Ok(());
     }
-    for rival in context.endpoints.rivals() {
+    for other in context.endpoints.id_conflicts() {
         let Some(facts) = ledger
-            .peek(rival)
+            .peek(other)
             .await
             .map_err(Stop::from_ledger)?
             .filter(|facts| !facts.manifest.past.own_ids)
@@ -55,7 +55,7 @@ pub(crate) async fn refuse(context: &GenerationContext, listed: &[SplitId]) -> R
                 .any(|split| state.positions().contains_key(split));
         if shares_splits && let Some(target) = shared_target(context, &facts.manifest) {
             let message = format!(
-                "pipelines {pipeline} and {rival} read the same input through different steps, \
+                "pipelines {pipeline} and {other} read the same input through different steps, \
                  and write to {target}. Their records get the same ids, so they would overwrite \
                  each other there. {}",
                 codes::RECORD_IDS_SHARED.remedy

@@ -52,7 +52,7 @@ impl ScanStateSaver {
             return;
         }
         self.write_due = now + SAVE_INTERVAL;
-        let Some(seen) = self.context.replay.source.read().await.sighting() else {
+        let Some(seen) = self.context.replay.source.read().await.scan_state() else {
             return;
         };
         if self.written.as_ref() != Some(&seen) {
@@ -91,20 +91,20 @@ impl ScanStateSaver {
         } = &*self.context;
         let source = replay.source.read().await;
         let Some(seen) = (effects.ids.idempotent_sink().is_some() && source.is_correctable())
-            .then(|| source.sighting())
+            .then(|| source.scan_state())
             .flatten()
         else {
             return Ok(());
         };
         ledger
-            .save_sighting(pipeline, effects.generation, &seen, true)
+            .save_scan_state(pipeline, effects.generation, &seen, true)
             .await
             .map_err(Stop::from_ledger)
     }
 
     /// Saves the scan state durably. Called whenever a generation ends.
     pub(super) async fn save_last(&mut self) {
-        let seen = self.context.replay.source.read().await.sighting();
+        let seen = self.context.replay.source.read().await.scan_state();
         if let Some(seen) = seen
             && tokio::time::timeout(NOTE_WAIT, self.save(seen, true))
                 .await
@@ -118,7 +118,7 @@ impl ScanStateSaver {
         match self
             .context
             .ledger
-            .save_sighting(
+            .save_scan_state(
                 &self.context.pipeline,
                 self.context.effects.generation,
                 &seen,

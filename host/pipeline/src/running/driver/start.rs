@@ -78,7 +78,7 @@ impl<'a> Driver<'a> {
         };
         let scan_state = setup
             .ledger
-            .sighting(setup.pipeline)
+            .scan_state(setup.pipeline)
             .await
             .map_err(Stop::from_ledger)?
             .filter(|stored| !stored.is_empty());

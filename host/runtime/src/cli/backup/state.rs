@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::{fs, io};
 
-use weir_config::StatePlace;
+use weir_config::StateLocation;
 use weir_config::{Draft, LedgerConfig, state_folder_beside};
 use weir_pipeline::window::needed_files;
 use weir_protocol::{PipelineFacts, PipelineState};
-use weir_service::state_store::Stores;
+use weir_service::state_store::StateStores;
 
 use super::not_made;
 use crate::cli::Failure;
@@ -43,25 +43,25 @@ pub(super) async fn copy(
         ))
     };
     let root = std::path::absolute(&shown).map_err(cannot_create)?;
-    let stores = Stores::default();
+    let stores = StateStores::default();
     let mut files = Vec::new();
     for facts in copied {
-        let store = |place: &StatePlace| stores.open(place, facts.ledger, &facts.pipeline);
-        let to = store(&StatePlace::Folder(root.clone()));
+        let store = |place: &StateLocation| stores.open(place, facts.ledger, &facts.pipeline);
+        let to = store(&StateLocation::Folder(root.clone()));
         let names = needed_files(&PipelineState::from_facts(facts).map_err(refused)?);
         if names.is_empty() {
             continue;
         }
         let place = draft
             .clone()
-            .state_place(&facts.pipeline, original)
+            .state_location(&facts.pipeline, original)
             .map_err(Failure::from)?;
         let from = store(&place);
         // A running host soon removes old state files, so all are read before the first is written.
         for name in names {
             match from.read(&name).await {
                 // The file is stored in the ledger, so the copy of the ledger already contains it.
-                Ok(Some(_)) if matches!(place, StatePlace::Ledger(_)) => {}
+                Ok(Some(_)) if matches!(place, StateLocation::Ledger(_)) => {}
                 Ok(Some(contents)) => files.push((to.clone(), name, contents)),
                 Ok(None) => {
                     return Err(StateCopyError::Gone(format!(

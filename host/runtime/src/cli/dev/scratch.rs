@@ -5,7 +5,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use weir_config::StatePlace;
+use weir_config::StateLocation;
 use weir_config::{Config, LedgerConfig, SinkConfig};
 
 use super::not_possible;
@@ -91,7 +91,7 @@ impl ScratchFolder {
         };
         for pipeline in config.pipelines.values_mut() {
             if let Some(place) = &mut pipeline.state {
-                *place = StatePlace::Folder(self.join("run/state"));
+                *place = StateLocation::Folder(self.join("run/state"));
             }
             if let Some(folder) = &mut pipeline.spool {
                 *folder = self.join("run/spool");

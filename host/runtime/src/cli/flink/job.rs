@@ -15,7 +15,7 @@ use weir_protocol::{
 };
 use weir_records::Guarantee;
 use weir_service::connect::try_sinks;
-use weir_service::endpoints::Configured;
+use weir_service::endpoints::ConfiguredPipeline;
 use weir_sources::SourceKind as _;
 use weir_sources::kafka::{Handover, KafkaSourceConfig, Reached, Subscription};
 use weir_steps::position;
@@ -33,7 +33,7 @@ pub(super) type Properties = BTreeMap<String, String>;
 /// A pipeline whose configuration can run on Flink.
 pub(super) struct FlinkJob {
     pub(super) ledger: LedgerConfig,
-    pipeline: Configured,
+    pipeline: ConfiguredPipeline,
     source: Box<KafkaSourceConfig>,
     pub(super) options: JobOptions,
     /// The file of each plugin that is not built in, by the plugin's name.
@@ -90,7 +90,7 @@ impl FlinkJob {
             .collect();
         let job = Self {
             ledger: config.ledger.clone(),
-            pipeline: Configured::new(&id, pipeline, &config, &plugins),
+            pipeline: ConfiguredPipeline::new(&id, pipeline, &config, &plugins),
             source,
             options,
             files,
@@ -116,7 +116,7 @@ impl FlinkJob {
             return Ok(StoredPipeline::default());
         };
         let facts = ledger.peek(self.id()).await.map_err(refused)?;
-        let sighting = ledger.sighting(self.id()).await.map_err(refused)?;
+        let scan_state = ledger.scan_state(self.id()).await.map_err(refused)?;
         let state = facts
             .as_ref()
             .map(PipelineState::from_facts)
@@ -129,7 +129,7 @@ impl FlinkJob {
                 .cloned()
                 .unwrap_or_default(),
             facts,
-            scan_state: sighting,
+            scan_state: scan_state,
         })
     }
 

@@ -6,11 +6,11 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use weir_records::Format;
 use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError};
-use weir_service::sample::{self, Sample, Wanted};
+use weir_service::sample::{self, Sample, SampleSize};
 use weir_service::units::{counted, grouped, size};
-use weir_sources::file::layout::{FirstFile, Header, Layout, Table};
+use weir_sources::layout::{FirstFile, Header, Layout, Table};
 use weir_sources::{SourceConfig, codes};
-use weir_steps::guess::{Column, Guess, Habits, Reading};
+use weir_steps::guess::{Column, Conventions, Guess, Reading};
 use weir_steps::names::plain;
 
 use super::yaml::{YamlEntry, values};
@@ -106,14 +106,14 @@ impl Inference {
             pass = read(&keys, reading).await;
         }
         let mut pass = pass?;
-        let habits = pass.apply_conventions(&mut reading);
-        keys.extend(habits.null.map(|word| match word {
+        let conventions = pass.apply_conventions(&mut reading);
+        keys.extend(conventions.null.map(|word| match word {
             "" => YamlEntry::new("null", word),
             _ => YamlEntry::new("null", word).with_note(
                 "it stands among numbers or times; without quotes, it is now null in every column",
             ),
         }));
-        if habits != Habits::default() {
+        if conventions != Conventions::default() {
             pass = read(&keys, reading).await?;
         }
         pass.into_inference(
@@ -161,7 +161,7 @@ impl Inference {
         }
         let sample = Sample::read(
             source.as_mut(),
-            &Wanted {
+            &SampleSize {
                 records: TOPIC_RECORDS..=TOPIC_RECORDS,
                 waits: true,
             },
@@ -331,20 +331,20 @@ impl InferencePass {
     /// Returns the conventions that this pass has found, such as the order of dates and the word
     /// for null, and stores them in `reading`. If the sink has no keys for dates and decimals, only
     /// the word for null is kept.
-    fn apply_conventions(&self, reading: &mut Reading) -> Habits {
-        let found = self.guess.habits();
-        let habits = if reading.is_strict {
-            Habits {
+    fn apply_conventions(&self, reading: &mut Reading) -> Conventions {
+        let found = self.guess.conventions();
+        let conventions = if reading.is_strict {
+            Conventions {
                 null: found.null,
-                ..Habits::default()
+                ..Conventions::default()
             }
         } else {
             found
         };
-        reading.has_null_word = habits.null.is_some();
-        reading.date_order = habits.date_order;
-        reading.decimal_mark = habits.decimal_mark;
-        habits
+        reading.has_null_word = conventions.null.is_some();
+        reading.date_order = conventions.date_order;
+        reading.decimal_mark = conventions.decimal_mark;
+        conventions
     }
 
     /// Turns the final pass into the result. Fails if the records do not form a table.

@@ -9,10 +9,10 @@ use weir_ledger::Holder;
 use weir_ledger::queues::{Queue, Queues};
 use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::codes::LEASE_HELD;
+use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::lease::Wait;
 use weir_pipeline::progress::{PipelineState, Progress};
 use weir_pipeline::shutdown::{self, Shutdown};
-use weir_pipeline::standing::HostStatus;
 use weir_protocol::PipelineId;
 use weir_service::clock;
 use weir_service::endpoints::{Plugins, pipelines};
@@ -148,7 +148,7 @@ impl Heartbeat {
 async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
     let said = look(&config.ledger)
         .await?
-        .standing()
+        .host_status()
         .await
         .map_err(refused)?
         .map(|bytes| HostStatus::read(&bytes))

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use weir_ledger::letters::{Book, Closed, Listed, State, Unlisted, name, short_reason};
 use weir_ledger::queues::{Queue, Queues};
 use weir_protocol::{Hash, PipelineFacts, Refusal, SinkId};
-use weir_service::endpoints::Configured;
+use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::units::counted;
 
 use super::letters::Letter;
@@ -49,7 +49,7 @@ type Copies = BTreeMap<(String, u64, Option<SinkId>), Vec<(Letter, String)>>;
 
 impl OpenLetters {
     pub(super) async fn of(
-        ends: &Configured,
+        ends: &ConfiguredPipeline,
         store: &dyn Queues,
         facts: Option<&PipelineFacts>,
         letters: Vec<Letter>,
@@ -216,7 +216,7 @@ impl Open {
 }
 
 /// A record that no sink has got is for all of them.
-fn sinks(ends: &Configured, by: Option<&SinkId>, filter: &LettersArgs) -> Vec<SinkId> {
+fn sinks(ends: &ConfiguredPipeline, by: Option<&SinkId>, filter: &LettersArgs) -> Vec<SinkId> {
     let all = by.map_or_else(|| ends.config.sinks.keys().collect(), |sink| vec![sink]);
     all.into_iter()
         .filter(|sink| filter.sink.as_ref().is_none_or(|only| only == *sink))

@@ -12,7 +12,7 @@ use weir_pipeline::dead_letters::{Stage, stage_from_message};
 use weir_pipeline::queue::{self, QueueSource, Records};
 use weir_protocol::{PipelineId, SinkId};
 use weir_records::{Format, Input};
-use weir_service::endpoints::Configured;
+use weir_service::endpoints::ConfiguredPipeline;
 use weir_steps::{Chain, Inputs};
 
 use super::letters::Letter;
@@ -42,7 +42,7 @@ pub(super) struct Planned {
 }
 
 struct Planner<'a> {
-    ends: &'a Configured,
+    ends: &'a ConfiguredPipeline,
     args: &'a ReplayArgs,
     /// The pipeline's present formats, for letters that name no columns.
     usual: Option<Inputs>,
@@ -53,7 +53,7 @@ struct Planner<'a> {
 
 impl Plan {
     pub(super) async fn of(
-        ends: &Configured,
+        ends: &ConfiguredPipeline,
         store: &Arc<dyn Queues>,
         args: &ReplayArgs,
         letters: &[Open],
@@ -101,7 +101,7 @@ impl Plan {
     }
 }
 
-async fn usual_inputs(ends: &Configured) -> Option<Inputs> {
+async fn usual_inputs(ends: &ConfiguredPipeline) -> Option<Inputs> {
     let input = match ends.input() {
         Input {
             format: Format::Csv,
@@ -307,7 +307,7 @@ impl Planner<'_> {
 /// Why the sink must not get these records. Only it knows whether its deletes are soft, so that it
 /// can take changes late. In a dry run, each sink is asked, and logs its warnings.
 async fn ask_sink(
-    ends: &Configured,
+    ends: &ConfiguredPipeline,
     source: QueueSource,
     is_dry: bool,
 ) -> Result<Option<Reason>, Failure> {

@@ -7,7 +7,7 @@ use std::path::Path;
 use weir_pipeline::Endpoints as _;
 use weir_protocol::{Epoch, PipelineFacts, Positions};
 use weir_records::source::SourceError;
-use weir_service::endpoints::Configured;
+use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::sample::{self, Unread};
 
 use super::letters::Letter;
@@ -22,7 +22,7 @@ pub(super) enum Again {
 
 /// Asks the source once, and only if a letter needs it.
 pub(super) struct Reading<'a> {
-    ends: &'a Configured,
+    ends: &'a ConfiguredPipeline,
     decided: Positions,
     /// False if no decided split has given a record.
     has_delivered: bool,
@@ -42,7 +42,7 @@ struct Splits {
 }
 
 impl<'a> Reading<'a> {
-    pub(super) fn new(ends: &'a Configured, facts: Option<&PipelineFacts>) -> Self {
+    pub(super) fn new(ends: &'a ConfiguredPipeline, facts: Option<&PipelineFacts>) -> Self {
         let decisions = facts.map_or(&[][..], |facts| &facts.decisions);
         let are_all = decisions
             .first()

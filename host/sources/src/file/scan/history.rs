@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio::time::Instant;
 use weir_protocol::SplitId;
-use weir_records::source::MAX_SIGHTING_BYTES;
+use weir_records::source::MAX_SCAN_STATE_BYTES;
 
 use super::cache::SplitListing;
 use super::decided::{DecidedPosition, DecidedPositions};
@@ -164,7 +164,7 @@ impl FileHistory {
             partial: self.partial.values().cloned().collect(),
             ..ScanState::default()
         };
-        let mut room = MAX_SIGHTING_BYTES / 2;
+        let mut room = MAX_SCAN_STATE_BYTES / 2;
         let mut lesser = Vec::new();
         for (split, state) in &self.files {
             match decided.get(split).map(|decided| &*decided.position) {

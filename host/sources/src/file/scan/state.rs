@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::SplitId;
-use weir_records::source::MAX_SIGHTING_BYTES;
+use weir_records::source::MAX_SCAN_STATE_BYTES;
 
 use crate::common::position::FilePosition;
 
@@ -46,7 +46,7 @@ impl ScanState {
     pub(super) fn encode(&self) -> Option<Vec<u8>> {
         serde_json::to_vec(self)
             .ok()
-            .filter(|bytes| bytes.len() <= MAX_SIGHTING_BYTES)
+            .filter(|bytes| bytes.len() <= MAX_SCAN_STATE_BYTES)
     }
 
     /// Decodes a stored scan state. Returns `None` for another version or invalid data. The state

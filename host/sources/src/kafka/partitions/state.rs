@@ -40,7 +40,7 @@ pub(crate) struct State {
     pub(crate) failure: Option<SourceError>,
 }
 
-/// The source's sighting. Unlike positions, it outlasts a rewind.
+/// The source's scan state. Unlike positions, it outlasts a rewind.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Memory {
     /// The last known end of each split with undecided records.
@@ -342,7 +342,7 @@ impl State {
         })
     }
 
-    pub(crate) fn sighting(&self) -> Vec<u8> {
+    pub(crate) fn scan_state(&self) -> Vec<u8> {
         let ends = self
             .watched
             .keys()

@@ -40,12 +40,12 @@ async fn a_start_at_a_group_waits_for_its_members_and_a_rewind_uses_the_same_off
         [(3, "weir".to_owned()), (1, "weir".to_owned())]
     );
 
-    // The first generation has crashed before it saved its sighting.
+    // The first generation has crashed before it saved its scan state.
     let second = Run::to_end(
         &cluster,
         keys.clone(),
         &Ledger {
-            sighting: None,
+            scan_state: None,
             ..first.ledger
         },
     )
@@ -83,7 +83,7 @@ async fn a_start_that_decides_nothing_does_not_keep_the_offsets_of_the_group() {
     failed.source.discover(&Positions::new()).await.unwrap();
     commit(&cluster, 0, 2);
     let ledger = Ledger {
-        sighting: failed.source.sighting(),
+        scan_state: failed.source.scan_state(),
         ..Ledger::default()
     };
     assert_eq!(

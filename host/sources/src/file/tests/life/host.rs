@@ -20,7 +20,7 @@ pub(super) struct Host {
     state: FileState,
     /// The positions in the simulated ledger.
     decided: Positions,
-    sighting: Option<Vec<u8>>,
+    scan_state: Option<Vec<u8>>,
     /// The running source, or `None` while the host is down.
     running: Option<Running>,
     delivered: Vec<String>,
@@ -44,7 +44,7 @@ impl Host {
             .build()
             .unwrap();
         let decided = Positions::new();
-        let sighting = None;
+        let scan_state = None;
         let running = None;
         let delivered = Vec::new();
         let mut host = Self {
@@ -53,7 +53,7 @@ impl Host {
             config,
             state: FileState::default(),
             decided,
-            sighting,
+            scan_state,
             running,
             delivered,
         };
@@ -87,7 +87,7 @@ impl Host {
     fn begin(&mut self, folder: &LogFolder) {
         let mut source =
             FileSource::new(self.config.clone(), folder.path(), 1, self.state.clone()).unwrap();
-        source.recall(&self.decided, self.sighting.as_deref());
+        source.recall(&self.decided, self.scan_state.as_deref());
         self.running = Some(Running {
             source,
             positions: self.decided.clone(),
@@ -184,7 +184,7 @@ impl Host {
 
     fn keep(&mut self, _: &LogFolder) {
         if let Some(running) = &self.running {
-            self.sighting = running.source.sighting().or(self.sighting.take());
+            self.scan_state = running.source.scan_state().or(self.scan_state.take());
         }
     }
 

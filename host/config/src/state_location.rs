@@ -10,7 +10,7 @@ use weir_s3::{Bucket, Client};
 
 /// Where a pipeline stores the state files of its window.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StatePlace {
+pub enum StateLocation {
     /// The state files are below this folder, whose path is absolute.
     Folder(PathBuf),
     /// The state files are in a table of the PostgreSQL ledger.

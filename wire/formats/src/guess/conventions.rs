@@ -18,7 +18,7 @@ const NULLS: [&str; 15] = [
 
 /// How the records are written, as far as they prove it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Habits {
+pub struct Conventions {
     /// For a CSV source's `null`.
     pub null: Option<&'static str>,
     /// For the sink's `decimal_mark`.
@@ -168,7 +168,7 @@ impl FieldStats {
     }
 }
 
-impl Habits {
+impl Conventions {
     pub(super) fn of(fields: &[&FieldStats], reading: Reading) -> Self {
         let any = |test: fn(&FieldStats) -> bool| fields.iter().any(|field| test(field));
         let decimal_mark = match (
