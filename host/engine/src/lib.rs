@@ -10,6 +10,20 @@
 //!
 //! A plugin cannot end the host. Each call is bounded in time, memory and transferred bytes, and a
 //! trap ends only its instance.
+//!
+//! | module | task |
+//! | --- | --- |
+//! | `engine`, `component`, `version`, `cache` | find, inspect, compile and cache a plugin |
+//! | `preview1` | wraps a WASI preview 1 module into a component |
+//! | `plugin`, `step`, `unordered`, `native` | describe a plugin, and open its instances |
+//! | `instance`, `store`, `limits` | run each call within its limits |
+//! | `trap`, `crash` | explain why a call has failed |
+//! | `bindings` | converts the calls of each version of the contract |
+//! | `bindings::released` | knows the prefixes and variables of sinks from before contract 0.3 |
+//! | `capabilities`, `imports` | check the grants, and provide HTTP, TCP, TLS, files and the log |
+//! | `imports::single_files` | gives a plugin a secret file without its folder |
+//! | `imports::sqlite_lock` | releases the locks of a plugin's SQLite when its instance ends |
+//! | `imports::faults` | interrupts and fails a plugin's writes, for `weir verify` only |
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
