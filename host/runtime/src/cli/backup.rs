@@ -15,7 +15,7 @@ use weir_service::units::counted;
 
 use super::Failure;
 use super::args::BackupArgs;
-use super::ledger::{history, look, missing, refused};
+use super::ledger::{history, ledger_failure, missing, open_read_only};
 use super::output::Output;
 use crate::error::{Exit, code};
 use state::StateCopyError;
@@ -104,18 +104,18 @@ async fn copy(
 /// facts of each pipeline in the copy.
 async fn copy_ledger(config: &LedgerConfig, to: &Path) -> Result<Vec<PipelineFacts>, Failure> {
     let explain = |error: BackupError| match error {
-        BackupError::Ledger(error) => refused(error),
+        BackupError::Ledger(error) => ledger_failure(error),
         error @ BackupError::Copy { .. } => not_made(error.to_string()),
     };
     match config {
         LedgerConfig::Sqlite { path } if path.exists() => {
             SqliteLedger::backup(path, to).await.map_err(explain)?;
-            let reader = look(&LedgerConfig::Sqlite {
+            let reader = open_read_only(&LedgerConfig::Sqlite {
                 path: to.to_owned(),
             })
             .await?;
             let mut facts = Vec::new();
-            for summary in reader.pipelines().await.map_err(refused)? {
+            for summary in reader.pipelines().await.map_err(ledger_failure)? {
                 facts.push(history(reader.as_ref(), &summary.pipeline).await?);
             }
             Ok(facts)
@@ -124,7 +124,7 @@ async fn copy_ledger(config: &LedgerConfig, to: &Path) -> Result<Vec<PipelineFac
         LedgerConfig::Postgres { url } => {
             let reader = PostgresLedger::open_read_only(url)
                 .await
-                .map_err(refused)?
+                .map_err(ledger_failure)?
                 .ok_or_else(|| missing(config))?;
             dump(&reader, to).await.map_err(explain)
         }

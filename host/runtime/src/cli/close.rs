@@ -8,7 +8,7 @@ use weir_service::units::counted;
 use weir_steps::window::format_time;
 
 use super::args::CloseArgs;
-use super::ledger::{history, look, window_state};
+use super::ledger::{history, open_read_only, window_state};
 use super::load::{load, selected};
 use super::one_shot::{OneShotRun, run_alone};
 use super::output::Output;
@@ -34,7 +34,7 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
         });
     };
     window.close_only = true;
-    let facts = async || history(look(&config.ledger).await?.as_ref(), id).await;
+    let facts = async || history(open_read_only(&config.ledger).await?.as_ref(), id).await;
     let before = facts().await?;
 
     let OneShotRun {

@@ -17,7 +17,7 @@ use weir_service::units::counted;
 
 use super::Failure;
 use super::args::CopyStateArgs;
-use super::ledger::{history, look, open, refused, unknown_pipeline};
+use super::ledger::{history, ledger_failure, open, open_read_only, unknown_pipeline};
 use super::output::Output;
 use crate::error::{Exit, code};
 
@@ -37,7 +37,7 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
         old_place(&args.from, &config)?,
         draft.state_location(id, &config)?,
     ];
-    let reader = look(&config).await?;
+    let reader = open_read_only(&config).await?;
     history(reader.as_ref(), id).await?;
     let stores = StateStores::default();
     let [from, to] = places
@@ -66,7 +66,7 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
     };
     let (copied, whole) = copy(from.as_ref(), to.as_ref()).await.map_err(failed)?;
     let decided =
-        PipelineState::from_facts(&history(reader.as_ref(), id).await?).map_err(refused)?;
+        PipelineState::from_facts(&history(reader.as_ref(), id).await?).map_err(ledger_failure)?;
     for name in needed_files(&decided)
         .iter()
         .filter(|name| !whole.contains(name))

@@ -14,15 +14,16 @@ use weir_service::units::{grouped, size};
 
 use super::Failure;
 use super::args::EpochsArgs;
-use super::ledger::{history, look, refused};
+use super::ledger::{history, ledger_failure, open_read_only};
 use super::output::{Output, table};
 use crate::error::Exit;
 
 /// Shows a pipeline's decisions.
 pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Failure> {
-    let reader = look(&Draft::read(&args.config.config, &ProcessVariables)?.ledger()?).await?;
+    let reader =
+        open_read_only(&Draft::read(&args.config.config, &ProcessVariables)?.ledger()?).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
-    let times = reader.times(&args.pipeline).await.map_err(refused)?;
+    let times = reader.times(&args.pipeline).await.map_err(ledger_failure)?;
     let shown = facts.decisions.len().saturating_sub(args.last);
     let decisions = facts.decisions.get(shown..).unwrap_or_default();
     let states = CommitStates::of(&facts);
@@ -241,7 +242,7 @@ fn decision_json(
     times: &Times,
     states: &CommitStates<'_>,
 ) -> Result<Value, Failure> {
-    let head = decision.head().map_err(refused)?;
+    let head = decision.head().map_err(ledger_failure)?;
     let (records, bytes) = read_in(decision);
     let handles: Vec<Value> = decision
         .handles

@@ -15,10 +15,12 @@ use super::Failure;
 use crate::error::{Exit, code};
 
 /// Opens an existing ledger read-only.
-pub(super) async fn look(config: &LedgerConfig) -> Result<Box<dyn LedgerReader>, Failure> {
+pub(super) async fn open_read_only(
+    config: &LedgerConfig,
+) -> Result<Box<dyn LedgerReader>, Failure> {
     ledger::open_reader(config)
         .await
-        .map_err(refused)?
+        .map_err(ledger_failure)?
         .ok_or_else(|| missing(config))
 }
 
@@ -26,12 +28,12 @@ pub(super) async fn look(config: &LedgerConfig) -> Result<Box<dyn LedgerReader>,
 pub(super) async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, Failure> {
     ledger::open_existing(config)
         .await
-        .map_err(refused)?
+        .map_err(ledger_failure)?
         .ok_or_else(|| missing(config))
 }
 
 /// Takes the ledger's lease, runs `work`, and releases the lease. Fails if a host holds it.
-pub(super) async fn alone<T>(
+pub(super) async fn with_lease<T>(
     ledger: Arc<dyn Ledger>,
     config: &LedgerConfig,
     work: impl AsyncFnOnce(&Arc<dyn Ledger>, &Lease) -> Result<T, Failure>,
@@ -59,10 +61,10 @@ pub(super) async fn history(
     reader: &dyn LedgerReader,
     pipeline: &PipelineId,
 ) -> Result<PipelineFacts, Failure> {
-    if let Some(facts) = reader.history(pipeline).await.map_err(refused)? {
+    if let Some(facts) = reader.history(pipeline).await.map_err(ledger_failure)? {
         return Ok(facts);
     }
-    let known = reader.pipelines().await.map_err(refused)?;
+    let known = reader.pipelines().await.map_err(ledger_failure)?;
     Err(unknown_pipeline(
         pipeline,
         "the ledger",
@@ -73,7 +75,7 @@ pub(super) async fn history(
 /// The window state of the pipeline's newest decision, or an empty state if it has none.
 pub(super) fn window_state(facts: &PipelineFacts) -> Result<WindowState, Failure> {
     Ok(PipelineState::from_facts(facts)
-        .map_err(refused)?
+        .map_err(ledger_failure)?
         .window()
         .cloned()
         .unwrap_or_default())
@@ -99,7 +101,7 @@ pub(super) fn unknown_pipeline<'a>(
 }
 
 /// Converts an error of the ledger into the failure of a command.
-pub(super) fn refused(error: impl Into<LedgerError>) -> Failure {
+pub(super) fn ledger_failure(error: impl Into<LedgerError>) -> Failure {
     let stop = Stop::from_ledger(error.into());
     Failure::Coded {
         code: stop.code,

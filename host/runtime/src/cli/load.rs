@@ -34,7 +34,7 @@ pub(super) async fn refuse_foreign_ledger(config: &Config) -> Result<(), Failure
     if !config.has_default_ledger {
         return Ok(());
     }
-    let unreadable = super::ledger::refused;
+    let unreadable = super::ledger::ledger_failure;
     let Some(reader) = weir_service::ledger::open_reader(&config.ledger)
         .await
         .map_err(unreadable)?

@@ -9,7 +9,7 @@ mod letters;
 mod list;
 mod open;
 mod plan;
-mod reading;
+mod reread;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -27,14 +27,14 @@ use weir_service::units::counted;
 use super::Failure;
 use super::args::{ConfigArgs, EngineArgs};
 use super::confirm::confirm;
-use super::ledger::{look, open, refused};
+use super::ledger::{ledger_failure, open, open_read_only};
 use super::load::{load, refuse_foreign_ledger, selected};
 use super::output::Output;
 use crate::error::{Exit, code};
-use left_out::{LeftOut, Reason};
+use left_out::{LeftOut, LeftOutReason};
 pub(super) use list::list;
 use open::OpenLetters;
-use plan::Plan;
+use plan::ReplayPlan;
 
 /// A running host's decisions wait behind each write.
 const LETTERS_PER_WRITE: usize = 100;
@@ -75,11 +75,11 @@ pub(super) struct ReplayArgs {
     yes: bool,
     /// Also replay these letters, which can give wrong or doubled records
     #[arg(long, value_enum, value_delimiter = ',', value_name = "KIND")]
-    accept: Vec<Risk>,
+    accept: Vec<ReplayRisk>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Risk {
+enum ReplayRisk {
     /// The letter has only the start of its value
     Cut,
     /// Its record has no lasting id
@@ -91,24 +91,28 @@ enum Risk {
 }
 
 #[derive(Default, Serialize)]
-struct Counts {
+struct ReplayCounts {
     replayed: u64,
     replayed_before: u64,
     refused_again: u64,
 }
 
 /// A pipeline, its ledger and its letters.
-struct Found {
+struct ReplayContext {
     config: Config,
-    ends: ConfiguredPipeline,
+    endpoints: ConfiguredPipeline,
     store: Arc<dyn Queues>,
     letters: OpenLetters,
     left_out: LeftOut,
 }
 
-impl Found {
+impl ReplayContext {
     /// With `needs_files`, the letters in the ledger's list are not enough.
-    async fn of(args: &LettersArgs, accepted: &[Risk], needs_files: bool) -> Result<Self, Failure> {
+    async fn of(
+        args: &LettersArgs,
+        accepted: &[ReplayRisk],
+        needs_files: bool,
+    ) -> Result<Self, Failure> {
         let ((config, plugins), id) = (
             load(&args.config.config, &args.engine).await?,
             &args.pipeline,
@@ -122,7 +126,7 @@ impl Found {
             .queues()
             .ok_or_else(|| incomplete("this ledger has no queues"))?;
         let paths = if args.paths.is_empty() {
-            usual_folders(pipeline)
+            configured_folders(pipeline)
         } else {
             args.paths.clone()
         };
@@ -132,22 +136,22 @@ impl Found {
                  that file",
             ));
         }
-        let (ends, mut left_out) = (
+        let (endpoints, mut left_out) = (
             ConfiguredPipeline::new(id, pipeline, &config, &plugins),
             LeftOut::default(),
         );
         // The ledger lists a letter before its file appears, so the files come first.
         let letters = letters::read(&paths, &mut left_out).await?;
-        let facts = look(&config.ledger)
+        let facts = open_read_only(&config.ledger)
             .await?
             .peek(id)
             .await
-            .map_err(refused)?;
+            .map_err(ledger_failure)?;
         let letters =
-            OpenLetters::of(&ends, &*store, facts.as_ref(), letters, args, accepted).await?;
+            OpenLetters::of(&endpoints, &*store, facts.as_ref(), letters, args, accepted).await?;
         Ok(Self {
             config,
-            ends,
+            endpoints,
             store,
             letters,
             left_out,
@@ -156,19 +160,19 @@ impl Found {
 }
 
 pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Failure> {
-    let found = Found::of(&args.letters, &args.accept, !args.discard).await?;
+    let found = ReplayContext::of(&args.letters, &args.accept, !args.discard).await?;
     if args.discard {
         return discard(&args, &found, output).await;
     }
-    let Found {
+    let ReplayContext {
         config,
-        ends,
+        endpoints,
         store,
         letters,
         mut left_out,
     } = found;
-    let plan = Plan::of(&ends, &store, &args, &letters.open, &mut left_out).await?;
-    let mut counts = BTreeMap::<SinkId, Counts>::new();
+    let plan = ReplayPlan::of(&endpoints, &store, &args, &letters.open, &mut left_out).await?;
+    let mut counts = BTreeMap::<SinkId, ReplayCounts>::new();
     for (sink, closed) in &letters.closed {
         counts.entry(sink.clone()).or_default().replayed_before = *closed;
     }
@@ -180,22 +184,22 @@ pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Fai
                 .replayed += planned.entries.len() as u64;
         }
     } else {
-        let mut before = queues_of(&*store, &ends.id).await?;
+        let mut before = queues_of(&*store, &endpoints.id).await?;
         enqueue(&*store, &plan, &mut counts).await?;
         let planned = plan.queues.values().map(|planned| planned.queue.clone());
         before.extend(Vec::from_iter(
             planned.filter(|new| before.iter().all(|old| old.id != new.id)),
         ));
-        deliver::all(&config, &ends.plugins, &*store, &ends.id).await?;
+        deliver::all(&config, &endpoints.plugins, &*store, &endpoints.id).await?;
         for queue in &before {
             counts.entry(queue.sink.clone()).or_default().refused_again +=
-                deliver::refused_again(&config, &ends.config, queue).await?;
+                deliver::refused_again(&config, &endpoints.config, queue).await?;
         }
     }
-    report(&args, &ends, &counts, &letters, &left_out, output)
+    report(&args, &endpoints, &counts, &letters, &left_out, output)
 }
 
-fn usual_folders(pipeline: &PipelineConfig) -> Vec<PathBuf> {
+fn configured_folders(pipeline: &PipelineConfig) -> Vec<PathBuf> {
     let of_letters = pipeline.dead_letter.iter().flat_map(|sink| {
         let config: serde_json::Value = sink.config_json.parse().unwrap_or_default();
         let directory = PathBuf::from(
@@ -226,7 +230,7 @@ async fn queues_of(store: &dyn Queues, pipeline: &PipelineId) -> Result<Vec<Queu
     Ok(store
         .list()
         .await
-        .map_err(refused)?
+        .map_err(ledger_failure)?
         .into_iter()
         .filter(|queue| queue.pipeline == *pipeline)
         .collect())
@@ -234,8 +238,8 @@ async fn queues_of(store: &dyn Queues, pipeline: &PipelineId) -> Result<Vec<Queu
 
 async fn enqueue(
     store: &dyn Queues,
-    plan: &Plan,
-    all: &mut BTreeMap<SinkId, Counts>,
+    plan: &ReplayPlan,
+    all: &mut BTreeMap<SinkId, ReplayCounts>,
 ) -> Result<(), Failure> {
     for planned in plan.queues.values() {
         let counts = all.entry(planned.queue.sink.clone()).or_default();
@@ -243,7 +247,7 @@ async fn enqueue(
             for taken in store
                 .append(&planned.queue, entries)
                 .await
-                .map_err(refused)?
+                .map_err(ledger_failure)?
             {
                 match taken {
                     Taken::Now => counts.replayed += 1,
@@ -257,18 +261,18 @@ async fn enqueue(
 
 async fn discard(
     args: &ReplayArgs,
-    Found {
-        ends,
+    ReplayContext {
+        endpoints,
         store,
         letters,
         ..
-    }: &Found,
+    }: &ReplayContext,
     output: Output,
 ) -> Result<Exit, Failure> {
-    let (id, count) = (&ends.id, letters.count());
+    let (id, count) = (&endpoints.id, letters.count());
     let number = counted(count, "letter");
     if !args.dry && count > 0 {
-        let reasons = list::by_reason(&letters.open);
+        let reasons = list::reason_table(&letters.open);
         confirm(
             &format!(
                 "Pipeline {id} gives up {number}. Their records will never reach these \
@@ -284,7 +288,7 @@ async fn discard(
             })
         }));
         for some in all.chunks(LETTERS_PER_WRITE) {
-            store.discard(id, some).await.map_err(refused)?;
+            store.discard(id, some).await.map_err(ledger_failure)?;
         }
     }
     if output.json {
@@ -305,16 +309,16 @@ async fn discard(
 
 fn report(
     args: &ReplayArgs,
-    ends: &ConfiguredPipeline,
-    sinks: &BTreeMap<SinkId, Counts>,
+    endpoints: &ConfiguredPipeline,
+    sinks: &BTreeMap<SinkId, ReplayCounts>,
     letters: &OpenLetters,
     left_out: &LeftOut,
     output: Output,
 ) -> Result<Exit, Failure> {
-    let (id, mut problems, notes) = (&ends.id, left_out.lines(), letters.notes());
+    let (id, mut problems, notes) = (&endpoints.id, left_out.lines(), letters.notes());
     let may_reprocess = !args.reprocess
-        && (ends.config.source.kind().rewrites_values()
-            || !ends.config.settings.steps.before.is_empty());
+        && (endpoints.config.source.kind().rewrites_values()
+            || !endpoints.config.settings.steps.before.is_empty());
     let advice = if may_reprocess {
         ". To pass them through today's source keys and steps, add `--reprocess`"
     } else {
@@ -322,7 +326,7 @@ fn report(
     };
     for (
         sink,
-        Counts {
+        ReplayCounts {
             replayed,
             replayed_before,
             refused_again,

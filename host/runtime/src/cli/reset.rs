@@ -21,7 +21,7 @@ use weir_service::units::counted;
 use super::Failure;
 use super::args::{ConfigArgs, EngineArgs};
 use super::confirm::confirm;
-use super::ledger::{alone, history, look, open, refused};
+use super::ledger::{history, ledger_failure, open, open_read_only, with_lease};
 use super::load::{load, selected};
 use super::one_shot::run_alone;
 use super::output::Output;
@@ -54,7 +54,7 @@ struct DeliveredRecords {
 
 pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
-    let reader = look(&config).await?;
+    let reader = open_read_only(&config).await?;
     let id = &args.pipeline;
     history(&*reader, id).await?;
     let agree = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
@@ -72,7 +72,8 @@ pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failu
         )?;
         Ok((delivered_records, give_up_parts(&**ledger, &all).await?))
     };
-    let (delivered_records, owes_commits) = alone(open(&config).await?, &config, agree).await?;
+    let (delivered_records, owes_commits) =
+        with_lease(open(&config).await?, &config, agree).await?;
     if owes_commits {
         commit_first(&args, &config).await?;
     }
@@ -82,7 +83,7 @@ pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failu
             .await
             .map_err(|why| not_done(&facts, why))
     };
-    alone(open(&config).await?, &config, begin).await?;
+    with_lease(open(&config).await?, &config, begin).await?;
     if output.json {
         output.data(&json!({ "pipeline": id, "targets": delivered_records }).to_string());
     } else {
@@ -104,7 +105,7 @@ async fn with_queues(
     for summary in reader
         .pipelines()
         .await
-        .map_err(refused)?
+        .map_err(ledger_failure)?
         .iter()
         .filter(|other| queue::is_of(other.pipeline.as_str(), id.as_str()))
     {
@@ -192,7 +193,7 @@ async fn give_up_parts(ledger: &dyn Ledger, all: &[PipelineFacts]) -> Result<boo
     let mut owes_commits = false;
     for facts in all {
         for owed in Owed::of(facts, &Times::default())
-            .map_err(refused)?
+            .map_err(ledger_failure)?
             .transactions
         {
             if facts.manifest.sink(&owed.sink).is_some_and(is_deferred) {
@@ -205,7 +206,7 @@ async fn give_up_parts(ledger: &dyn Ledger, all: &[PipelineFacts]) -> Result<boo
                         },
                     )
                     .await
-                    .map_err(refused)?;
+                    .map_err(ledger_failure)?;
             } else {
                 owes_commits = true;
             }
@@ -230,9 +231,9 @@ async fn commit_first(args: &ResetArgs, ledger: &LedgerConfig) -> Result<(), Fai
             .collect(),
         _ => String::new(),
     };
-    let facts = history(&*look(ledger).await?, id).await?;
+    let facts = history(&*open_read_only(ledger).await?, id).await?;
     let Some(owed) = Owed::of(&facts, &Times::default())
-        .map_err(refused)?
+        .map_err(ledger_failure)?
         .transactions
         .pop()
     else {

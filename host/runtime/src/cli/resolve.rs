@@ -19,19 +19,19 @@ use weir_service::units::grouped;
 use super::Failure;
 use super::args::{FoundAs, RekeyArgs, ResolveArgs, part_key};
 use super::confirm::confirm;
-use super::ledger::{alone, history, look, open, refused};
+use super::ledger::{history, ledger_failure, open, open_read_only, with_lease};
 use super::output::Output;
 use crate::error::{Exit, code};
 
 /// Records the answer.
 pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
-    let reader = look(&config).await?;
+    let reader = open_read_only(&config).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
     if args.label.as_str() == ids::SUBJECT {
         return resolve_ids(&args, &config, &facts, output).await;
     }
-    let owed = Owed::of(&facts, &Times::default()).map_err(refused)?;
+    let owed = Owed::of(&facts, &Times::default()).map_err(ledger_failure)?;
     if part_key(args.label.as_str()).is_ok() && facts.manifest.sinks.iter().any(is_deferred) {
         return resolve_part(&args, &config, output).await;
     }
@@ -65,7 +65,7 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
             LedgerError::Protocol(ProtocolError::Unnamed { .. }) => {
                 not_open("resolve", &facts, &owed, &args.label)
             }
-            error => refused(error),
+            error => ledger_failure(error),
         })?;
     if output.json {
         output.data(&json!({ "pipeline": args.pipeline, "resolution": resolution }).to_string());
@@ -75,7 +75,7 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
             args.label
         ));
     }
-    if let Some(holder) = reader.holder().await.map_err(refused)? {
+    if let Some(holder) = reader.holder().await.map_err(ledger_failure)? {
         // A pipeline that retries a part does not stop by itself.
         let and_stopped = if sends_parts {
             ""
@@ -115,14 +115,14 @@ async fn resolve_ids(
     )?;
     // A running generation needs its note.
     let forget = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
-        ids::forget(&**ledger, facts).await.map_err(refused)
+        ids::forget(&**ledger, facts).await.map_err(ledger_failure)
     };
     let is_stopped = async {
-        let said = look(config)
+        let said = open_read_only(config)
             .await?
             .host_status()
             .await
-            .map_err(refused)?
+            .map_err(ledger_failure)?
             .map(|bytes| HostStatus::read(&bytes))
             .unwrap_or_default();
         Ok::<_, Failure>(
@@ -132,9 +132,9 @@ async fn resolve_ids(
     };
     let ledger = open(config).await?;
     let had_any = if is_stopped.await? {
-        ids::forget(&*ledger, facts).await.map_err(refused)?
+        ids::forget(&*ledger, facts).await.map_err(ledger_failure)?
     } else {
-        alone(ledger, config, forget).await?
+        with_lease(ledger, config, forget).await?
     };
     if output.json {
         output.data(&json!({ "pipeline": args.pipeline, "resolved": had_any }).to_string());
@@ -173,7 +173,7 @@ async fn resolve_part(
         ),
     };
     confirm(&text, args.yes)?;
-    note_of_part(config, &args.pipeline, fact, key, output).await
+    write_part_note(config, &args.pipeline, fact, key, output).await
 }
 
 /// Records that the target holds nothing under a part's key, and will not take it.
@@ -194,17 +194,17 @@ pub(super) async fn rekey(
         ),
         yes,
     )?;
-    note_of_part(&config, &pipeline, PartFact::Rekeyed, &key, output).await
+    write_part_note(&config, &pipeline, PartFact::Rekeyed, &key, output).await
 }
 
-async fn note_of_part(
+async fn write_part_note(
     config: &LedgerConfig,
     pipeline: &PipelineId,
     fact: PartFact,
     key: &str,
     output: Output,
 ) -> Result<Exit, Failure> {
-    let facts = history(look(config).await?.as_ref(), pipeline).await?;
+    let facts = history(open_read_only(config).await?.as_ref(), pipeline).await?;
     // A newer answer replaces an older one.
     let older =
         [PartFact::Found, PartFact::Missing].map(|answer| answer.note(key, facts.head.epoch));
@@ -217,7 +217,7 @@ async fn note_of_part(
             &older,
         )
         .await
-        .map_err(refused)?;
+        .map_err(ledger_failure)?;
     if output.json {
         output.data(&json!({ "pipeline": pipeline, "key": key }).to_string());
     } else {
@@ -287,7 +287,7 @@ pub(super) fn not_open(verb: &str, facts: &PipelineFacts, owed: &Owed, label: &L
     } else {
         "it is already resolved, or no stored decision names it"
     };
-    let open: Vec<String> = owed.transactions.iter().map(listed).collect();
+    let open: Vec<String> = owed.transactions.iter().map(list_item).collect();
     let help = if open.is_empty() {
         "; no transaction is open".to_owned()
     } else {
@@ -301,7 +301,7 @@ pub(super) fn not_open(verb: &str, facts: &PipelineFacts, owed: &Owed, label: &L
     }
 }
 
-fn listed(owed: &OwedTransaction) -> String {
+fn list_item(owed: &OwedTransaction) -> String {
     let said = match owed.state {
         OwedState::Commit => "",
         OwedState::Replay => ", resolved as lost",

@@ -18,18 +18,18 @@ use weir_service::units::grouped;
 use super::Failure;
 use super::args::RewindArgs;
 use super::confirm::confirm;
-use super::ledger::{alone, history, look, open};
+use super::ledger::{history, open, open_read_only, with_lease};
 use super::output::Output;
 use crate::error::{Exit, code};
 
 pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let config = draft.clone().ledger()?;
-    let reader = look(&config).await?;
+    let reader = open_read_only(&config).await?;
     history(reader.as_ref(), &args.pipeline).await?;
     let ledger = open(&config).await?;
     // Hold the lease during the prompt, so that the plan cannot change before the user confirms it.
-    let done = alone(ledger, &config, async |ledger, lease| {
+    let done = with_lease(ledger, &config, async |ledger, lease| {
         plan_and_set_back(&args, draft, reader.as_ref(), ledger, lease).await
     })
     .await?;

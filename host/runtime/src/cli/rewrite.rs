@@ -15,7 +15,7 @@ use weir_service::units::grouped;
 use super::Failure;
 use super::args::{ConfigArgs, label};
 use super::confirm::confirm;
-use super::ledger::{history, look, open, refused};
+use super::ledger::{history, ledger_failure, open, open_read_only};
 use super::output::Output;
 use super::resolve::not_open;
 use crate::error::Exit;
@@ -42,18 +42,21 @@ pub(super) async fn rewrite(
     RewriteArgs {
         pipeline,
         labels,
-        records: wish,
+        records: requested_records,
         config,
         yes,
     }: RewriteArgs,
     output: Output,
 ) -> Result<Exit, Failure> {
     let config = Draft::read(&config.config, &ProcessVariables)?.ledger()?;
-    let facts = history(look(&config).await?.as_ref(), &pipeline).await?;
+    let facts = history(open_read_only(&config).await?.as_ref(), &pipeline).await?;
     let ledger = open(&config).await?;
-    let owed =
-        Owed::of(&facts, &ledger.times(&pipeline).await.map_err(refused)?).map_err(refused)?;
-    let notes = ledger.notes(&pipeline).await.map_err(refused)?;
+    let owed = Owed::of(
+        &facts,
+        &ledger.times(&pipeline).await.map_err(ledger_failure)?,
+    )
+    .map_err(ledger_failure)?;
+    let notes = ledger.notes(&pipeline).await.map_err(ledger_failure)?;
     let mut requests = Vec::new();
     let mut lines = Vec::new();
     for label in &labels {
@@ -72,12 +75,12 @@ pub(super) async fn rewrite(
             state,
             ..
         } = found.clone();
-        let most = wish.map_or(records.div_ceil(2).max(1), NonZeroU64::get);
+        let max_records = requested_records.map_or(records.div_ceil(2).max(1), NonZeroU64::get);
         let candidate = RewriteCandidate {
             age: since.map_or(Duration::MAX, |since| since.age),
             was_unknown: RewriteNotes::of(&notes, &label).was_unknown,
             found_lost: state == OwedState::Replay,
-            pieces: records.div_ceil(most),
+            pieces: records.div_ceil(max_records),
         };
         if let Some(Err(why)) = facts.manifest.sink(&sink).map(|sink| candidate.check(sink)) {
             let message = format!("cannot rewrite transaction {label}: {why}");
@@ -90,7 +93,7 @@ pub(super) async fn rewrite(
         lines.push(format!(
             "Transaction {label} of sink {sink} has {} records. Each new one gets at most {}.",
             grouped(records),
-            grouped(most)
+            grouped(max_records)
         ));
         requests.push(rewrite::request(
             &Transaction {
@@ -99,7 +102,7 @@ pub(super) async fn rewrite(
                 epoch,
                 label,
             },
-            most,
+            max_records,
         ));
     }
     lines.push(
@@ -112,12 +115,12 @@ pub(super) async fn rewrite(
     let generation = ledger
         .peek(&pipeline)
         .await
-        .map_err(refused)?
+        .map_err(ledger_failure)?
         .map_or(facts.generation, |now| now.generation);
     ledger
         .write_notes(&pipeline, generation, &requests, &[])
         .await
-        .map_err(refused)?;
+        .map_err(ledger_failure)?;
     if output.json {
         output.data(&json!({ "pipeline": pipeline, "labels": labels }).to_string());
     } else {

@@ -16,23 +16,23 @@ use weir_service::window_status;
 use super::Failure;
 use super::args::StatusArgs;
 use super::epochs::{dead_letters, delivered};
-use super::ledger::{history, look, refused, unknown_pipeline, window_state};
+use super::ledger::{history, ledger_failure, open_read_only, unknown_pipeline, window_state};
 use super::output::{Output, table};
 use crate::error::{Exit, code};
 
 pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let configured = draft.pipeline_names();
-    let reader = look(&draft.ledger()?).await?;
+    let reader = open_read_only(&draft.ledger()?).await?;
     let mut pipelines = pipelines(reader.as_ref(), args.pipeline.as_ref(), &configured).await?;
-    let holder = reader.holder().await.map_err(refused)?;
+    let holder = reader.holder().await.map_err(ledger_failure)?;
     let here = Holder::this_process().map_err(|error| Failure::Coded {
         code: code::INTERNAL,
         message: format!("cannot identify this process: {error}"),
         exit: Exit::Internal,
     })?;
     let gone = holder.as_ref().is_some_and(|holder| holder.is_gone(&here));
-    let host_status = match reader.host_status().await.map_err(refused)? {
+    let host_status = match reader.host_status().await.map_err(ledger_failure)? {
         Some(bytes) if !gone => HostStatus::read(&bytes),
         _ => Default::default(),
     };
@@ -159,7 +159,7 @@ async fn pipelines(
     only: Option<&PipelineId>,
     configured: &[String],
 ) -> Result<Vec<PipelineReport>, Failure> {
-    let known = reader.pipelines().await.map_err(refused)?;
+    let known = reader.pipelines().await.map_err(ledger_failure)?;
     if let Some(wanted) = only
         && !known.iter().any(|summary| summary.pipeline == *wanted)
     {
@@ -170,17 +170,24 @@ async fn pipelines(
         ));
     }
     let mut pipelines = Vec::new();
-    let letters = reader.open_letters().await.map_err(refused)?;
+    let letters = reader.open_letters().await.map_err(ledger_failure)?;
     for summary in known
         .iter()
         .filter(|summary| only.is_none_or(|wanted| summary.pipeline == *wanted))
     {
         // The facts should always exist, because a pipeline is never removed from a ledger.
-        let Some(facts) = reader.peek(&summary.pipeline).await.map_err(refused)? else {
+        let Some(facts) = reader
+            .peek(&summary.pipeline)
+            .await
+            .map_err(ledger_failure)?
+        else {
             continue;
         };
-        let times = reader.times(&summary.pipeline).await.map_err(refused)?;
-        let owed = Owed::of(&facts, &times).map_err(refused)?;
+        let times = reader
+            .times(&summary.pipeline)
+            .await
+            .map_err(ledger_failure)?;
+        let owed = Owed::of(&facts, &times).map_err(ledger_failure)?;
         let configured = configured.iter().any(|name| {
             name == summary.pipeline.as_str()
                 || weir_pipeline::queue::is_of(summary.pipeline.as_str(), name)

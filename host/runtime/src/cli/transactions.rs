@@ -12,7 +12,7 @@ use weir_service::units::{ago, grouped, time};
 
 use super::Failure;
 use super::args::TransactionsArgs;
-use super::ledger::{history, look, refused};
+use super::ledger::{history, ledger_failure, open_read_only};
 use super::output::{Output, table};
 use crate::error::Exit;
 
@@ -25,10 +25,10 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
         .pipeline_names()
         .iter()
         .any(|name| name == args.pipeline.as_str());
-    let reader = look(&draft.ledger()?).await?;
+    let reader = open_read_only(&draft.ledger()?).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
-    let times = reader.times(&args.pipeline).await.map_err(refused)?;
-    let owed = Owed::of(&facts, &times).map_err(refused)?;
+    let times = reader.times(&args.pipeline).await.map_err(ledger_failure)?;
+    let owed = Owed::of(&facts, &times).map_err(ledger_failure)?;
     if output.json {
         let mut data = json!({
             "pipeline": facts.pipeline,

@@ -11,7 +11,7 @@ use weir_service::state_store::StateStores;
 
 use super::not_made;
 use crate::cli::Failure;
-use crate::cli::ledger::refused;
+use crate::cli::ledger::ledger_failure;
 
 /// Why the state files were not copied. In either case, no partial copy remains.
 pub(super) enum StateCopyError {
@@ -48,7 +48,7 @@ pub(super) async fn copy(
     for facts in copied {
         let store = |place: &StateLocation| stores.open(place, facts.ledger, &facts.pipeline);
         let to = store(&StateLocation::Folder(root.clone()));
-        let names = needed_files(&PipelineState::from_facts(facts).map_err(refused)?);
+        let names = needed_files(&PipelineState::from_facts(facts).map_err(ledger_failure)?);
         if names.is_empty() {
             continue;
         }

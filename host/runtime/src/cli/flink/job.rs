@@ -23,7 +23,7 @@ use weir_steps::position;
 use super::args::FlinkArgs;
 use super::not_possible;
 use crate::cli::Failure;
-use crate::cli::ledger::{refused, unknown_pipeline};
+use crate::cli::ledger::{ledger_failure, unknown_pipeline};
 use crate::cli::load::{LoadedConfig, load_draft, plugin_file};
 use crate::error::{Exit, code};
 
@@ -111,17 +111,17 @@ impl FlinkJob {
     pub(super) async fn stored(&self) -> Result<StoredPipeline, Failure> {
         let Some(ledger) = weir_service::ledger::open_existing(&self.ledger)
             .await
-            .map_err(refused)?
+            .map_err(ledger_failure)?
         else {
             return Ok(StoredPipeline::default());
         };
-        let facts = ledger.peek(self.id()).await.map_err(refused)?;
-        let scan_state = ledger.scan_state(self.id()).await.map_err(refused)?;
+        let facts = ledger.peek(self.id()).await.map_err(ledger_failure)?;
+        let scan_state = ledger.scan_state(self.id()).await.map_err(ledger_failure)?;
         let state = facts
             .as_ref()
             .map(PipelineState::from_facts)
             .transpose()
-            .map_err(refused)?;
+            .map_err(ledger_failure)?;
         Ok(StoredPipeline {
             decided: state
                 .as_ref()

@@ -17,7 +17,7 @@ use super::job::FlinkJob;
 use super::{cannot_move, not_possible};
 use crate::cli::Failure;
 use crate::cli::confirm::confirm;
-use crate::cli::ledger::{self, alone, history};
+use crate::cli::ledger::{self, history, with_lease};
 use crate::cli::output::Output;
 use crate::error::Exit;
 
@@ -53,7 +53,7 @@ pub(super) async fn revert(args: &RevertArgs, output: Output) -> Result<Exit, Fa
         args.yes,
     )?;
     let ledger = ledger::open(&config).await?;
-    let epoch = alone(ledger, &config, async |ledger, lease| {
+    let epoch = with_lease(ledger, &config, async |ledger, lease| {
         let positions = if inspects_job {
             settle(args, &facts).await?
         } else {
@@ -110,7 +110,7 @@ async fn record_return(
 }
 
 async fn read_facts(config: &LedgerConfig, id: &PipelineId) -> Result<PipelineFacts, Failure> {
-    history(ledger::look(config).await?.as_ref(), id).await
+    history(ledger::open_read_only(config).await?.as_ref(), id).await
 }
 
 /// Commits or aborts the transactions that the job has left, and returns the savepoint's positions.

@@ -18,7 +18,7 @@ use super::client::{self, FlinkClient};
 use super::job::{FlinkJob, Properties, StoredPipeline};
 use super::{cannot_move, not_possible};
 use crate::cli::Failure;
-use crate::cli::ledger::{self, alone, refused};
+use crate::cli::ledger::{self, ledger_failure, with_lease};
 use crate::cli::output::Output;
 use crate::error::{Exit, code};
 
@@ -91,7 +91,7 @@ async fn record_move(
     };
     if known.is_some() && !has_moved {
         // The lease comes first, so that a running host is named as the reason.
-        return alone(
+        return with_lease(
             ledger::open(config).await?,
             config,
             async |ledger, lease| {
@@ -118,8 +118,10 @@ async fn record_move(
         .as_deref()
         .is_some_and(has_new_folder);
     if !has_moved || has_new_positions || has_new_destination {
-        let ledger = weir_service::ledger::open(config).await.map_err(refused)?;
-        alone(ledger, config, async |ledger, lease| {
+        let ledger = weir_service::ledger::open(config)
+            .await
+            .map_err(ledger_failure)?;
+        with_lease(ledger, config, async |ledger, lease| {
             record(ledger, lease, beginnings).await
         })
         .await?;

@@ -19,16 +19,17 @@ use weir_service::endpoints::{Plugins, pipelines};
 use weir_service::supervisor::{self, Outcome, RunOptions};
 
 use super::{Failure, LeftOut, incomplete, letters, queues_of};
-use crate::cli::ledger::{look, refused};
+use crate::cli::ledger::{ledger_failure, open_read_only};
 use crate::cli::run::no_signals;
 use crate::signals::{self, Hangups};
 
-const PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// After so many pauses, a host has seen the queues, and its status is new.
-const PAUSES_UNTIL_SEEN: u32 = 10;
+const POLLS_PER_HOST_CHECK: u32 = 10;
 /// After so many lease periods, a standby host would have replaced a silent one.
 const SILENT_PERIODS: u32 = 2;
-const KEPT: &str = "The records wait in the ledger, for the next `weir replay` or `weir run`";
+const RECORDS_KEPT: &str =
+    "The records wait in the ledger, for the next `weir replay` or `weir run`";
 
 pub(super) async fn all(
     config: &Config,
@@ -49,25 +50,29 @@ pub(super) async fn all(
     let work = async {
         // A host tries a failed queue again after each call.
         for queue in waiting().await? {
-            store.append(&queue, &[]).await.map_err(refused)?;
+            store.append(&queue, &[]).await.map_err(ledger_failure)?;
         }
-        let mut pauses = 0;
-        let mut heartbeat = Heartbeat {
+        let mut polls = 0;
+        let mut heartbeat = ObservedHeartbeat {
             lease: None,
             since: clock::now(),
         };
         while let queues @ [_, ..] = &waiting().await?[..] {
             if shutdown.asked() {
-                return Err(incomplete(format!("a signal stopped the command. {KEPT}")));
-            } else if !run_alone(config, plugins, queues, shutdown.clone()).await? {
+                return Err(incomplete(format!(
+                    "a signal stopped the command. {RECORDS_KEPT}"
+                )));
+            } else if !deliver_in_process(config, plugins, queues, shutdown.clone()).await? {
                 heartbeat.check(config).await?;
-                pauses += 1;
-                if pauses % PAUSES_UNTIL_SEEN == 0 {
+                polls += 1;
+                if polls % POLLS_PER_HOST_CHECK == 0 {
                     check_host(config, queues).await?;
                 }
-                clock::sleep(PAUSE).await;
+                clock::sleep(POLL_INTERVAL).await;
             } else if waiting().await? == queues {
-                return Err(incomplete(format!("the delivery has not ended. {KEPT}")));
+                return Err(incomplete(format!(
+                    "the delivery has not ended. {RECORDS_KEPT}"
+                )));
             }
         }
         Ok(())
@@ -80,7 +85,7 @@ pub(super) async fn all(
 }
 
 /// False if a host holds the lease.
-async fn run_alone(
+async fn deliver_in_process(
     config: &Config,
     plugins: &Plugins,
     queues: &[Queue],
@@ -105,23 +110,27 @@ async fn run_alone(
                 .iter()
                 .map(|(_, stop)| format!("{}. ", stop.message))
                 .collect::<String>()
-                + KEPT,
+                + RECORDS_KEPT,
         )),
         outcome => Ok(outcome.map(|_| true)?),
     }
 }
 
 /// The last heartbeat of the lease's holder, and when this process first saw it.
-struct Heartbeat {
+struct ObservedHeartbeat {
     lease: Option<(Holder, i64)>,
     since: Instant,
 }
 
-impl Heartbeat {
+impl ObservedHeartbeat {
     /// Fails if the holder has fallen silent. This command does not replace it, because it would
     /// not sweep its pipelines.
     async fn check(&mut self, config: &Config) -> Result<(), Failure> {
-        let lease = look(&config.ledger).await?.lease().await.map_err(refused)?;
+        let lease = open_read_only(&config.ledger)
+            .await?
+            .lease()
+            .await
+            .map_err(ledger_failure)?;
         if lease != self.lease {
             *self = Self {
                 lease,
@@ -146,22 +155,26 @@ impl Heartbeat {
 }
 
 async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
-    let said = look(&config.ledger)
+    let statuses = open_read_only(&config.ledger)
         .await?
         .host_status()
         .await
-        .map_err(refused)?
+        .map_err(ledger_failure)?
         .map(|bytes| HostStatus::read(&bytes))
         .unwrap_or_default();
     for Queue { id, sink, .. } in queues {
-        let told = said.get(id).ok_or_else(|| {
+        let status = statuses.get(id).ok_or_else(|| {
             incomplete(format!(
-                "the holder of the lease does not run this pipeline with sink {sink}. {KEPT}"
+                "the holder of the lease does not run this pipeline with sink {sink}. \
+                 {RECORDS_KEPT}"
             ))
         })?;
-        let note = told.note.clone().unwrap_or_else(|| told.state.to_string());
-        if told.state == PipelineState::Stopped {
-            return Err(incomplete(format!("{note}. {KEPT}")));
+        let note = status
+            .note
+            .clone()
+            .unwrap_or_else(|| status.state.to_string());
+        if status.state == PipelineState::Stopped {
+            return Err(incomplete(format!("{note}. {RECORDS_KEPT}")));
         }
         tracing::info!(%sink, "waiting for the host: {note}");
     }
@@ -174,11 +187,11 @@ pub(super) async fn refused_again(
     pipeline: &PipelineConfig,
     before: &Queue,
 ) -> Result<u64, Failure> {
-    let facts = look(&config.ledger)
+    let facts = open_read_only(&config.ledger)
         .await?
         .history(&before.id)
         .await
-        .map_err(refused)?;
+        .map_err(ledger_failure)?;
     let decided = facts
         .iter()
         .flat_map(|facts| &facts.decisions)

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use weir_protocol::{ProtocolError, SinkId};
 
-use super::Risk;
+use super::ReplayRisk;
 
 /// Why a letter is left out. The text continues the letter's place, and says what to do.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Reason {
+pub(super) enum LeftOutReason {
     #[error("is no JSON with `pipeline`, `value` and `refusals`; correct it")]
     NoLetter,
     #[error("has a copy with another value; remove one of the two")]
@@ -20,7 +20,7 @@ pub(super) enum Reason {
     )]
     HasPassedSteps,
     #[error("{}", advice(*.0))]
-    NotAccepted(Risk),
+    NotAccepted(ReplayRisk),
     #[error("is for sink {0}, which the pipeline lacks; put it back")]
     SinkIsGone(SinkId),
     #[error("would have to pass a window; write its record to the source again")]
@@ -59,20 +59,20 @@ pub(super) enum Reason {
     NoQueue(ProtocolError),
 }
 
-fn advice(risk: Risk) -> &'static str {
+fn advice(risk: ReplayRisk) -> &'static str {
     match risk {
-        Risk::Cut => {
+        ReplayRisk::Cut => {
             "has a cut value; complete it and remove `value_is_cut`, or pass `--accept cut`"
         }
-        Risk::NoId => {
+        ReplayRisk::NoId => {
             "has no lasting id, so its record may have another letter; `--accept no-id` replays it"
         }
-        Risk::ReadAgain => {
+        ReplayRisk::ReadAgain => {
             "is from before a rewind or from another ledger, and the pipeline may read its record \
              again; if the target lacks that after a run, pass `--accept read-again`, and \
              otherwise `--discard`"
         }
-        Risk::MaybeStored => {
+        ReplayRisk::MaybeStored => {
             "may be in its target already; remove the letters of the records that are, and pass \
              `--accept maybe-stored`"
         }
@@ -84,11 +84,11 @@ fn advice(risk: Risk) -> &'static str {
 pub(super) struct LeftOut(BTreeMap<String, (u64, String)>);
 
 impl LeftOut {
-    pub(super) fn add(&mut self, reason: &Reason, place: &str) {
+    pub(super) fn add(&mut self, reason: &LeftOutReason, location: &str) {
         let (count, _) = self
             .0
             .entry(reason.to_string())
-            .or_insert_with(|| (0, place.to_owned()));
+            .or_insert_with(|| (0, location.to_owned()));
         *count += 1;
     }
 
@@ -96,7 +96,7 @@ impl LeftOut {
     pub(super) fn lines(&self) -> Vec<String> {
         self.0
             .iter()
-            .map(|(why, (count, place))| format!("left out {count}, of which {place} {why}"))
+            .map(|(why, (count, location))| format!("left out {count}, of which {location} {why}"))
             .collect()
     }
 }

@@ -15,14 +15,14 @@ use weir_records::source::SourceError;
 use weir_service::sample::Sample;
 use weir_sources::{SourceConfig, SourceState};
 
-use super::{Failure, LeftOut, Reason, incomplete};
+use super::{Failure, LeftOut, LeftOutReason, incomplete};
 
 /// A table's export has null for a missing key.
 #[derive(Clone, Deserialize)]
-pub(super) struct Letter {
+pub(super) struct StoredLetter {
     /// Its number and its file, for messages.
     #[serde(skip)]
-    pub(super) at: String,
+    pub(super) location: String,
     pub(super) pipeline: String,
     pub(super) split: Option<String>,
     pub(super) place: Option<String>,
@@ -34,24 +34,24 @@ pub(super) struct Letter {
     pub(super) stored_nothing: Option<bool>,
     #[serde(default, deserialize_with = "value")]
     value: Option<Option<String>>,
-    value_base64: Option<Encoded>,
+    value_base64: Option<Base64Bytes>,
     key: Option<String>,
-    key_base64: Option<Encoded>,
-    headers: Option<Vec<Header>>,
+    key_base64: Option<Base64Bytes>,
+    headers: Option<Vec<LetterHeader>>,
 }
 
 #[derive(Clone, Deserialize)]
-struct Header {
+struct LetterHeader {
     name: String,
     value: Option<String>,
-    value_base64: Option<Encoded>,
+    value_base64: Option<Base64Bytes>,
 }
 
 #[derive(Clone, Deserialize)]
 #[serde(try_from = "String")]
-struct Encoded(Vec<u8>);
+struct Base64Bytes(Vec<u8>);
 
-impl TryFrom<String> for Encoded {
+impl TryFrom<String> for Base64Bytes {
     type Error = data_encoding::DecodeError;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
@@ -67,14 +67,14 @@ fn value<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Option<String>>, D
     ))
 }
 
-fn either<'a>(text: Option<&'a str>, encoded: Option<&'a Encoded>) -> Option<&'a [u8]> {
+fn text_or_base64<'a>(text: Option<&'a str>, encoded: Option<&'a Base64Bytes>) -> Option<&'a [u8]> {
     text.map(str::as_bytes)
         .or(encoded.map(|encoded| &*encoded.0))
 }
 
-impl Letter {
+impl StoredLetter {
     pub(super) fn value(&self) -> Option<&[u8]> {
-        either(
+        text_or_base64(
             self.value.as_ref().and_then(Option::as_deref),
             self.value_base64.as_ref(),
         )
@@ -97,11 +97,11 @@ impl Letter {
         let headers = self.headers.iter().flatten().map(|one| {
             [
                 Some(one.name.as_bytes()),
-                either(one.value.as_deref(), one.value_base64.as_ref()),
+                text_or_base64(one.value.as_deref(), one.value_base64.as_ref()),
             ]
         });
         Metadata {
-            key: either(self.key.as_deref(), self.key_base64.as_ref()),
+            key: text_or_base64(self.key.as_deref(), self.key_base64.as_ref()),
             timestamp: UNKNOWN_TIMESTAMP,
             headers: headers.collect(),
         }
@@ -112,27 +112,27 @@ impl Letter {
 pub(super) async fn read(
     paths: &[PathBuf],
     left_out: &mut LeftOut,
-) -> Result<Vec<Letter>, Failure> {
+) -> Result<Vec<StoredLetter>, Failure> {
     let (mut files, mut letters) = (BTreeSet::new(), Vec::new());
     for path in paths {
-        find(path, &mut files)
+        collect_paths(path, &mut files)
             .map_err(|error| incomplete(format!("cannot read {}: {error}", path.display())))?;
     }
     for file in files.iter().filter(|path| path.is_file()) {
         for (number, record) in (1..).zip(records(file).await.map_err(incomplete)?.0) {
-            let at = format!("letter {number} of {}", file.display());
+            let location = format!("letter {number} of {}", file.display());
             match record
                 .ok()
                 .flatten()
-                .and_then(|line| serde_json::from_slice::<Letter>(&line).ok())
+                .and_then(|line| serde_json::from_slice::<StoredLetter>(&line).ok())
             {
                 Some(letter)
                     if !letter.refusals.is_empty()
                         && (letter.value.is_some() || letter.value_base64.is_some()) =>
                 {
-                    letters.push(Letter { at, ..letter })
+                    letters.push(StoredLetter { location, ..letter })
                 }
-                _ => left_out.add(&Reason::NoLetter, &at),
+                _ => left_out.add(&LeftOutReason::NoLetter, &location),
             }
         }
     }
@@ -140,7 +140,7 @@ pub(super) async fn read(
 }
 
 /// Passes over the files of open transactions, and the backups of editors.
-fn find(path: &Path, found: &mut BTreeSet<PathBuf>) -> std::io::Result<()> {
+fn collect_paths(path: &Path, found: &mut BTreeSet<PathBuf>) -> std::io::Result<()> {
     if found.insert(path.canonicalize()?) && path.is_dir() {
         for entry in path.read_dir()? {
             let name = entry?.file_name();
@@ -150,7 +150,7 @@ fn find(path: &Path, found: &mut BTreeSet<PathBuf>) -> std::io::Result<()> {
                     .iter()
                     .any(|end| shown.ends_with(end))
             {
-                find(&path.join(name), found)?;
+                collect_paths(&path.join(name), found)?;
             }
         }
     }

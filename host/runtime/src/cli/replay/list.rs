@@ -9,18 +9,18 @@ use weir_protocol::SinkId;
 use weir_records::text::clean_line;
 use weir_service::units::{counted, grouped};
 
-use super::open::Open;
-use super::{Failure, Found, LettersArgs};
+use super::open::OpenLetter;
+use super::{Failure, LettersArgs, ReplayContext};
 use crate::cli::output::{Output, table};
 use crate::error::Exit;
 
 /// The table shows so many bytes of a reason, and so many reasons. JSON has all.
-const REASON_BYTES: usize = 400;
-const ROWS: usize = 50;
+const MAX_REASON_BYTES: usize = 400;
+const MAX_ROWS: usize = 50;
 
 /// Letters whose reasons differ only in numbers and quoted values.
 #[derive(Serialize)]
-struct Group<'a> {
+struct ReasonGroup<'a> {
     letters: u64,
     sinks: &'a [SinkId],
     /// The place and the reason of the first.
@@ -29,29 +29,29 @@ struct Group<'a> {
 }
 
 pub(in crate::cli) async fn list(args: LettersArgs, output: Output) -> Result<Exit, Failure> {
-    let Found {
-        ends,
+    let ReplayContext {
+        endpoints,
         letters,
         left_out,
         ..
-    } = Found::of(&args, &[], false).await?;
-    let (id, count) = (&ends.id, letters.count());
-    let unsure = letters
+    } = ReplayContext::of(&args, &[], false).await?;
+    let (id, count) = (&endpoints.id, letters.count());
+    let uncertain = letters
         .open
         .iter()
         .filter(|open| open.may_be_read_again)
         .count() as u64;
-    let unsure = (unsure > 0).then(|| {
+    let uncertain = (uncertain > 0).then(|| {
         format!(
             "{}: a rewind or a new ledger may read their records again",
-            counted(unsure, "letter")
+            counted(uncertain, "letter")
         )
     });
     let notes = Vec::from_iter(
         letters
             .notes()
             .into_iter()
-            .chain(unsure)
+            .chain(uncertain)
             .chain(left_out.lines()),
     );
     if output.json {
@@ -59,7 +59,7 @@ pub(in crate::cli) async fn list(args: LettersArgs, output: Output) -> Result<Ex
         return Ok(Exit::Done);
     }
     if count > 0 {
-        output.data(&by_reason(&letters.open));
+        output.data(&reason_table(&letters.open));
     }
     notes
         .iter()
@@ -74,40 +74,40 @@ pub(in crate::cli) async fn list(args: LettersArgs, output: Output) -> Result<Ex
     Ok(Exit::Done)
 }
 
-pub(super) fn by_reason(open: &[Open]) -> String {
+pub(super) fn reason_table(open: &[OpenLetter]) -> String {
     let groups = groups(open);
-    let row = |group: &Group<'_>| {
+    let row = |group: &ReasonGroup<'_>| {
         let sinks = Vec::from_iter(group.sinks.iter().map(SinkId::as_str)).join(", ");
         vec![
             grouped(group.letters),
             sinks,
-            clean_line(&group.first, REASON_BYTES),
-            clean_line(group.reason, REASON_BYTES),
+            clean_line(&group.first, MAX_REASON_BYTES),
+            clean_line(group.reason, MAX_REASON_BYTES),
         ]
     };
     let text = table(
         &["LETTERS", "SINK", "FIRST", "REASON"],
-        &Vec::from_iter(groups.iter().take(ROWS).map(row)),
+        &Vec::from_iter(groups.iter().take(MAX_ROWS).map(row)),
     );
-    if groups.len() > ROWS {
-        format!("{text}\n… and {} more reasons", groups.len() - ROWS)
+    if groups.len() > MAX_ROWS {
+        format!("{text}\n… and {} more reasons", groups.len() - MAX_ROWS)
     } else {
         text
     }
 }
 
 /// The largest first.
-fn groups(open: &[Open]) -> Vec<Group<'_>> {
+fn groups(open: &[OpenLetter]) -> Vec<ReasonGroup<'_>> {
     let mut groups = BTreeMap::new();
     for one in open {
-        let new = || Group {
+        let new = || ReasonGroup {
             letters: 0,
             sinks: &one.sinks,
-            first: one.place(),
+            first: one.location(),
             reason: &one.reason,
         };
         groups
-            .entry((&one.sinks, pattern(&one.reason)))
+            .entry((&one.sinks, reason_pattern(&one.reason)))
             .or_insert_with(new)
             .letters += 1;
     }
@@ -118,7 +118,7 @@ fn groups(open: &[Open]) -> Vec<Group<'_>> {
 
 /// A reason without what differs from record to record: words with digits, and quoted text unless
 /// it names a column.
-fn pattern(reason: &str) -> String {
+fn reason_pattern(reason: &str) -> String {
     let mut kept = String::new();
     for (index, part) in reason.split(['"', '`']).enumerate() {
         if index % 2 == 1
@@ -143,21 +143,21 @@ fn pattern(reason: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::pattern;
+    use super::reason_pattern;
 
     #[test]
     fn reasons_differ_in_their_columns_but_not_in_their_values() {
         assert_eq!(
-            pattern("a.csv, line 3: invalid syntax: \"x\""),
-            pattern("a.csv, line 41: invalid syntax: \"y z\"")
+            reason_pattern("a.csv, line 3: invalid syntax: \"x\""),
+            reason_pattern("a.csv, line 41: invalid syntax: \"y z\"")
         );
         assert_ne!(
-            pattern("column q1: no number"),
-            pattern("column q2: no number")
+            reason_pattern("column q1: no number"),
+            reason_pattern("column q2: no number")
         );
         assert_ne!(
-            pattern("null in column \"a\" of t"),
-            pattern("null in column \"b\" of t")
+            reason_pattern("null in column \"a\" of t"),
+            reason_pattern("null in column \"b\" of t")
         );
     }
 }

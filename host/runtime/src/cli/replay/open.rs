@@ -8,13 +8,13 @@ use weir_protocol::{Hash, PipelineFacts, Refusal, SinkId};
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::units::counted;
 
-use super::letters::Letter;
-use super::reading::{Again, Reading};
-use super::{Failure, LettersArgs, Risk, queues_of};
-use crate::cli::ledger::refused;
+use super::letters::StoredLetter;
+use super::reread::{Reread, RereadCheck};
+use super::{Failure, LettersArgs, ReplayRisk, queues_of};
+use crate::cli::ledger::ledger_failure;
 
 /// One refusal of a record that is neither replayed nor discarded.
-pub(super) struct Open {
+pub(super) struct OpenLetter {
     /// Its record's id.
     pub(super) name: String,
     /// Tells it from the letter of another reading.
@@ -23,9 +23,9 @@ pub(super) struct Open {
     /// Those that lack its record.
     pub(super) sinks: Vec<SinkId>,
     /// Its letters with different values. None if no file has it.
-    pub(super) copies: Vec<Letter>,
+    pub(super) copies: Vec<StoredLetter>,
     /// The queue of a record that was refused again.
-    pub(super) earlier: Option<Queue>,
+    pub(super) earlier_queue: Option<Queue>,
     /// `None` if the ledger does not list it.
     pub(super) is_behind_steps: Option<bool>,
     /// Whether a rewind or a new ledger may give its record to the sinks, too.
@@ -35,7 +35,7 @@ pub(super) struct Open {
 #[derive(Default)]
 pub(super) struct OpenLetters {
     /// In the order of their records.
-    pub(super) open: Vec<Open>,
+    pub(super) open: Vec<OpenLetter>,
     /// For each sink: the letters in the files that were replayed or discarded.
     pub(super) closed: BTreeMap<SinkId, u64>,
     /// The names of those whose values were edited after their replay.
@@ -45,41 +45,41 @@ pub(super) struct OpenLetters {
 }
 
 /// The copies of each refusal, by split, record and sink.
-type Copies = BTreeMap<(String, u64, Option<SinkId>), Vec<(Letter, String)>>;
+type CopiesByRefusal = BTreeMap<(String, u64, Option<SinkId>), Vec<(StoredLetter, String)>>;
 
 impl OpenLetters {
     pub(super) async fn of(
-        ends: &ConfiguredPipeline,
+        endpoints: &ConfiguredPipeline,
         store: &dyn Queues,
         facts: Option<&PipelineFacts>,
-        letters: Vec<Letter>,
+        letters: Vec<StoredLetter>,
         filter: &LettersArgs,
-        accepted: &[Risk],
+        accepted: &[ReplayRisk],
     ) -> Result<Self, Failure> {
         let (mut book, queues) = (
-            store.book(&ends.id).await.map_err(refused)?,
-            queues_of(store, &ends.id).await?,
+            store.book(&endpoints.id).await.map_err(ledger_failure)?,
+            queues_of(store, &endpoints.id).await?,
         );
-        let queue_of = |letter: &Letter| {
+        let queue_of = |letter: &StoredLetter| {
             queues
                 .iter()
                 .find(|queue| queue.id.as_str() == letter.pipeline)
         };
-        let own = letters
-            .into_iter()
-            .filter(|letter| letter.pipeline == ends.id.as_str() || queue_of(letter).is_some());
-        let (mut found, mut reading) = (Self::default(), Reading::new(ends, facts));
-        for ((split, record, by), copies) in by_refusal(own) {
+        let own = letters.into_iter().filter(|letter| {
+            letter.pipeline == endpoints.id.as_str() || queue_of(letter).is_some()
+        });
+        let (mut found, mut reread) = (Self::default(), RereadCheck::new(endpoints, facts));
+        for ((split, record, by), copies) in group_by_refusal(own) {
             let listed = book.listed.remove(&(name(&split, record), by.clone()));
-            let mut open = Open::new(
+            let mut open = OpenLetter::new(
                 name(&split, record),
                 listed.as_ref(),
-                current(copies, listed.as_ref()),
+                distinct_copies(copies, listed.as_ref()),
             );
-            open.earlier = open.copies.first().and_then(queue_of).cloned();
+            open.earlier_queue = open.copies.first().and_then(queue_of).cloned();
             open.sinks = sinks(
-                ends,
-                open.earlier
+                endpoints,
+                open.earlier_queue
                     .as_ref()
                     .map(|queue| &queue.sink)
                     .or(by.as_ref()),
@@ -93,24 +93,28 @@ impl OpenLetters {
                 book.unlisted,
                 open.copies.first(),
             ) {
-                _ if accepted.contains(&Risk::ReadAgain) => Again::No,
+                _ if accepted.contains(&ReplayRisk::ReadAgain) => Reread::No,
                 (Some(State::Open | State::Closed), ..)
                 | (None, Unlisted::Possible, _)
-                | (.., None) => Again::No,
-                (Some(State::MaybeRewound), ..) | (None, Unlisted::MaybeRewound, _) => Again::Maybe,
+                | (.., None) => Reread::No,
+                (Some(State::MaybeRewound), ..) | (None, Unlisted::MaybeRewound, _) => {
+                    Reread::Maybe
+                }
                 (Some(State::Rewound), _, Some(letter)) => {
-                    reading.after_rewind(letter, open.earlier.is_some()).await
+                    reread
+                        .after_rewind(letter, open.earlier_queue.is_some())
+                        .await
                 }
                 (None, Unlisted::None, Some(letter)) => {
-                    reading
-                        .of_other_ledger(letter, open.earlier.is_some())
+                    reread
+                        .of_other_ledger(letter, open.earlier_queue.is_some())
                         .await
                 }
             };
             match again {
-                Again::Yes => drop(found.read_again.insert(open.name)),
-                _ => found.open.push(Open {
-                    may_be_read_again: again == Again::Maybe,
+                Reread::Yes => drop(found.read_again.insert(open.name)),
+                _ => found.open.push(OpenLetter {
+                    may_be_read_again: again == Reread::Maybe,
                     ..open
                 }),
             }
@@ -120,9 +124,9 @@ impl OpenLetters {
             .iter()
             .filter(|(_, listed)| listed.state == State::Open)
         {
-            let open = Open {
-                sinks: sinks(ends, by.as_ref(), filter),
-                ..Open::new(name.clone(), Some(listed), Vec::new())
+            let open = OpenLetter {
+                sinks: sinks(endpoints, by.as_ref(), filter),
+                ..OpenLetter::new(name.clone(), Some(listed), Vec::new())
             };
             found
                 .open
@@ -168,7 +172,7 @@ impl OpenLetters {
     }
 
     /// Removes the sinks for which a letter is closed. Returns whether any is left.
-    fn keep_waiting_sinks(&mut self, open: &mut Open, book: &Book) -> bool {
+    fn keep_waiting_sinks(&mut self, open: &mut OpenLetter, book: &Book) -> bool {
         open.sinks.retain(|sink| {
             let Some(closed) = book.closed.get(&(open.key.clone(), sink.clone())) else { return true };
             *self.closed.entry(sink.clone()).or_default() += 1;
@@ -181,8 +185,8 @@ impl OpenLetters {
     }
 }
 
-impl Open {
-    fn new(name: String, listed: Option<&Listed>, copies: Vec<(Letter, String)>) -> Self {
+impl OpenLetter {
+    fn new(name: String, listed: Option<&Listed>, copies: Vec<(StoredLetter, String)>) -> Self {
         let reason = copies
             .first()
             .map(|(_, reason)| reason)
@@ -193,7 +197,7 @@ impl Open {
             reason: reason.cloned().unwrap_or_default(),
             sinks: Vec::new(),
             copies: copies.into_iter().map(|(letter, _)| letter).collect(),
-            earlier: None,
+            earlier_queue: None,
             is_behind_steps: listed.map(|listed| listed.is_behind_steps),
             may_be_read_again: false,
         }
@@ -207,17 +211,20 @@ impl Open {
     }
 
     /// Its file and its number there, for messages.
-    pub(super) fn place(&self) -> String {
+    pub(super) fn location(&self) -> String {
         self.copies.first().map_or_else(
             || format!("record {}", self.name),
-            |letter| letter.at.clone(),
+            |letter| letter.location.clone(),
         )
     }
 }
 
 /// A record that no sink has got is for all of them.
-fn sinks(ends: &ConfiguredPipeline, by: Option<&SinkId>, filter: &LettersArgs) -> Vec<SinkId> {
-    let all = by.map_or_else(|| ends.config.sinks.keys().collect(), |sink| vec![sink]);
+fn sinks(endpoints: &ConfiguredPipeline, by: Option<&SinkId>, filter: &LettersArgs) -> Vec<SinkId> {
+    let all = by.map_or_else(
+        || endpoints.config.sinks.keys().collect(),
+        |sink| vec![sink],
+    );
     all.into_iter()
         .filter(|sink| filter.sink.as_ref().is_none_or(|only| only == *sink))
         .cloned()
@@ -225,8 +232,8 @@ fn sinks(ends: &ConfiguredPipeline, by: Option<&SinkId>, filter: &LettersArgs) -
 }
 
 /// Letters without an id go by their values, and equal values are counted.
-fn by_refusal(letters: impl Iterator<Item = Letter>) -> Copies {
-    let (mut all, mut repeats) = (Copies::new(), BTreeMap::new());
+fn group_by_refusal(letters: impl Iterator<Item = StoredLetter>) -> CopiesByRefusal {
+    let (mut all, mut repeats) = (CopiesByRefusal::new(), BTreeMap::new());
     for letter in letters {
         let (split, record) = letter.split.clone().zip(letter.record).unwrap_or_else(|| {
             let split = format!("value:{}", letter.hash());
@@ -253,8 +260,11 @@ fn by_refusal(letters: impl Iterator<Item = Letter>) -> Copies {
 
 /// One copy of each value. After a rewind, the ledger's reason tells the newer letter from the
 /// older.
-fn current(mut copies: Vec<(Letter, String)>, listed: Option<&Listed>) -> Vec<(Letter, String)> {
-    let is_listed = |(_, reason): &(Letter, String)| {
+fn distinct_copies(
+    mut copies: Vec<(StoredLetter, String)>,
+    listed: Option<&Listed>,
+) -> Vec<(StoredLetter, String)> {
+    let is_listed = |(_, reason): &(StoredLetter, String)| {
         listed.is_some_and(|listed| listed.reason == short_reason(reason))
     };
     if copies.iter().any(is_listed) {

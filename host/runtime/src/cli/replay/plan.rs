@@ -15,12 +15,12 @@ use weir_records::{Format, Input};
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_steps::{Chain, Inputs};
 
-use super::letters::Letter;
-use super::open::Open;
-use super::{Failure, LeftOut, Reason, ReplayArgs, Risk, incomplete};
+use super::letters::StoredLetter;
+use super::open::OpenLetter;
+use super::{Failure, LeftOut, LeftOutReason, ReplayArgs, ReplayRisk, incomplete};
 
 /// A followed folder may have no file with a header.
-const HEADER_PATIENCE: Duration = Duration::from_secs(5);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The promise that a probe refuses a replay that could undo a newer change.
 #[derive(Deserialize)]
@@ -31,38 +31,38 @@ impl Hint for ChecksReplay {
 }
 
 #[derive(Default)]
-pub(super) struct Plan {
-    pub(super) queues: BTreeMap<PipelineId, Planned>,
+pub(super) struct ReplayPlan {
+    pub(super) queues: BTreeMap<PipelineId, PlannedQueue>,
 }
 
-pub(super) struct Planned {
+pub(super) struct PlannedQueue {
     pub(super) queue: Queue,
     pub(super) entries: Vec<Entry>,
-    places: Vec<String>,
+    locations: Vec<String>,
 }
 
-struct Planner<'a> {
-    ends: &'a ConfiguredPipeline,
+struct ReplayPlanner<'a> {
+    endpoints: &'a ConfiguredPipeline,
     args: &'a ReplayArgs,
     /// The pipeline's present formats, for letters that name no columns.
-    usual: Option<Inputs>,
+    current_inputs: Option<Inputs>,
     /// The steps, opened for this input.
     chain: Option<(Input, Chain)>,
-    plan: Plan,
+    plan: ReplayPlan,
 }
 
-impl Plan {
+impl ReplayPlan {
     pub(super) async fn of(
-        ends: &ConfiguredPipeline,
+        endpoints: &ConfiguredPipeline,
         store: &Arc<dyn Queues>,
         args: &ReplayArgs,
-        letters: &[Open],
+        letters: &[OpenLetter],
         left_out: &mut LeftOut,
     ) -> Result<Self, Failure> {
-        let mut planner = Planner {
-            ends,
+        let mut planner = ReplayPlanner {
+            endpoints,
             args,
-            usual: usual_inputs(ends).await,
+            current_inputs: current_inputs(endpoints).await,
             chain: None,
             plan: Self::default(),
         };
@@ -72,16 +72,16 @@ impl Plan {
                 [letter] => planner
                     .add(open, letter, left_out)
                     .await
-                    .unwrap_or_else(|why| left_out.add(&why, &letter.at)),
-                copies => copies
-                    .iter()
-                    .for_each(|letter| left_out.add(&Reason::CopiesDiffer, &letter.at)),
+                    .unwrap_or_else(|why| left_out.add(&why, &letter.location)),
+                copies => copies.iter().for_each(|letter| {
+                    left_out.add(&LeftOutReason::CopiesDiffer, &letter.location)
+                }),
             }
         }
         let mut plan = Self::default();
         for (id, planned) in planner.plan.queues {
-            if let Some(why) = ask_sink(
-                ends,
+            if let Some(why) = check_sink(
+                endpoints,
                 QueueSource {
                     queue: planned.queue.clone(),
                     store: store.clone(),
@@ -90,8 +90,8 @@ impl Plan {
             )
             .await?
             {
-                for place in &planned.places {
-                    left_out.add(&why, place);
+                for location in &planned.locations {
+                    left_out.add(&why, location);
                 }
             } else {
                 plan.queues.insert(id, planned);
@@ -101,31 +101,31 @@ impl Plan {
     }
 }
 
-async fn usual_inputs(ends: &ConfiguredPipeline) -> Option<Inputs> {
-    let input = match ends.input() {
+async fn current_inputs(endpoints: &ConfiguredPipeline) -> Option<Inputs> {
+    let input = match endpoints.input() {
         Input {
             format: Format::Csv,
             ..
-        } => tokio::time::timeout(HEADER_PATIENCE, ends.source().ok()?.prepare())
+        } => tokio::time::timeout(HEADER_TIMEOUT, endpoints.source().ok()?.prepare())
             .await
             .ok()?
             .ok()?,
         input => input,
     };
-    ends.config.settings.steps.inputs(&input).await.ok()
+    endpoints.config.settings.steps.inputs(&input).await.ok()
 }
 
-impl Planner<'_> {
+impl ReplayPlanner<'_> {
     async fn add(
         &mut self,
-        open: &Open,
-        letter: &Letter,
+        open: &OpenLetter,
+        letter: &StoredLetter,
         left_out: &mut LeftOut,
-    ) -> Result<(), Reason> {
+    ) -> Result<(), LeftOutReason> {
         let risks = [
-            (Risk::ReadAgain, open.may_be_read_again),
-            (Risk::NoId, !letter.has_id()),
-            (Risk::Cut, letter.value_is_cut == Some(true)),
+            (ReplayRisk::ReadAgain, open.may_be_read_again),
+            (ReplayRisk::NoId, !letter.has_id()),
+            (ReplayRisk::Cut, letter.value_is_cut == Some(true)),
         ];
         risks
             .into_iter()
@@ -140,7 +140,7 @@ impl Planner<'_> {
         };
         for sink in &open.sinks {
             if let Err(why) = self.add_to(sink, &format, letter, entry.clone()) {
-                left_out.add(&why, &letter.at);
+                left_out.add(&why, &letter.location);
             }
         }
         Ok(())
@@ -150,48 +150,52 @@ impl Planner<'_> {
         &mut self,
         sink: &SinkId,
         format: &Records,
-        letter: &Letter,
+        letter: &StoredLetter,
         entry: Entry,
-    ) -> Result<(), Reason> {
+    ) -> Result<(), LeftOutReason> {
         let config = self
-            .ends
+            .endpoints
             .config
             .sinks
             .get(sink)
-            .ok_or_else(|| Reason::SinkIsGone(sink.clone()))?;
+            .ok_or_else(|| LeftOutReason::SinkIsGone(sink.clone()))?;
         let was_sent = self
-            .ends
+            .endpoints
             .plugins
             .get(&config.plugin)
             .is_some_and(|plugin| plugin.is_deferred())
             && letter.refusals.iter().any(|by| by.sink.is_some());
         if was_sent && letter.stored_nothing != Some(true) {
-            self.allow(Risk::MaybeStored)?;
+            self.allow(ReplayRisk::MaybeStored)?;
         }
-        let queue = queue::new(&self.ends.id, sink, format).map_err(Reason::NoQueue)?;
-        let planned = self.plan.queues.entry(queue.id.clone()).or_insert(Planned {
-            queue,
-            entries: Vec::new(),
-            places: Vec::new(),
-        });
+        let queue = queue::new(&self.endpoints.id, sink, format).map_err(LeftOutReason::NoQueue)?;
+        let planned = self
+            .plan
+            .queues
+            .entry(queue.id.clone())
+            .or_insert(PlannedQueue {
+                queue,
+                entries: Vec::new(),
+                locations: Vec::new(),
+            });
         planned.entries.push(entry);
-        planned.places.push(letter.at.clone());
+        planned.locations.push(letter.location.clone());
         Ok(())
     }
 
-    fn allow(&self, risk: Risk) -> Result<(), Reason> {
+    fn allow(&self, risk: ReplayRisk) -> Result<(), LeftOutReason> {
         if self.args.accept.contains(&risk) {
             Ok(())
         } else {
-            Err(Reason::NotAccepted(risk))
+            Err(LeftOutReason::NotAccepted(risk))
         }
     }
 
     /// Whether it is certain that a value which a sink has got had passed no step. A table or a
     /// part keeps no `stage`.
-    fn has_passed_no_step(&self, open: &Open, letter: &Letter) -> bool {
-        let steps = &self.ends.config.settings.steps;
-        match &open.earlier {
+    fn has_passed_no_step(&self, open: &OpenLetter, letter: &StoredLetter) -> bool {
+        let steps = &self.endpoints.config.settings.steps;
+        match &open.earlier_queue {
             Some(queue) => Records::of(queue).is_some_and(|records| records.before_steps),
             None => {
                 letter.stage.is_none()
@@ -204,12 +208,12 @@ impl Planner<'_> {
     /// What the sinks get, with its format.
     async fn records(
         &mut self,
-        open: &Open,
-        letter: &Letter,
-    ) -> Result<(Records, Vec<Vec<u8>>), Reason> {
+        open: &OpenLetter,
+        letter: &StoredLetter,
+    ) -> Result<(Records, Vec<Vec<u8>>), LeftOutReason> {
         let (steps, source) = (
-            &self.ends.config.settings.steps,
-            self.ends.config.source.kind(),
+            &self.endpoints.config.settings.steps,
+            self.endpoints.config.source.kind(),
         );
         let mut stage = letter
             .stage
@@ -219,22 +223,25 @@ impl Planner<'_> {
             stage = if before_steps {
                 Stage::BeforeSteps
             } else {
-                return Err(Reason::HasPassedSteps);
+                return Err(LeftOutReason::HasPassedSteps);
             };
         }
         let has_reached_sinks =
-            open.earlier.is_some() || letter.refusals.iter().all(|by| by.sink.is_some());
+            open.earlier_queue.is_some() || letter.refusals.iter().all(|by| by.sink.is_some());
         if steps.window.is_some()
             && !(has_reached_sinks
-                && (stage == Stage::AfterSteps || open.earlier.is_some() && !self.args.reprocess))
+                && (stage == Stage::AfterSteps
+                    || open.earlier_queue.is_some() && !self.args.reprocess))
         {
-            return Err(Reason::BeforeWindow);
+            return Err(LeftOutReason::BeforeWindow);
         }
-        let input = self.input(open, letter, stage).ok_or(Reason::NoColumns)?;
+        let input = self
+            .input(open, letter, stage)
+            .ok_or(LeftOutReason::NoColumns)?;
         let decode = |value| {
             source
                 .decode_again(value, input.columns.len(), stage != Stage::Undecoded)
-                .ok_or(Reason::StillUndecoded)
+                .ok_or(LeftOutReason::StillUndecoded)
         };
         let decoded = letter
             .value()
@@ -242,11 +249,11 @@ impl Planner<'_> {
             .map(decode)
             .transpose()?;
         if decoded.is_none() && stage == Stage::Undecoded && source.rewrites_values() {
-            return Err(Reason::Undecoded);
+            return Err(LeftOutReason::Undecoded);
         }
         let value = decoded.as_deref().or(letter.value());
         if let Some(value) = value {
-            weir_steps::check_record(&input, value).map_err(Reason::BadValue)?;
+            weir_steps::check_record(&input, value).map_err(LeftOutReason::BadValue)?;
         }
         let encode = |value: Option<&[u8]>| queue::encode(value, Some(letter.metadata()));
         if stage == Stage::AfterSteps || steps.before.is_empty() {
@@ -258,7 +265,7 @@ impl Planner<'_> {
                 vec![encode(value)],
             ));
         }
-        let failed = |error| Reason::StepsFail(format!("{error}"));
+        let failed = |error| LeftOutReason::StepsFail(format!("{error}"));
         let mut chain = match self.chain.take().filter(|(opened, _)| *opened == input) {
             Some((_, chain)) => chain,
             None => steps.open_before(&input).await.map_err(failed)?,
@@ -273,15 +280,15 @@ impl Planner<'_> {
         };
         self.chain = Some((input, chain));
         match passed.rejected.first() {
-            Some(rejection) => Err(Reason::StillRejected(rejection.reason.clone())),
+            Some(rejection) => Err(LeftOutReason::StillRejected(rejection.reason.clone())),
             None => Ok((format, passed.values.values().map(encode).collect())),
         }
     }
 
     /// The format of a letter's value.
-    fn input(&self, open: &Open, letter: &Letter, stage: Stage) -> Option<Input> {
+    fn input(&self, open: &OpenLetter, letter: &StoredLetter, stage: Stage) -> Option<Input> {
         let late = self
-            .ends
+            .endpoints
             .config
             .settings
             .steps
@@ -289,34 +296,37 @@ impl Planner<'_> {
             .iter()
             .flat_map(|window| &window.late);
         let is_late = late.into_iter().any(|late| open.sinks.contains(late));
-        let usual = self.usual.clone().map(|usual| match stage {
-            Stage::AfterSteps if is_late => usual.window,
-            Stage::AfterSteps => usual.sinks,
-            Stage::Undecoded | Stage::BeforeSteps => usual.source,
-        });
+        let current_inputs = self
+            .current_inputs
+            .clone()
+            .map(|current_inputs| match stage {
+                Stage::AfterSteps if is_late => current_inputs.window,
+                Stage::AfterSteps => current_inputs.sinks,
+                Stage::Undecoded | Stage::BeforeSteps => current_inputs.source,
+            });
         let named = letter.columns.clone().map(|columns| Input {
             format: Format::Csv,
             columns,
         });
         named
-            .or_else(|| Some(Records::of(open.earlier.as_ref()?)?.input))
-            .or(usual)
+            .or_else(|| Some(Records::of(open.earlier_queue.as_ref()?)?.input))
+            .or(current_inputs)
     }
 }
 
 /// Why the sink must not get these records. Only it knows whether its deletes are soft, so that it
 /// can take changes late. In a dry run, each sink is asked, and logs its warnings.
-async fn ask_sink(
-    ends: &ConfiguredPipeline,
+async fn check_sink(
+    endpoints: &ConfiguredPipeline,
     source: QueueSource,
     is_dry: bool,
-) -> Result<Option<Reason>, Failure> {
+) -> Result<Option<LeftOutReason>, Failure> {
     let id = source.queue.sink.clone();
     let input = source.input();
-    let Some(ends) = ends.replaying(source) else {
+    let Some(endpoints) = endpoints.replaying(source) else {
         return Ok(None);
     };
-    let Some(config) = ends.config.sinks.get(&id) else {
+    let Some(config) = endpoints.config.sinks.get(&id) else {
         return Ok(None);
     };
     let keys = config
@@ -327,33 +337,33 @@ async fn ask_sink(
         .get("deleted")
         .and_then(serde_json::Value::as_str)
         .is_some_and(|field| field != "false");
-    let has_changes = deletes || ends.config.source.kind().gives_changes();
+    let has_changes = deletes || endpoints.config.source.kind().gives_changes();
     let checks = deletes
-        && ends
+        && endpoints
             .plugins
             .get(&config.plugin)
             .and_then(|plugin| ChecksReplay::of(plugin))
             .is_some_and(|checks| checks.0);
     if has_changes && !checks {
-        return Ok(Some(Reason::UncheckedChange(id)));
+        return Ok(Some(LeftOutReason::UncheckedChange(id)));
     }
-    let inputs = ends
+    let inputs = endpoints
         .config
         .settings
         .steps
         .inputs(&input)
         .await
         .map_err(incomplete)?;
-    let Some(sink) = ends
+    let Some(sink) = endpoints
         .sink(id.clone(), config, &inputs)
         .filter(|_| has_changes || is_dry)
     else {
         return Ok(None);
     };
     let refusal = if has_changes {
-        Reason::RefusedChange
+        LeftOutReason::RefusedChange
     } else {
-        Reason::SinkRefuses
+        LeftOutReason::SinkRefuses
     };
     Ok(sink
         .probe()

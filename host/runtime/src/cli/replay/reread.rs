@@ -10,49 +10,49 @@ use weir_records::source::SourceError;
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::sample::{self, Unread};
 
-use super::letters::Letter;
+use super::letters::StoredLetter;
 
 /// Whether it does.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Again {
+pub(super) enum Reread {
     No,
     Maybe,
     Yes,
 }
 
 /// Asks the source once, and only if a letter needs it.
-pub(super) struct Reading<'a> {
-    ends: &'a ConfiguredPipeline,
+pub(super) struct RereadCheck<'a> {
+    endpoints: &'a ConfiguredPipeline,
     decided: Positions,
     /// False if no decided split has given a record.
     has_delivered: bool,
-    splits: Option<Splits>,
+    splits: Option<SourceSplits>,
 }
 
 /// Those that the pipeline has read, or will read.
 #[derive(Default)]
-struct Splits {
+struct SourceSplits {
     ids: BTreeSet<String>,
     /// A corrected or copied file has another id, but the same name.
     names: BTreeSet<OsString>,
     /// Whether each is read from its first record. A partition may begin at its end.
-    begin_at_first: bool,
+    start_at_first_record: bool,
     /// Whether the source has answered.
-    are_all: bool,
+    is_complete: bool,
 }
 
-impl<'a> Reading<'a> {
-    pub(super) fn new(ends: &'a ConfiguredPipeline, facts: Option<&PipelineFacts>) -> Self {
+impl<'a> RereadCheck<'a> {
+    pub(super) fn new(endpoints: &'a ConfiguredPipeline, facts: Option<&PipelineFacts>) -> Self {
         let decisions = facts.map_or(&[][..], |facts| &facts.decisions);
-        let are_all = decisions
+        let is_complete = decisions
             .first()
             .is_none_or(|first| first.base == Epoch::GENESIS);
-        let has_delivered = !are_all
+        let has_delivered = !is_complete
             || decisions
                 .iter()
                 .any(|decision| decision.state.is_some() || decision.prepared().next().is_some());
         Self {
-            ends,
+            endpoints,
             decided: sample::decided(facts),
             has_delivered,
             splits: None,
@@ -61,36 +61,46 @@ impl<'a> Reading<'a> {
 
     /// For a letter that a rewind has gone back behind. That of a replay does not name its first
     /// split.
-    pub(super) async fn after_rewind(&mut self, letter: &Letter, is_of_replay: bool) -> Again {
+    pub(super) async fn after_rewind(
+        &mut self,
+        letter: &StoredLetter,
+        is_from_replay: bool,
+    ) -> Reread {
         let splits = self.splits().await;
-        if is_of_replay || splits.has_id(letter) || splits.has_name(letter) {
-            Again::Yes
+        if is_from_replay || splits.has_id(letter) || splits.has_name(letter) {
+            Reread::Yes
         } else {
-            Again::Maybe
+            Reread::Maybe
         }
     }
 
     /// For a letter that this ledger has not made.
-    pub(super) async fn of_other_ledger(&mut self, letter: &Letter, is_of_replay: bool) -> Again {
+    pub(super) async fn of_other_ledger(
+        &mut self,
+        letter: &StoredLetter,
+        is_from_replay: bool,
+    ) -> Reread {
         if !letter.has_id() {
-            return Again::No;
+            return Reread::No;
         }
         let splits = self.splits().await;
         match splits.has_id(letter) {
-            true if splits.begin_at_first => Again::Yes,
-            false if splits.are_all && !splits.has_name(letter) && !is_of_replay => Again::No,
-            _ => Again::Maybe,
+            true if splits.start_at_first_record => Reread::Yes,
+            false if splits.is_complete && !splits.has_name(letter) && !is_from_replay => {
+                Reread::No
+            }
+            _ => Reread::Maybe,
         }
     }
 
-    async fn splits(&mut self) -> &Splits {
+    async fn splits(&mut self) -> &SourceSplits {
         if self.splits.is_none() {
-            let mut splits = Splits {
+            let mut splits = SourceSplits {
                 ids: self.decided.keys().map(ToString::to_string).collect(),
-                ..Splits::default()
+                ..SourceSplits::default()
             };
-            splits.are_all = matches!(
-                tokio::time::timeout(sample::TIME_LIMIT, self.ask(&mut splits)).await,
+            splits.is_complete = matches!(
+                tokio::time::timeout(sample::TIME_LIMIT, self.query_source(&mut splits)).await,
                 Ok(Ok(()))
             );
             self.splits = Some(splits);
@@ -98,11 +108,11 @@ impl<'a> Reading<'a> {
         self.splits.get_or_insert_default()
     }
 
-    async fn ask(&self, splits: &mut Splits) -> Result<(), SourceError> {
-        let mut source = self.ends.source()?;
-        splits.begin_at_first = !source.splits_precede_records();
+    async fn query_source(&self, splits: &mut SourceSplits) -> Result<(), SourceError> {
+        let mut source = self.endpoints.source()?;
+        splits.start_at_first_record = !source.splits_precede_records();
         let name = |place: String| Path::new(&place).file_name().map(OsString::from);
-        if splits.begin_at_first {
+        if splits.start_at_first_record {
             // A file source can list its files without a header.
             let unread = Unread::of(&mut *source, &self.decided).await;
             if unread
@@ -136,15 +146,15 @@ impl<'a> Reading<'a> {
     }
 }
 
-impl Splits {
-    fn has_id(&self, letter: &Letter) -> bool {
+impl SourceSplits {
+    fn has_id(&self, letter: &StoredLetter) -> bool {
         letter
             .split
             .as_ref()
             .is_some_and(|split| self.ids.contains(split))
     }
 
-    fn has_name(&self, letter: &Letter) -> bool {
+    fn has_name(&self, letter: &StoredLetter) -> bool {
         letter
             .place
             .as_ref()
