@@ -1,7 +1,19 @@
-//! `weir letters` and `weir replay`. `letters` reads the files, and `open` finds those that still
-//! wait, with the help of `reading`. `list` shows them. `plan` makes records of the letters that
-//! are safe to replay, this file puts those into the ledger, and `deliver` waits until the holder
-//! of the lease has written them.
+//! `weir letters` lists a pipeline's dead letters, and `weir replay` sends their records to the
+//! sinks again, or discards them.
+//!
+//! A dead letter is *open* until it has been replayed or discarded. A replay does not write to the
+//! sinks directly. This file appends the records to queues in the ledger, and the holder of the
+//! lease delivers them.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `letters` | reads dead letters from files |
+//! | `open` | compares the files with the ledger, to find the open dead letters |
+//! | `reread` | tells whether the source will deliver a dead letter's record again |
+//! | `list` | prints the open dead letters, for `weir letters` |
+//! | `plan` | turns the dead letters that are safe to replay into records |
+//! | `left_out` | collects the reasons why the others are not replayed |
+//! | `deliver` | waits until the queued records have reached the sinks |
 
 mod deliver;
 mod left_out;
@@ -12,7 +24,7 @@ mod plan;
 mod reread;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
@@ -36,7 +48,8 @@ pub(super) use list::list;
 use open::OpenLetters;
 use plan::ReplayPlan;
 
-/// A running host's decisions wait behind each write.
+/// The most dead letters in one write to the ledger. Writes are kept small, because a running
+/// host's decisions wait for each of them.
 const LETTERS_PER_WRITE: usize = 100;
 
 #[derive(Debug, Args)]
@@ -90,14 +103,19 @@ enum ReplayRisk {
     ReadAgain,
 }
 
+/// What a replay has done for one sink. The field names are keys of the JSON output.
 #[derive(Default, Serialize)]
 struct ReplayCounts {
+    /// The dead letters that this call has queued, or would queue in a dry run.
     replayed: u64,
+    /// The dead letters that an earlier call has replayed or discarded.
     replayed_before: u64,
+    /// The replayed records that the sink has refused again.
     refused_again: u64,
 }
 
-/// A pipeline, its ledger and its letters.
+/// What `weir letters` and `weir replay` both work on: a pipeline, its ledger and its open dead
+/// letters.
 struct ReplayContext {
     config: Config,
     endpoints: ConfiguredPipeline,
@@ -107,16 +125,16 @@ struct ReplayContext {
 }
 
 impl ReplayContext {
-    /// With `needs_files`, the letters in the ledger's list are not enough.
+    /// Loads the configuration, opens the ledger, and finds the pipeline's open dead letters. With
+    /// `needs_files`, fails if there is no path to read dead letters from, because the ledger does
+    /// not store their values.
     async fn of(
         args: &LettersArgs,
         accepted: &[ReplayRisk],
         needs_files: bool,
     ) -> Result<Self, Failure> {
-        let ((config, plugins), id) = (
-            load(&args.config.config, &args.engine).await?,
-            &args.pipeline,
-        );
+        let (config, plugins) = load(&args.config.config, &args.engine).await?;
+        let id = &args.pipeline;
         let pipeline = selected(&config, std::slice::from_ref(id))?
             .remove(id)
             .ok_or_else(|| incomplete("the pipeline is missing"))?;
@@ -136,11 +154,10 @@ impl ReplayContext {
                  that file",
             ));
         }
-        let (endpoints, mut left_out) = (
-            ConfiguredPipeline::new(id, pipeline, &config, &plugins),
-            LeftOut::default(),
-        );
-        // The ledger lists a letter before its file appears, so the files come first.
+        let endpoints = ConfiguredPipeline::new(id, pipeline, &config, &plugins);
+        let mut left_out = LeftOut::default();
+        // The ledger lists a dead letter before its file appears. Read the files first, so that
+        // none of them is newer than the list.
         let letters = letters::read(&paths, &mut left_out).await?;
         let facts = open_read_only(&config.ledger)
             .await?
@@ -159,6 +176,8 @@ impl ReplayContext {
     }
 }
 
+/// Runs `weir replay`: queues the records of the open dead letters, waits for their delivery, and
+/// reports the result. With `--discard`, gives the dead letters up instead.
 pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Failure> {
     let found = ReplayContext::of(&args.letters, &args.accept, !args.discard).await?;
     if args.discard {
@@ -184,13 +203,17 @@ pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Fai
                 .replayed += planned.entries.len() as u64;
         }
     } else {
+        // The queues as they are before this call appends, to count only the new refusals later.
         let mut before = queues_of(&*store, &endpoints.id).await?;
         enqueue(&*store, &plan, &mut counts).await?;
-        let planned = plan.queues.values().map(|planned| planned.queue.clone());
-        before.extend(Vec::from_iter(
-            planned.filter(|new| before.iter().all(|old| old.id != new.id)),
-        ));
-        deliver::all(&config, &endpoints.plugins, &*store, &endpoints.id).await?;
+        let new_queues: Vec<Queue> = plan
+            .queues
+            .values()
+            .map(|planned| planned.queue.clone())
+            .filter(|new| before.iter().all(|old| old.id != new.id))
+            .collect();
+        before.extend(new_queues);
+        deliver::drain_queues(&config, &endpoints.plugins, &*store, &endpoints.id).await?;
         for queue in &before {
             counts.entry(queue.sink.clone()).or_default().refused_again +=
                 deliver::refused_again(&config, &endpoints.config, queue).await?;
@@ -199,33 +222,32 @@ pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Fai
     report(&args, &endpoints, &counts, &letters, &left_out, output)
 }
 
+/// The folders to which the pipeline writes dead letters: the folder of its `dead_letter` sink, and
+/// the `set_aside` folder of each sink.
 fn configured_folders(pipeline: &PipelineConfig) -> Vec<PathBuf> {
-    let of_letters = pipeline.dead_letter.iter().flat_map(|sink| {
+    let mut folders = Vec::new();
+    if let Some(sink) = &pipeline.dead_letter {
         let config: serde_json::Value = sink.config_json.parse().unwrap_or_default();
-        let directory = PathBuf::from(
-            config
-                .get("directory")
-                .and_then(serde_json::Value::as_str)
-                .unwrap_or_default(),
-        );
-        sink.grants.folders.iter().filter_map(move |folder| {
-            Some(
-                folder
-                    .host
-                    .join(directory.strip_prefix(&folder.guest).ok()?),
-            )
-        })
-    });
-    of_letters
-        .chain(
-            pipeline
-                .sinks
-                .values()
-                .filter_map(|sink| Some(sink.set_aside.as_ref()?.folder.clone())),
-        )
-        .collect()
+        let directory = config
+            .get("directory")
+            .and_then(serde_json::Value::as_str)
+            .unwrap_or_default();
+        // `directory` is a path in the plugin's sandbox. The folder grants map it to the host.
+        for folder in &sink.grants.folders {
+            if let Ok(relative) = Path::new(directory).strip_prefix(&folder.guest) {
+                folders.push(folder.host.join(relative));
+            }
+        }
+    }
+    for sink in pipeline.sinks.values() {
+        if let Some(set_aside) = &sink.set_aside {
+            folders.push(set_aside.folder.clone());
+        }
+    }
+    folders
 }
 
+/// Lists the ledger's replay queues for the dead letters of `pipeline`.
 async fn queues_of(store: &dyn Queues, pipeline: &PipelineId) -> Result<Vec<Queue>, Failure> {
     Ok(store
         .list()
@@ -236,19 +258,23 @@ async fn queues_of(store: &dyn Queues, pipeline: &PipelineId) -> Result<Vec<Queu
         .collect())
 }
 
+/// Appends the planned records to their queues in the ledger, and adds the results to each sink's
+/// counts.
 async fn enqueue(
     store: &dyn Queues,
     plan: &ReplayPlan,
-    all: &mut BTreeMap<SinkId, ReplayCounts>,
+    counts_by_sink: &mut BTreeMap<SinkId, ReplayCounts>,
 ) -> Result<(), Failure> {
     for planned in plan.queues.values() {
-        let counts = all.entry(planned.queue.sink.clone()).or_default();
+        let counts = counts_by_sink
+            .entry(planned.queue.sink.clone())
+            .or_default();
         for entries in planned.entries.chunks(LETTERS_PER_WRITE) {
-            for taken in store
+            let results = store
                 .append(&planned.queue, entries)
                 .await
-                .map_err(ledger_failure)?
-            {
+                .map_err(ledger_failure)?;
+            for taken in results {
                 match taken {
                     Taken::Now => counts.replayed += 1,
                     Taken::Before => counts.replayed_before += 1,
@@ -259,6 +285,8 @@ async fn enqueue(
     Ok(())
 }
 
+/// Runs `weir replay --discard`: after a confirmation, closes the open dead letters in the ledger
+/// without delivering their records. No file is changed.
 async fn discard(
     args: &ReplayArgs,
     ReplayContext {
@@ -269,7 +297,8 @@ async fn discard(
     }: &ReplayContext,
     output: Output,
 ) -> Result<Exit, Failure> {
-    let (id, count) = (&endpoints.id, letters.count());
+    let id = &endpoints.id;
+    let count = letters.count();
     let number = counted(count, "letter");
     if !args.dry && count > 0 {
         let reasons = list::reason_table(&letters.open);
@@ -280,15 +309,15 @@ async fn discard(
             ),
             args.yes,
         )?;
-        let all = Vec::from_iter(letters.open.iter().flat_map(|open| {
+        let discards = Vec::from_iter(letters.open.iter().flat_map(|open| {
             open.sinks.iter().map(|sink| Discard {
                 letter: open.key.clone(),
                 name: open.name.clone(),
                 sink: sink.clone(),
             })
         }));
-        for some in all.chunks(LETTERS_PER_WRITE) {
-            store.discard(id, some).await.map_err(ledger_failure)?;
+        for chunk in discards.chunks(LETTERS_PER_WRITE) {
+            store.discard(id, chunk).await.map_err(ledger_failure)?;
         }
     }
     if output.json {
@@ -296,17 +325,17 @@ async fn discard(
             &serde_json::json!({ "pipeline": id, "discarded": count, "dry": args.dry }).to_string(),
         );
     }
-    output.tell(&format!(
-        "{id}: {} {number}; no file was changed",
-        if args.dry {
-            "would discard"
-        } else {
-            "discarded"
-        }
-    ));
+    let verb = if args.dry {
+        "would discard"
+    } else {
+        "discarded"
+    };
+    output.tell(&format!("{id}: {verb} {number}; no file was changed"));
     Ok(Exit::Done)
 }
 
+/// Prints the result of a replay. The command fails if a dead letter was left out, or if a sink has
+/// refused a record again.
 fn report(
     args: &ReplayArgs,
     endpoints: &ConfiguredPipeline,
@@ -315,7 +344,9 @@ fn report(
     left_out: &LeftOut,
     output: Output,
 ) -> Result<Exit, Failure> {
-    let (id, mut problems, notes) = (&endpoints.id, left_out.lines(), letters.notes());
+    let id = &endpoints.id;
+    let mut problems = left_out.lines();
+    let notes = letters.notes();
     let may_reprocess = !args.reprocess
         && (endpoints.config.source.kind().rewrites_values()
             || !endpoints.config.settings.steps.before.is_empty());
@@ -324,15 +355,12 @@ fn report(
     } else {
         ""
     };
-    for (
-        sink,
-        ReplayCounts {
+    for (sink, counts) in sinks {
+        let ReplayCounts {
             replayed,
             replayed_before,
             refused_again,
-        },
-    ) in sinks
-    {
+        } = counts;
         let (replay, pass) = if args.dry {
             ("would replay", "pass")
         } else {
@@ -349,14 +377,20 @@ fn report(
             ));
         }
     }
-    notes
-        .iter()
-        .for_each(|note| output.tell(&format!("{id}: {note}")));
+    for note in &notes {
+        output.tell(&format!("{id}: {note}"));
+    }
     if sinks.is_empty() && problems.is_empty() && notes.is_empty() {
         output.tell(&format!("{id}: found no letter of this pipeline"));
     }
     if output.json {
-        output.data(&serde_json::json!({ "pipeline": id, "sinks": sinks, "problems": problems, "notes": notes }).to_string());
+        let result = serde_json::json!({
+            "pipeline": id,
+            "sinks": sinks,
+            "problems": problems,
+            "notes": notes,
+        });
+        output.data(&result.to_string());
         return Ok(if problems.is_empty() {
             Exit::Done
         } else {
@@ -370,6 +404,7 @@ fn report(
     }
 }
 
+/// The error for a replay that could not begin, or could not deliver every dead letter.
 fn incomplete(message: impl ToString) -> Failure {
     Failure::Coded {
         code: code::REPLAY_INCOMPLETE,

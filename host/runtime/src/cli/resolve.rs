@@ -1,5 +1,9 @@
+//! `weir resolve` and `weir rekey` record what an operator has found out about a target.
+//!
 //! `weir resolve PIPELINE LABEL --as committed|lost` records the outcome of a transaction that its
-//! target has forgotten.
+//! target has forgotten. In place of a label, it also takes the key of a deferred sink's part, or
+//! the word `ids`. `weir rekey` gives a part a new idempotency key. Both commands only write to the
+//! ledger, and take effect when the pipeline starts next.
 
 use std::sync::Arc;
 
@@ -23,7 +27,8 @@ use super::ledger::{history, ledger_failure, open, open_read_only, with_lease};
 use super::output::Output;
 use crate::error::{Exit, code};
 
-/// Records the answer.
+/// Runs `weir resolve`: after a confirmation, records in the ledger whether a transaction or a part
+/// was committed or lost. For the label `ids`, see [`resolve_ids`].
 pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
     let reader = open_read_only(&config).await?;
@@ -76,7 +81,8 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
         ));
     }
     if let Some(holder) = reader.holder().await.map_err(ledger_failure)? {
-        // A pipeline that retries a part does not stop by itself.
+        // A pipeline that retries a deferred sink's part does not stop by itself, so the operator
+        // must not wait for that.
         let and_stopped = if sends_parts {
             ""
         } else {
@@ -90,7 +96,8 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
     Ok(Exit::Done)
 }
 
-/// Lets a pipeline go on although its idempotent sinks may hold other records under the next ids.
+/// Lets a pipeline continue although its idempotent sinks may hold other records under the ids that
+/// it will write next.
 async fn resolve_ids(
     args: &ResolveArgs,
     config: &LedgerConfig,
@@ -113,33 +120,21 @@ async fn resolve_ids(
         ),
         args.yes,
     )?;
-    // A running generation needs its note.
-    let forget = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
-        ids::forget(&**ledger, facts).await.map_err(ledger_failure)
-    };
-    let is_stopped = async {
-        let said = open_read_only(config)
-            .await?
-            .host_status()
-            .await
-            .map_err(ledger_failure)?
-            .map(|bytes| HostStatus::read(&bytes))
-            .unwrap_or_default();
-        Ok::<_, Failure>(
-            said.get(&args.pipeline)
-                .is_some_and(|told| told.state == PipelineState::Stopped),
-        )
-    };
     let ledger = open(config).await?;
-    let had_any = if is_stopped.await? {
+    let had_notes = if is_stopped(config, &args.pipeline).await? {
         ids::forget(&*ledger, facts).await.map_err(ledger_failure)?
     } else {
+        // A running generation needs its note about undecided records. Taking the lease ensures
+        // that no host runs the pipeline.
+        let forget = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
+            ids::forget(&**ledger, facts).await.map_err(ledger_failure)
+        };
         with_lease(ledger, config, forget).await?
     };
     if output.json {
-        output.data(&json!({ "pipeline": args.pipeline, "resolved": had_any }).to_string());
+        output.data(&json!({ "pipeline": args.pipeline, "resolved": had_notes }).to_string());
     } else {
-        let what = if had_any {
+        let what = if had_notes {
             "recorded. It takes effect when the pipeline starts next"
         } else {
             "no sink holds undecided records"
@@ -149,7 +144,22 @@ async fn resolve_ids(
     Ok(Exit::Done)
 }
 
-/// Records whether the target holds a part whose key it has forgotten.
+/// Whether the host status in the ledger reports `pipeline` as stopped.
+async fn is_stopped(config: &LedgerConfig, pipeline: &PipelineId) -> Result<bool, Failure> {
+    let statuses = open_read_only(config)
+        .await?
+        .host_status()
+        .await
+        .map_err(ledger_failure)?
+        .map(|bytes| HostStatus::read(&bytes))
+        .unwrap_or_default();
+    Ok(statuses
+        .get(pipeline)
+        .is_some_and(|status| status.state == PipelineState::Stopped))
+}
+
+/// Records whether the target holds a deferred sink's part, after the target has forgotten the
+/// part's idempotency key.
 async fn resolve_part(
     args: &ResolveArgs,
     config: &LedgerConfig,
@@ -176,7 +186,8 @@ async fn resolve_part(
     write_part_note(config, &args.pipeline, fact, key, output).await
 }
 
-/// Records that the target holds nothing under a part's key, and will not take it.
+/// Runs `weir rekey`: records that the target holds nothing under a part's idempotency key and will
+/// not accept that key, so that the part gets a new one.
 pub(super) async fn rekey(
     RekeyArgs {
         pipeline,
@@ -197,6 +208,7 @@ pub(super) async fn rekey(
     write_part_note(&config, &pipeline, PartFact::Rekeyed, &key, output).await
 }
 
+/// Writes `fact` about the part with this `key` to the ledger, and tells the operator.
 async fn write_part_note(
     config: &LedgerConfig,
     pipeline: &PipelineId,
@@ -205,7 +217,7 @@ async fn write_part_note(
     output: Output,
 ) -> Result<Exit, Failure> {
     let facts = history(open_read_only(config).await?.as_ref(), pipeline).await?;
-    // A newer answer replaces an older one.
+    // The new note replaces any earlier answer that the part was found or is missing.
     let older =
         [PartFact::Found, PartFact::Missing].map(|answer| answer.note(key, facts.head.epoch));
     open(config)
@@ -229,7 +241,8 @@ async fn write_part_note(
     Ok(Exit::Done)
 }
 
-/// The text of the confirmation prompt.
+/// The confirmation prompt for resolving a transaction: what Weir will do, and what happens if the
+/// answer is wrong.
 fn consequences(owed: &OwedTransaction, found: FoundAs) -> String {
     let OwedTransaction {
         label, sink, epoch, ..
@@ -250,7 +263,8 @@ fn consequences(owed: &OwedTransaction, found: FoundAs) -> String {
     }
 }
 
-/// The same for a deferred sink, whose target may hold some of the transaction's parts.
+/// The confirmation prompt for resolving a transaction of a deferred sink, whose target may already
+/// hold some of the transaction's parts.
 fn consequences_for_parts(owed: &OwedTransaction, found: FoundAs) -> String {
     let OwedTransaction {
         label, sink, epoch, ..
@@ -271,6 +285,8 @@ fn consequences_for_parts(owed: &OwedTransaction, found: FoundAs) -> String {
     }
 }
 
+/// The error for a `label` that names no open transaction. The message says why, and lists the open
+/// transactions. `verb` is the command, such as `resolve`.
 pub(super) fn not_open(verb: &str, facts: &PipelineFacts, owed: &Owed, label: &Label) -> Failure {
     let confirmed = facts
         .confirmations
@@ -301,13 +317,14 @@ pub(super) fn not_open(verb: &str, facts: &PipelineFacts, owed: &Owed, label: &L
     }
 }
 
+/// Formats an open transaction as an item of the list in an error message.
 fn list_item(owed: &OwedTransaction) -> String {
-    let said = match owed.state {
+    let suffix = match owed.state {
         OwedState::Commit => "",
         OwedState::Replay => ", resolved as lost",
     };
     format!(
-        "\n  - {} of sink {}, epoch {}{said}",
+        "\n  - {} of sink {}, epoch {}{suffix}",
         owed.label, owed.sink, owed.epoch
     )
 }

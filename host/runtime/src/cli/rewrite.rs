@@ -37,7 +37,8 @@ pub(super) struct RewriteArgs {
     yes: bool,
 }
 
-/// Records the request. The host checks it again before it acts.
+/// Runs `weir rewrite`: checks that each transaction may be aborted, and after a confirmation
+/// records the requests in the ledger. The host repeats the check before it acts.
 pub(super) async fn rewrite(
     RewriteArgs {
         pipeline,
@@ -51,11 +52,8 @@ pub(super) async fn rewrite(
     let config = Draft::read(&config.config, &ProcessVariables)?.ledger()?;
     let facts = history(open_read_only(&config).await?.as_ref(), &pipeline).await?;
     let ledger = open(&config).await?;
-    let owed = Owed::of(
-        &facts,
-        &ledger.times(&pipeline).await.map_err(ledger_failure)?,
-    )
-    .map_err(ledger_failure)?;
+    let times = ledger.times(&pipeline).await.map_err(ledger_failure)?;
+    let owed = Owed::of(&facts, &times).map_err(ledger_failure)?;
     let notes = ledger.notes(&pipeline).await.map_err(ledger_failure)?;
     let mut requests = Vec::new();
     let mut lines = Vec::new();
@@ -82,7 +80,9 @@ pub(super) async fn rewrite(
             found_lost: state == OwedState::Replay,
             pieces: records.div_ceil(max_records),
         };
-        if let Some(Err(why)) = facts.manifest.sink(&sink).map(|sink| candidate.check(sink)) {
+        if let Some(manifest) = facts.manifest.sink(&sink)
+            && let Err(why) = candidate.check(manifest)
+        {
             let message = format!("cannot rewrite transaction {label}: {why}");
             return Err(Failure::Coded {
                 code: REWRITE_REFUSED,
@@ -95,15 +95,13 @@ pub(super) async fn rewrite(
             grouped(records),
             grouped(max_records)
         ));
-        requests.push(rewrite::request(
-            &Transaction {
-                sink,
-                lane,
-                epoch,
-                label,
-            },
-            max_records,
-        ));
+        let transaction = Transaction {
+            sink,
+            lane,
+            epoch,
+            label,
+        };
+        requests.push(rewrite::request(&transaction, max_records));
     }
     lines.push(
         "The host tries the commit once more. If that fails, it aborts the transaction, and reads \
@@ -111,7 +109,7 @@ pub(super) async fn rewrite(
             .to_owned(),
     );
     confirm(&lines.join("\n"), yes)?;
-    // The host may have restarted while the operator was reading.
+    // Read the generation again: the host may have restarted while the prompt was waiting.
     let generation = ledger
         .peek(&pipeline)
         .await

@@ -129,7 +129,7 @@ impl FlinkJob {
                 .cloned()
                 .unwrap_or_default(),
             facts,
-            scan_state: scan_state,
+            scan_state,
         })
     }
 

@@ -1,4 +1,6 @@
-//! Waits until a pipeline's queues are empty. While no host holds the lease, this process takes it.
+//! Waits until the records in a pipeline's replay queues have reached their sinks. A running host
+//! delivers them. If no host holds the ledger's lease, this process takes the lease and delivers
+//! them itself.
 
 use std::time::Duration;
 
@@ -23,32 +25,37 @@ use crate::cli::ledger::{ledger_failure, open_read_only};
 use crate::cli::run::no_signals;
 use crate::signals::{self, Hangups};
 
+/// The pause between two checks of the queues, while a host holds the lease.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// After so many pauses, a host has seen the queues, and its status is new.
+/// The number of polls between two checks of the host status. By then, a running host has seen the
+/// queues and has updated its status.
 const POLLS_PER_HOST_CHECK: u32 = 10;
-/// After so many lease periods, a standby host would have replaced a silent one.
+/// The number of lease periods without a heartbeat after which the command gives up on the holder
+/// of the lease. By then, a standby host would have replaced the holder.
 const SILENT_PERIODS: u32 = 2;
+/// The last sentence of the errors that interrupt a delivery.
 const RECORDS_KEPT: &str =
     "The records wait in the ledger, for the next `weir replay` or `weir run`";
 
-pub(super) async fn all(
+/// Returns when all replay queues of `pipeline` are empty. Fails on a signal, or if the delivery
+/// cannot finish; the records then stay in the ledger.
+pub(super) async fn drain_queues(
     config: &Config,
     plugins: &Plugins,
     store: &dyn Queues,
     pipeline: &PipelineId,
 ) -> Result<(), Failure> {
-    let ((stopper, shutdown), ignored_reload, hangups) = (
-        shutdown::channel(),
-        Notify::new(),
-        Hangups::listen().map_err(no_signals)?,
-    );
+    let (stopper, shutdown) = shutdown::channel();
+    let ignored_reload = Notify::new();
+    let hangups = Hangups::listen().map_err(no_signals)?;
     let waiting = async || {
-        queues_of(store, pipeline)
-            .await
-            .map(|all| Vec::from_iter(all.into_iter().filter(|queue| !queue.waiting.is_empty())))
+        let mut queues = queues_of(store, pipeline).await?;
+        queues.retain(|queue| !queue.waiting.is_empty());
+        Ok::<_, Failure>(queues)
     };
     let work = async {
-        // A host tries a failed queue again after each call.
+        // Any append, even an empty one, makes a running host retry a queue whose delivery has
+        // failed.
         for queue in waiting().await? {
             store.append(&queue, &[]).await.map_err(ledger_failure)?;
         }
@@ -84,17 +91,16 @@ pub(super) async fn all(
     }
 }
 
-/// False if a host holds the lease.
+/// Takes the lease, and runs the pipelines that deliver `queues` in this process. Returns false,
+/// without delivering, if a host holds the lease.
 async fn deliver_in_process(
     config: &Config,
     plugins: &Plugins,
     queues: &[Queue],
     shutdown: Shutdown,
 ) -> Result<bool, Failure> {
-    let ((_reloads, pipelines), (progress, _)) = (
-        watch::channel(pipelines(config, plugins, &mut Default::default())),
-        watch::channel(Progress::default()),
-    );
+    let (_reloads, pipelines) = watch::channel(pipelines(config, plugins, &mut Default::default()));
+    let (progress, _) = watch::channel(Progress::default());
     let only = queues.iter().map(|queue| queue.id.clone()).collect();
     let options = RunOptions {
         pipelines,
@@ -105,14 +111,15 @@ async fn deliver_in_process(
     };
     match supervisor::run(&config.ledger, config.lease.period, options, shutdown).await {
         Err(error) if error.code == LEASE_HELD => Ok(false),
-        Ok(Outcome::Stopped { pipelines }) => Err(incomplete(
-            pipelines
+        Err(error) => Err(error.into()),
+        Ok(Outcome::Stopped { pipelines }) => {
+            let reasons: String = pipelines
                 .iter()
                 .map(|(_, stop)| format!("{}. ", stop.message))
-                .collect::<String>()
-                + RECORDS_KEPT,
-        )),
-        outcome => Ok(outcome.map(|_| true)?),
+                .collect();
+            Err(incomplete(reasons + RECORDS_KEPT))
+        }
+        Ok(_) => Ok(true),
     }
 }
 
@@ -123,8 +130,9 @@ struct ObservedHeartbeat {
 }
 
 impl ObservedHeartbeat {
-    /// Fails if the holder has fallen silent. This command does not replace it, because it would
-    /// not sweep its pipelines.
+    /// Fails if the holder of the lease has written no heartbeat for [`SILENT_PERIODS`] lease
+    /// periods. This command does not take over the lease, because it would not sweep the holder's
+    /// pipelines.
     async fn check(&mut self, config: &Config) -> Result<(), Failure> {
         let lease = open_read_only(&config.ledger)
             .await?
@@ -154,6 +162,8 @@ impl ObservedHeartbeat {
     }
 }
 
+/// Fails if the host status shows that the holder of the lease does not run one of `queues`, or has
+/// stopped delivering it. Otherwise logs what the command is waiting for.
 async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
     let statuses = open_read_only(&config.ledger)
         .await?
@@ -181,7 +191,9 @@ async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// How many records have become letters again since `before`.
+/// Counts the records of a queue that the sink has refused again, as dead letters in the ledger's
+/// decisions or in the `set_aside` folder. `before` is the queue before this replay; records that
+/// were already delivered then do not count.
 pub(super) async fn refused_again(
     config: &Config,
     pipeline: &PipelineConfig,

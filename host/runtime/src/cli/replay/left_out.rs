@@ -1,13 +1,14 @@
-//! The letters that are not replayed, and why.
+//! Collects the dead letters that a replay leaves out, with the reasons, for the report to the
+//! operator.
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
 use weir_protocol::{ProtocolError, SinkId};
 
 use super::ReplayRisk;
 
-/// Why a letter is left out. The text continues the letter's place, and says what to do.
+/// Why a replay leaves a dead letter out. Each message continues a sentence that begins with the
+/// location of the dead letter, such as "letter 3 of a.json", and says what to do.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LeftOutReason {
     #[error("is no JSON with `pipeline`, `value` and `refusals`; correct it")]
@@ -59,6 +60,7 @@ pub(super) enum LeftOutReason {
     NoQueue(ProtocolError),
 }
 
+/// The message for a dead letter with a `risk` that the operator has not accepted with `--accept`.
 fn advice(risk: ReplayRisk) -> &'static str {
     match risk {
         ReplayRisk::Cut => {
@@ -79,24 +81,40 @@ fn advice(risk: ReplayRisk) -> &'static str {
     }
 }
 
-/// For the text of each reason: the number of its letters, and the place of the first.
-#[derive(Default, Serialize)]
-pub(super) struct LeftOut(BTreeMap<String, (u64, String)>);
+/// The dead letters that a replay leaves out, grouped by the message of their reason.
+#[derive(Default)]
+pub(super) struct LeftOut(BTreeMap<String, LeftOutGroup>);
+
+/// The dead letters that are left out for the same reason.
+struct LeftOutGroup {
+    count: u64,
+    first_location: String,
+}
 
 impl LeftOut {
     pub(super) fn add(&mut self, reason: &LeftOutReason, location: &str) {
-        let (count, _) = self
+        let group = self
             .0
             .entry(reason.to_string())
-            .or_insert_with(|| (0, location.to_owned()));
-        *count += 1;
+            .or_insert_with(|| LeftOutGroup {
+                count: 0,
+                first_location: location.to_owned(),
+            });
+        group.count += 1;
     }
 
-    /// One line for each reason.
+    /// One line of the report for each reason, with the number of dead letters and the location of
+    /// the first.
     pub(super) fn lines(&self) -> Vec<String> {
         self.0
             .iter()
-            .map(|(why, (count, location))| format!("left out {count}, of which {location} {why}"))
+            .map(|(why, group)| {
+                let LeftOutGroup {
+                    count,
+                    first_location,
+                } = group;
+                format!("left out {count}, of which {first_location} {why}")
+            })
             .collect()
     }
 }

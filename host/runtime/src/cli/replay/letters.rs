@@ -1,5 +1,5 @@
-//! Reads dead letters from files, with the file source, so they may be compressed or saved by an
-//! editor.
+//! Reads dead letters from files of JSON lines. The file source does the reading, so the files may
+//! be compressed, or may have been saved by an editor.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -17,22 +17,29 @@ use weir_sources::{SourceConfig, SourceState};
 
 use super::{Failure, LeftOut, LeftOutReason, incomplete};
 
-/// A table's export has null for a missing key.
+/// A dead letter as one line of a file holds it. The optional keys may also be null, because an
+/// export from a table writes null for a missing key.
 #[derive(Clone, Deserialize)]
 pub(super) struct StoredLetter {
-    /// Its number and its file, for messages.
+    /// The dead letter's file and its number in that file, for messages.
     #[serde(skip)]
     pub(super) location: String,
+    /// The pipeline that refused the record. For a record that was refused again, this is the id of
+    /// the replay queue.
     pub(super) pipeline: String,
     pub(super) split: Option<String>,
+    /// The source's description of where the record came from, such as the path of a file.
     pub(super) place: Option<String>,
     pub(super) record: Option<u64>,
     pub(super) refusals: Vec<Refusal>,
     pub(super) stage: Option<Stage>,
     pub(super) columns: Option<Vec<String>>,
     pub(super) value_is_cut: Option<bool>,
+    /// Whether a deferred sink's target is known to have stored no record of the refused part.
     pub(super) stored_nothing: Option<bool>,
-    #[serde(default, deserialize_with = "value")]
+    /// The record's value as text. `None` if the key is missing, and `Some(None)` if the value is
+    /// null.
+    #[serde(default, deserialize_with = "deserialize_value")]
     value: Option<Option<String>>,
     value_base64: Option<Base64Bytes>,
     key: Option<String>,
@@ -40,6 +47,7 @@ pub(super) struct StoredLetter {
     headers: Option<Vec<LetterHeader>>,
 }
 
+/// A header of a dead letter's record, such as a Kafka header.
 #[derive(Clone, Deserialize)]
 struct LetterHeader {
     name: String,
@@ -47,6 +55,7 @@ struct LetterHeader {
     value_base64: Option<Base64Bytes>,
 }
 
+/// Bytes that the JSON holds as a Base64 string.
 #[derive(Clone, Deserialize)]
 #[serde(try_from = "String")]
 struct Base64Bytes(Vec<u8>);
@@ -59,14 +68,19 @@ impl TryFrom<String> for Base64Bytes {
     }
 }
 
-/// A person who corrects a JSON record may write the object itself.
-fn value<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Option<String>>, D::Error> {
+/// Reads a dead letter's `value`. Any JSON other than a string or null is taken as its own text,
+/// because a person who corrects a JSON record may write the object without quoting it.
+fn deserialize_value<'de, D: Deserializer<'de>>(
+    from: D,
+) -> Result<Option<Option<String>>, D::Error> {
     let written = Box::<RawValue>::deserialize(from)?;
     Ok(Some(
         serde_json::from_str(written.get()).unwrap_or_else(|_| Some(written.get().to_owned())),
     ))
 }
 
+/// The bytes of a field that a dead letter holds either as text or as Base64. The text wins if both
+/// are present.
 fn text_or_base64<'a>(text: Option<&'a str>, encoded: Option<&'a Base64Bytes>) -> Option<&'a [u8]> {
     text.map(str::as_bytes)
         .or(encoded.map(|encoded| &*encoded.0))
@@ -80,11 +94,13 @@ impl StoredLetter {
         )
     }
 
+    /// The hash of the record's value. A null value has the hash of an empty one.
     pub(super) fn hash(&self) -> Hash {
         Hash::of(self.value().unwrap_or_default())
     }
 
-    /// Flink's records have the label of their transaction as their split.
+    /// Whether the dead letter names its record by a stable id. A dead letter from Flink does not:
+    /// its split is the label of a transaction.
     pub(super) fn has_id(&self) -> bool {
         self.record.is_some()
             && self
@@ -93,6 +109,7 @@ impl StoredLetter {
                 .is_some_and(|split| Label::try_from(split).is_err())
     }
 
+    /// The record's key and headers. The timestamp is unknown in a replay.
     pub(super) fn metadata(&self) -> Metadata<'_> {
         let headers = self.headers.iter().flatten().map(|one| {
             [
@@ -108,48 +125,48 @@ impl StoredLetter {
     }
 }
 
-/// The letters of all pipelines.
+/// Reads the dead letters of all pipelines from `paths`, which are files or folders. Lines that are
+/// not dead letters are added to `left_out`.
 pub(super) async fn read(
     paths: &[PathBuf],
     left_out: &mut LeftOut,
 ) -> Result<Vec<StoredLetter>, Failure> {
-    let (mut files, mut letters) = (BTreeSet::new(), Vec::new());
+    let mut files = BTreeSet::new();
+    let mut letters = Vec::new();
     for path in paths {
         collect_paths(path, &mut files)
             .map_err(|error| incomplete(format!("cannot read {}: {error}", path.display())))?;
     }
     for file in files.iter().filter(|path| path.is_file()) {
-        for (number, record) in (1..).zip(records(file).await.map_err(incomplete)?.0) {
+        let sample = read_records(file).await.map_err(incomplete)?;
+        for (number, record) in (1..).zip(sample.0) {
             let location = format!("letter {number} of {}", file.display());
-            match record
-                .ok()
-                .flatten()
-                .and_then(|line| serde_json::from_slice::<StoredLetter>(&line).ok())
+            if let Ok(Some(line)) = record
+                && let Ok(letter) = serde_json::from_slice::<StoredLetter>(&line)
+                && !letter.refusals.is_empty()
+                && (letter.value.is_some() || letter.value_base64.is_some())
             {
-                Some(letter)
-                    if !letter.refusals.is_empty()
-                        && (letter.value.is_some() || letter.value_base64.is_some()) =>
-                {
-                    letters.push(StoredLetter { location, ..letter })
-                }
-                _ => left_out.add(&LeftOutReason::NoLetter, &location),
+                letters.push(StoredLetter { location, ..letter });
+            } else {
+                left_out.add(&LeftOutReason::NoLetter, &location);
             }
         }
     }
     Ok(letters)
 }
 
-/// Passes over the files of open transactions, and the backups of editors.
+/// Adds `path` and everything below it to `found`. In a folder, skips the files of open
+/// transactions and the backup files of editors.
 fn collect_paths(path: &Path, found: &mut BTreeSet<PathBuf>) -> std::io::Result<()> {
     if found.insert(path.canonicalize()?) && path.is_dir() {
         for entry in path.read_dir()? {
             let name = entry?.file_name();
             let shown = name.to_string_lossy();
-            if !shown.starts_with(['.', '_', '#'])
-                && !["~", ".bak", ".orig", ".tmp"]
-                    .iter()
-                    .any(|end| shown.ends_with(end))
-            {
+            let is_hidden = shown.starts_with(['.', '_', '#']);
+            let is_backup = ["~", ".bak", ".orig", ".tmp"]
+                .iter()
+                .any(|suffix| shown.ends_with(suffix));
+            if !is_hidden && !is_backup {
                 collect_paths(&path.join(name), found)?;
             }
         }
@@ -157,12 +174,14 @@ fn collect_paths(path: &Path, found: &mut BTreeSet<PathBuf>) -> std::io::Result<
     Ok(())
 }
 
-async fn records(file: &Path) -> Result<Sample, SourceError> {
-    let literal = |letter: char| {
-        if "*?[]{}".contains(letter) {
-            format!("[{letter}]")
+/// Reads all lines of one file with the file source.
+async fn read_records(file: &Path) -> Result<Sample, SourceError> {
+    // The source takes a glob pattern, so the special characters of the file name are escaped.
+    let escape = |character: char| {
+        if "*?[]{}".contains(character) {
+            format!("[{character}]")
         } else {
-            letter.into()
+            character.into()
         }
     };
     let name: String = file
@@ -170,18 +189,15 @@ async fn records(file: &Path) -> Result<Sample, SourceError> {
         .unwrap_or_default()
         .to_string_lossy()
         .chars()
-        .map(literal)
+        .map(escape)
         .collect();
     let config: SourceConfig = serde_json::from_value(
         json!({ "file": { "path": name, "format": "json", "detect": true } }),
     )
     .map_err(|error| SourceError::stop(crate::error::code::INTERNAL, error.to_string()))?;
-    let (mut source, mut all) = (
-        config
-            .kind()
-            .open(file.parent().unwrap_or(file), 1, &SourceState::default())?,
-        Sample::default(),
-    );
+    let folder = file.parent().unwrap_or(file);
+    let mut source = config.kind().open(folder, 1, &SourceState::default())?;
+    let mut all = Sample::default();
     source.prepare().await?;
     for split in source.discover(&Positions::new()).await? {
         let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);

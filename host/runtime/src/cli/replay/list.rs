@@ -1,4 +1,4 @@
-//! `weir letters` shows the open letters, with one row for each reason.
+//! `weir letters` shows a pipeline's open dead letters, with one row for each reason.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -14,20 +14,24 @@ use super::{Failure, LettersArgs, ReplayContext};
 use crate::cli::output::{Output, table};
 use crate::error::Exit;
 
-/// The table shows so many bytes of a reason, and so many reasons. JSON has all.
+/// The most bytes of a reason or a location that the table shows. The JSON output is not cut.
 const MAX_REASON_BYTES: usize = 400;
+/// The most reasons that the table shows. The JSON output has all of them.
 const MAX_ROWS: usize = 50;
 
-/// Letters whose reasons differ only in numbers and quoted values.
+/// Dead letters for the same sinks, whose reasons differ only in numbers and quoted values. The
+/// field names are keys of the JSON output.
 #[derive(Serialize)]
 struct ReasonGroup<'a> {
     letters: u64,
     sinks: &'a [SinkId],
-    /// The place and the reason of the first.
+    /// The location of the group's first dead letter.
     first: String,
+    /// The reason of the group's first dead letter.
     reason: &'a str,
 }
 
+/// Runs `weir letters`.
 pub(in crate::cli) async fn list(args: LettersArgs, output: Output) -> Result<Exit, Failure> {
     let ReplayContext {
         endpoints,
@@ -35,35 +39,37 @@ pub(in crate::cli) async fn list(args: LettersArgs, output: Output) -> Result<Ex
         left_out,
         ..
     } = ReplayContext::of(&args, &[], false).await?;
-    let (id, count) = (&endpoints.id, letters.count());
+    let id = &endpoints.id;
+    let count = letters.count();
     let uncertain = letters
         .open
         .iter()
         .filter(|open| open.may_be_read_again)
         .count() as u64;
-    let uncertain = (uncertain > 0).then(|| {
-        format!(
+    let mut notes = letters.notes();
+    if uncertain > 0 {
+        notes.push(format!(
             "{}: a rewind or a new ledger may read their records again",
             counted(uncertain, "letter")
-        )
-    });
-    let notes = Vec::from_iter(
-        letters
-            .notes()
-            .into_iter()
-            .chain(uncertain)
-            .chain(left_out.lines()),
-    );
+        ));
+    }
+    notes.extend(left_out.lines());
     if output.json {
-        output.data(&json!({ "pipeline": id, "open": count, "reasons": groups(&letters.open), "notes": notes }).to_string());
+        let result = json!({
+            "pipeline": id,
+            "open": count,
+            "reasons": groups(&letters.open),
+            "notes": notes,
+        });
+        output.data(&result.to_string());
         return Ok(Exit::Done);
     }
     if count > 0 {
         output.data(&reason_table(&letters.open));
     }
-    notes
-        .iter()
-        .for_each(|note| output.tell(&format!("{id}: {note}")));
+    for note in &notes {
+        output.tell(&format!("{id}: {note}"));
+    }
     output.tell(&match count {
         0 => format!("{id}: no letter is open"),
         _ => format!(
@@ -74,6 +80,7 @@ pub(in crate::cli) async fn list(args: LettersArgs, output: Output) -> Result<Ex
     Ok(Exit::Done)
 }
 
+/// Formats open dead letters as a table, with one row for each reason, up to [`MAX_ROWS`].
 pub(super) fn reason_table(open: &[OpenLetter]) -> String {
     let groups = groups(open);
     let row = |group: &ReasonGroup<'_>| {
@@ -96,7 +103,8 @@ pub(super) fn reason_table(open: &[OpenLetter]) -> String {
     }
 }
 
-/// The largest first.
+/// Groups open dead letters by their sinks and the pattern of their reason. The largest group comes
+/// first.
 fn groups(open: &[OpenLetter]) -> Vec<ReasonGroup<'_>> {
     let mut groups = BTreeMap::new();
     for one in open {
@@ -116,25 +124,23 @@ fn groups(open: &[OpenLetter]) -> Vec<ReasonGroup<'_>> {
     groups
 }
 
-/// A reason without what differs from record to record: words with digits, and quoted text unless
-/// it names a column.
+/// Removes from a reason what differs from record to record: words with digits, and quoted text.
+/// The name of a column, and the quoted name of a field, are kept.
 fn reason_pattern(reason: &str) -> String {
     let mut kept = String::new();
     for (index, part) in reason.split(['"', '`']).enumerate() {
-        if index % 2 == 1
-            && ["column ", "field "]
-                .iter()
-                .any(|word| kept.ends_with(word))
-        {
-            kept += part;
-        } else if index % 2 == 0 {
+        let is_quoted = index % 2 == 1;
+        if is_quoted {
+            if kept.ends_with("column ") || kept.ends_with("field ") {
+                kept += part;
+            }
+        } else {
             for word in part.split_inclusive(' ') {
                 let is_name = kept.ends_with("column ");
-                kept += if is_name || !word.contains(|letter: char| letter.is_ascii_digit()) {
-                    word
-                } else {
-                    ""
-                };
+                let has_digit = word.contains(|character: char| character.is_ascii_digit());
+                if is_name || !has_digit {
+                    kept += word;
+                }
             }
         }
     }

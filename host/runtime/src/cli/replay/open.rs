@@ -1,4 +1,5 @@
-//! Finds the letters that still wait, from their files and from the ledger's list.
+//! Finds a pipeline's open dead letters, which are neither replayed nor discarded. The files hold
+//! their values, and the ledger knows their states.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,41 +14,62 @@ use super::reread::{Reread, RereadCheck};
 use super::{Failure, LettersArgs, ReplayRisk, queues_of};
 use crate::cli::ledger::ledger_failure;
 
-/// One refusal of a record that is neither replayed nor discarded.
+/// An open dead letter: one refusal of a record that is neither replayed nor discarded.
 pub(super) struct OpenLetter {
-    /// Its record's id.
+    /// The id of the refused record: its split and its number.
     pub(super) name: String,
-    /// Tells it from the letter of another reading.
+    /// The key under which the ledger closes this dead letter: `name`, plus the epoch that read the
+    /// record if the ledger lists it. The epoch tells apart two reads of the same record.
     pub(super) key: String,
     pub(super) reason: String,
-    /// Those that lack its record.
+    /// The sinks that still lack the record.
     pub(super) sinks: Vec<SinkId>,
-    /// Its letters with different values. None if no file has it.
+    /// The copies of this dead letter in the files, one for each distinct value. Empty if only the
+    /// ledger lists the dead letter.
     pub(super) copies: Vec<StoredLetter>,
-    /// The queue of a record that was refused again.
+    /// The queue of the earlier replay, if the record was replayed and then refused again.
     pub(super) earlier_queue: Option<Queue>,
-    /// `None` if the ledger does not list it.
+    /// Whether the pipeline had steps when the record was refused. `None` if the ledger does not
+    /// list the dead letter.
     pub(super) is_behind_steps: Option<bool>,
-    /// Whether a rewind or a new ledger may give its record to the sinks, too.
+    /// Whether the pipeline may read the record again, after a rewind or with a new ledger. A
+    /// replay could then duplicate the record.
     pub(super) may_be_read_again: bool,
 }
 
+/// The open dead letters of a pipeline, and a summary of the dead letters that a replay skips.
 #[derive(Default)]
 pub(super) struct OpenLetters {
-    /// In the order of their records.
+    /// The open dead letters: first those in the files, by split and record, and then those that
+    /// only the ledger lists.
     pub(super) open: Vec<OpenLetter>,
-    /// For each sink: the letters in the files that were replayed or discarded.
+    /// For each sink, the number of dead letters in the files that are already replayed or
+    /// discarded.
     pub(super) closed: BTreeMap<SinkId, u64>,
-    /// The names of those whose values were edited after their replay.
+    /// The names of the dead letters whose values were edited after their replay.
     edited: BTreeSet<String>,
-    /// The names of those whose records the source gives again.
+    /// The names of the dead letters whose records the pipeline reads again from the source.
     read_again: BTreeSet<String>,
 }
 
-/// The copies of each refusal, by split, record and sink.
-type CopiesByRefusal = BTreeMap<(String, u64, Option<SinkId>), Vec<(StoredLetter, String)>>;
+/// Identifies one refusal of a record. The order of the fields is the order of a replay.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RefusalKey {
+    split: String,
+    record: u64,
+    /// The sink that refused the record. `None` if the record reached no sink.
+    refused_by: Option<SinkId>,
+}
+
+/// A dead letter from a file, with the reason of one of its refusals.
+struct RefusalCopy {
+    letter: StoredLetter,
+    reason: String,
+}
 
 impl OpenLetters {
+    /// Compares the dead letters from the files with the ledger's list, and keeps the open ones
+    /// that match `filter`. Dead letters of other pipelines are ignored.
     pub(super) async fn of(
         endpoints: &ConfiguredPipeline,
         store: &dyn Queues,
@@ -56,10 +78,8 @@ impl OpenLetters {
         filter: &LettersArgs,
         accepted: &[ReplayRisk],
     ) -> Result<Self, Failure> {
-        let (mut book, queues) = (
-            store.book(&endpoints.id).await.map_err(ledger_failure)?,
-            queues_of(store, &endpoints.id).await?,
-        );
+        let mut book = store.book(&endpoints.id).await.map_err(ledger_failure)?;
+        let queues = queues_of(store, &endpoints.id).await?;
         let queue_of = |letter: &StoredLetter| {
             queues
                 .iter()
@@ -68,79 +88,58 @@ impl OpenLetters {
         let own = letters.into_iter().filter(|letter| {
             letter.pipeline == endpoints.id.as_str() || queue_of(letter).is_some()
         });
-        let (mut found, mut reread) = (Self::default(), RereadCheck::new(endpoints, facts));
-        for ((split, record, by), copies) in group_by_refusal(own) {
-            let listed = book.listed.remove(&(name(&split, record), by.clone()));
-            let mut open = OpenLetter::new(
-                name(&split, record),
-                listed.as_ref(),
-                distinct_copies(copies, listed.as_ref()),
-            );
+        let mut found = Self::default();
+        let mut reread = RereadCheck::new(endpoints, facts);
+        for (refusal, copies) in group_by_refusal(own) {
+            let name = name(&refusal.split, refusal.record);
+            let listed = book
+                .listed
+                .remove(&(name.clone(), refusal.refused_by.clone()));
+            let copies = distinct_copies(copies, listed.as_ref());
+            let mut open = OpenLetter::new(name, listed.as_ref(), copies);
             open.earlier_queue = open.copies.first().and_then(queue_of).cloned();
-            open.sinks = sinks(
+            let queue_sink = open.earlier_queue.as_ref().map(|queue| &queue.sink);
+            open.sinks = destination_sinks(
                 endpoints,
-                open.earlier_queue
-                    .as_ref()
-                    .map(|queue| &queue.sink)
-                    .or(by.as_ref()),
+                queue_sink.or(refusal.refused_by.as_ref()),
                 filter,
             );
             if !open.matches(filter) || !found.keep_waiting_sinks(&mut open, &book) {
                 continue;
             }
-            let again = match (
-                listed.map(|listed| listed.state),
-                book.unlisted,
-                open.copies.first(),
-            ) {
-                _ if accepted.contains(&ReplayRisk::ReadAgain) => Reread::No,
-                (Some(State::Open | State::Closed), ..)
-                | (None, Unlisted::Possible, _)
-                | (.., None) => Reread::No,
-                (Some(State::MaybeRewound), ..) | (None, Unlisted::MaybeRewound, _) => {
-                    Reread::Maybe
-                }
-                (Some(State::Rewound), _, Some(letter)) => {
-                    reread
-                        .after_rewind(letter, open.earlier_queue.is_some())
-                        .await
-                }
-                (None, Unlisted::None, Some(letter)) => {
-                    reread
-                        .of_other_ledger(letter, open.earlier_queue.is_some())
-                        .await
-                }
+            let again = if accepted.contains(&ReplayRisk::ReadAgain) {
+                Reread::No
+            } else {
+                let state = listed.map(|listed| listed.state);
+                open.will_be_reread(state, book.unlisted, &mut reread).await
             };
-            match again {
-                Reread::Yes => drop(found.read_again.insert(open.name)),
-                _ => found.open.push(OpenLetter {
-                    may_be_read_again: again == Reread::Maybe,
-                    ..open
-                }),
+            if again == Reread::Yes {
+                found.read_again.insert(open.name);
+            } else {
+                open.may_be_read_again = again == Reread::Maybe;
+                found.open.push(open);
             }
         }
-        for ((name, by), listed) in book
-            .listed
-            .iter()
-            .filter(|(_, listed)| listed.state == State::Open)
-        {
-            let open = OpenLetter {
-                sinks: sinks(endpoints, by.as_ref(), filter),
-                ..OpenLetter::new(name.clone(), Some(listed), Vec::new())
-            };
-            found
-                .open
-                .extend((open.matches(filter) && !open.sinks.is_empty()).then_some(open));
+        // The entries that remain in the ledger's list are in none of the files.
+        for ((name, refused_by), listed) in &book.listed {
+            if listed.state != State::Open {
+                continue;
+            }
+            let mut open = OpenLetter::new(name.clone(), Some(listed), Vec::new());
+            open.sinks = destination_sinks(endpoints, refused_by.as_ref(), filter);
+            if open.matches(filter) && !open.sinks.is_empty() {
+                found.open.push(open);
+            }
         }
         Ok(found)
     }
 
-    /// A letter that several sinks have refused counts once.
+    /// The number of open dead letters. A record that several sinks have refused counts once.
     pub(super) fn count(&self) -> u64 {
         BTreeSet::from_iter(self.open.iter().map(|open| &open.name)).len() as u64
     }
 
-    /// Sentences about the letters that a replay passes over without an error.
+    /// Messages for the operator about the dead letters that a replay skips without an error.
     pub(super) fn notes(&self) -> Vec<String> {
         let without_file = BTreeSet::from_iter(
             self.open
@@ -171,12 +170,17 @@ impl OpenLetters {
             .collect()
     }
 
-    /// Removes the sinks for which a letter is closed. Returns whether any is left.
+    /// Removes from `open` the sinks for which the dead letter is already replayed or discarded,
+    /// and counts them in `closed`. Returns whether any sink is left.
     fn keep_waiting_sinks(&mut self, open: &mut OpenLetter, book: &Book) -> bool {
         open.sinks.retain(|sink| {
-            let Some(closed) = book.closed.get(&(open.key.clone(), sink.clone())) else { return true };
+            let Some(closed) = book.closed.get(&(open.key.clone(), sink.clone())) else {
+                return true;
+            };
             *self.closed.entry(sink.clone()).or_default() += 1;
-            if matches!(closed, Closed::Replayed(hash) if open.copies.iter().all(|letter| letter.hash() != *hash)) {
+            if let Closed::Replayed(hash) = closed
+                && open.copies.iter().all(|letter| letter.hash() != *hash)
+            {
                 self.edited.insert(open.name.clone());
             }
             false
@@ -186,23 +190,44 @@ impl OpenLetters {
 }
 
 impl OpenLetter {
-    fn new(name: String, listed: Option<&Listed>, copies: Vec<(StoredLetter, String)>) -> Self {
+    fn new(name: String, listed: Option<&Listed>, copies: Vec<RefusalCopy>) -> Self {
         let reason = copies
             .first()
-            .map(|(_, reason)| reason)
+            .map(|copy| &copy.reason)
             .or(listed.map(|listed| &listed.reason));
         Self {
             key: listed.map_or_else(|| name.clone(), |listed| format!("{name} {}", listed.epoch)),
             name,
             reason: reason.cloned().unwrap_or_default(),
             sinks: Vec::new(),
-            copies: copies.into_iter().map(|(letter, _)| letter).collect(),
+            copies: copies.into_iter().map(|copy| copy.letter).collect(),
             earlier_queue: None,
             is_behind_steps: listed.map(|listed| listed.is_behind_steps),
             may_be_read_again: false,
         }
     }
 
+    /// Whether the pipeline will read this dead letter's record from the source again. `state` is
+    /// the dead letter's state in the ledger, or `None` if the ledger does not list it.
+    async fn will_be_reread(
+        &self,
+        state: Option<State>,
+        unlisted: Unlisted,
+        reread: &mut RereadCheck<'_>,
+    ) -> Reread {
+        let Some(letter) = self.copies.first() else {
+            return Reread::No;
+        };
+        let is_from_replay = self.earlier_queue.is_some();
+        match (state, unlisted) {
+            (Some(State::Open | State::Closed), _) | (None, Unlisted::Possible) => Reread::No,
+            (Some(State::MaybeRewound), _) | (None, Unlisted::MaybeRewound) => Reread::Maybe,
+            (Some(State::Rewound), _) => reread.after_rewind(letter, is_from_replay).await,
+            (None, Unlisted::None) => reread.of_other_ledger(letter, is_from_replay).await,
+        }
+    }
+
+    /// Whether the reason contains the text of `--reason`. True without that flag.
     fn matches(&self, filter: &LettersArgs) -> bool {
         filter
             .reason
@@ -210,7 +235,8 @@ impl OpenLetter {
             .is_none_or(|text| self.reason.contains(text))
     }
 
-    /// Its file and its number there, for messages.
+    /// Names the dead letter in messages: by its file and its number there, or by its record's id
+    /// if no file has it.
     pub(super) fn location(&self) -> String {
         self.copies.first().map_or_else(
             || format!("record {}", self.name),
@@ -219,58 +245,74 @@ impl OpenLetter {
     }
 }
 
-/// A record that no sink has got is for all of them.
-fn sinks(endpoints: &ConfiguredPipeline, by: Option<&SinkId>, filter: &LettersArgs) -> Vec<SinkId> {
-    let all = by.map_or_else(
-        || endpoints.config.sinks.keys().collect(),
-        |sink| vec![sink],
-    );
+/// The sinks to which a dead letter's record must go: the sink that refused it, or all sinks if the
+/// record reached none. `--sink` narrows the result.
+fn destination_sinks(
+    endpoints: &ConfiguredPipeline,
+    refused_by: Option<&SinkId>,
+    filter: &LettersArgs,
+) -> Vec<SinkId> {
+    let all = match refused_by {
+        Some(sink) => vec![sink],
+        None => endpoints.config.sinks.keys().collect(),
+    };
     all.into_iter()
         .filter(|sink| filter.sink.as_ref().is_none_or(|only| only == *sink))
         .cloned()
         .collect()
 }
 
-/// Letters without an id go by their values, and equal values are counted.
-fn group_by_refusal(letters: impl Iterator<Item = StoredLetter>) -> CopiesByRefusal {
-    let (mut all, mut repeats) = (CopiesByRefusal::new(), BTreeMap::new());
+/// Groups the dead letters from the files by record and by refusing sink. A dead letter without a
+/// record id is identified by the hash of its value, and equal values are numbered from 0.
+fn group_by_refusal(
+    letters: impl Iterator<Item = StoredLetter>,
+) -> BTreeMap<RefusalKey, Vec<RefusalCopy>> {
+    let mut groups = BTreeMap::<RefusalKey, Vec<RefusalCopy>>::new();
+    let mut repeats = BTreeMap::<String, u64>::new();
     for letter in letters {
-        let (split, record) = letter.split.clone().zip(letter.record).unwrap_or_else(|| {
-            let split = format!("value:{}", letter.hash());
-            (
-                split.clone(),
-                *repeats
-                    .entry(split)
+        let (split, record) = match (&letter.split, letter.record) {
+            (Some(split), Some(record)) => (split.clone(), record),
+            _ => {
+                let split = format!("value:{}", letter.hash());
+                let repeat = repeats
+                    .entry(split.clone())
                     .and_modify(|count| *count += 1)
-                    .or_default(),
-            )
-        });
-        let of_none = letter
+                    .or_default();
+                (split, *repeat)
+            }
+        };
+        // A refusal without a sink applies to all sinks, so it replaces the other refusals.
+        let without_sink = letter
             .refusals
             .iter()
             .find(|refusal| refusal.sink.is_none());
-        for Refusal { sink, reason } in of_none.map_or(&letter.refusals[..], std::slice::from_ref) {
-            all.entry((split.clone(), record, sink.clone()))
-                .or_default()
-                .push((letter.clone(), reason.clone()));
+        let refusals = without_sink.map_or(&letter.refusals[..], std::slice::from_ref);
+        for Refusal { sink, reason } in refusals {
+            let key = RefusalKey {
+                split: split.clone(),
+                record,
+                refused_by: sink.clone(),
+            };
+            groups.entry(key).or_default().push(RefusalCopy {
+                letter: letter.clone(),
+                reason: reason.clone(),
+            });
         }
     }
-    all
+    groups
 }
 
-/// One copy of each value. After a rewind, the ledger's reason tells the newer letter from the
-/// older.
-fn distinct_copies(
-    mut copies: Vec<(StoredLetter, String)>,
-    listed: Option<&Listed>,
-) -> Vec<(StoredLetter, String)> {
-    let is_listed = |(_, reason): &(StoredLetter, String)| {
-        listed.is_some_and(|listed| listed.reason == short_reason(reason))
+/// Keeps one copy of a dead letter for each distinct value. After a rewind, the files can hold an
+/// older and a newer dead letter of the same record. If any copy has the reason that the ledger
+/// lists, the copies with other reasons are dropped as older.
+fn distinct_copies(mut copies: Vec<RefusalCopy>, listed: Option<&Listed>) -> Vec<RefusalCopy> {
+    let is_listed = |copy: &RefusalCopy| {
+        listed.is_some_and(|listed| listed.reason == short_reason(&copy.reason))
     };
     if copies.iter().any(is_listed) {
         copies.retain(is_listed);
     }
     let mut seen = BTreeSet::<Hash>::new();
-    copies.retain(|(letter, _)| seen.insert(letter.hash()));
+    copies.retain(|copy| seen.insert(copy.letter.hash()));
     copies
 }

@@ -1,4 +1,5 @@
-//! Decides which open letters are replayed, and as which records.
+//! Decides which open dead letters are safe to replay, and turns them into the records that their
+//! sinks will get. Planning writes nothing to the ledger.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,10 +20,10 @@ use super::letters::StoredLetter;
 use super::open::OpenLetter;
 use super::{Failure, LeftOut, LeftOutReason, ReplayArgs, ReplayRisk, incomplete};
 
-/// A followed folder may have no file with a header.
+/// How long to wait for a CSV source's header. A followed folder may have no file with a header.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The promise that a probe refuses a replay that could undo a newer change.
+/// A plugin's promise that its probe refuses a replay that could undo a newer change of a row.
 #[derive(Deserialize)]
 struct ChecksReplay(bool);
 
@@ -30,28 +31,36 @@ impl Hint for ChecksReplay {
     const KEYWORD: &str = "x-weir-checks-replay";
 }
 
+/// The records that a replay will append to the ledger, by the id of their queue.
 #[derive(Default)]
 pub(super) struct ReplayPlan {
     pub(super) queues: BTreeMap<PipelineId, PlannedQueue>,
 }
 
+/// The dead letters that a replay will append to one queue, which serves one sink in one format.
 pub(super) struct PlannedQueue {
     pub(super) queue: Queue,
     pub(super) entries: Vec<Entry>,
+    /// The location of each entry's dead letter, for messages.
     locations: Vec<String>,
 }
 
+/// Builds a [`ReplayPlan`], one dead letter at a time.
 struct ReplayPlanner<'a> {
     endpoints: &'a ConfiguredPipeline,
     args: &'a ReplayArgs,
-    /// The pipeline's present formats, for letters that name no columns.
+    /// The pipeline's current record formats, for dead letters that name no columns. `None` if the
+    /// formats could not be determined.
     current_inputs: Option<Inputs>,
-    /// The steps, opened for this input.
+    /// The steps before the window, with the input format for which they were opened. The next dead
+    /// letter reuses them if it has the same format.
     chain: Option<(Input, Chain)>,
     plan: ReplayPlan,
 }
 
 impl ReplayPlan {
+    /// Plans the replay of `letters`. Each dead letter that cannot be replayed safely is added to
+    /// `left_out` instead.
     pub(super) async fn of(
         endpoints: &ConfiguredPipeline,
         store: &Arc<dyn Queues>,
@@ -69,27 +78,25 @@ impl ReplayPlan {
         for open in letters {
             match &open.copies[..] {
                 [] => {}
-                [letter] => planner
-                    .add(open, letter, left_out)
-                    .await
-                    .unwrap_or_else(|why| left_out.add(&why, &letter.location)),
-                copies => copies.iter().for_each(|letter| {
-                    left_out.add(&LeftOutReason::CopiesDiffer, &letter.location)
-                }),
+                [letter] => {
+                    if let Err(why) = planner.add(open, letter, left_out).await {
+                        left_out.add(&why, &letter.location);
+                    }
+                }
+                copies => {
+                    for letter in copies {
+                        left_out.add(&LeftOutReason::CopiesDiffer, &letter.location);
+                    }
+                }
             }
         }
         let mut plan = Self::default();
         for (id, planned) in planner.plan.queues {
-            if let Some(why) = check_sink(
-                endpoints,
-                QueueSource {
-                    queue: planned.queue.clone(),
-                    store: store.clone(),
-                },
-                args.dry,
-            )
-            .await?
-            {
+            let source = QueueSource {
+                queue: planned.queue.clone(),
+                store: store.clone(),
+            };
+            if let Some(why) = check_sink(endpoints, source, args.dry).await? {
                 for location in &planned.locations {
                     left_out.add(&why, location);
                 }
@@ -101,36 +108,36 @@ impl ReplayPlan {
     }
 }
 
+/// The record formats of the pipeline as it is configured now. Returns `None` if a CSV source gives
+/// no header within [`HEADER_TIMEOUT`], or if the source or the steps fail.
 async fn current_inputs(endpoints: &ConfiguredPipeline) -> Option<Inputs> {
-    let input = match endpoints.input() {
-        Input {
-            format: Format::Csv,
-            ..
-        } => tokio::time::timeout(HEADER_TIMEOUT, endpoints.source().ok()?.prepare())
-            .await
-            .ok()?
-            .ok()?,
-        input => input,
-    };
+    let mut input = endpoints.input();
+    if matches!(input.format, Format::Csv) {
+        let mut source = endpoints.source().ok()?;
+        let prepared = tokio::time::timeout(HEADER_TIMEOUT, source.prepare()).await;
+        input = prepared.ok()?.ok()?;
+    }
     endpoints.config.settings.steps.inputs(&input).await.ok()
 }
 
 impl ReplayPlanner<'_> {
+    /// Plans a dead letter's records for each sink that lacks them. An error leaves the dead letter
+    /// out for all sinks. A reason that concerns only one sink is added to `left_out`.
     async fn add(
         &mut self,
         open: &OpenLetter,
         letter: &StoredLetter,
         left_out: &mut LeftOut,
     ) -> Result<(), LeftOutReason> {
-        let risks = [
-            (ReplayRisk::ReadAgain, open.may_be_read_again),
-            (ReplayRisk::NoId, !letter.has_id()),
-            (ReplayRisk::Cut, letter.value_is_cut == Some(true)),
-        ];
-        risks
-            .into_iter()
-            .filter(|(_, applies)| *applies)
-            .try_for_each(|(risk, _)| self.allow(risk))?;
+        if open.may_be_read_again {
+            self.require_accepted(ReplayRisk::ReadAgain)?;
+        }
+        if !letter.has_id() {
+            self.require_accepted(ReplayRisk::NoId)?;
+        }
+        if letter.value_is_cut == Some(true) {
+            self.require_accepted(ReplayRisk::Cut)?;
+        }
         let (format, records) = self.records(open, letter).await?;
         let entry = Entry {
             letter: open.key.clone(),
@@ -146,6 +153,9 @@ impl ReplayPlanner<'_> {
         Ok(())
     }
 
+    /// Adds `entry` to the planned queue for `sink` and `format`. Fails if the sink is no longer
+    /// configured, or if its target may already hold the record and the operator has not accepted
+    /// that.
     fn add_to(
         &mut self,
         sink: &SinkId,
@@ -166,7 +176,7 @@ impl ReplayPlanner<'_> {
             .is_some_and(|plugin| plugin.is_deferred())
             && letter.refusals.iter().any(|by| by.sink.is_some());
         if was_sent && letter.stored_nothing != Some(true) {
-            self.allow(ReplayRisk::MaybeStored)?;
+            self.require_accepted(ReplayRisk::MaybeStored)?;
         }
         let queue = queue::new(&self.endpoints.id, sink, format).map_err(LeftOutReason::NoQueue)?;
         let planned = self
@@ -183,7 +193,8 @@ impl ReplayPlanner<'_> {
         Ok(())
     }
 
-    fn allow(&self, risk: ReplayRisk) -> Result<(), LeftOutReason> {
+    /// Fails unless the operator has named `risk` in `--accept`.
+    fn require_accepted(&self, risk: ReplayRisk) -> Result<(), LeftOutReason> {
         if self.args.accept.contains(&risk) {
             Ok(())
         } else {
@@ -191,63 +202,59 @@ impl ReplayPlanner<'_> {
         }
     }
 
-    /// Whether it is certain that a value which a sink has got had passed no step. A table or a
-    /// part keeps no `stage`.
+    /// Whether it is certain that a value which a sink has refused had passed no step. A missing
+    /// `stage` does not prove that, because dead letters from a table or from a deferred sink's
+    /// part never have one.
     fn has_passed_no_step(&self, open: &OpenLetter, letter: &StoredLetter) -> bool {
         let steps = &self.endpoints.config.settings.steps;
         match &open.earlier_queue {
             Some(queue) => Records::of(queue).is_some_and(|records| records.before_steps),
             None => {
-                letter.stage.is_none()
-                    && steps.window.is_none()
-                    && !open.is_behind_steps.unwrap_or(!steps.is_empty())
+                let had_steps = open.is_behind_steps.unwrap_or(!steps.is_empty());
+                letter.stage.is_none() && steps.window.is_none() && !had_steps
             }
         }
     }
 
-    /// What the sinks get, with its format.
+    /// Turns a dead letter into encoded queue records, and returns them with their format. A value
+    /// that has not passed the steps passes them now, which can give any number of records.
     async fn records(
         &mut self,
         open: &OpenLetter,
         letter: &StoredLetter,
     ) -> Result<(Records, Vec<Vec<u8>>), LeftOutReason> {
-        let (steps, source) = (
-            &self.endpoints.config.settings.steps,
-            self.endpoints.config.source.kind(),
-        );
+        let steps = &self.endpoints.config.settings.steps;
+        let source = self.endpoints.config.source.kind();
         let mut stage = letter
             .stage
             .unwrap_or_else(|| stage_from_message(&letter.refusals));
         let before_steps = stage != Stage::AfterSteps || self.has_passed_no_step(open, letter);
         if self.args.reprocess && stage == Stage::AfterSteps {
-            stage = if before_steps {
-                Stage::BeforeSteps
-            } else {
+            if !before_steps {
                 return Err(LeftOutReason::HasPassedSteps);
-            };
+            }
+            stage = Stage::BeforeSteps;
         }
+        let is_from_replay = open.earlier_queue.is_some();
         let has_reached_sinks =
-            open.earlier_queue.is_some() || letter.refusals.iter().all(|by| by.sink.is_some());
-        if steps.window.is_some()
-            && !(has_reached_sinks
-                && (stage == Stage::AfterSteps
-                    || open.earlier_queue.is_some() && !self.args.reprocess))
-        {
+            is_from_replay || letter.refusals.iter().all(|by| by.sink.is_some());
+        let repeats_replay = is_from_replay && !self.args.reprocess;
+        let is_past_window = has_reached_sinks && (stage == Stage::AfterSteps || repeats_replay);
+        if steps.window.is_some() && !is_past_window {
             return Err(LeftOutReason::BeforeWindow);
         }
         let input = self
             .input(open, letter, stage)
             .ok_or(LeftOutReason::NoColumns)?;
-        let decode = |value| {
-            source
-                .decode_again(value, input.columns.len(), stage != Stage::Undecoded)
-                .ok_or(LeftOutReason::StillUndecoded)
+        let decoded = if self.args.reprocess
+            && let Some(value) = letter.value()
+        {
+            let is_decoded = stage != Stage::Undecoded;
+            let decoded = source.decode_again(value, input.columns.len(), is_decoded);
+            Some(decoded.ok_or(LeftOutReason::StillUndecoded)?)
+        } else {
+            None
         };
-        let decoded = letter
-            .value()
-            .filter(|_| self.args.reprocess)
-            .map(decode)
-            .transpose()?;
         if decoded.is_none() && stage == Stage::Undecoded && source.rewrites_values() {
             return Err(LeftOutReason::Undecoded);
         }
@@ -255,16 +262,27 @@ impl ReplayPlanner<'_> {
         if let Some(value) = value {
             weir_steps::check_record(&input, value).map_err(LeftOutReason::BadValue)?;
         }
-        let encode = |value: Option<&[u8]>| queue::encode(value, Some(letter.metadata()));
         if stage == Stage::AfterSteps || steps.before.is_empty() {
-            return Ok((
-                Records {
-                    input,
-                    before_steps,
-                },
-                vec![encode(value)],
-            ));
+            let format = Records {
+                input,
+                before_steps,
+            };
+            let record = queue::encode(value, Some(letter.metadata()));
+            return Ok((format, vec![record]));
         }
+        self.apply_steps(input, value, letter).await
+    }
+
+    /// Passes a dead letter's `value`, which has the format `input`, through the steps before the
+    /// window. Returns the encoded results with their format.
+    async fn apply_steps(
+        &mut self,
+        input: Input,
+        value: Option<&[u8]>,
+        letter: &StoredLetter,
+    ) -> Result<(Records, Vec<Vec<u8>>), LeftOutReason> {
+        let steps = &self.endpoints.config.settings.steps;
+        let encode = |value: Option<&[u8]>| queue::encode(value, Some(letter.metadata()));
         let failed = |error| LeftOutReason::StepsFail(format!("{error}"));
         let mut chain = match self.chain.take().filter(|(opened, _)| *opened == input) {
             Some((_, chain)) => chain,
@@ -285,37 +303,39 @@ impl ReplayPlanner<'_> {
         }
     }
 
-    /// The format of a letter's value.
+    /// The format of a dead letter's value: CSV if the dead letter names its columns, otherwise the
+    /// format of its earlier replay, otherwise the pipeline's current format at `stage`.
     fn input(&self, open: &OpenLetter, letter: &StoredLetter, stage: Stage) -> Option<Input> {
-        let late = self
-            .endpoints
-            .config
-            .settings
-            .steps
-            .window
+        let window = &self.endpoints.config.settings.steps.window;
+        let is_late = window
             .iter()
-            .flat_map(|window| &window.late);
-        let is_late = late.into_iter().any(|late| open.sinks.contains(late));
-        let current_inputs = self
-            .current_inputs
-            .clone()
-            .map(|current_inputs| match stage {
-                Stage::AfterSteps if is_late => current_inputs.window,
-                Stage::AfterSteps => current_inputs.sinks,
-                Stage::Undecoded | Stage::BeforeSteps => current_inputs.source,
+            .flat_map(|window| &window.late)
+            .any(|late_sink| open.sinks.contains(late_sink));
+        if let Some(columns) = letter.columns.clone() {
+            return Some(Input {
+                format: Format::Csv,
+                columns,
             });
-        let named = letter.columns.clone().map(|columns| Input {
-            format: Format::Csv,
-            columns,
-        });
-        named
-            .or_else(|| Some(Records::of(open.earlier_queue.as_ref()?)?.input))
-            .or(current_inputs)
+        }
+        if let Some(queue) = &open.earlier_queue
+            && let Some(records) = Records::of(queue)
+        {
+            return Some(records.input);
+        }
+        let current = self.current_inputs.clone()?;
+        Some(match stage {
+            Stage::AfterSteps if is_late => current.window,
+            Stage::AfterSteps => current.sinks,
+            Stage::Undecoded | Stage::BeforeSteps => current.source,
+        })
     }
 }
 
-/// Why the sink must not get these records. Only it knows whether its deletes are soft, so that it
-/// can take changes late. In a dry run, each sink is asked, and logs its warnings.
+/// Returns the reason why a queue's sink must not get the queue's records, or `None` if it may.
+///
+/// A sink that gets change events is probed, because only the sink knows whether its deletes are
+/// soft, which it needs to accept changes late. In a dry run, every sink is probed, and logs its
+/// warnings.
 async fn check_sink(
     endpoints: &ConfiguredPipeline,
     source: QueueSource,
@@ -338,13 +358,13 @@ async fn check_sink(
         .and_then(serde_json::Value::as_str)
         .is_some_and(|field| field != "false");
     let has_changes = deletes || endpoints.config.source.kind().gives_changes();
-    let checks = deletes
+    let checks_replay = deletes
         && endpoints
             .plugins
             .get(&config.plugin)
             .and_then(|plugin| ChecksReplay::of(plugin))
             .is_some_and(|checks| checks.0);
-    if has_changes && !checks {
+    if has_changes && !checks_replay {
         return Ok(Some(LeftOutReason::UncheckedChange(id)));
     }
     let inputs = endpoints
@@ -354,12 +374,12 @@ async fn check_sink(
         .inputs(&input)
         .await
         .map_err(incomplete)?;
-    let Some(sink) = endpoints
-        .sink(id.clone(), config, &inputs)
-        .filter(|_| has_changes || is_dry)
-    else {
+    let Some(sink) = endpoints.sink(id.clone(), config, &inputs) else {
         return Ok(None);
     };
+    if !has_changes && !is_dry {
+        return Ok(None);
+    }
     let refusal = if has_changes {
         LeftOutReason::RefusedChange
     } else {

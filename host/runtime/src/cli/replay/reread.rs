@@ -1,4 +1,5 @@
-//! Tells whether the source gives the record of an old letter again.
+//! Tells whether the pipeline will read the record of an old dead letter from the source again.
+//! That can happen after a rewind, or with a new ledger. A replay would then duplicate the record.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -12,7 +13,7 @@ use weir_service::sample::{self, Unread};
 
 use super::letters::StoredLetter;
 
-/// Whether it does.
+/// Whether the pipeline will read a dead letter's record from the source again.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reread {
     No,
@@ -20,34 +21,39 @@ pub(super) enum Reread {
     Yes,
 }
 
-/// Asks the source once, and only if a letter needs it.
+/// Compares dead letters with the source's splits, to tell whether their records will be read
+/// again. The source is queried at most once, and only if a dead letter requires it.
 pub(super) struct RereadCheck<'a> {
     endpoints: &'a ConfiguredPipeline,
+    /// The source's positions after the pipeline's newest decision.
     decided: Positions,
-    /// False if no decided split has given a record.
+    /// Whether the pipeline may have delivered records. False only if the ledger has all decisions
+    /// since the first, and none has a transaction or window state.
     has_delivered: bool,
+    /// The cached answer of the source.
     splits: Option<SourceSplits>,
 }
 
-/// Those that the pipeline has read, or will read.
+/// The splits that the pipeline has read, or will read.
 #[derive(Default)]
 struct SourceSplits {
     ids: BTreeSet<String>,
-    /// A corrected or copied file has another id, but the same name.
+    /// The splits' file names. A corrected or copied file has another split id, but the same name.
     names: BTreeSet<OsString>,
-    /// Whether each is read from its first record. A partition may begin at its end.
+    /// Whether every split is read from its first record, as a file is. Reading of a partition may
+    /// start at its end.
     start_at_first_record: bool,
-    /// Whether the source has answered.
+    /// Whether the source has answered in time and without an error. If not, splits may be missing.
     is_complete: bool,
 }
 
 impl<'a> RereadCheck<'a> {
     pub(super) fn new(endpoints: &'a ConfiguredPipeline, facts: Option<&PipelineFacts>) -> Self {
         let decisions = facts.map_or(&[][..], |facts| &facts.decisions);
-        let is_complete = decisions
+        let has_full_history = decisions
             .first()
             .is_none_or(|first| first.base == Epoch::GENESIS);
-        let has_delivered = !is_complete
+        let has_delivered = !has_full_history
             || decisions
                 .iter()
                 .any(|decision| decision.state.is_some() || decision.prepared().next().is_some());
@@ -59,8 +65,9 @@ impl<'a> RereadCheck<'a> {
         }
     }
 
-    /// For a letter that a rewind has gone back behind. That of a replay does not name its first
-    /// split.
+    /// Whether a dead letter's record will be read again, given that a rewind has gone back to
+    /// before that record. A dead letter from a replay does not name the record's original split,
+    /// so its record is assumed to be read again.
     pub(super) async fn after_rewind(
         &mut self,
         letter: &StoredLetter,
@@ -74,7 +81,8 @@ impl<'a> RereadCheck<'a> {
         }
     }
 
-    /// For a letter that this ledger has not made.
+    /// Whether a dead letter's record will be read again, given that the dead letter was not
+    /// written under this ledger.
     pub(super) async fn of_other_ledger(
         &mut self,
         letter: &StoredLetter,
@@ -84,36 +92,42 @@ impl<'a> RereadCheck<'a> {
             return Reread::No;
         }
         let splits = self.splits().await;
-        match splits.has_id(letter) {
-            true if splits.start_at_first_record => Reread::Yes,
-            false if splits.is_complete && !splits.has_name(letter) && !is_from_replay => {
-                Reread::No
-            }
-            _ => Reread::Maybe,
+        let has_split = splits.has_id(letter);
+        let is_surely_absent =
+            !has_split && splits.is_complete && !splits.has_name(letter) && !is_from_replay;
+        if has_split && splits.start_at_first_record {
+            Reread::Yes
+        } else if is_surely_absent {
+            Reread::No
+        } else {
+            Reread::Maybe
         }
     }
 
+    /// Returns the source's splits. The first call queries the source, for at most
+    /// [`sample::TIME_LIMIT`].
     async fn splits(&mut self) -> &SourceSplits {
         if self.splits.is_none() {
             let mut splits = SourceSplits {
                 ids: self.decided.keys().map(ToString::to_string).collect(),
                 ..SourceSplits::default()
             };
-            splits.is_complete = matches!(
-                tokio::time::timeout(sample::TIME_LIMIT, self.query_source(&mut splits)).await,
-                Ok(Ok(()))
-            );
+            let answer =
+                tokio::time::timeout(sample::TIME_LIMIT, self.query_source(&mut splits)).await;
+            splits.is_complete = matches!(answer, Ok(Ok(())));
             self.splits = Some(splits);
         }
         self.splits.get_or_insert_default()
     }
 
+    /// Opens the source, and adds the splits that it has left to read to `splits`. For files, also
+    /// adds the file names.
     async fn query_source(&self, splits: &mut SourceSplits) -> Result<(), SourceError> {
         let mut source = self.endpoints.source()?;
         splits.start_at_first_record = !source.splits_precede_records();
         let name = |place: String| Path::new(&place).file_name().map(OsString::from);
         if splits.start_at_first_record {
-            // A file source can list its files without a header.
+            // A file source can list its files without `prepare`, which may wait for a CSV header.
             let unread = Unread::of(&mut *source, &self.decided).await;
             if unread
                 .as_ref()
@@ -121,12 +135,10 @@ impl<'a> RereadCheck<'a> {
             {
                 return Ok(());
             }
-            let all = Vec::from_iter(
-                unread?
-                    .splits
-                    .into_iter()
-                    .chain(self.decided.keys().filter(|_| self.has_delivered).cloned()),
-            );
+            let mut all = unread?.splits;
+            if self.has_delivered {
+                all.extend(self.decided.keys().cloned());
+            }
             splits.names.extend(
                 all.iter()
                     .filter_map(|split| name(source.describe(split, None))),
@@ -134,19 +146,17 @@ impl<'a> RereadCheck<'a> {
             splits.ids.extend(all.iter().map(ToString::to_string));
         } else {
             source.prepare().await?;
-            splits.ids.extend(
-                Unread::of(&mut *source, &self.decided)
-                    .await?
-                    .splits
-                    .iter()
-                    .map(ToString::to_string),
-            );
+            let unread = Unread::of(&mut *source, &self.decided).await?;
+            splits
+                .ids
+                .extend(unread.splits.iter().map(ToString::to_string));
         }
         Ok(())
     }
 }
 
 impl SourceSplits {
+    /// Whether the dead letter's split is one of these splits.
     fn has_id(&self, letter: &StoredLetter) -> bool {
         letter
             .split
@@ -154,6 +164,8 @@ impl SourceSplits {
             .is_some_and(|split| self.ids.contains(split))
     }
 
+    /// Whether one of these splits has the name of the file that the dead letter's record came
+    /// from.
     fn has_name(&self, letter: &StoredLetter) -> bool {
         letter
             .place
