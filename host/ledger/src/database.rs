@@ -12,7 +12,7 @@ use weir_protocol::{
 
 use crate::durable::vouch;
 use crate::lease::{self, Doubts};
-use crate::reached::Mark;
+use crate::reached::ProgressMark;
 use crate::rows::{self, Extent};
 use crate::session::{Session, Transactional};
 use crate::step::Step;
@@ -60,7 +60,7 @@ pub(crate) trait Database: std::fmt::Debug + Send + Sync + 'static {
     ) -> Result<Session<'a, Self::Connection>, LedgerError>;
 
     /// Remembers a durable write outside of the database, to detect an older copy later.
-    async fn note(&self, pipeline: &PipelineId, mark: Mark);
+    async fn note(&self, pipeline: &PipelineId, mark: ProgressMark);
 
     /// Whether such a note outlives the process.
     fn has_witness(&self, _pipeline: &PipelineId) -> bool {

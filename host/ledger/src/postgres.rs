@@ -29,7 +29,7 @@ use session::{Connection, Purpose, Slot};
 use crate::LedgerError;
 use crate::database::{Database, Work};
 use crate::lease::Doubts;
-use crate::reached::{Mark, Memory};
+use crate::reached::{Memory, ProgressMark};
 use crate::session::Session;
 use crate::sql::Sql;
 
@@ -145,7 +145,7 @@ impl Database for PostgresLedger {
         }
     }
 
-    async fn note(&self, pipeline: &PipelineId, mark: Mark) {
+    async fn note(&self, pipeline: &PipelineId, mark: ProgressMark) {
         self.memory.note(pipeline, mark);
     }
 }

@@ -14,16 +14,16 @@ use crate::sql::{Columns, Sql, Value, signed};
 
 /// A pipeline's progress at one of its durable writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Mark {
+pub(crate) struct ProgressMark {
     pub(crate) generation: Generation,
     pub(crate) head: Head,
     /// The number of replacements and operator resolutions.
     pub(crate) repairs: u64,
 }
 
-pub(crate) type Marks = BTreeMap<PipelineId, Mark>;
+pub(crate) type Marks = BTreeMap<PipelineId, ProgressMark>;
 
-impl Mark {
+impl ProgressMark {
     /// From a row with the columns `generation`, `head_epoch`, `head_hash` and `repairs`.
     pub(crate) fn of(row: &impl Columns) -> Result<Self, LedgerError> {
         Ok(Self {
@@ -52,7 +52,7 @@ impl Lack {
     async fn of(
         sql: &mut impl Sql,
         pipeline: &PipelineId,
-        mark: &Mark,
+        mark: &ProgressMark,
     ) -> Result<Option<Self>, LedgerError> {
         let last = mark.head.epoch;
         let select = "SELECT generation, head_epoch, repairs FROM pipeline WHERE pipeline = $1";
@@ -140,7 +140,7 @@ impl Memory {
     }
 
     /// Records a durable write.
-    pub(crate) fn note(&self, pipeline: &PipelineId, mark: Mark) {
+    pub(crate) fn note(&self, pipeline: &PipelineId, mark: ProgressMark) {
         self.lock().marks.insert(pipeline.clone(), mark);
     }
 

@@ -29,7 +29,7 @@ use witness::Witness;
 
 use crate::database::{Database, Work};
 use crate::lease::Doubts;
-use crate::reached::{Mark, Memory};
+use crate::reached::{Memory, ProgressMark};
 use crate::session::Session;
 use crate::step::Step;
 use crate::{LedgerError, write};
@@ -208,7 +208,7 @@ impl Database for SqliteLedger {
         }
     }
 
-    async fn note(&self, pipeline: &PipelineId, mark: Mark) {
+    async fn note(&self, pipeline: &PipelineId, mark: ProgressMark) {
         self.witness.write(pipeline, mark).await;
     }
 

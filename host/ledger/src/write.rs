@@ -16,7 +16,7 @@ use weir_protocol::{
 
 use crate::check::{self, DECISIONS_KEPT, Sealed};
 use crate::letters::stored as letters;
-use crate::reached::Mark;
+use crate::reached::ProgressMark;
 use crate::rows::{self, to_json};
 use crate::sql::{Columns, Sql, Value, over_labels, signed};
 use crate::{Holder, LedgerError};
@@ -24,7 +24,7 @@ use crate::{Holder, LedgerError};
 /// How the caller must end a decision's database transaction.
 pub(crate) enum Outcome {
     /// Commit, to make the decision.
-    Write(Mark),
+    Write(ProgressMark),
     /// Nothing was written.
     Refused {
         /// The newest generation.
@@ -106,7 +106,7 @@ pub(crate) async fn raise(
     pipeline: &PipelineId,
     seen: Generation,
     manifest: &Manifest,
-) -> Result<Mark, LedgerError> {
+) -> Result<ProgressMark, LedgerError> {
     let (old, new) = (
         Value::Number(signed(seen.0)?),
         Value::Number(signed(seen.next().0)?),
@@ -177,7 +177,7 @@ pub(crate) async fn raise(
         ],
     )
     .await?;
-    Mark::of(&raised)
+    ProgressMark::of(&raised)
 }
 
 pub(crate) async fn replace_names(
@@ -262,7 +262,7 @@ pub(crate) async fn decide(
     letters::follow_decision(sql, decision).await?;
     prune(sql, pipeline, sealed.head.epoch).await?;
     crate::finished::follow_decision(sql, decision).await?;
-    Ok(Outcome::Write(Mark::of(&extended)?))
+    Ok(Outcome::Write(ProgressMark::of(&extended)?))
 }
 
 /// The head did not match. Checks whether the same decision was already made.
@@ -326,7 +326,7 @@ pub(crate) async fn replace(
     pipeline: &PipelineId,
     generation: Generation,
     replacement: &Replacement,
-) -> Result<Mark, LedgerError> {
+) -> Result<ProgressMark, LedgerError> {
     running(sql, pipeline, generation).await?;
     let (body, hash) = body(replacement, "replacement")?;
     let lost = Value::Text(replacement.lost.as_str());
@@ -495,7 +495,7 @@ pub(crate) async fn resolve(
     sql: &mut impl Sql,
     pipeline: &PipelineId,
     resolution: &Resolution,
-) -> Result<Mark, LedgerError> {
+) -> Result<ProgressMark, LedgerError> {
     sql.lock(pipeline).await?;
     let label = &resolution.label;
     let named = named(sql, pipeline, label)
@@ -522,21 +522,23 @@ pub(crate) async fn resolve(
 /// Forces a sync at commit. This also makes all earlier commits of any process durable, including
 /// those whose answer was lost. A counter has to change, because SQLite skips unchanged rows and
 /// does not sync an empty commit.
-async fn touch(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Mark, LedgerError> {
+async fn touch(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<ProgressMark, LedgerError> {
     let update = "UPDATE pipeline SET touched = touched + 1 WHERE pipeline = $1 RETURNING \
                   generation, head_epoch, head_hash, repairs";
     mark(sql.row(update, &[pipeline.into()]).await?, pipeline)
 }
 
 /// Counts a replacement or a resolution.
-async fn repaired(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Mark, LedgerError> {
+async fn repaired(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<ProgressMark, LedgerError> {
     let update = "UPDATE pipeline SET repairs = repairs + 1 WHERE pipeline = $1 RETURNING \
                   generation, head_epoch, head_hash, repairs";
     mark(sql.row(update, &[pipeline.into()]).await?, pipeline)
 }
 
-fn mark(row: Option<impl Columns>, pipeline: &PipelineId) -> Result<Mark, LedgerError> {
-    Mark::of(&row.ok_or_else(|| LedgerError::corrupt(format!("pipeline {pipeline} is gone")))?)
+fn mark(row: Option<impl Columns>, pipeline: &PipelineId) -> Result<ProgressMark, LedgerError> {
+    ProgressMark::of(
+        &row.ok_or_else(|| LedgerError::corrupt(format!("pipeline {pipeline} is gone")))?,
+    )
 }
 
 /// Raises a pipeline to a generation that the host remembers and this ledger has lost. Each

@@ -66,7 +66,7 @@ impl IdCheck<'_> {
                     epoch: *epoch,
                 })
             }
-            // That generation has not ended cleanly, so nobody knows what it has sent.
+            // The note's generation has not ended cleanly, so nobody knows what it has sent.
             Note::IdsOpen { numbering, .. } => IdAction::Keep(Note::IdsUnknown {
                 numbering: numbering.clone(),
                 epoch: self.head,

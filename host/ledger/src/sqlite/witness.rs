@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use weir_protocol::{Epoch, Hash, LedgerId, PipelineId};
 
-use crate::reached::{Mark, Marks};
+use crate::reached::{Marks, ProgressMark};
 
 #[derive(Clone, Debug)]
 pub(super) struct Witness {
@@ -54,7 +54,7 @@ impl Witness {
     }
 
     /// Records a pipeline's progress. A failure does not stop the pipeline, and is logged once.
-    pub(super) async fn write(&self, pipeline: &PipelineId, mark: Mark) {
+    pub(super) async fn write(&self, pipeline: &PipelineId, mark: ProgressMark) {
         let (witness, pipeline) = (self.clone(), pipeline.clone());
         let written = tokio::task::spawn_blocking(move || witness.replace(pipeline, mark)).await;
         if let Ok(Err(error)) = written
@@ -66,7 +66,7 @@ impl Witness {
 
     /// Keeps the marks of other pipelines, because other processes such as `weir resolve` also
     /// write this file. Warns if a pipeline with decisions had no mark.
-    fn replace(&self, pipeline: PipelineId, mark: Mark) -> io::Result<()> {
+    fn replace(&self, pipeline: PipelineId, mark: ProgressMark) -> io::Result<()> {
         let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         let mut marks = self.read();
         let was_missing = marks.insert(pipeline.clone(), mark).is_none();

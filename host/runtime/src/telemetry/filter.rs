@@ -158,6 +158,8 @@ fn split_target(directive: &str) -> (&str, &str) {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
     use std::path::Path;
 
     use tracing::{Level, enabled};

@@ -69,14 +69,14 @@ impl ColumnUnit {
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Column {
-    /// Its place in the file.
+    /// The column's index among the leaf columns of the file.
     pub(super) place: usize,
     pub(super) kind: Kind,
-    /// That of its kind.
+    /// The size of one value in bytes, if all values of the column's kind have the same size.
     pub(super) width: Option<usize>,
     pub(super) id: Option<i32>,
     pub(super) required: bool,
-    /// Whether it is a leaf of a list, a map or a struct.
+    /// Whether the column is a leaf of a list, a map or a struct.
     pub(super) is_nested: bool,
     /// Whether `round` names it.
     pub(super) may_round: bool,
@@ -160,7 +160,7 @@ impl Table {
         })
     }
 
-    /// Its keys, as the model of tables needs them.
+    /// The Parquet keys of the sink's config, as options for the shared model of tables.
     pub(in crate::files) fn options(&self, input: &crate::Input) -> model::Options {
         let mut options = model::Options::default();
         options.rules.round = self.round.clone();
@@ -175,7 +175,7 @@ impl Table {
         options
     }
 
-    /// The same rules for other columns.
+    /// Returns a table with the rules of this one, and with the columns of `types`.
     pub(super) fn with_types(&self, types: schema::Schema) -> Result<Self, Error> {
         let field = |schema::Column { name, kind, .. }: &schema::Column| {
             Ok(Field::of(
@@ -195,7 +195,8 @@ impl Table {
         })
     }
 
-    /// The same for the fields of a table format.
+    /// Returns a table with the rules of this one, and with the fields of a table format such as
+    /// Iceberg.
     pub(in crate::files) fn with_fields(&self, fields: &[Field]) -> Result<Self, Error> {
         let (mut columns, mut trees, mut stored, mut defaults, mut place) =
             (Vec::new(), Vec::new(), Vec::new(), BTreeMap::new(), 0);
