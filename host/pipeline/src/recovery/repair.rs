@@ -97,7 +97,7 @@ pub(crate) async fn replace(
     Ok(durable)
 }
 
-/// The number of records in each transaction that replaces `lost`.
+/// Returns the number of records for each new transaction that replaces the lost transaction.
 async fn sizes(context: &GenerationContext, lost: &PreparedHandle) -> Result<Vec<u64>, Stop> {
     let GenerationContext {
         pipeline,

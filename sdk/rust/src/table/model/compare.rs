@@ -139,7 +139,9 @@ fn match_fields<'a>(
 }
 
 impl SchemaComparer<'_> {
-    /// Decides what must happen to the table. An error is the message that stops the pipeline.
+    /// Decides what must happen to the table.
+    ///
+    /// On failure, returns the message with which the pipeline stops.
     fn answer(&mut self) -> Result<Answer, String> {
         if self.table.columns.is_empty() {
             return if self.options.ddl.create {

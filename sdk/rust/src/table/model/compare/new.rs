@@ -10,7 +10,9 @@ use crate::table::model::keeper::DECLARE;
 use crate::table::model::{Change, Column, Options, Table};
 
 impl<'a> SchemaComparer<'a> {
-    /// Defines the table to create for the schema. An error is the message that stops the pipeline.
+    /// Defines the table to create for the schema.
+    ///
+    /// On failure, returns the message with which the pipeline stops.
     pub(super) fn new_table(&self) -> Result<Table, String> {
         let Options {
             rules,
