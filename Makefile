@@ -166,6 +166,7 @@ test-clickhouse: ## Test the ClickHouse and HTTP sinks on ClickHouse's engine
 test-kafka: ## Test the Kafka source and sink
 test-changes: ## Test change streams and their types, behind a real Debezium
 test-languages: ## Test the SDKs, new sinks, the examples, registries, and the page in a browser
+test-monitoring: ## Test health and the alert rules in real outages, under a real Prometheus
 test-steps: ## Test filter, map and window
 test-flink: ## Test the worker, and the connector on a MiniCluster
 test-guides: ## Follow each guide of the manual, on real servers and the Doris emulator
@@ -202,6 +203,8 @@ for-kafka: install-kafka install-postgres
 for-changes: install-kafka install-parquet install-debezium install-confluent install-postgres install-mysql compiled-steps
 for-languages: dev sdk-guests valkey-rust steps $(addprefix install-,postgres mysql s3 clickhouse registry)
 	@scripts/tools.sh chromium valkey && $(call COMPILE,guests) && $(call COMPILE_TEST_GUESTS,network)
+for-monitoring: install-kafka install-postgres install-prometheus
+for-disks: install-prometheus
 for-steps: install-postgres install-s3 compiled-steps
 for-flink: install-kafka install-postgres install-mysql install-s3 install-iceberg install-flink compiled-steps flink-dev
 	@scripts/tools.sh valkey python && scripts/build-on-sdk.sh build/guests guest-examples/valkey-c
@@ -355,7 +358,7 @@ lint-steps: setup objects
 lint-scripts: ## Check the scripts with shellcheck, and the alert rules with promtool
 run-lint-scripts:
 	@scripts/lint.sh
-	@scripts/tools.sh promtool && promtool check rules --lint-fatal docs/alerts.yml
+	@scripts/tools.sh promtool && promtool check rules --lint-fatal docs/alerts.yml && promtool test rules tests/monitoring/alerts.test.yml
 
 run-lint-docs: docs
 

@@ -7,6 +7,26 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations: { summary: "Weir on {{ $labels.instance }} does not respond." }
+      # Each start resets the measures below, so a host that keeps exiting would never reach them.
+      - alert: WeirHostRestarts
+        expr: changes(weir_start_time_seconds[10m]) >= 3
+        labels: { severity: critical }
+        annotations: { summary: "Weir on {{ $labels.instance }} keeps exiting. Read the last lines of its log." }
+      - alert: WeirLedgerUnreachable
+        expr: weir_ledger_silent_seconds > 120
+        labels: { severity: critical }
+        annotations: { summary: "Weir on {{ $labels.instance }} cannot use its ledger. Check the ledger's database for an outage or a lock." }
+      - alert: WeirSourceUnreachable
+        expr: weir_source_silent_seconds > 300
+        labels: { severity: critical }
+        annotations: { summary: "The source of pipeline {{ $labels.pipeline }}, or a part of it, does not respond. Run `weir status`." }
+      # This rule stays silent while one of the two rules above names the cause of the stall.
+      - alert: WeirPipelineStalled
+        expr: >-
+          (weir_stalled_seconds > 300 unless weir_source_silent_seconds > 300)
+          unless on (job, instance) weir_ledger_silent_seconds > 120
+        labels: { severity: critical }
+        annotations: { summary: "The next delivery of pipeline {{ $labels.pipeline }} is more than five minutes overdue. Run `weir status`." }
       - alert: WeirPipelineStopped
         expr: weir_pipeline_state{state="stopped"} == 1
         labels: { severity: critical }
@@ -23,11 +43,11 @@ groups:
         expr: weir_sink_lag_seconds > 600
         labels: { severity: warning }
         annotations: { summary: "A commit of {{ $labels.pipeline }}/{{ $labels.sink }} has been pending for ten minutes." }
-      - alert: WeirNoProgress
-        expr: changes(weir_decided_epoch[30m]) == 0 and (weir_source_lag_records > 0 or weir_source_lag_bytes > 0)
-        for: 30m
+      - alert: WeirReloadRefused
+        expr: weir_reload_refused == 1
+        for: 5m
         labels: { severity: warning }
-        annotations: { summary: "Pipeline {{ $labels.pipeline }} has unread input, but completes no checkpoint." }
+        annotations: { summary: "Weir on {{ $labels.instance }} refused a reload, and keeps its old configuration. Its status page gives the reason." }
       - alert: WeirSplitBlocked
         expr: weir_source_blocked{cause!="no-topic"} == 1
         for: 5m
@@ -45,3 +65,7 @@ groups:
         expr: increase(weir_sink_records_set_aside_total[1h]) > 0
         labels: { severity: warning }
         annotations: { summary: "The target of {{ $labels.pipeline }}/{{ $labels.sink }} rejected records, and Weir wrote them to the `set_aside` folder." }
+      - alert: WeirRecordsLost
+        expr: increase(weir_records_lost_total[1h]) > 0
+        labels: { severity: warning }
+        annotations: { summary: "Pipeline {{ $labels.pipeline }} has lost records, which its at-most-once delivery allows. The log lists them." }

@@ -5,8 +5,8 @@
 #   scripts/kafka.sh install             installs Java and Kafka's jars if missing, and prints the class path
 #   scripts/kafka.sh tool CLASS [ARG...] runs one of Kafka's tools, such as TopicCommand or consumer.ConsoleConsumer
 #   scripts/kafka.sh serve [OPTION...]   starts a cluster, and prints one line: its folder, its comma-separated brokers, and its
-#                                        secure listeners. Then reads `kill N...`, `stop N...` and `start N...` from stdin,
-#                                        and answers each with a line. Exits when stdin closes
+#                                        secure listeners. Then reads `kill N...`, `stop N...`, `start N...`, `freeze N` and
+#                                        `wake N` from stdin, and answers each with a line. Exits when stdin closes
 #
 # Options of serve:
 #   --brokers N     starts N brokers, numbered from 1. With more than one, the controller runs
@@ -125,6 +125,8 @@ serve() {
     case ${order[0]} in
       kill) end KILL "${order[@]:1}"; echo killed ;;
       stop) end TERM "${order[@]:1}"; echo stopped ;;
+      freeze) kill -STOP "${pids[${order[1]}]}"; echo frozen ;;
+      wake) kill -CONT "${pids[${order[1]}]}"; echo woken ;;
       start)
         for node in "${order[@]:1}"; do launch "$node"; done
         for node in "${order[@]:1}"; do await "$node"; done

@@ -74,7 +74,7 @@ for tool; do
     mosquitto) has mosquitto || from_debian usr/sbin/mosquitto mosquitto ;;
     patchelf) has patchelf || from_debian usr/bin/patchelf patchelf ;;
     pgbouncer) has pgbouncer || from_debian usr/sbin/pgbouncer pgbouncer ;;
-    promtool) has promtool || from_debian usr/bin/promtool prometheus ;;
+    prometheus | promtool) has "$tool" || from_debian "usr/bin/$tool" prometheus ;;
     rabbitmq) [ -e "$cache/bin/rabbitmq-server" ] || from_conda_forge rabbitmq-server rabbitmq-server=4 ;;
     systemd-nspawn) has systemd-nspawn || from_debian usr/bin/systemd-nspawn systemd-container ;;
     valkey) has valkey-server || has redis-server || from_debian 'usr/bin/redis-cli usr/bin/redis-server' redis-server ;;

@@ -87,6 +87,16 @@ impl Kafka {
         self.order(&format!("start {node}"));
     }
 
+    /// SIGSTOP for a broker. Its connections stay open, and it responds to nothing.
+    pub fn freeze(&self, node: usize) {
+        self.order(&format!("freeze {node}"));
+    }
+
+    /// SIGCONT for a frozen broker.
+    pub fn wake(&self, node: usize) {
+        self.order(&format!("wake {node}"));
+    }
+
     fn order(&self, order: &str) {
         let mut script = self.script.lock().unwrap();
         let script = script

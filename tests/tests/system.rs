@@ -20,6 +20,7 @@ mod guides;
 mod iceberg_plugin;
 mod kafka;
 mod languages;
+mod monitoring;
 mod mysql_plugin;
 mod postgres_plugin;
 mod s3_client;

@@ -4,6 +4,7 @@ pub(crate) mod ask;
 pub mod checkpoint;
 pub mod clock;
 pub mod codes;
+pub(crate) mod contact;
 pub mod faults;
 pub mod lease;
 pub mod letter_limits;

@@ -49,6 +49,7 @@
 //! | | `epoch_limit` | shortens epochs after one was too large, and lets them grow again |
 //! | | `settings`, `letter_limits` | hold the validated configuration |
 //! | | `slice`, `spooled`, `target_names` | build and read the ledger's facts |
+//! | | `contact` | measures how long a ledger or a source has not responded |
 //! | | `clock`, `observed`, `faults` | let tests control time, wake-ups and crashes |
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]

@@ -34,6 +34,11 @@ pub trait Source: Send + Sync {
     /// A stable name for the input, kept in the pipeline's manifest.
     fn identity(&self) -> String;
 
+    /// A description of the input for the status page. Unlike the identity, it may change.
+    fn summary(&self) -> String {
+        self.identity()
+    }
+
     /// Whether reading comes to an end.
     fn bounded(&self) -> bool;
 
@@ -84,6 +89,12 @@ pub trait Source: Send + Sync {
     /// Determines the input format. Called once, before `discover`. A followed CSV source without a
     /// file waits here for its first header.
     async fn prepare(&mut self) -> Result<Input, SourceError>;
+
+    /// Like [`Source::prepare`], but returns `None` instead of waiting for the first header. Call
+    /// it again after [`Source::changed`].
+    async fn try_prepare(&mut self) -> Result<Option<Input>, SourceError> {
+        self.prepare().await.map(Some)
+    }
 
     /// Lists, in reading order, every split that may have unread records, including those listed
     /// before. Called at start and after each [`Source::changed`]. It is an error if a partly read
@@ -143,6 +154,23 @@ pub trait Source: Send + Sync {
         None
     }
 
+    /// The offset and the lag of each partition, if the source has partitions. It must not wait.
+    fn partitions(&self) -> Vec<PartitionLag> {
+        Vec::new()
+    }
+
+    /// Whether the source knows of readable records after the decided positions. A source needs
+    /// this only if its readers can return [`Read::Idle`] although such records exist.
+    fn has_undecided_records(&self) -> bool {
+        false
+    }
+
+    /// How long some of the source's background requests have been unanswered, or `None` if its
+    /// servers respond. A source needs this only if `discover` does not wait for those servers.
+    fn silence(&self) -> Option<Duration> {
+        None
+    }
+
     /// The splits that cannot be read to their end now. They go on holding back a window's time.
     /// Asked as often as the lag, so it must not wait.
     fn blocked(&self) -> Vec<BlockedSplit> {
@@ -175,6 +203,19 @@ pub enum SplitOrder {
     PerLane,
     /// The same, and one lane gets all splits.
     Total,
+}
+
+/// How far the completed checkpoints have come in one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionLag {
+    /// The name of the partition's topic.
+    pub topic: String,
+    /// The partition's number in its topic.
+    pub index: i32,
+    /// The first offset after the last completed checkpoint.
+    pub offset: i64,
+    /// The partition's end offset, or `None` if its leader does not report it now.
+    pub end: Option<i64>,
 }
 
 /// A split whose records wait for something outside of Weir. Other splits go on.

@@ -1,4 +1,4 @@
-//! The admin server: a status page, health, metrics and a small HTTP API. The server has no
+//! The admin server: a status page, health checks, metrics and a small HTTP API. The server has no
 //! authentication.
 //!
 //! | module | task |
@@ -76,7 +76,16 @@ struct AdminState {
     rates: watch::Receiver<rates::Rates>,
     checkpoints: Checkpoints,
     started: Instant,
+    /// The time of `started`, in milliseconds since 1970 UTC.
+    started_ms: i64,
     remedies: Remedies,
+}
+
+impl AdminState {
+    /// Copies the progress, so that no pipeline waits for its lock while a response is rendered.
+    fn progress(&self, now: Instant) -> Progress {
+        self.progress.borrow().as_of(now)
+    }
 }
 
 /// Binds the admin server's address. Call this after the configuration is checked and before
@@ -109,11 +118,14 @@ pub async fn serve(
         rates,
         checkpoints,
         started: clock::now(),
+        started_ms: clock::now_ms(),
         remedies,
     });
     let routes = Router::new()
         .route("/", get(status_page))
         .route("/health", get(health))
+        .route("/live", get(live))
+        .route("/ready", get(ready))
         .route("/metrics", get(metrics))
         .route("/api/v1/status", get(status))
         .route("/api/v1/pipelines/{pipeline}/checkpoint", post(checkpoint))
@@ -141,8 +153,7 @@ async fn without_passwords(response: Response) -> Response {
 }
 
 async fn status_page(State(host): State<Arc<AdminState>>, RawQuery(query): RawQuery) -> Response {
-    // The progress is copied, so that no pipeline waits for its lock while the page is rendered.
-    let progress = host.progress.borrow().clone();
+    let progress = host.progress(clock::now());
     let rates = host.rates.borrow().clone();
     let page = page::StatusPage {
         progress,
@@ -156,18 +167,35 @@ async fn status_page(State(host): State<Arc<AdminState>>, RawQuery(query): RawQu
 }
 
 async fn health(State(host): State<Arc<AdminState>>) -> Response {
-    let reasons = health::reasons(&host.progress.borrow(), clock::now());
+    let now = clock::now();
+    let reasons = health::reasons(&host.progress(now), now);
     let healthy = health::is_healthy(&reasons);
-    let status = if healthy {
+    check_response(healthy, &json!({ "healthy": healthy, "reasons": reasons }))
+}
+
+/// The liveness probe. It depends on no other system, because a restart ends no outage.
+async fn live() -> Response {
+    check_response(true, &json!({ "live": true }))
+}
+
+/// The readiness probe: whether this host runs the pipelines, or could take them over.
+async fn ready(State(host): State<Arc<AdminState>>) -> Response {
+    let is_ready = host.progress.borrow().sees_ledger(clock::now());
+    check_response(is_ready, &json!({ "ready": is_ready }))
+}
+
+fn check_response(has_passed: bool, body: &Value) -> Response {
+    let status = if has_passed {
         StatusCode::OK
     } else {
         StatusCode::SERVICE_UNAVAILABLE
     };
-    json_response(status, &json!({ "healthy": healthy, "reasons": reasons }))
+    json_response(status, body)
 }
 
 async fn metrics(State(host): State<Arc<AdminState>>) -> Response {
-    match metrics::text(&host.progress.borrow(), clock::now()) {
+    let now = clock::now();
+    match metrics::text(&host.progress(now), host.started_ms, now) {
         Ok(text) => ([(header::CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response(),
         Err(error) => failure(
             StatusCode::INTERNAL_SERVER_ERROR,
@@ -186,6 +214,12 @@ struct PipelineStatusBody<'a> {
     oldest_ms: Option<u64>,
     /// The shortest time until a target may forget a prepared transaction, in milliseconds.
     left_ms: Option<u64>,
+    /// How long the pipeline has had work without delivering any, in milliseconds.
+    undelivered_ms: u64,
+    /// How long the next delivery is overdue, in milliseconds.
+    stalled_ms: u64,
+    /// How long the source has not responded, in milliseconds.
+    source_silent_ms: u64,
 }
 
 impl<'a> PipelineStatusBody<'a> {
@@ -196,6 +230,9 @@ impl<'a> PipelineStatusBody<'a> {
             progress,
             oldest_ms: oldest.map(milliseconds),
             left_ms: left.map(milliseconds),
+            undelivered_ms: milliseconds(progress.undelivered_for(now)),
+            stalled_ms: milliseconds(progress.stalled_for(now)),
+            source_silent_ms: milliseconds(progress.source_silence(now)),
         }
     }
 }
@@ -206,14 +243,19 @@ fn milliseconds(time: Duration) -> u64 {
 
 async fn status(State(host): State<Arc<AdminState>>) -> Response {
     let now = clock::now();
-    let progress = host.progress.borrow().clone();
+    let progress = host.progress(now);
     let shown = |(id, one): (&PipelineId, &PipelineProgress)| {
         (id.to_string(), json!(PipelineStatusBody::of(one, now)))
     };
     let pipelines: serde_json::Map<String, Value> = progress.pipelines.iter().map(shown).collect();
     let body = json!({
-        "version": env!("CARGO_PKG_VERSION"), "pid": std::process::id(),
-        "uptime_ms": milliseconds(now.saturating_duration_since(host.started)), "standing_by": progress.standing_by, "pipelines": pipelines,
+        "version": env!("CARGO_PKG_VERSION"),
+        "pid": std::process::id(),
+        "uptime_ms": milliseconds(now.saturating_duration_since(host.started)),
+        "standing_by": progress.standing_by,
+        "ledger_silent_ms": milliseconds(progress.ledger.silence(now)),
+        "refused_reload": progress.refused_reload,
+        "pipelines": pipelines,
     });
     json_response(StatusCode::OK, &body)
 }

@@ -40,6 +40,11 @@ impl WallClock for SystemClock {
     }
 }
 
+/// The system's time of day, in milliseconds since 1970 UTC.
+pub fn now_ms() -> i64 {
+    SystemClock.now_ms()
+}
+
 /// Random bytes, for unique names.
 pub fn random<const N: usize>() -> Result<[u8; N], getrandom::Error> {
     let mut bytes = [0; N];

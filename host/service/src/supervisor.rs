@@ -1,5 +1,6 @@
 //! Runs the pipelines of a checked configuration until they end or the caller stops them.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::codes;
 use weir_pipeline::host::{Host, Pipelines};
 use weir_pipeline::lease::{self, Claim, LEASE_PERIOD, Lease, Taken, Wait};
-use weir_pipeline::progress::Progress;
+use weir_pipeline::progress::{Contact, Progress};
 use weir_pipeline::shutdown::{self, Shutdown};
 use weir_pipeline::stop::Stop;
 use weir_protocol::{Code, PipelineId};
@@ -65,6 +66,9 @@ impl From<Stop> for RunError {
 
 /// The retry interval for a ledger that is unreachable at the start.
 const OPEN_LEDGER_EVERY: Duration = Duration::from_secs(1);
+/// How often a standby checks that it can read the ledger.
+const CHECK_LEDGER_EVERY: Duration = Duration::from_secs(1);
+const PUBLISH_TIME_EVERY: Duration = Duration::from_secs(1);
 
 /// Runs the pipelines under a ledger, until they end or the caller stops them.
 pub async fn run(
@@ -73,7 +77,9 @@ pub async fn run(
     options: RunOptions,
     shutdown: Shutdown,
 ) -> Result<Outcome, RunError> {
-    let Some(ledger) = open_ledger(config, options.wait, &shutdown)
+    let progress = options.progress.clone();
+    progress.send_modify(|progress| progress.ledger.asked());
+    let Some(ledger) = open_ledger(config, options.wait, &progress, &shutdown)
         .await
         .map_err(Stop::from_ledger)?
     else {
@@ -81,7 +87,7 @@ pub async fn run(
     };
     raise_file_limit();
     let host = Host {
-        ledger,
+        ledger: ledger.clone(),
         ledger_name: config.to_string(),
         holder: this_host(lease_period)?,
         boot_clock: Arc::new(MachineClock),
@@ -91,7 +97,48 @@ pub async fn run(
         wait: options.wait,
         checkpoints: options.checkpoints,
     };
-    Ok(host.run(shutdown).await?)
+    tokio::select! {
+        biased;
+        never = publish_time(&progress) => match never {},
+        outcome = host.run(shutdown) => Ok(outcome?),
+        never = check_while_standing_by(ledger.as_ref(), &progress) => match never {},
+    }
+}
+
+/// Keeps the time of day in the progress up to date. Each update also makes the host status catch
+/// up with the measures that grow by themselves, such as the length of a stall.
+async fn publish_time(progress: &watch::Sender<Progress>) -> Infallible {
+    loop {
+        let now_ms = clock::now_ms();
+        progress.send_modify(|progress| progress.wall_time_ms = Some(now_ms));
+        clock::sleep(PUBLISH_TIME_EVERY).await;
+    }
+}
+
+/// Publishes whether the ledger responds, for as long as this host is a standby. After a takeover,
+/// the lease's heartbeats do that.
+async fn check_while_standing_by(
+    ledger: &dyn Ledger,
+    progress: &watch::Sender<Progress>,
+) -> Infallible {
+    let as_standby = |record: &dyn Fn(&mut Contact)| {
+        progress.send_if_modified(|progress| {
+            let is_standby = progress.standing_by.is_some();
+            if is_standby {
+                record(&mut progress.ledger);
+            }
+            is_standby
+        })
+    };
+    loop {
+        if as_standby(&Contact::asked) {
+            match ledger.pipelines().await {
+                Ok(_) => as_standby(&Contact::answered),
+                Err(error) => as_standby(&|contact| contact.failed(&error)),
+            };
+        }
+        clock::sleep(CHECK_LEDGER_EVERY).await;
+    }
 }
 
 /// Raises the open-file limit to its maximum. The usual 1,024 is too low for thousands of followed
@@ -114,6 +161,7 @@ fn raise_file_limit() {
 async fn open_ledger(
     config: &LedgerConfig,
     wait: Wait,
+    progress: &watch::Sender<Progress>,
     shutdown: &Shutdown,
 ) -> Result<Option<Arc<dyn Ledger>>, LedgerError> {
     let may_wait = wait == Wait::StandBy && matches!(config, LedgerConfig::Postgres { .. });
@@ -121,6 +169,7 @@ async fn open_ledger(
     loop {
         match crate::ledger::open(config).await {
             Err(error @ LedgerError::Unavailable { .. }) if may_wait => {
+                progress.send_modify(|progress| progress.ledger.failed(&error));
                 if !std::mem::replace(&mut told, true) {
                     tracing::warn!(%error, "standing by until the ledger can be reached");
                 }

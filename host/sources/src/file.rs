@@ -157,26 +157,33 @@ impl Source for FileSource {
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {
+        loop {
+            match self.try_prepare().await? {
+                Some(input) => return Ok(input),
+                None => self.changed().await?,
+            }
+        }
+    }
+
+    async fn try_prepare(&mut self) -> Result<Option<Input>, SourceError> {
         let follow = self.settings.config.follow;
-        self.watch = follow.then(|| self.scanner.watch());
+        if follow && self.watch.is_none() {
+            self.watch = Some(self.scanner.watch());
+        }
         let mut columns = Vec::new();
         if self.settings.config.is_csv() {
             let first_row;
-            (first_row, columns) = loop {
-                match self.first_header().await? {
-                    Some(found) => break found,
-                    None if follow => self.changed().await?,
-                    None => {
-                        break header::without_rows(&self.settings.config, &self.scanner.shown())?;
-                    }
-                }
+            (first_row, columns) = match self.first_header().await? {
+                Some(found) => found,
+                None if follow => return Ok(None),
+                None => header::without_rows(&self.settings.config, &self.scanner.shown())?,
             };
             Arc::make_mut(&mut self.settings).header = first_row.into();
         }
-        Ok(Input {
+        Ok(Some(Input {
             format: self.settings.config.format.into(),
             columns,
-        })
+        }))
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {

@@ -35,7 +35,7 @@ use async_trait::async_trait;
 use tokio::task::JoinSet;
 use weir_formats::decode::changes::Rules;
 use weir_protocol::{Position, Positions, Slice, SplitId};
-use weir_records::source::{BlockedSplit, Source, SourceError, SplitReader};
+use weir_records::source::{BlockedSplit, PartitionLag, Source, SourceError, SplitReader};
 use weir_records::{Format, Input};
 
 use crate::kind::{Contradiction, Rehearsed, SourceKind};
@@ -176,6 +176,13 @@ impl Source for KafkaSource {
         "kafka".to_owned()
     }
 
+    fn summary(&self) -> String {
+        match self.shared.config.subscription() {
+            Subscription::Topics(topics) => format!("kafka {}", topics.join(", ")),
+            Subscription::Pattern(pattern) => format!("kafka topics that match {pattern}"),
+        }
+    }
+
     fn bounded(&self) -> bool {
         !self.shared.config.follow
     }
@@ -291,6 +298,22 @@ impl Source for KafkaSource {
 
     fn lag(&self) -> Option<u64> {
         self.shared.state().lag()
+    }
+
+    fn partitions(&self) -> Vec<PartitionLag> {
+        self.shared.state().partitions(!self.bounded())
+    }
+
+    fn has_undecided_records(&self) -> bool {
+        self.shared.state().has_undecided_records()
+    }
+
+    fn silence(&self) -> Option<Duration> {
+        // A bounded run asks for the end offsets only once, and fails if a fetch fails.
+        if self.bounded() {
+            return None;
+        }
+        self.shared.state().silence()
     }
 
     fn blocked(&self) -> Vec<BlockedSplit> {

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use async_trait::async_trait;
 use weir_protocol::{Position, Positions, Slice, SplitId};
 use weir_records::source::{
-    BlockedSplit, EventTimes, Read, Source, SourceError, SplitOrder, SplitReader,
+    BlockedSplit, EventTimes, PartitionLag, Read, Source, SourceError, SplitOrder, SplitReader,
 };
 use weir_records::step::Passed;
 use weir_records::{Batch, Input};
@@ -246,6 +246,22 @@ impl Source for Stepped {
 
     fn unread_bytes(&self) -> Option<u64> {
         self.inner.unread_bytes()
+    }
+
+    fn summary(&self) -> String {
+        self.inner.summary()
+    }
+
+    fn partitions(&self) -> Vec<PartitionLag> {
+        self.inner.partitions()
+    }
+
+    fn has_undecided_records(&self) -> bool {
+        self.inner.has_undecided_records()
+    }
+
+    fn silence(&self) -> Option<std::time::Duration> {
+        self.inner.silence()
     }
 
     async fn close(&self) {

@@ -2,7 +2,7 @@
 //! Each test's name is a sentence about the guarantee.
 
 mod abuse;
-mod admin;
+pub(crate) mod admin;
 mod advice;
 mod as_saved;
 mod bad_input;

@@ -22,6 +22,7 @@ use heartbeat_errors::{HeartbeatErrors, LogAction};
 pub use standby::{Claim, Predecessor, Taken, Wait, take};
 
 use crate::base::clock::{self, BootClock};
+use crate::base::contact::Contact;
 use crate::base::observed::Observed;
 
 /// The default lease period: how long a holder may send no heartbeat before another host takes
@@ -40,6 +41,8 @@ pub struct Lease(Arc<LeaseInner>);
 #[derive(Debug)]
 struct LeaseInner {
     state: Arc<Observed<LeaseState>>,
+    /// Whether the ledger responds to the heartbeats.
+    contact: Arc<Observed<Contact>>,
     clock: Arc<dyn BootClock>,
     /// The task that sends heartbeats. It is cancelled when the last [`Lease`] is dropped.
     _renewing: JoinSet<()>,
@@ -88,9 +91,19 @@ impl Lease {
             sent.saturating_add(period(&holder)),
         )));
         let mut renewing = JoinSet::new();
-        renewing.spawn(renew(ledger, holder, clock.clone(), Renewal(state.clone())));
+        let contact = Arc::new(Observed::new(Contact::default()));
+        contact.change(Contact::answered);
+        let renewal = Renewal(state.clone());
+        renewing.spawn(renew(
+            ledger,
+            holder,
+            clock.clone(),
+            renewal,
+            contact.clone(),
+        ));
         Self(Arc::new(LeaseInner {
             state,
+            contact,
             clock,
             _renewing: renewing,
         }))
@@ -108,6 +121,12 @@ impl Lease {
             LeaseState::Lost(lost) => Some(Err(lost.clone())),
         });
         ready.await
+    }
+
+    /// Waits until the heartbeats' contact with the ledger differs from `known`, and returns it.
+    pub(crate) async fn contact_after(&self, known: &Contact) -> Contact {
+        let changed = |contact: &Contact| (contact != known).then(|| contact.clone());
+        self.0.contact.wait_for(changed).await
     }
 
     /// Returns when the lease is lost permanently.
@@ -143,6 +162,7 @@ async fn renew(
     holder: Holder,
     boot_clock: Arc<dyn BootClock>,
     renewal: Renewal,
+    contact: Arc<Observed<Contact>>,
 ) {
     let period = period(&holder);
     let mut errors = HeartbeatErrors::default();
@@ -152,8 +172,10 @@ async fn renew(
         // heartbeat at any time after that.
         let sent = boot_clock.now();
         let began = clock::now();
+        contact.change(Contact::asked);
         match ledger.heartbeat(&holder).await {
             Ok(()) => {
+                contact.change(Contact::answered);
                 renewal.publish(LeaseState::Until(sent.saturating_add(period)));
                 if let Some(lasted) = errors.succeeded(clock::now()) {
                     tracing::info!(?lasted, "the ledger's lease is renewed again");
@@ -164,6 +186,7 @@ async fn renew(
                 return;
             }
             Err(error @ LedgerError::Unavailable { .. }) => {
+                contact.change(|contact| contact.failed(&error));
                 match errors.failed(began, clock::now()) {
                     LogAction::Begins => {
                         tracing::warn!(%error, "cannot renew the ledger's lease; trying again")

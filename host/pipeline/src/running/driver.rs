@@ -41,7 +41,7 @@ use crate::recovery::filled::UnfilledTables;
 
 use crate::recovery::sweep::{self, QuietTimes, Sweeper};
 use crate::status::budget::Ages;
-use crate::status::progress::Publisher;
+use crate::status::progress::{CONFIRM_EVERY, Publisher};
 use crate::writing::window::RunningWindow;
 
 use decide::Decisions;
@@ -246,7 +246,11 @@ impl Driver<'_> {
             .map(|(_, since)| since + context.settings.checkpoint.interval);
         let is_busy =
             !self.lanes.are_drained() || context.effects.connections.held_since().is_some();
-        let shows = self.commits.are_running() || (is_filling && is_busy);
+        let publish_after = if self.commits.are_running() || (is_filling && is_busy) {
+            SHOW_EVERY
+        } else {
+            CONFIRM_EVERY
+        };
         // The order is: ends of the generation, operator requests, finished work, timers. The
         // earlier branches fire rarely, so they cannot starve the later ones.
         tokio::select! {
@@ -296,14 +300,14 @@ impl Driver<'_> {
             () = until(barrier_due) => self.barrier().await,
             () = until(self.decisions.confirmations_due()) => self.decisions.write_confirmations().await?,
             changed = async { context.replay.source.read().await.changed().await }, if follow => {
-                changed.map_err(Stop::from_discovery)?;
+                changed.map_err(|error| context.progress.source_failed(error))?;
                 self.discover().await?;
                 self.scan_state.scanned().await;
             }
             () = tokio::time::sleep_until(self.scan_state.scan_due()), if scans => self.scan_state.scan(self.decisions.state().positions()).await,
             () = until(self.phase.deadline()) => {}
-            // Wake up, so that the loop publishes new counts and commit errors.
-            () = clock::sleep(SHOW_EVERY), if shows => {}
+            // Wake up, so that the loop publishes new counts, commit errors and the source's lag.
+            () = clock::sleep(publish_after) => {}
         }
         Ok(())
     }

@@ -21,7 +21,7 @@ use crate::running::driver::{
     self, GenerationEnd, GenerationPurpose, GenerationResult, GenerationSetup,
 };
 use crate::status::owed::Owed;
-use crate::status::progress::{PipelineState, Publisher};
+use crate::status::progress::{PipelineProgress, PipelineState, Publisher};
 
 /// How long to wait for the source's format before committing decided transactions without it.
 const SOURCE_PATIENCE: Duration = Duration::from_secs(1);
@@ -150,6 +150,7 @@ impl Supervisor {
             );
             self.publisher.update(|progress| {
                 progress.state = PipelineState::BackingOff;
+                progress.has_work();
                 progress.restarts += 1;
                 progress.restarting_since.get_or_insert_with(clock::now);
                 progress.failed(&stop);
@@ -196,7 +197,7 @@ impl Supervisor {
     async fn ask_source(&mut self, source: &mut dyn Source) -> Result<Option<Input>, Stop> {
         let shutdown = self.shutdown.clone();
         let lease = self.lease.clone();
-        let mut asking = source.prepare();
+        let mut asking = std::pin::pin!(prepare(source, self.publisher.clone()));
         let mut patience = Backoff::new(SOURCE_PATIENCE, LONGEST_SOURCE_PATIENCE);
         loop {
             // A lost lease ends the host. The source's answer comes next, so that no error is
@@ -206,7 +207,7 @@ impl Supervisor {
                 lost = lease.lost() => return Err(Stop::from_lease(lost)),
                 answer = &mut asking => match answer {
                     Ok(input) => return Ok(Some(input)),
-                    Err(error) => Some(Err(Stop::from_discovery(error))),
+                    Err(stop) => Some(Err(stop)),
                 },
                 () = shutdown.wait() => Some(Ok(None)),
                 () = clock::sleep(patience.pause()) => None,
@@ -317,6 +318,8 @@ impl Supervisor {
     async fn generation(&mut self, purpose: GenerationPurpose) -> Result<GenerationEnd, Stop> {
         let endpoints = self.pipeline.endpoints.clone();
         let mut source = endpoints.source().map_err(Stop::from_discovery)?;
+        let summary = source.summary();
+        self.publisher.update(|progress| progress.source = summary);
         let input = match purpose {
             GenerationPurpose::SettleOnly => endpoints.input(),
             GenerationPurpose::Run => match self.ask_source(&mut *source).await? {
@@ -372,6 +375,20 @@ impl Supervisor {
             self.requests.failed(stop);
         }
         result
+    }
+}
+
+/// Asks the source for its format. A followed CSV source knows it only from its first file, and the
+/// wait for that file is no stall.
+async fn prepare(source: &mut dyn Source, publisher: Publisher) -> Result<Input, Stop> {
+    let failed = |error| publisher.source_failed(error);
+    loop {
+        if let Some(input) = source.try_prepare().await.map_err(failed)? {
+            publisher.update(PipelineProgress::has_work);
+            return Ok(input);
+        }
+        publisher.update(PipelineProgress::awaits_first_file);
+        source.changed().await.map_err(failed)?;
     }
 }
 

@@ -6,11 +6,14 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
+use tokio::time::Instant;
 use weir_ledger::{Holder, Ledger};
 use weir_protocol::PipelineId;
 
 use crate::base::clock;
-use crate::status::progress::{Blocked, PipelineProgress, PipelineState, Progress, WindowProgress};
+use crate::status::progress::{
+    Blocked, NOTICE_AFTER, PipelineProgress, PipelineState, Progress, WindowProgress,
+};
 
 /// The shortest time between two writes of the host status.
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
@@ -19,6 +22,12 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(200);
 const FIGURES_WRITE_INTERVAL: Duration = Duration::from_secs(5);
 /// The pause before a failed write of the host status is retried.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
+/// The step of the time in a host status, in milliseconds. A running host writes its status at
+/// least this often.
+const TIME_STEP_MS: i64 = 5_000;
+/// The age in milliseconds from which a host status is outdated. It leaves room for a slow write,
+/// and for a small difference between the clocks of two machines.
+const OUTDATED_AFTER_MS: i64 = 30_000;
 
 /// The status of a host's pipelines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,15 +53,27 @@ pub struct PipelineStatus {
     /// The progress of the pipeline's window, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowProgress>,
+    /// How long the next delivery is overdue, in seconds. A short delay is left out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stalled_s: Option<u64>,
+    /// How long the source has not responded, in seconds. A short silence is left out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_silent_s: Option<u64>,
+    /// Whether the pipeline has an older configuration, because the host refused its last reload.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reload_refused: bool,
+    /// About when the host wrote this status, in milliseconds since 1970 UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    written_ms: Option<i64>,
 }
 
 impl HostStatus {
-    fn of(progress: &Progress) -> Self {
+    fn of(host: &Progress, now: Instant) -> Self {
+        let status = |id, pipeline| PipelineStatus::of(host, id, pipeline, now);
         Self(
-            progress
-                .pipelines
+            host.pipelines
                 .iter()
-                .map(|(id, progress)| (id.clone(), PipelineStatus::of(id, progress)))
+                .map(|(id, pipeline)| (id.clone(), status(id, pipeline)))
                 .collect(),
         )
     }
@@ -60,6 +81,14 @@ impl HostStatus {
     fn states(&self) -> impl Iterator<Item = (&PipelineId, PipelineState, &Option<String>, usize)> {
         self.iter()
             .map(|(id, written)| (id, written.state, &written.note, written.blocked.len()))
+    }
+
+    /// The age of this status, if it is too old to describe the present. Its host has then crashed,
+    /// is frozen, or cannot write to the ledger. `now_ms` counts from 1970 UTC.
+    pub fn outdated_for(&self, now_ms: i64) -> Option<Duration> {
+        let written_ms = self.0.values().find_map(|status| status.written_ms)?;
+        let age_ms = now_ms.saturating_sub(written_ms);
+        (age_ms >= OUTDATED_AFTER_MS).then(|| Duration::from_millis(age_ms.unsigned_abs()))
     }
 
     /// Parses a stored status. An unreadable one, such as another version's, counts as empty.
@@ -79,9 +108,17 @@ impl HostStatus {
 }
 
 impl PipelineStatus {
+    /// The state in words. An overdue delivery can have other causes than a target.
+    pub fn shown_state(&self) -> String {
+        if self.state == PipelineState::Stalled && self.stalled_s.is_some() {
+            return self.state.name().to_owned();
+        }
+        self.state.to_string()
+    }
+
     /// Derives a pipeline's status from its progress. Short-lived states count as running, because
     /// a busy pipeline is idle many times a second.
-    fn of(id: &PipelineId, progress: &PipelineProgress) -> Self {
+    fn of(host: &Progress, id: &PipelineId, progress: &PipelineProgress, now: Instant) -> Self {
         use PipelineState::{
             BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping,
         };
@@ -99,7 +136,12 @@ impl PipelineStatus {
                 .mostly_refused(id)
                 .map(|_| "most of the newest records were rejected".to_owned())
         };
+        let noticed = |time: Duration| (time >= NOTICE_AFTER).then_some(time.as_secs());
+        let stalled_s = noticed(progress.stalled_for(now));
         let (state, note) = match progress.state {
+            Starting | Recovering | Running | Idle if stalled_s.is_some() => {
+                (Stalled, progress.error_of_stall(now).map(str::to_owned))
+            }
             Starting | Recovering | Running | Idle => {
                 (Running, of_part.or_else(of_timer).or_else(refuses_most))
             }
@@ -110,10 +152,14 @@ impl PipelineStatus {
         Self {
             state,
             note,
-            lag: progress.lag,
+            lag: progress.lag.filter(|_| progress.knows_backlog(now)),
             blocked: progress.blocked.clone(),
             window: progress.window.clone(),
-            oldest_open_s: progress.oldest_open(clock::now()).map(|age| age.as_secs()),
+            oldest_open_s: progress.oldest_open(now).map(|age| age.as_secs()),
+            stalled_s,
+            source_silent_s: noticed(progress.source_silence(now)),
+            reload_refused: host.refused_reload.is_some(),
+            written_ms: host.wall_time_ms.map(|time| time - time % TIME_STEP_MS),
         }
     }
 }
@@ -127,7 +173,7 @@ pub async fn keep_writing(
     let mut written = HostStatus::default();
     let mut figures_due = clock::now();
     loop {
-        let now = HostStatus::of(&progress.borrow_and_update());
+        let now = HostStatus::of(&progress.borrow_and_update(), clock::now());
         let has_news = now != written;
         let has_new_state = !now.states().eq(written.states());
         if has_new_state || (has_news && clock::now() >= figures_due) {
@@ -140,8 +186,9 @@ pub async fn keep_writing(
             }
             written = now;
             figures_due = clock::now() + FIGURES_WRITE_INTERVAL;
-            clock::sleep(WRITE_INTERVAL).await;
         }
+        // The progress of 200 pipelines changes a thousand times a second.
+        clock::sleep(WRITE_INTERVAL).await;
         // The order of the branches does not matter, because both lead to the same check.
         tokio::select! {
             biased;

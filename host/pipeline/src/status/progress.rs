@@ -2,9 +2,11 @@
 //! and the command line shows it.
 
 mod blocked;
+mod measures;
 mod share;
 mod sinks;
 mod window;
+mod work;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -15,15 +17,20 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use weir_protocol::{Code, Label, Lane, PipelineId, SinkId};
+use weir_records::source::{PartitionLag, SourceError};
 
 use crate::base::clock;
 use crate::base::stop::Stop;
 use crate::status::budget::Prepared;
 pub use window::WindowProgress;
 
+pub use crate::base::contact::Contact;
 pub use blocked::Blocked;
+pub use measures::NOTICE_AFTER;
 pub use share::RefusedShare;
 pub use sinks::{PartCounts, SinkProgress, Waiting};
+pub(crate) use work::CONFIRM_EVERY;
+pub use work::WorkClock;
 
 /// The progress of all pipelines of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -33,6 +40,49 @@ pub struct Progress {
     pub standing_by: Option<String>,
     /// Each pipeline that runs or ran.
     pub pipelines: BTreeMap<PipelineId, PipelineProgress>,
+    /// Whether the ledger responds. It counts as having answered once this host holds the lease,
+    /// or knows who does.
+    #[serde(skip)]
+    pub ledger: Contact,
+    /// Why the last reload was refused, until a reload succeeds.
+    #[serde(skip)]
+    pub refused_reload: Option<String>,
+    /// The time of day in milliseconds since 1970 UTC, if the code that builds the host keeps it up
+    /// to date. It lets `weir status` tell a current host status from an outdated one.
+    #[serde(skip)]
+    pub wall_time_ms: Option<i64>,
+}
+
+impl Progress {
+    /// A copy for display, in which the figures that could not be refreshed are unknown.
+    #[must_use]
+    pub fn as_of(&self, now: Instant) -> Self {
+        let mut copy = self.clone();
+        for pipeline in copy.pipelines.values_mut() {
+            pipeline.forget_outdated(now);
+        }
+        copy
+    }
+
+    /// Whether the host has reached its ledger, and the ledger still responds. That holds for a
+    /// standby too, and does not depend on the pipelines.
+    pub fn sees_ledger(&self, now: Instant) -> bool {
+        self.ledger.has_answered() && self.ledger.silence(now) < NOTICE_AFTER
+    }
+}
+
+/// Publishes the outcome of each reload. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct ReloadReporter(pub watch::Sender<Progress>);
+
+impl ReloadReporter {
+    /// Records why a reload was refused. `None` stands for a successful reload, which clears an
+    /// earlier refusal.
+    pub fn report(&self, refusal: Option<&str>) {
+        let refusal = refusal.map(|reason| reason.trim_end().to_owned());
+        self.0
+            .send_modify(|progress| progress.refused_reload = refusal);
+    }
 }
 
 /// The progress of one pipeline.
@@ -114,6 +164,27 @@ pub struct PipelineProgress {
     /// The transactions that wait for their commit, oldest first.
     #[serde(skip)]
     pub waiting: Vec<Waiting>,
+    /// The offset and the end of each partition, if the source has partitions.
+    #[serde(skip)]
+    pub partitions: Vec<PartitionLag>,
+    /// Whether the source responds.
+    #[serde(skip)]
+    pub source_contact: Contact,
+    /// When `lag`, `unread_bytes`, `partitions` and `blocked` were last refreshed.
+    #[serde(skip)]
+    pub source_measured: Option<Instant>,
+    /// The configured time after which an epoch ends.
+    #[serde(skip)]
+    pub checkpoint_interval: Duration,
+    /// The newest epoch that every sink has committed, or 0 if there is none.
+    #[serde(skip)]
+    pub visible: u64,
+    /// When a target last confirmed records, if one has since this process began.
+    #[serde(skip)]
+    pub last_delivery: Option<Instant>,
+    /// How long the pipeline has had work without delivering any.
+    #[serde(skip)]
+    pub work: WorkClock,
 }
 
 impl PipelineProgress {
@@ -193,6 +264,21 @@ impl PipelineState {
         Self::Done,
         Self::Stopped,
     ];
+
+    /// Whether a pipeline in this state is meant to deliver records. In the other states it cannot
+    /// stall, and its source counts as responding.
+    pub fn is_active(self) -> bool {
+        match self {
+            Self::Starting
+            | Self::Recovering
+            | Self::Running
+            | Self::Idle
+            | Self::Stalled
+            | Self::BackingOff
+            | Self::Stopping => true,
+            Self::Done | Self::Stopped => false,
+        }
+    }
 
     /// The state's machine-readable name, as it is serialized.
     pub fn name(self) -> &'static str {
@@ -312,6 +398,13 @@ impl Publisher {
         }
         unlogged.logged = Some(now);
         Some(std::mem::take(&mut unlogged.letters))
+    }
+
+    /// Records that a request to the source as a whole has failed, and returns the error as a stop.
+    pub(crate) fn source_failed(&self, error: SourceError) -> Stop {
+        let stop = Stop::from_discovery(error);
+        self.update(|progress| progress.source_contact.failed(&stop));
+        stop
     }
 
     /// Changes the progress and notifies its receivers.

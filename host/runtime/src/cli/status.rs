@@ -32,17 +32,29 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         exit: Exit::Internal,
     })?;
     let gone = holder.as_ref().is_some_and(|holder| holder.is_gone(&here));
-    let host_status = match reader.host_status().await.map_err(ledger_failure)? {
+    let mut host_status = match reader.host_status().await.map_err(ledger_failure)? {
         Some(bytes) if !gone => HostStatus::read(&bytes),
         _ => Default::default(),
     };
+    let outdated_for = host_status.outdated_for(weir_service::clock::now_ms());
+    for one in &mut pipelines {
+        let is_reported = host_status.get(&one.facts.pipeline).is_some();
+        one.is_state_unknown = is_reported && outdated_for.is_some();
+    }
+    if outdated_for.is_some() {
+        host_status = HostStatus::default();
+    }
     for one in &mut pipelines {
         one.live_status = host_status.get(&one.facts.pipeline).cloned();
     }
     if output.json {
-        let lease = holder
-            .as_ref()
-            .map(|holder| json!({ "holder": holder, "gone": gone }));
+        let lease = holder.as_ref().map(|holder| {
+            let mut lease = json!({ "holder": holder, "gone": gone });
+            if let (Some(fields), Some(age)) = (lease.as_object_mut(), outdated_for) {
+                fields.insert("silent_s".to_owned(), age.as_secs().into());
+            }
+            lease
+        });
         let pipelines: serde_json::Map<String, Value> = pipelines
             .iter()
             .map(|one| (one.facts.pipeline.to_string(), one.json()))
@@ -62,22 +74,36 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         .filter(|(id, _)| args.pipeline.as_ref().is_none_or(|only| only == *id));
     for (id, live_status) in asked {
         if let Some(note) = &live_status.note {
-            output.tell(&format!("{id}: {}: {note}", live_status.state));
+            output.tell(&format!("{id}: {}: {note}", live_status.shown_state()));
         }
     }
     for text in pipelines.iter().flat_map(PipelineReport::remarks) {
         output.tell(&text);
     }
-    output.tell(&match holder {
-        None => "no host holds the ledger's lease".to_owned(),
-        Some(holder) if gone => {
-            format!(
-                "no host is running: {holder} held the ledger's lease, but that process has ended"
-            )
-        }
-        Some(holder) => format!("{holder} holds the ledger's lease"),
-    });
+    if host_status.iter().any(|(_, status)| status.reload_refused) {
+        output.tell(
+            "the host refused its last reload, and keeps the old configuration; its log and its \
+             status page give the reason",
+        );
+    }
+    output.tell(&about_lease(holder.as_ref(), gone, outdated_for));
     Ok(Exit::Done)
+}
+
+/// Says who holds the lease. `outdated_for` is the age of the holder's status, if it is too old.
+fn about_lease(holder: Option<&Holder>, is_gone: bool, outdated_for: Option<Duration>) -> String {
+    match (holder, outdated_for) {
+        (None, _) => "no host holds the ledger's lease".to_owned(),
+        (Some(holder), _) if is_gone => format!(
+            "no host is running: {holder} held the ledger's lease, but that process has ended"
+        ),
+        (Some(holder), Some(age)) => format!(
+            "{holder} holds the ledger's lease, but has not reported its status for {}. That host \
+             has crashed, is frozen, or cannot write to the ledger; check its log",
+            time(age)
+        ),
+        (Some(holder), None) => format!("{holder} holds the ledger's lease"),
+    }
 }
 
 /// Prints the table of `--verbose`, with one row for each pipeline.
@@ -206,6 +232,7 @@ async fn pipelines(
             configured,
             open_letters,
             live_status: None,
+            is_state_unknown: false,
         });
     }
     Ok(pipelines)
@@ -223,9 +250,20 @@ struct PipelineReport {
     decided_window: Option<WindowProgress>,
     /// The pipeline's status as the running host reports it, if a host runs it.
     live_status: Option<PipelineStatus>,
+    /// Whether the lease holder ran the pipeline, but has stopped reporting its status.
+    is_state_unknown: bool,
 }
 
 impl PipelineReport {
+    /// The pipeline's state in a table. `not_running` is the text if no host runs the pipeline.
+    fn state(&self, not_running: &str) -> String {
+        match &self.live_status {
+            Some(live_status) => live_status.shown_state(),
+            None if self.is_state_unknown => "unknown".to_owned(),
+            None => not_running.to_owned(),
+        }
+    }
+
     /// The progress of the window: from the running host, or else from the newest decision.
     fn window(&self) -> Option<&WindowProgress> {
         self.live_status
@@ -237,10 +275,7 @@ impl PipelineReport {
     /// The pipeline's rows in the default table, one for each sink. The sink for dead letters has a
     /// row only while it has a transaction to commit. `kept` is the pipeline's stored history.
     fn record_rows(&self, kept: &PipelineFacts) -> Vec<Vec<String>> {
-        let state = self.live_status.as_ref().map_or_else(
-            || "not running".to_owned(),
-            |live_status| live_status.state.to_string(),
-        );
+        let state = self.state("not running");
         let letters = grouped(self.open_letters);
         let rows = kept.manifest.sinks.iter().filter_map(|sink| {
             let owed = || {
@@ -325,10 +360,7 @@ impl PipelineReport {
                 |oldest| time(Duration::from_millis(oldest)),
             ),
             left,
-            self.live_status.as_ref().map_or_else(
-                || "-".to_owned(),
-                |live_status| live_status.state.to_string(),
-            ),
+            self.state("-"),
         ]
     }
 
@@ -349,23 +381,7 @@ impl PipelineReport {
             ));
         }
         if let Some(live_status) = &self.live_status {
-            remarks.extend(
-                live_status
-                    .lag
-                    .map(|lag| format!("{id}: lag: about {lag} records")),
-            );
-            remarks.extend(
-                live_status
-                    .blocked
-                    .iter()
-                    .map(|blocked| format!("{id}: {}", blocked.message)),
-            );
-            let age = live_status
-                .oldest_open_s
-                .filter(|age| *age > 0)
-                .map(|age| time(Duration::from_secs(age)));
-            remarks
-                .extend(age.map(|age| format!("{id}: the oldest open transaction is {age} old")));
+            remarks.extend(live_remarks(live_status).map(|line| format!("{id}: {line}")));
         }
         remarks.extend(
             self.window()
@@ -430,6 +446,17 @@ impl PipelineReport {
             {
                 fields.insert("blocked".to_owned(), json!(live_status.blocked));
             }
+            if let Some(live_status) = &self.live_status {
+                if let Some(seconds) = live_status.stalled_s {
+                    fields.insert("stalled_s".to_owned(), seconds.into());
+                }
+                if let Some(seconds) = live_status.source_silent_s {
+                    fields.insert("source_silent_s".to_owned(), seconds.into());
+                }
+                if live_status.reload_refused {
+                    fields.insert("reload_refused".to_owned(), true.into());
+                }
+            }
             if self.open_letters > 0 {
                 fields.insert("open_letters".to_owned(), self.open_letters.into());
             }
@@ -442,4 +469,32 @@ impl PipelineReport {
         }
         data
     }
+}
+
+/// Notes on what the running host reports about one pipeline.
+fn live_remarks(status: &PipelineStatus) -> impl Iterator<Item = String> {
+    let seconds = |seconds| time(Duration::from_secs(seconds));
+    let mut remarks = Vec::new();
+    if let Some(stall) = status.stalled_s {
+        remarks.push(format!("the next delivery is {} overdue", seconds(stall)));
+    }
+    if let Some(silence) = status.source_silent_s {
+        remarks.push(format!(
+            "the source, or a part of it, has not responded for {}",
+            seconds(silence)
+        ));
+    }
+    match status.lag {
+        Some(lag) => remarks.push(format!("lag: about {lag} records")),
+        None if !remarks.is_empty() => remarks.push("lag: unknown".to_owned()),
+        None => {}
+    }
+    remarks.extend(status.blocked.iter().map(|blocked| blocked.message.clone()));
+    if let Some(age) = status.oldest_open_s.filter(|age| *age > 0) {
+        remarks.push(format!(
+            "the oldest open transaction is {} old",
+            seconds(age)
+        ));
+    }
+    remarks.into_iter()
 }

@@ -19,25 +19,16 @@ type MetricLabels = Vec<(&'static str, String)>;
 type CountGauge = Gauge<u64, AtomicU64>;
 type SecondsGauge = Gauge<f64, AtomicU64>;
 
-/// Renders all metrics from the current progress. Each request builds a new registry.
-pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Error> {
+/// Renders all metrics from the current progress. Each request builds a new registry. `started_ms`
+/// is the host's start time since 1970 UTC.
+pub(super) fn text(
+    progress: &Progress,
+    started_ms: i64,
+    now: Instant,
+) -> Result<String, fmt::Error> {
     let mut registry = Registry::with_prefix("weir");
-    let build: Family<MetricLabels, Gauge> = Family::default();
-    build
-        .get_or_create(&vec![("version", env!("CARGO_PKG_VERSION").to_owned())])
-        .set(1);
-    registry.register(
-        "build",
-        "Always 1; the label `version` has the version of Weir",
-        build,
-    );
-    let standing_by = Gauge::<i64>::default();
-    standing_by.set(i64::from(progress.standing_by.is_some()));
-    registry.register(
-        "standing_by",
-        "1 while this host is a standby, because another host holds the ledger's lease",
-        standing_by,
-    );
+    host(&mut registry, progress, started_ms, now);
+    delivery(&mut registry, progress, now);
     counters(&mut registry, progress);
     gauges(&mut registry, progress);
     states(&mut registry, progress);
@@ -56,6 +47,81 @@ fn labels(progress: &Progress) -> impl Iterator<Item = (MetricLabels, &PipelineP
         .pipelines
         .iter()
         .map(|(id, pipeline)| (vec![("pipeline", id.to_string())], pipeline))
+}
+
+/// Registers the metrics of the whole host.
+fn host(registry: &mut Registry, progress: &Progress, started_ms: i64, now: Instant) {
+    let build: Family<MetricLabels, Gauge> = Family::default();
+    build
+        .get_or_create(&vec![("version", env!("CARGO_PKG_VERSION").to_owned())])
+        .set(1);
+    registry.register(
+        "build",
+        "Always 1; the label `version` has the version of Weir",
+        build,
+    );
+    let mut add = |name: &str, help: &str, value: i64| {
+        let gauge = Gauge::<i64>::default();
+        gauge.set(value);
+        registry.register(name, help, gauge);
+    };
+    add(
+        "standing_by",
+        "1 while this host is a standby, because another host holds the ledger's lease",
+        progress.standing_by.is_some().into(),
+    );
+    add(
+        "reload_refused",
+        "1 from a refused reload until a reload succeeds",
+        progress.refused_reload.is_some().into(),
+    );
+    add(
+        "start_time_seconds",
+        "When this process started, in seconds since 1970",
+        started_ms / 1000,
+    );
+    let silence = SecondsGauge::default();
+    silence.set(progress.ledger.silence(now).as_secs_f64());
+    registry.register(
+        "ledger_silent_seconds",
+        "How long the ledger has not responded to this host, or 0",
+        silence,
+    );
+}
+
+/// Registers the measures from which a pipeline's health follows.
+fn delivery(registry: &mut Registry, progress: &Progress, now: Instant) {
+    type Measure = fn(&PipelineProgress, Instant) -> Option<Duration>;
+    let mut add = |name: &str, help: &str, measure: Measure| {
+        let family: Family<MetricLabels, SecondsGauge> = Family::default();
+        for (labels, pipeline) in labels(progress) {
+            if let Some(time) = measure(pipeline, now) {
+                family.get_or_create(&labels).set(time.as_secs_f64());
+            }
+        }
+        registry.register(name, help, family);
+    };
+    add(
+        "undelivered_seconds",
+        "How long the pipeline has had work without delivering any, or 0",
+        |pipeline, now| Some(pipeline.undelivered_for(now)),
+    );
+    add(
+        "stalled_seconds",
+        "How long the next delivery is overdue: the undelivered time beyond one checkpoint \
+         interval, or 0",
+        |pipeline, now| Some(pipeline.stalled_for(now)),
+    );
+    add(
+        "source_silent_seconds",
+        "How long the source, or a part of it, has not responded, or 0",
+        |pipeline, now| Some(pipeline.source_silence(now)),
+    );
+    add(
+        "last_delivery_age_seconds",
+        "Time since a target last confirmed records; absent until one has",
+        |pipeline, now| Some(now.saturating_duration_since(pipeline.last_delivery?)),
+    );
 }
 
 fn counters(registry: &mut Registry, progress: &Progress) {
@@ -80,6 +146,11 @@ fn counters(registry: &mut Registry, progress: &Progress) {
         "dead_letters",
         "Dead letters since this process started",
         |pipeline| pipeline.dead_letters,
+    );
+    add(
+        "records_lost",
+        "Records that at-most-once delivery has lost since this process started",
+        |pipeline| pipeline.lost,
     );
     add(
         "restarts",
@@ -129,12 +200,12 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
     };
     add_if_known(
         "source_lag_records",
-        "Records in the source after the last completed checkpoint, if the source reports them",
+        "Records in the source after the last completed checkpoint; absent if unknown",
         |pipeline| pipeline.lag,
     );
     add_if_known(
         "source_lag_bytes",
-        "Bytes of files that the source has not read yet",
+        "Bytes of files that the source has not read yet; absent if unknown",
         |pipeline| pipeline.unread_bytes,
     );
 }
@@ -399,10 +470,10 @@ mod tests {
         )]
         .into();
         let progress = Progress {
-            standing_by: None,
             pipelines,
+            ..Progress::default()
         };
-        let text = text(&progress, since).unwrap();
+        let text = text(&progress, 0, since).unwrap();
         assert!(
             text.lines().any(|line| line
                 == r#"weir_source_blocked{pipeline="p",split="orders/1",cause="unavailable"} 1"#),
@@ -434,8 +505,8 @@ mod tests {
         )]
         .into();
         let progress = Progress {
-            standing_by: None,
             pipelines,
+            ..Progress::default()
         };
         for (seconds, kind, is_healthy) in [
             (299, ReasonKind::Refused, true),
@@ -447,6 +518,24 @@ mod tests {
                 (kind, is_healthy)
             );
         }
+    }
+
+    #[test]
+    fn a_refused_reload_shows_until_one_succeeds() {
+        let (sender, progress) = tokio::sync::watch::channel(Progress::default());
+        let reporter = weir_pipeline::progress::ReloadReporter(sender);
+        let now = crate::clock::now();
+        let shows = |line| text(&progress.borrow(), 0, now).unwrap().contains(line);
+
+        reporter.report(Some("weir.yaml:3:1: unknown key\n"));
+        let reasons = health::reasons(&progress.borrow(), now + Duration::from_secs(86_400));
+        assert_eq!(reasons[0].reason, ReasonKind::ReloadRefused);
+        assert!(reasons[0].message.ends_with("weir.yaml:3:1: unknown key"));
+        assert!(health::is_healthy(&reasons) && shows("\nweir_reload_refused 1\n"));
+
+        reporter.report(None);
+        assert_eq!(health::reasons(&progress.borrow(), now), []);
+        assert!(shows("\nweir_reload_refused 0\n"));
     }
 
     #[test]
@@ -487,9 +576,10 @@ mod tests {
         .into();
         let text = text(
             &Progress {
-                standing_by: None,
                 pipelines,
+                ..Progress::default()
             },
+            0,
             crate::clock::now(),
         )
         .unwrap();
@@ -523,9 +613,10 @@ mod tests {
         .into();
         let text = text(
             &Progress {
-                standing_by: None,
                 pipelines,
+                ..Progress::default()
             },
+            0,
             crate::clock::now(),
         )
         .unwrap();

@@ -127,7 +127,7 @@ impl StatusPage {
                 .last_error
                 .is_some_and(|(_, when)| (self.now - when).as_secs() < RECENT_SECONDS);
             match reasons.get(id) {
-                Some(kind) if kind.is_transient() && *kind != ReasonKind::Refused => {
+                Some(kind) if kind.is_tolerable() && *kind != ReasonKind::Refused => {
                     Severity::Troubled
                 }
                 Some(_) => Severity::Failed,

@@ -52,6 +52,7 @@ pub(super) fn measure(progress: watch::Receiver<Progress>) -> watch::Receiver<Ra
                         .borrow()
                         .pipelines
                         .get(id)
+                        .filter(|pipeline| pipeline.knows_backlog(now))
                         .and_then(|pipeline| pipeline.lag.or(pipeline.unread_bytes))
                         .unwrap_or(0)
                 };

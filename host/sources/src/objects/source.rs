@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 use weir_protocol::{Position, Positions, Slice, SplitId};
 use weir_records::schema::Wanted;
 use weir_records::source::{Source, SourceError, SplitOrder, SplitReader};
@@ -28,12 +30,17 @@ use crate::tasks::{blocking, interrupted, lock};
 use crate::text::header;
 use crate::text::settings::{HeaderPolicy, ReadSettings};
 
+/// How long a listing may be overdue before the number of unread bytes counts as unknown.
+const LISTING_TIME: Duration = Duration::from_secs(60);
+
 /// The source for the objects of a bucket, and for local files that are treated like objects.
 pub(crate) struct ObjectSource {
     context: ReaderContext,
     catalog: Mutex<ObjectCatalog>,
     /// A listing that no discovery has used yet.
     listing: Mutex<Option<Vec<ObjectEntry>>>,
+    /// When a discovery last used a listing.
+    listed_at: Instant,
     /// The task that waits for the poll interval and then lists the objects. It outlives a
     /// cancelled call of `changed`, because a listing can take minutes.
     poll: tokio::sync::Mutex<Option<PollTask>>,
@@ -61,6 +68,7 @@ impl ObjectSource {
             context,
             catalog: Mutex::new(ObjectCatalog::new(config)),
             listing: Mutex::default(),
+            listed_at: Instant::now(),
             poll: Default::default(),
         }
     }
@@ -153,7 +161,10 @@ impl Source for ObjectSource {
     }
 
     fn unread_bytes(&self) -> Option<u64> {
-        Some(self.catalog().unread_bytes())
+        // A pipeline that waits for a sink lists no objects, so it does not know of new ones.
+        let poll = self.context.settings.config.poll();
+        let is_outdated = self.listed_at.elapsed() > poll.saturating_add(LISTING_TIME);
+        (self.bounded() || !is_outdated).then(|| self.catalog().unread_bytes())
     }
 
     fn describe_records(&self, wanted: Wanted) {
@@ -172,30 +183,34 @@ impl Source for ObjectSource {
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {
-        let format = self.context.settings.config.format.into();
-        if !self.context.settings.config.is_csv() {
-            return Ok(Input {
-                format,
-                columns: Vec::new(),
-            });
-        }
-        let (first_row, columns) = loop {
-            match self.first_header().await? {
-                Some(found) => break found,
-                None if self.bounded() => {
-                    break header::without_rows(
-                        &self.context.settings.config,
-                        &self.context.store.pattern(),
-                    )?;
-                }
+        loop {
+            match self.try_prepare().await? {
+                Some(input) => return Ok(input),
                 None => self.changed().await?,
             }
+        }
+    }
+
+    async fn try_prepare(&mut self) -> Result<Option<Input>, SourceError> {
+        let format = self.context.settings.config.format.into();
+        if !self.context.settings.config.is_csv() {
+            return Ok(Some(Input {
+                format,
+                columns: Vec::new(),
+            }));
+        }
+        let (first_row, columns) = match self.first_header().await? {
+            Some(found) => found,
+            None if self.bounded() => {
+                header::without_rows(&self.context.settings.config, &self.context.store.pattern())?
+            }
+            None => return Ok(None),
         };
         Arc::make_mut(&mut self.context.settings).header = first_row.into();
-        Ok(Input {
+        Ok(Some(Input {
             format,
             columns: fields::columns(&self.context.settings.config, &columns),
-        })
+        }))
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
@@ -205,6 +220,7 @@ impl Source for ObjectSource {
             return Ok(Vec::new());
         }
         let listing = self.take_listing().await?;
+        self.listed_at = Instant::now();
         let context = &self.context;
         let catalog = self
             .catalog

@@ -72,6 +72,11 @@ impl Deliveries {
             + self.once.len()
     }
 
+    /// Whether the newest decided epoch still awaits its one commit, under at-most-once.
+    pub(super) fn is_committing_once(&self) -> bool {
+        !self.once.is_empty()
+    }
+
     /// The epoch that is about to be decided.
     pub(super) fn undecided_epoch(&self) -> Option<Epoch> {
         self.undecided.as_ref().map(CommittedFirst::epoch)

@@ -85,11 +85,15 @@ pub(super) async fn discover(
     context: &GenerationContext,
     decided: &Positions,
 ) -> Result<(Vec<SplitId>, Positions), Stop> {
+    let progress = &context.progress;
     let mut source = context.replay.source.write().await;
+    progress.update(|progress| progress.source_contact.asked());
     let splits = source
         .discover(decided)
         .await
-        .map_err(Stop::from_discovery)?;
+        .map_err(|error| progress.source_failed(error))?;
+    let silence = source.silence();
+    progress.update(|progress| progress.source_contact.measured(silence));
     Ok((
         splits,
         source

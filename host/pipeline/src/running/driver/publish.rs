@@ -11,15 +11,15 @@ use weir_steps::{Intake, RECORDS_BEFORE_WARNING};
 use crate::base::clock;
 use crate::effects::context::GenerationContext;
 use crate::status::budget::Prepared;
-use crate::status::progress::{PipelineState as Shown, Waiting};
+use crate::status::progress::{PipelineState as Shown, Publisher, Waiting};
 use crate::writing::lane::{EpochCounters, ReadTotals};
 
 use super::phase::DriverPhase;
 use super::{Driver, GenerationPurpose};
 
-/// How often the driver asks the source for its unread bytes. The source visits every file to count
-/// them.
-const ASK_UNREAD_EVERY: Duration = Duration::from_secs(1);
+/// How often the driver asks the source for its unread bytes and its partitions. The source visits
+/// every file or partition for that.
+const ASK_DETAILS_EVERY: Duration = Duration::from_secs(1);
 
 impl Driver<'_> {
     pub(super) fn publish(&mut self) {
@@ -34,15 +34,15 @@ impl Driver<'_> {
         let state = self.decisions.state();
         // Do not wait for the lock, which a source holds during its first scan.
         let source = replay.source.try_read().ok();
-        let is_closing = self.phase.closing().is_some();
-        let (lag, unread_bytes) = source
-            .as_ref()
-            .map(|source| self.figures.backlog(source.as_ref(), state, is_closing))
-            .unwrap_or_default();
-        if let Some(source) = &source
-            && self.lanes.are_open()
-        {
-            progress.set_blocked(source.as_ref());
+        let mut is_caught_up = false;
+        if let Some(source) = &source {
+            self.figures.pass_decided(source.as_ref(), state);
+            // Before the lanes are open, this generation has not asked the source for its splits.
+            if self.lanes.are_open() {
+                let is_closing = self.phase.closing().is_some();
+                self.figures.publish(source.as_ref(), progress, is_closing);
+                is_caught_up = self.has_nothing_to_deliver() && !source.has_undecided_records();
+            }
         }
         drop(source);
         let read = self.figures.take_read(self.lanes.counts());
@@ -68,8 +68,12 @@ impl Driver<'_> {
             progress.records += read.records;
             progress.bytes += read.bytes;
             progress.dead_letters += read.dead_letters;
-            progress.lag = lag.or(progress.lag);
-            progress.unread_bytes = unread_bytes.or(progress.unread_bytes);
+            progress.set_visible(self.newest_visible().0);
+            if is_caught_up {
+                progress.caught_up();
+            } else {
+                progress.has_work();
+            }
             progress.decided = state.head().epoch.0;
             progress.epoch = self
                 .phase
@@ -92,6 +96,31 @@ impl Driver<'_> {
                 .filter(|text| progress.is_new_warning(text)),
         );
         self.answer_checkpoints();
+    }
+
+    /// Whether the lanes have read all that they were given, and every record that they have read
+    /// is committed.
+    fn has_nothing_to_deliver(&self) -> bool {
+        let Some((epoch, _)) = self.phase.filling() else {
+            return false;
+        };
+        let is_only_open_epoch = self.undecided() == 1;
+        is_only_open_epoch
+            && self.lanes.are_drained()
+            && !self.lanes.counts().touched(epoch)
+            && self.context.parked.is_empty()
+            && self.decisions.state().oldest_unconfirmed().is_none()
+    }
+
+    /// The newest decided epoch whose commits have all ended, like those of all earlier epochs.
+    fn newest_visible(&self) -> Epoch {
+        let state = self.decisions.state();
+        let head = state.head().epoch;
+        let committing_once = self.deliveries.is_committing_once().then_some(head);
+        match state.oldest_unconfirmed().or(committing_once) {
+            Some(pending) => Epoch(pending.0.saturating_sub(1)),
+            None => head,
+        }
     }
 
     /// The phase as operators see it.
@@ -157,7 +186,7 @@ pub(super) struct SourceFigures {
     published: ReadTotals,
     /// The newest decision that the source was told of.
     source_knows: Epoch,
-    unread_due: Instant,
+    details_due: Instant,
 }
 
 impl SourceFigures {
@@ -166,7 +195,7 @@ impl SourceFigures {
             intake,
             published: ReadTotals::default(),
             source_knows: decided,
-            unread_due: clock::now(),
+            details_due: clock::now(),
         }
     }
 
@@ -184,24 +213,36 @@ impl SourceFigures {
         }
     }
 
-    /// Passes the decided positions to the source. Returns its lag, and its unread bytes if due.
-    fn backlog(
-        &mut self,
-        source: &dyn Source,
-        state: &PipelineState,
-        is_closing: bool,
-    ) -> (Option<u64>, Option<u64>) {
+    /// Passes the decided positions to the source, if they have changed.
+    fn pass_decided(&mut self, source: &dyn Source, state: &PipelineState) {
         if std::mem::replace(&mut self.source_knows, state.head().epoch) != state.head().epoch {
             source.decided(state.positions());
         }
-        let unread = if clock::now() >= self.unread_due || is_closing {
-            source.unread_bytes()
-        } else {
-            None
-        };
-        if unread.is_some() {
-            self.unread_due = clock::now() + ASK_UNREAD_EVERY;
+    }
+
+    /// Publishes the source's lag and its blocked splits. The figures that cost more are published
+    /// only when they are due, and when the generation closes.
+    fn publish(&mut self, source: &dyn Source, progress: &Publisher, is_closing: bool) {
+        let now = clock::now();
+        let mut details = None;
+        if now >= self.details_due || is_closing {
+            self.details_due = now + ASK_DETAILS_EVERY;
+            details = Some((source.unread_bytes(), source.partitions()));
         }
-        (source.lag(), unread)
+        let lag = source.lag();
+        let silence = source.silence();
+        progress.set_blocked(source);
+        progress.update(|progress| {
+            progress.lag = lag;
+            if let Some((unread_bytes, partitions)) = details {
+                progress.unread_bytes = unread_bytes;
+                progress.partitions = partitions;
+            }
+            progress.source_measured = Some(now);
+            // After a failed request, only a successful discovery ends the silence.
+            if progress.source_contact.error().is_none() {
+                progress.source_contact.measured(silence);
+            }
+        });
     }
 }

@@ -6,9 +6,11 @@
 //! requests.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use weir_protocol::PipelineId;
 
@@ -22,7 +24,7 @@ use crate::ports::queue::QueueSource;
 use crate::recovery::sweep::QuietTimes;
 use crate::running::driver::GenerationEnd;
 use crate::running::supervisor::Supervisor;
-use crate::status::progress::{PipelineState, Publisher};
+use crate::status::progress::{Contact, Progress, Publisher};
 
 pub(super) struct RunningPipelines<'a> {
     host: &'a Host,
@@ -75,7 +77,13 @@ impl<'a> RunningPipelines<'a> {
         shutdown: &Shutdown,
         has_stood_by: bool,
     ) -> Result<Outcome, Stop> {
-        if let Err(stop) = self.supervise(shutdown, has_stood_by).await {
+        let heartbeats = publish_heartbeats(self.lease.clone(), &self.host.progress);
+        let supervised = tokio::select! {
+            biased;
+            never = heartbeats => match never {},
+            supervised = self.supervise(shutdown, has_stood_by) => supervised,
+        };
+        if let Err(stop) = supervised {
             self.tasks.shutdown().await;
             return Err(stop);
         }
@@ -308,7 +316,7 @@ impl<'a> RunningPipelines<'a> {
         self.states
             .insert(id.clone(), SupervisorState::Running(stopper));
         let publisher = Publisher::new(self.host.progress.clone(), id.clone());
-        publisher.update(|progress| progress.state = PipelineState::Starting);
+        publisher.update(|progress| progress.start(pipeline.settings.checkpoint.interval));
         let quiet_times = self.quiet_times.remove(&id);
         let may_be_restored = quiet_times.is_none() && !self.host.ledger.is_vouched_for(&id);
         Supervisor {
@@ -378,5 +386,14 @@ impl<'a> RunningPipelines<'a> {
         for (id, stop) in self.host.report_missing(|id| id == removed).await {
             self.states.insert(id, SupervisorState::Ended(Err(stop)));
         }
+    }
+}
+
+/// Publishes whether the ledger responds to the lease's heartbeats.
+async fn publish_heartbeats(lease: Lease, progress: &watch::Sender<Progress>) -> Infallible {
+    let mut contact = Contact::default();
+    loop {
+        contact = lease.contact_after(&contact).await;
+        progress.send_modify(|progress| progress.ledger.clone_from(&contact));
     }
 }

@@ -7,6 +7,7 @@ use weir_protocol::{Manifest, PreparedHandle, Refusal, SinkId, SinkManifest, Tra
 use weir_records::PluginError;
 
 use super::PipelineProgress;
+use crate::base::clock;
 use crate::base::spooled::is_deferred;
 use crate::status::budget::Prepared;
 
@@ -58,12 +59,11 @@ impl PipelineProgress {
         self.waiting_at(sink).map(|waiting| waiting.records).sum()
     }
 
-    /// Takes the source and the sinks from a new generation's manifest. A sink that stays keeps its
+    /// Takes the sinks from a new generation's manifest. A sink that stays keeps its
     /// counters.
     pub(crate) fn set_manifest(&mut self, manifest: &Manifest) {
         self.window.take_if(|_| manifest.window.is_none());
         self.failing_sends.clear();
-        self.source.clone_from(&manifest.source);
         self.targets = manifest
             .sinks
             .iter()
@@ -83,6 +83,7 @@ impl PipelineProgress {
     }
 
     pub(crate) fn part_sent(&mut self, transaction: &Transaction) {
+        self.last_delivery = Some(clock::now());
         self.part_done(transaction, |parts| parts.sent += 1);
     }
 
@@ -95,6 +96,8 @@ impl PipelineProgress {
     }
 
     fn part_done(&mut self, transaction: &Transaction, count: impl FnOnce(&mut PartCounts)) {
+        // Each part is progress, because a large transaction can take hours to send.
+        self.work.delivered();
         self.sending_ended(transaction, None);
         if let Some(parts) = self
             .sinks
@@ -136,7 +139,7 @@ impl PipelineProgress {
         let since = |id: &SinkId| {
             self.refusals
                 .get(id)
-                .map_or_else(crate::base::clock::now, |(since, _)| *since)
+                .map_or_else(clock::now, |(since, _)| *since)
         };
         self.refusals = errors
             .into_iter()
@@ -147,6 +150,7 @@ impl PipelineProgress {
     pub(crate) fn committed(&mut self, handle: &PreparedHandle) {
         if let Some(sink) = self.sinks.get_mut(&handle.transaction.sink) {
             sink.committed += handle.records();
+            self.last_delivery = Some(clock::now());
         }
     }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use weir_kafka::{Partition, TopicId};
 use weir_protocol::{Code, Positions, SplitId};
-use weir_records::source::{BlockCause, BlockedSplit, SourceError};
+use weir_records::source::{BlockCause, BlockedSplit, PartitionLag, SourceError};
 
 use super::marks::Marks;
 use super::start::GroupOffsets;
@@ -57,6 +57,9 @@ pub(crate) struct PartitionState {
     /// The partition's position when this generation first saw it.
     pub(crate) began: Option<KafkaPosition>,
     pub(crate) ends: Option<Ends>,
+    /// When the partition's leader last reported the end offsets, or else when this generation
+    /// first saw the partition.
+    answered: Instant,
     /// Why the partition's leader does not report the end offsets.
     pub(crate) outage: Option<Trouble>,
     /// Why the partition's records cannot be fetched.
@@ -122,6 +125,7 @@ impl PartitionState {
             id,
             began: None,
             ends: None,
+            answered: Instant::now(),
             outage: None,
             failed_fetch: None,
             held: None,
@@ -145,6 +149,19 @@ impl PartitionState {
             .failed_fetch
             .as_ref()
             .filter(|failed| failed.latest - failed.since >= time))
+    }
+
+    /// How long the partition's end offsets or records have been unavailable. A pause as short as
+    /// a leader election does not count.
+    fn silence(&self) -> Option<Duration> {
+        if self.is_deleted {
+            return None;
+        }
+        let of_ends = Some(self.answered.elapsed()).filter(|age| *age >= DOWN_AFTER);
+        let of_trouble = self
+            .troubled_for(DOWN_AFTER)
+            .map(|trouble| trouble.latest - trouble.since);
+        of_ends.max(of_trouble)
     }
 
     /// Whether a fetch would only keep the lane waiting.
@@ -222,6 +239,7 @@ impl State {
             })
         });
         (watch.ends, watch.outage) = (Some(ends), None);
+        watch.answered = Instant::now();
         if watch.began.is_none() {
             watch.began = self.places.get(split).cloned();
         }
@@ -292,6 +310,39 @@ impl State {
         self.splits()
             .map(|split| u64::try_from(behind(split)).unwrap_or(0))
             .reduce(u64::saturating_add)
+    }
+
+    /// The offset and the end of each partition. With `follows`, an end counts only while it is
+    /// being refreshed.
+    pub(crate) fn partitions(&self, follows: bool) -> Vec<PartitionLag> {
+        let mut partitions = Vec::new();
+        for (_, place, watch) in self.splits().filter(|(.., watch)| !watch.is_deleted) {
+            let is_current = !follows || watch.answered.elapsed() < DOWN_AFTER;
+            partitions.push(PartitionLag {
+                topic: watch.partition.topic.clone(),
+                index: watch.partition.index,
+                offset: place.offset,
+                end: watch.ends.filter(|_| is_current).map(|ends| ends.high),
+            });
+        }
+        partitions.sort_by(|a, b| (&a.topic, a.index).cmp(&(&b.topic, b.index)));
+        partitions
+    }
+
+    /// Whether a partition has records after its decided offset. Records that a producer's open
+    /// transaction holds back do not count, because no consumer may read them yet.
+    pub(crate) fn has_undecided_records(&self) -> bool {
+        self.splits().any(|(_, place, watch)| {
+            !watch.is_deleted && watch.ends.is_some_and(|ends| ends.stable > place.offset)
+        })
+    }
+
+    /// The longest time for which any partition has been unavailable.
+    pub(crate) fn silence(&self) -> Option<Duration> {
+        self.watched
+            .values()
+            .filter_map(PartitionState::silence)
+            .max()
     }
 
     pub(crate) fn blocked(&self, held_after: Duration) -> Vec<BlockedSplit> {

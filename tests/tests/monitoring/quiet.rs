@@ -1,0 +1,73 @@
+//! Pipelines that deliver little or nothing for a good reason.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use weir_tests::host::eventually;
+use weir_tests::kafka::{Kafka, Record};
+use weir_tests::project::Project;
+use weir_tests::webhook::{Reply, Webhook};
+
+use super::fixture::{FOLDER, QUICK, Watched, pipeline, records};
+use super::prometheus::{Prometheus, TEN_MINUTES};
+
+/// A source whose topic has a committed and an aborted transaction, and so ends with offsets that
+/// are no records.
+fn transactional_topic(kafka: &Kafka) -> String {
+    let topic = kafka.topic(2);
+    for commits in [true, false] {
+        let transaction = kafka.write_open(&topic, records(0..5).map(Record::of));
+        kafka.end(&transaction, commits);
+    }
+    kafka.source(&format!("topics: [{topic}], format: json"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_pipelines_a_long_catch_up_and_a_standby_fire_no_alert() {
+    let kafka = Kafka::shared();
+    let project = Project::default();
+    project.write("half.jsonl", "{\"id\":1}\n{\"id");
+    let empty = kafka.source(&format!("topics: [{}]", kafka.topic(1)));
+    let transactional = transactional_topic(kafka);
+    let half_line = "file: { path: half.jsonl, follow: true }";
+    let idle = [
+        ("empty-topic", empty.as_str(), QUICK),
+        ("transactional-topic", &transactional, QUICK),
+        ("half-line", half_line, QUICK),
+        (
+            "no-csv-yet",
+            "file: { path: '*.csv', format: csv, follow: true }",
+            QUICK,
+        ),
+        ("finished", "generate: { records: 5 }", QUICK),
+        ("long-interval", half_line, "checkpoint: { interval: 1h }"),
+    ];
+    let mut pipelines: String = idle
+        .iter()
+        .map(|(name, source, keys)| pipeline(name, source, &FOLDER.replace("orders", name), keys))
+        .collect();
+
+    // The target takes ten records a second, so the backlog lasts for 500 seconds.
+    let backlog = kafka.topic(1);
+    kafka.write(&backlog, records(0..5000).map(Record::of));
+    let slow = Webhook::start();
+    slow.reply(|_, _| {
+        std::thread::sleep(Duration::from_millis(500));
+        Reply::Accept
+    });
+    let source = kafka.source(&format!("topics: [{backlog}], format: json"));
+    let keys = "checkpoint: { interval: 500ms, records: 20 }";
+    pipelines += &pipeline("orders", &source, &slow.sink("max_records: 5"), keys);
+
+    let weir = Watched::start(&project, "", &pipelines).await;
+    eventually("the catch-up has begun", async || slow.count() > 0).await;
+    let standby = Watched::another(&project, "standby").await;
+    let prometheus = Prometheus::scraping(&[&weir.admin, &standby.admin]).await;
+    tokio::time::sleep(TEN_MINUTES).await;
+
+    let ever_fired = r#"max_over_time(ALERTS{alertstate="firing"}[1h])"#;
+    assert_eq!(prometheus.alerts(ever_fired).await, BTreeSet::new());
+    assert_eq!(prometheus.query("weir_stalled_seconds").await.len(), 7);
+    assert!(weir.metric("weir_source_lag_records") > Some(0.0));
+    assert_eq!(weir.status_of("/health"), 200, "{}", weir.host.read_log());
+}
