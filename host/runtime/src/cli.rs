@@ -144,9 +144,12 @@ pub fn start_with(natives: Natives) -> ExitCode {
 
 /// Starts logging, runs the command, and prints its error if it fails.
 async fn main(cli: Cli) -> Exit {
-    let output = Output { json: cli.json };
-    let display = MultiProgress::new();
     let logs = cli.logs.options(&cli.command);
+    let output = Output {
+        json: cli.json,
+        log_format: logs.format,
+    };
+    let display = MultiProgress::new();
     let result = match telemetry::start(&logs, &display) {
         Ok(()) => dispatch(cli.command, output, display).await,
         Err(message) => Err(Failure::Coded {

@@ -12,6 +12,8 @@ use clap::ValueEnum;
 use indicatif::MultiProgress;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
 use weir_records::secrets::hide;
 
 /// The environment variable with the log filter. `--log` overrides it.
@@ -60,6 +62,14 @@ pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String
         LogFormat::Json => lines.json().flatten_event(true).try_init(),
     };
     started.map_err(|error| format!("cannot start logging: {error}"))
+}
+
+/// The current time, in the format of the log's timestamps.
+pub(crate) fn timestamp() -> String {
+    let mut text = String::new();
+    // Writing into a string cannot fail.
+    let _ = SystemTime.format_time(&mut Writer::new(&mut text));
+    text
 }
 
 /// Writes to stderr with the progress display suspended. It ignores errors, because the subscriber

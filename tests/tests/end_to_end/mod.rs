@@ -19,6 +19,7 @@ mod first_minute;
 mod fixture;
 mod frozen_with_locks;
 mod job;
+mod json_log;
 mod lanes;
 mod lease;
 mod ledger_down;

@@ -3,12 +3,15 @@
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 
-use serde_json::json;
+use serde_json::{Value, json};
+use tracing::Level;
 use weir_config::Report;
+use weir_protocol::Code;
 use weir_records::secrets::hide;
 
 use super::Failure;
 use crate::error::{Exit, code};
+use crate::telemetry::{self, LogFormat};
 
 /// The first error of a write to stdout.
 static STDOUT_ERROR: OnceLock<io::Error> = OnceLock::new();
@@ -18,6 +21,8 @@ static STDOUT_ERROR: OnceLock<io::Error> = OnceLock::new();
 pub(super) struct Output {
     /// Whether data and errors are printed as JSON, as `--json` asks.
     pub(super) json: bool,
+    /// The format of the log. Messages share stderr with the log, so they follow its format.
+    pub(super) log_format: LogFormat,
 }
 
 impl Output {
@@ -46,10 +51,10 @@ impl Output {
         else {
             return exit;
         };
-        self.tell(&format!(
-            "error[{}]: the output is incomplete: {error}",
-            code::INTERNAL
-        ));
+        self.error(
+            code::INTERNAL,
+            &format!("the output is incomplete: {error}"),
+        );
         if exit == Exit::Done {
             Exit::Internal
         } else {
@@ -59,7 +64,18 @@ impl Output {
 
     /// Prints a message for people to stderr, with known secrets hidden.
     pub(super) fn tell(self, text: &str) {
-        let _ = writeln!(io::stderr().lock(), "{}", hide(text));
+        match self.log_format {
+            LogFormat::Text => to_stderr(text),
+            LogFormat::Json => log_json(Level::INFO, json!({ "message": text })),
+        }
+    }
+
+    /// Prints a coded error to stderr, with known secrets hidden.
+    pub(super) fn error(self, code: Code, message: &str) {
+        match self.log_format {
+            LogFormat::Text => to_stderr(&format!("error[{code}]: {message}")),
+            LogFormat::Json => log_json(Level::ERROR, json!({ "code": code, "message": message })),
+        }
     }
 
     /// Prints the error and returns its exit code.
@@ -80,7 +96,7 @@ impl Output {
                             .to_string(),
                     );
                 } else {
-                    self.tell(&format!("error[{code}]: {message}"));
+                    self.error(*code, message);
                 }
                 *exit
             }
@@ -90,12 +106,36 @@ impl Output {
     fn report(self, report: &Report) {
         if self.json {
             self.data(&report.json().to_string());
+        } else if self.log_format == LogFormat::Json {
+            let file = report.json().get("file").cloned().unwrap_or_default();
+            for error in report.errors() {
+                let mut fields = json!(error);
+                if let Some(fields) = fields.as_object_mut() {
+                    fields.insert("file".to_owned(), file.clone());
+                }
+                log_json(Level::ERROR, fields);
+            }
         } else if io::stderr().is_terminal() {
             self.tell(report.fancy().trim_end());
         } else {
             self.tell(report.plain().trim_end());
         }
     }
+}
+
+fn to_stderr(text: &str) {
+    let _ = writeln!(io::stderr().lock(), "{}", hide(text));
+}
+
+/// Prints an object as a line of the JSON log. The log's filter does not apply, because a command's
+/// result must appear at every level.
+fn log_json(level: Level, mut fields: Value) {
+    if let Some(fields) = fields.as_object_mut() {
+        fields.insert("timestamp".to_owned(), telemetry::timestamp().into());
+        fields.insert("level".to_owned(), level.as_str().into());
+        fields.insert("target".to_owned(), "weir".into());
+    }
+    to_stderr(&fields.to_string());
 }
 
 /// An indented line with a label and a record's text. Control characters are escaped, so that a

@@ -252,10 +252,10 @@ fn print_outcome(outcome: &Outcome, output: Output) {
         }
         Outcome::Stopped { pipelines } => {
             for (id, stop) in pipelines {
-                output.tell(&format!(
-                    "error[{}]: pipeline {id} stopped: {}",
-                    stop.code, stop.message
-                ));
+                output.error(
+                    stop.code,
+                    &format!("pipeline {id} stopped: {}", stop.message),
+                );
             }
         }
     }
