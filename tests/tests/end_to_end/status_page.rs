@@ -1,11 +1,16 @@
 //! The status page, and the metrics of each sink.
 
+use std::fs::File;
+use std::io::Write as _;
+
 use weir_tests::host::{eventually, weir};
 use weir_tests::letters::poisoned;
 use weir_tests::orders;
 use weir_tests::pipeline::edit;
+use weir_tests::project::Project;
 
 use crate::end_to_end::admin::{get, metric, serve_admin};
+use crate::end_to_end::fixture::{files_config, files_show};
 use crate::end_to_end::letters::Pipeline;
 
 const FOLLOWED: &str = "file: { path: in/*.jsonl, format: json, follow: true }";
@@ -78,6 +83,30 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
     })
     .await;
     assert!(!get(&admin, "/").1.contains("has a pending commit in sink"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_commit_that_is_repeated_after_a_failure_counts_once() {
+    let project = Project::default();
+    let source = "file: { path: a.jsonl, format: json, follow: true, validate: true }";
+    let config = files_config(&project, source);
+    let records = orders::lines(20).await;
+    let input = project.write("a.jsonl", &records);
+    let run = weir(&config, &["run", "--json"]);
+    // The ledger learns of a commit only with the next checkpoint, or after a second.
+    let fail_soon_after_the_commit = async {
+        files_show(&project, 20).await;
+        let mut file = File::options().append(true).open(&input).unwrap();
+        file.write_all(b"no json\n").unwrap();
+    };
+    let (end, ()) = tokio::join!(run, fail_soon_after_the_commit);
+    assert_eq!(end.code, Some(5), "{end:?}");
+    let summary = end.json();
+    let sinks = summary["pipelines"]["orders"]["sinks"].as_object().unwrap();
+    assert_eq!(
+        Vec::from_iter(sinks.values().map(|sink| &sink["committed"])),
+        [20]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -28,7 +28,7 @@ pub use crate::base::contact::Contact;
 pub use blocked::Blocked;
 pub use measures::NOTICE_AFTER;
 pub use share::RefusedShare;
-pub use sinks::{PartCounts, SinkProgress, Waiting};
+pub use sinks::{CountedCommits, PartCounts, SinkProgress, Waiting};
 pub(crate) use work::CONFIRM_EVERY;
 pub use work::WorkClock;
 
@@ -161,6 +161,9 @@ pub struct PipelineProgress {
     pub targets: BTreeMap<SinkId, String>,
     /// The counters of each sink.
     pub sinks: BTreeMap<SinkId, SinkProgress>,
+    /// The commits that each sink's counter includes.
+    #[serde(skip)]
+    pub counted_commits: BTreeMap<SinkId, CountedCommits>,
     /// The transactions that wait for their commit, oldest first.
     #[serde(skip)]
     pub waiting: Vec<Waiting>,

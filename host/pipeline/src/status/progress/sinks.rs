@@ -1,9 +1,11 @@
 //! The figures of each sink of a pipeline.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use weir_protocol::{Manifest, PreparedHandle, Refusal, SinkId, SinkManifest, Transaction};
+use weir_protocol::{
+    Epoch, Label, Manifest, PreparedHandle, Refusal, SinkId, SinkManifest, Transaction,
+};
 use weir_records::PluginError;
 
 use super::PipelineProgress;
@@ -44,6 +46,28 @@ pub struct Waiting {
     pub records: u64,
     /// The transaction's age and remaining lifetime, if the ledger knows them.
     pub prepared: Option<Prepared>,
+}
+
+/// The transactions of one sink that its counter includes. A generation that fails just after a
+/// commit has not recorded it in the ledger, so the next generation repeats that commit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CountedCommits {
+    /// The newest epoch with a counted commit. A sink commits its epochs in order, so all earlier
+    /// epochs are counted.
+    epoch: Epoch,
+    /// The counted transactions of that epoch.
+    labels: BTreeSet<Label>,
+}
+
+impl CountedCommits {
+    /// Adds a transaction. Returns false if it was counted before.
+    fn add(&mut self, transaction: &Transaction) -> bool {
+        if transaction.epoch > self.epoch {
+            self.epoch = transaction.epoch;
+            self.labels.clear();
+        }
+        transaction.epoch == self.epoch && self.labels.insert(transaction.label.clone())
+    }
 }
 
 impl PipelineProgress {
@@ -147,8 +171,19 @@ impl PipelineProgress {
             .collect();
     }
 
+    /// Counts the records of a committed transaction, unless they are counted already.
     pub(crate) fn committed(&mut self, handle: &PreparedHandle) {
-        if let Some(sink) = self.sinks.get_mut(&handle.transaction.sink) {
+        let transaction = &handle.transaction;
+        let counted = self
+            .counted_commits
+            .entry(transaction.sink.clone())
+            .or_insert_with(|| CountedCommits {
+                epoch: transaction.epoch,
+                labels: BTreeSet::new(),
+            });
+        if counted.add(transaction)
+            && let Some(sink) = self.sinks.get_mut(&transaction.sink)
+        {
             sink.committed += handle.records();
             self.last_delivery = Some(clock::now());
         }
