@@ -166,7 +166,7 @@ test-clickhouse: ## Test the ClickHouse and HTTP sinks on ClickHouse's engine
 test-kafka: ## Test the Kafka source and sink
 test-changes: ## Test change streams and their types, behind a real Debezium
 test-languages: ## Test the SDKs, new sinks, the examples, registries, and the page in a browser
-test-monitoring: ## Test health and the alert rules in real outages, under a real Prometheus
+test-monitoring: ## Test health, the alert rules and the dashboard in real outages, under Prometheus
 test-steps: ## Test filter, map and window
 test-flink: ## Test the worker, and the connector on a MiniCluster
 test-guides: ## Follow each guide of the manual, on real servers and the Doris emulator

@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""Opens a status page in Chromium, and prints as JSON what each of its sections looks like.
+"""Opens a status page in Chromium, and prints as JSON what it looks like."""
 
-Usage: browser.py URL
-"""
-
+import argparse
+import base64
 import fcntl
 import json
 import os
@@ -11,12 +10,13 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
+from pathlib import Path
 from typing import Any
 
 FLAGS = [
     "--headless",
     "--remote-debugging-pipe",
-    "--window-size=600,900",
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
     "--no-proxy-server",
     "--no-first-run",
@@ -26,13 +26,17 @@ FLAGS = [
     "--disable-background-networking",
     "--disable-component-update",
 ]
-LOOK = """document.readyState == 'complete' &&
-[...document.querySelectorAll('section')].map(section => ({
-    text: section.innerText,
-    colour: getComputedStyle(section.querySelector('.state')).color,
-    fits: section.scrollWidth <= innerWidth,
-    charts: [...section.querySelectorAll('svg')].filter(chart => chart.clientHeight > 0).length,
-}))"""
+# The parts of a page that have a state are the rows of the table, and a pipeline's first section.
+LOOK = """({
+    text: document.body.innerText,
+    fits: document.documentElement.scrollWidth <= document.documentElement.clientWidth,
+    search: document.getElementById('search')?.value,
+    charts: [...document.querySelectorAll('svg')].filter(chart => chart.clientHeight > 0).length,
+    parts: [...document.querySelectorAll('tbody:has(.state), section:has(.state)')].map(part => ({
+        text: part.innerText,
+        colour: getComputedStyle(part.querySelector('.state')).color,
+    })),
+})"""
 
 
 def pipe() -> list[int]:
@@ -44,29 +48,58 @@ def pipe() -> list[int]:
     return moved
 
 
-def look(url: str, requests: int, answers: int) -> Any:
+def look(options: argparse.Namespace, requests: int, answers: int) -> Any:
     def call(method: str, session: dict[str, str], **params: object) -> Any:
         os.write(
             requests,
             json.dumps({"id": 1, "method": method, "params": params, **session}).encode() + b"\0",
         )
         while True:
-            text = b""
+            text = bytearray()
             while (byte := os.read(answers, 1)) not in (b"\0", b""):
                 text += byte
             if "id" in (answer := json.loads(text)):
                 return answer.get("result", {})
 
-    session = call(
-        "Target.attachToTarget", {}, flatten=True, **call("Target.createTarget", {}, url=url)
+    def evaluate(expression: str) -> Any:
+        result = call("Runtime.evaluate", session, expression=expression, returnByValue=True)
+        return result.get("result", {}).get("value")
+
+    def wait_for(condition: str) -> None:
+        while not evaluate(condition):
+            time.sleep(0.1)
+
+    target = call("Target.createTarget", {}, url=options.url)
+    session = call("Target.attachToTarget", {}, flatten=True, **target)
+    screen = {"width": options.width, "height": options.height, "deviceScaleFactor": 1}
+    call("Emulation.setDeviceMetricsOverride", session, mobile=False, **screen)
+    wait_for("document.readyState == 'complete' && !!document.getElementById('content')")
+    print("loaded", flush=True)
+    if options.search:
+        evaluate("document.getElementById('search').focus()")
+        call("Input.insertText", session, text=options.search)
+    wait_for(f"document.body.innerText.includes({json.dumps(options.wait_for)})")
+    if options.screenshot:
+        picture = call("Page.captureScreenshot", session)
+        options.screenshot.write_bytes(base64.b64decode(picture["data"]))
+    return evaluate(LOOK)
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        description=__doc__, epilog="The line `loaded` comes before the JSON."
     )
-    while True:
-        result = call("Runtime.evaluate", session, expression=LOOK, returnByValue=True)
-        if sections := result.get("result", {}).get("value"):
-            return sections
+    parser.add_argument("url")
+    parser.add_argument("--width", type=int, default=1280, help="of the window, in pixels")
+    parser.add_argument("--height", type=int, default=900, help="of the window, in pixels")
+    parser.add_argument("--search", help="type this text into the search field")
+    parser.add_argument("--wait-for", default="", help="wait until the page shows this text")
+    parser.add_argument("--screenshot", type=Path, help="save the window as a PNG file")
+    return parser.parse_args()
 
 
 def main() -> None:
+    options = parse_options()
     signal.alarm(120)
     (its_input, requests), (answers, its_output) = pipe(), pipe()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile:
@@ -85,7 +118,7 @@ def main() -> None:
         with subprocess.Popen(command, pass_fds=[its_input, its_output], stdout=sys.stderr):
             os.close(its_output)
             try:
-                print(json.dumps(look(sys.argv[1], requests, answers)))
+                print(json.dumps(look(options, requests, answers)))
             finally:
                 # The browser ends with its input.
                 os.close(requests)

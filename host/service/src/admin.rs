@@ -5,10 +5,9 @@
 //! | --- | --- |
 //! | `health` | decides whether the host needs an operator |
 //! | `metrics` | writes the metrics in OpenMetrics format |
-//! | `page`, `chart` | render the status page and its charts |
+//! | `page` | renders the status pages |
 //! | `rates` | samples throughput and lag for the charts |
 
-mod chart;
 mod health;
 mod metrics;
 mod page;
@@ -20,10 +19,11 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Path, Query, RawQuery, State};
+use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use maud::Markup;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -37,6 +37,7 @@ use weir_protocol::{Code, PipelineId};
 use crate::exit::Exit;
 use crate::supervisor::RunError;
 use crate::{clock, codes};
+use page::{PageQuery, StatusPage};
 
 /// The timeout of a checkpoint request that sets none.
 const DEFAULT_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -86,6 +87,25 @@ impl AdminState {
     fn progress(&self, now: Instant) -> Progress {
         self.progress.borrow().as_of(now)
     }
+
+    /// Calls `render` with the data of a status page. A malformed query counts as an empty one.
+    fn page(
+        &self,
+        query: Result<Query<PageQuery>, QueryRejection>,
+        render: impl FnOnce(&StatusPage<'_>) -> (StatusCode, Markup),
+    ) -> Response {
+        let rates = self.rates.borrow();
+        let now = clock::now();
+        let (status, html) = render(&StatusPage {
+            progress: self.progress(now),
+            rates: &rates,
+            query: query.map(|Query(query)| query).unwrap_or_default(),
+            started: self.started,
+            now,
+            remedies: self.remedies,
+        });
+        (status, page::HEADERS, html.into_string()).into_response()
+    }
 }
 
 /// Binds the admin server's address. Call this after the configuration is checked and before
@@ -123,6 +143,7 @@ pub async fn serve(
     });
     let routes = Router::new()
         .route("/", get(status_page))
+        .route("/pipelines/{pipeline}", get(pipeline_page))
         .route("/health", get(health))
         .route("/live", get(live))
         .route("/ready", get(ready))
@@ -130,6 +151,8 @@ pub async fn serve(
         .route("/api/v1/status", get(status))
         .route("/api/v1/pipelines/{pipeline}/checkpoint", post(checkpoint))
         .layer(axum::middleware::map_response(without_passwords))
+        // The script quotes no configuration, and masking a word in it would break it.
+        .route("/update.js", get(page_script))
         .with_state(host);
     if let Err(error) = axum::serve(listener, routes).await {
         tracing::error!(%error, "the admin server stopped; the pipelines keep running");
@@ -152,18 +175,30 @@ async fn without_passwords(response: Response) -> Response {
     )
 }
 
-async fn status_page(State(host): State<Arc<AdminState>>, RawQuery(query): RawQuery) -> Response {
-    let progress = host.progress(clock::now());
-    let rates = host.rates.borrow().clone();
-    let page = page::StatusPage {
-        progress,
-        rates,
-        started: host.started,
-        now: clock::now(),
-        paused: query.as_deref() == Some("paused"),
-        remedies: host.remedies,
-    };
-    (page::HEADERS, page.render().into_string()).into_response()
+async fn status_page(
+    State(host): State<Arc<AdminState>>,
+    query: Result<Query<PageQuery>, QueryRejection>,
+) -> Response {
+    host.page(query, |page| (StatusCode::OK, page.overview()))
+}
+
+async fn pipeline_page(
+    State(host): State<Arc<AdminState>>,
+    Path(name): Path<String>,
+    query: Result<Query<PageQuery>, QueryRejection>,
+) -> Response {
+    host.page(query, |page| {
+        let mut pipelines = page.progress.pipelines.iter();
+        match pipelines.find(|(id, _)| id.as_str() == name) {
+            Some((id, pipeline)) => (StatusCode::OK, page.pipeline(id, pipeline)),
+            None => (StatusCode::NOT_FOUND, page.unknown_pipeline(&name)),
+        }
+    })
+}
+
+async fn page_script() -> Response {
+    let content_type = (header::CONTENT_TYPE, "text/javascript; charset=utf-8");
+    ([content_type], page::SCRIPT).into_response()
 }
 
 async fn health(State(host): State<Arc<AdminState>>) -> Response {

@@ -1,12 +1,37 @@
 //! The status page, as Chromium draws it.
 
-use std::process::Command;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use weir_tests::host::{Host, says};
 use weir_tests::paths;
 use weir_tests::project::Project;
 use weir_tests::webhook::{Reply, Webhook};
+
+/// The options for a window as wide as a phone.
+const PHONE: [&str; 2] = ["--width", "360"];
+
+/// Opens a page with options of `scripts/browser.py`, and returns what it looks like in the end.
+/// `meanwhile` runs when the page has loaded.
+fn look(url: &str, options: &[&str], meanwhile: impl FnOnce()) -> Value {
+    let mut browser = Command::new(paths::root().join("scripts/browser.py"))
+        .arg(url)
+        .args(options)
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(browser.stdout.take().unwrap()).lines();
+    assert_eq!(lines.next().unwrap().unwrap(), "loaded");
+    meanwhile();
+    let page: Value = serde_json::from_str(&lines.next().unwrap().unwrap()).unwrap();
+    assert!(browser.wait().unwrap().success());
+    assert_eq!(
+        page["fits"], true,
+        "the page is wider than the window: {page}"
+    );
+    page
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_a_waiting_and_a_healthy_pipeline_are_red_amber_and_green() {
@@ -29,7 +54,7 @@ async fn a_refused_a_waiting_and_a_healthy_pipeline_are_red_amber_and_green() {
         &project.config_with("admin: 127.0.0.1:0", &paths::plugins(), &pipelines.concat()),
         &[],
     );
-    let url = format!("http://{}/?paused", host.admin().await);
+    let url = format!("http://{}/", host.admin().await);
     let page = || {
         ureq::get(&url)
             .call()
@@ -39,45 +64,70 @@ async fn a_refused_a_waiting_and_a_healthy_pipeline_are_red_amber_and_green() {
             .unwrap()
     };
     host.runs_until("each has its state", async || {
-        [
-            "records rejected for",
-            "answered 503",
-            "3 delivered",
-            "<svg",
-        ]
-        .iter()
-        .all(|text| page().contains(text))
+        let page = page();
+        let without_delivery = page.matches("none yet").count();
+        page.contains("records rejected for")
+            && page.contains("answered 503")
+            && without_delivery == 2
     })
     .await;
-    let drawn = Command::new(paths::root().join("scripts/browser.py"))
-        .arg(&url)
-        .output()
-        .unwrap();
-    let sections: Vec<Value> =
-        serde_json::from_slice(&drawn.stdout).unwrap_or_else(|_| panic!("{drawn:?}"));
+    let table = look(&url, &PHONE, || ());
     let expected = [
         (
+            "refused",
             "rgb(192, 34, 43)",
-            [
-                "records rejected for",
-                "Waiting\n3, for",
-                "401: <b>an answer</b>",
-            ],
+            ["Waiting\n3, for", "401: <b>an answer</b>"],
         ),
-        ("rgb(146, 92, 0)", ["waiting", "Delivered\n0", "503"]),
+        ("waiting", "rgb(146, 92, 0)", ["Delivered\n0", "503"]),
         (
+            "healthy",
             "rgb(23, 117, 58)",
-            ["healthy", "Delivered\n3", "Waiting\n0"],
+            ["Delivered\n3", "Waiting\n0"],
         ),
     ];
-    assert_eq!(sections.len(), expected.len());
-    for (section, (colour, texts)) in sections.iter().zip(expected) {
-        says(section["text"].as_str().unwrap(), &texts);
-        assert!(
-            section["colour"] == colour
-                && section["fits"] == true
-                && section["charts"].as_u64() > Some(0),
-            "{section}"
-        );
+    let rows = table["parts"].as_array().unwrap();
+    assert_eq!(rows.len(), expected.len());
+    for (row, (name, colour, texts)) in rows.iter().zip(expected) {
+        assert!(row["text"].as_str().unwrap().starts_with(name), "{row}");
+        let page = look(&format!("{url}pipelines/{name}"), &PHONE, || ());
+        says(page["text"].as_str().unwrap(), &texts);
+        assert_eq!([&row["colour"], &page["parts"][0]["colour"]], [colour; 2]);
+        assert!(page["charts"].as_u64() > Some(0), "{page}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_table_of_200_pipelines_can_be_searched_and_says_when_its_host_is_gone() {
+    let project = Project::default();
+    project.folder("out");
+    // Each pipeline waits for its first CSV file, which costs little.
+    let pipeline = |number| {
+        format!(
+            "shop-{number:03}: {{ source: {{ file: {{ path: 'in/{number}/*.csv', format: csv, \
+             follow: true }} }}, sinks: {{ out: {{ plugin: file, config: {{ directory: /out, \
+             prefix: shop-{number:03} }}, grant: {{ folders: {{ /out: ./out }} }} }} }} }}\n"
+        )
+    };
+    let pipelines: String = (0..200).map(pipeline).collect();
+    let config = project.config_with("admin: 127.0.0.1:0", &paths::plugins(), &pipelines);
+    let host = Host::start(&config, &[]);
+    let url = format!("http://{}/", host.admin().await);
+
+    let all = look(
+        &url,
+        &["--wait-for", "Healthy pipelines: 200 of 200"],
+        || (),
+    );
+    assert_eq!(all["parts"].as_array().unwrap().len(), 200);
+    let options = [
+        PHONE,
+        ["--search", "SHOP-19"],
+        ["--wait-for", "10 of 200 pipelines match"],
+    ];
+    let found = look(&url, &options.concat(), || ());
+    assert_eq!(found["parts"].as_array().unwrap().len(), 10);
+    assert_eq!(found["search"], "SHOP-19");
+    look(&url, &["--wait-for", "The host does not respond"], || {
+        host.terminate()
+    });
 }

@@ -30,7 +30,7 @@ async fn a_refusal_is_red_until_the_target_takes_the_part() {
         get("/").contains("busy")
     })
     .await;
-    says(&get("/"), &[r#"<section class="troubled">"#]);
+    says(&get("/"), &[r#"<tbody class="troubled">"#]);
 
     pipeline.webhook.reply(|_, _| Reply::status(401, ""));
     eventually("it counts as refused", async || {
@@ -41,7 +41,7 @@ async fn a_refusal_is_red_until_the_target_takes_the_part() {
     eventually("the part is repeated", async || {
         says(
             &get("/"),
-            &[r#"<section class="failed">"#, "records rejected for "],
+            &[r#"<tbody class="failed">"#, "records rejected for "],
         );
         pipeline.repeats() > before
     })

@@ -289,7 +289,7 @@ async fn a_pipeline_that_refuses_most_records_is_not_healthy_until_its_letters_a
         String::from_utf8(asked.unwrap().stdout).unwrap()
     };
     host.runs_until("all letters are counted", async || {
-        get("/").contains("<dt>Unresolved dead letters</dt><dd>39</dd>")
+        get("/pipelines/p").contains("<dt>Unresolved dead letters</dt><dd>39</dd>")
     })
     .await;
     says(

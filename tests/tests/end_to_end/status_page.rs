@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::Write as _;
 
-use weir_tests::host::{eventually, weir};
+use weir_tests::host::{eventually, says, weir};
 use weir_tests::letters::poisoned;
 use weir_tests::orders;
 use weir_tests::pipeline::edit;
@@ -13,6 +13,7 @@ use crate::end_to_end::admin::{get, metric, serve_admin};
 use crate::end_to_end::fixture::{files_config, files_show};
 use crate::end_to_end::letters::Pipeline;
 
+const ORDERS_PAGE: &str = "/pipelines/orders";
 const FOLLOWED: &str = "file: { path: in/*.jsonl, format: json, follow: true }";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -51,7 +52,6 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
     })
     .await;
     for text in [
-        "waiting for a target",
         "has a pending commit in sink <b>doris</b>, with 10 records",
         "<dt>Delivered</dt><dd>0<",
         "<dt>Waiting</dt><dd>10, for ",
@@ -59,8 +59,11 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
         "Time left: <b>59m",
         "<dt>Dead letters</dt><dd>1<",
         "weir explain plugin-unavailable",
+        r#"<td class="number">pending</td>"#,
+        "Newest dead letters",
+        "<code>weir letters orders</code>",
     ] {
-        eventually(text, async || get(&admin, "/").1.contains(text)).await;
+        eventually(text, async || get(&admin, ORDERS_PAGE).1.contains(text)).await;
     }
     // Delivered, dead letters and waiting.
     for (sink, counts) in [(" doris ", " 0 1 10 "), (" archive ", " 11 1 0")] {
@@ -82,7 +85,16 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
         of("doris") == [10.0, 0.0, 1.0]
     })
     .await;
-    assert!(!get(&admin, "/").1.contains("has a pending commit in sink"));
+    eventually("the page has no pending commit", async || {
+        let (_, page) = get(&admin, ORDERS_PAGE);
+        !page.contains("has a pending commit in sink") && !page.contains(">pending<")
+    })
+    .await;
+    // The error stays on the page after the outage.
+    says(
+        &get(&admin, ORDERS_PAGE).1,
+        &["weir explain plugin-unavailable", "repeated for"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -121,18 +133,29 @@ async fn a_failed_pipeline_comes_first_with_its_remedy_and_foreign_text_stays_te
     let host = pipeline.host();
     let admin = host.admin().await;
     eventually("it has stopped", async || get(&admin, "/health").0 == 503).await;
-    let (_, page) = get(&admin, "/");
-    assert!(
-        page.contains("&lt;img src=x&gt; &amp; co.bad") && !page.contains("<img"),
-        "{page}"
+    for path in ["/", "/pipelines/wrong"] {
+        let (_, page) = get(&admin, path);
+        assert!(
+            page.contains("&lt;img src=x&gt; &amp; co.bad") && !page.contains("<img"),
+            "{page}"
+        );
+    }
+    for (path, status) in [("/?q=%22%3E%3Cimg%3E", 200), ("/pipelines/%3Cimg%3E", 404)] {
+        let (found, page) = get(&admin, path);
+        assert!(
+            found == status && page.contains("&lt;img&gt;") && !page.contains("<img"),
+            "{page}"
+        );
+    }
+    says(
+        &get(&admin, "/pipelines/wrong").1,
+        &["What to do", "weir explain source-"],
     );
+    let (_, page) = get(&admin, "/");
     let order = [
         "Pipelines with problems: 1 of 2",
-        "<h2>wrong<",
-        "<dd>8 B<",
-        "What to do",
-        "weir explain source-",
-        "<h2>orders<",
+        "pipelines/wrong",
+        "pipelines/orders",
     ];
     assert!(
         order
@@ -155,7 +178,7 @@ async fn the_page_shows_the_throughput_and_the_newest_epoch() {
     let host = pipeline.host();
     let admin = host.admin().await;
     let figure = |name: &str| -> Option<f64> {
-        let (_, page) = get(&admin, "/");
+        let (_, page) = get(&admin, ORDERS_PAGE);
         page.split_once(&format!("<dt>{name}</dt><dd>"))?
             .1
             .split_once('<')?

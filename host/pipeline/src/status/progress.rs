@@ -2,6 +2,7 @@
 //! and the command line shows it.
 
 mod blocked;
+mod history;
 mod measures;
 mod share;
 mod sinks;
@@ -26,6 +27,7 @@ pub use window::WindowProgress;
 
 pub use crate::base::contact::Contact;
 pub use blocked::Blocked;
+pub use history::{CompletedCheckpoint, History, PastError};
 pub use measures::NOTICE_AFTER;
 pub use share::RefusedShare;
 pub use sinks::{CountedCommits, PartCounts, SinkProgress, Waiting};
@@ -188,6 +190,9 @@ pub struct PipelineProgress {
     /// How long the pipeline has had work without delivering any.
     #[serde(skip)]
     pub work: WorkClock,
+    /// The recent checkpoints, errors and dead letters.
+    #[serde(skip)]
+    pub history: History,
 }
 
 impl PipelineProgress {
@@ -205,6 +210,7 @@ impl PipelineProgress {
     }
 
     pub(crate) fn note_error(&mut self, code: Code, note: String) {
+        self.history.add_error(code, note.clone());
         self.note = Some(note);
         self.last_error = Some((code, clock::now()));
     }

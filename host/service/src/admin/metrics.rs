@@ -118,6 +118,12 @@ fn delivery(registry: &mut Registry, progress: &Progress, now: Instant) {
         |pipeline, now| Some(pipeline.source_silence(now)),
     );
     add(
+        "checkpoint_duration_seconds",
+        "Time from the barrier to the completion of the newest checkpoint; absent until one has \
+         completed",
+        |pipeline, _| Some(pipeline.history.checkpoints.front()?.duration),
+    );
+    add(
         "last_delivery_age_seconds",
         "Time since a target last confirmed records; absent until one has",
         |pipeline, now| Some(now.saturating_duration_since(pipeline.last_delivery?)),
@@ -539,9 +545,12 @@ mod tests {
     }
 
     #[test]
-    fn the_alert_rules_use_the_metrics_of_the_manual() {
-        let words = include_str!("../../../../docs/alerts.yml")
-            .split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
+    fn the_alert_rules_and_the_dashboard_use_the_metrics_of_the_manual() {
+        let queries = concat!(
+            include_str!("../../../../docs/alerts.yml"),
+            include_str!("../../../../docs/grafana.json")
+        );
+        let words = queries.split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
         for name in words.filter(|word| word.starts_with("weir_")) {
             assert!(
                 include_str!("../../../../docs/reference/metrics.md")

@@ -1,309 +1,136 @@
-//! The status page: one HTML document without scripts. `html!` escapes every value.
+//! The status pages: a table of all pipelines, and a page for each. The server renders them, and
+//! `html!` escapes every value. Their one script only fetches the same page again.
+//!
+//! This file has the frame that all pages share. `overview` and `pipeline` fill it, `problems`
+//! rates and explains the reasons of `health`, and `chart` and `text` format figures.
 
-use std::collections::BTreeMap;
+mod chart;
+mod overview;
+mod pipeline;
+mod problems;
+mod text;
 
 use axum::http::{HeaderName, header};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use serde::Deserialize;
 use tokio::time::Instant;
-use weir_config::DEAD_LETTER_SINK;
-use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress, SinkProgress, Waiting};
+use weir_pipeline::progress::Progress;
 use weir_protocol::PipelineId;
 
-use super::Remedies;
-use super::chart::chart;
-use super::health::{self, ReasonKind};
 use super::rates::Rates;
-use crate::units::{ago, grouped, size, time};
-use crate::window_status;
+use super::{Remedies, health};
+use crate::units::ago;
+use problems::Severity;
 
 pub(super) const HEADERS: [(HeaderName, &str); 3] = [
     (header::CONTENT_TYPE, "text/html; charset=utf-8"),
     (
         header::CONTENT_SECURITY_POLICY,
-        "default-src 'none'; style-src 'unsafe-inline'; img-src data:",
+        "default-src 'none'; style-src 'unsafe-inline'; img-src data:; script-src 'self'; \
+         connect-src 'self'",
     ),
     (header::CACHE_CONTROL, "no-store"),
 ];
 
-const REFRESH_SECONDS: u32 = 3;
-/// The page lists transactions that have waited this long. Most commit within milliseconds.
-const LIST_AFTER_SECONDS: u64 = 2;
-/// A pipeline that keeps running after an error is shown as troubled for this long. The time is
-/// longer than the pause between two retries.
-const RECENT_SECONDS: u64 = 60;
-const UNKNOWN: &str = "–";
+/// The script that keeps a page up to date.
+pub(super) const SCRIPT: &str = include_str!("page/update.js");
 
-/// Everything that the status page shows, copied at the time of the request.
-pub(super) struct StatusPage {
+const REFRESH_SECONDS: u32 = 3;
+
+/// The query in the URL of a page.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct PageQuery {
+    /// The words that a pipeline must match to be listed.
+    q: String,
+    /// If this is present, the page does not update itself, so that the reader can copy from it.
+    paused: Option<String>,
+}
+
+/// Everything that a status page shows, as of the time of the request.
+pub(super) struct StatusPage<'a> {
     pub(super) progress: Progress,
-    pub(super) rates: Rates,
+    pub(super) rates: &'a Rates,
+    pub(super) query: PageQuery,
     pub(super) started: Instant,
     pub(super) now: Instant,
-    /// A paused page does not reload, so that the reader can copy from it.
-    pub(super) paused: bool,
     pub(super) remedies: Remedies,
 }
 
-/// How urgently a pipeline needs attention. The page lists pipelines in the order of these
-/// variants.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Severity {
-    Failed,
-    Troubled,
-    Fine,
+/// The parts in which the pages differ.
+struct PageParts {
+    /// The relative URL of the server's root. All links are relative, so that a proxy can serve the
+    /// pages under any path.
+    root: &'static str,
+    severity: Severity,
+    /// The state in a few words, for the header and the browser's tab.
+    summary: String,
+    /// Input fields, which an update of the page must not replace.
+    controls: Markup,
+    content: Markup,
 }
 
-impl Severity {
-    fn class(self) -> &'static str {
-        match self {
-            Self::Failed => "failed",
-            Self::Troubled => "troubled",
-            Self::Fine => "fine",
-        }
+impl StatusPage<'_> {
+    /// A pipeline's current records per second.
+    fn rate(&self, id: &PipelineId) -> String {
+        let newest = self.rates.get(id).and_then(|samples| samples.front());
+        newest.map_or_else(
+            || text::UNKNOWN.to_owned(),
+            |sample| text::per_second(sample.rate),
+        )
     }
-}
 
-impl StatusPage {
-    pub(super) fn render(&self) -> Markup {
-        let pipelines = self.by_severity();
-        let all = pipelines.len();
-        let (severity, summary) = match (&self.progress.standing_by, pipelines.first()) {
-            (Some(holder), _) => (
-                Severity::Troubled,
-                format!("Standing by: {holder} runs the pipelines"),
-            ),
-            (None, None) => (Severity::Troubled, "Waiting for the ledger".to_owned()),
-            (None, Some((Severity::Fine, ..))) => {
-                (Severity::Fine, format!("Healthy pipelines: {all} of {all}"))
-            }
-            (None, Some((worst, ..))) => {
-                let troubled =
-                    pipelines.partition_point(|(severity, ..)| *severity != Severity::Fine);
-                (
-                    *worst,
-                    format!("Pipelines with problems: {troubled} of {all}"),
-                )
-            }
-        };
+    /// Puts the parts of a page into the frame. A problem of the whole host shows on every page.
+    fn frame(&self, parts: PageParts) -> Markup {
+        let root = parts.root;
+        let reasons = health::host_reasons(&self.progress, self.now);
+        let mut severity = parts.severity;
+        let mut summary = parts.summary;
+        if let Some(worst) = reasons
+            .iter()
+            .min_by_key(|reason| Severity::of(reason.reason))
+            && (Severity::of(worst.reason) <= severity || self.progress.pipelines.is_empty())
+        {
+            severity = Severity::of(worst.reason);
+            summary = problems::title(worst.reason).to_owned();
+        }
+        let updates = self.query.paused.is_none();
         html! {
             (DOCTYPE)
             html lang="en" {
                 head {
                     meta charset="utf-8";
                     meta name="viewport" content="width=device-width, initial-scale=1";
-                    @if !self.paused { meta http-equiv="refresh" content=(REFRESH_SECONDS); }
+                    @if updates { noscript { meta http-equiv="refresh" content=(REFRESH_SECONDS); } }
                     link rel="icon" href="data:,";
                     title { "Weir · " (summary) }
-                    style { (PreEscaped(include_str!("page.css"))) }
+                    style { (PreEscaped(include_str!("page/style.css"))) }
+                    script src={ (root) "update.js" } defer {}
                 }
-                body {
-                    header .(severity.class()) {
-                        h1 { "Weir" }
-                        p .state { (summary) }
+                body data-update-seconds=[updates.then_some(REFRESH_SECONDS)] {
+                    header {
+                        h1 { a href=(root) { "Weir" } }
+                        p #summary .state .(severity.class()) data-live { (summary) }
                         nav {
-                            @if self.paused { a href="?" { "Resume updates" } } @else { a href="?paused" { "Pause updates" } }
-                            a href="metrics" { "Metrics" }
-                            a href="api/v1/status" { "JSON" }
+                            form {
+                                @if !self.query.q.is_empty() { input type="hidden" name="q" value=(self.query.q); }
+                                @if updates { button name="paused" { "Stop updates" } } @else { button { "Resume updates" } }
+                            }
+                            a href={ (root) "metrics" } { "Metrics" }
+                            a href={ (root) "api/v1/status" } { "JSON" }
                         }
                     }
-                    main { @for (severity, id, pipeline) in pipelines { (self.pipeline(severity, id, pipeline)) } }
-                    footer {
+                    p #offline .problem .failed role="alert" hidden {
+                        b { "The host does not respond." } " This page shows its last known state."
+                    }
+                    div #host data-live { @for reason in &reasons { (problems::explained(reason)) } }
+                    (parts.controls)
+                    main #content data-live { (parts.content) }
+                    footer #footer data-live {
                         "Version " (env!("CARGO_PKG_VERSION")) ", started " (ago(self.now - self.started)) ". Counts are since that start."
                     }
                 }
             }
         }
     }
-
-    /// All pipelines with their severities, the worst first.
-    fn by_severity(&self) -> Vec<(Severity, &PipelineId, &PipelineProgress)> {
-        // The first reason of a pipeline is its worst.
-        let reasons = health::reasons(&self.progress, self.now).into_iter().rev();
-        let reasons: BTreeMap<PipelineId, ReasonKind> = reasons
-            .filter_map(|reason| Some((reason.pipeline?, reason.reason)))
-            .collect();
-        let severity = |id, pipeline: &PipelineProgress| {
-            let recent_error = pipeline
-                .last_error
-                .is_some_and(|(_, when)| (self.now - when).as_secs() < RECENT_SECONDS);
-            match reasons.get(id) {
-                Some(kind) if kind.is_tolerable() && *kind != ReasonKind::Refused => {
-                    Severity::Troubled
-                }
-                Some(_) => Severity::Failed,
-                None if recent_error || pipeline.state == PipelineState::BackingOff => {
-                    Severity::Troubled
-                }
-                None => Severity::Fine,
-            }
-        };
-        let mut all: Vec<_> = self
-            .progress
-            .pipelines
-            .iter()
-            .map(|(id, pipeline)| (severity(id, pipeline), id, pipeline))
-            .collect();
-        all.sort_by_key(|(severity, ..)| *severity);
-        all
-    }
-
-    /// The key figures of a pipeline, by their captions. `rate` is its current records per second.
-    /// A figure is `None` if it is unknown.
-    fn figures(
-        &self,
-        pipeline: &PipelineProgress,
-        rate: Option<f64>,
-    ) -> [(&'static str, Option<String>); 8] {
-        let record_sinks = pipeline
-            .sinks
-            .iter()
-            .filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
-        let waiting = pipeline
-            .sinks
-            .keys()
-            .map(|sink| pipeline.lag_of(sink))
-            .max()
-            .unwrap_or(0);
-        let age = pipeline
-            .prepared
-            .map(|prepared| format!(", for {}", time(prepared.age(self.now))))
-            .unwrap_or_default();
-        let lag = pipeline
-            .lag
-            .map(|records| format!("{} records", number(records)))
-            .or(pipeline.unread_bytes.map(size));
-        [
-            (
-                "Delivered",
-                record_sinks
-                    .map(|(_, sink)| delivered(sink))
-                    .min()
-                    .map(number),
-            ),
-            ("Waiting", Some(number(waiting) + &age)),
-            ("Records/s", rate.map(per_second)),
-            ("Records read", Some(number(pipeline.records))),
-            ("Lag", lag),
-            ("Last checkpoint", Some(number(pipeline.decided))),
-            ("Dead letters", Some(number(pipeline.dead_letters))),
-            (
-                "Unresolved dead letters",
-                Some(number(pipeline.open_letters.unwrap_or(0))),
-            ),
-        ]
-    }
-
-    /// Renders the section of one pipeline.
-    fn pipeline(&self, severity: Severity, id: &PipelineId, pipeline: &PipelineProgress) -> Markup {
-        let samples = self.rates.get(id).into_iter().flatten();
-        let (rates, lags): (Vec<_>, Vec<_>) = samples
-            .map(|sample| (sample.rate, sample.lag as f64))
-            .unzip();
-        let refused_since = pipeline.refusals.values().map(|(since, _)| *since).min();
-        let state = match refused_since {
-            Some(since) if pipeline.state != PipelineState::Stopped => {
-                format!("records rejected for {}", time(self.now - since))
-            }
-            _ => pipeline.state.to_string(),
-        };
-        let figures = self.figures(pipeline, rates.first().copied());
-        html! {
-            section .(severity.class()) {
-                div { h2 { (id) } p .state { (state) } }
-                dl { @for (name, value) in figures { div { dt { (name) } dd { (value.as_deref().unwrap_or(UNKNOWN)) } } } }
-                div .charts {
-                    (chart("Records/s", &rates, per_second))
-                    @if pipeline.lag.is_some() { (chart("Lag in records", &lags, |lag| number(lag as u64))) }
-                    @else if pipeline.unread_bytes.is_some() { (chart("Lag", &lags, |lag| size(lag as u64))) }
-                }
-                ul .sinks {
-                    @if !pipeline.source.is_empty() { li { "From " code { (pipeline.source) } } }
-                    @for (id, sink) in &pipeline.sinks {
-                        li {
-                            b { (id) } " to " code { (pipeline.targets.get(id).map_or(UNKNOWN, String::as_str)) } ": "
-                            (number(delivered(sink))) " delivered"
-                            @if sink.dead_letters > 0 { ", " (number(sink.dead_letters)) " rejected" }
-                            @if let Some(parts) = sink.parts.filter(|parts| parts.set_aside > 0) { ", " (number(parts.records_set_aside)) " set aside" }
-                        }
-                    }
-                }
-                @if let Some(window) = &pipeline.window {
-                    ul .window { @for line in window_status::explain(id, window) { li { (with_code(&line)) } } }
-                }
-                @if let Some(message) = pipeline.mostly_refused(id) { p .waiting { (with_code(&message)) } }
-                @for blocked in &pipeline.blocked { p .waiting { (with_code(&blocked.message)) } }
-                @for waiting in &pipeline.waiting { (self.transaction(waiting)) }
-                (self.error(pipeline))
-            }
-        }
-    }
-
-    /// Renders a transaction that waits for its commit, unless it is younger than
-    /// `LIST_AFTER_SECONDS`.
-    fn transaction(
-        &self,
-        Waiting {
-            transaction,
-            records,
-            prepared,
-        }: &Waiting,
-    ) -> Markup {
-        html! {
-            @if prepared.is_none_or(|prepared| prepared.age(self.now).as_secs() >= LIST_AFTER_SECONDS) {
-                p .waiting {
-                    "Epoch " (transaction.epoch) " has a pending commit in sink " b { (transaction.sink) } ", with " (number(*records)) " records. "
-                    @if let Some(prepared) = prepared {
-                        "Age: " (time(prepared.age(self.now))) ". Time left: "
-                        b { (prepared.left(self.now).map_or_else(|| "no limit".to_owned(), time)) }
-                        @if prepared.left(self.now).is_some() { " until the target may forget it" } ". "
-                    }
-                    code { (transaction.label) }
-                }
-            }
-        }
-    }
-
-    /// Renders the pipeline's last error with its remedy, if there is one.
-    fn error(&self, pipeline: &PipelineProgress) -> Markup {
-        html! {
-            @if let (Some(message), Some((code, when))) = (&pipeline.note, pipeline.last_error) {
-                div .error {
-                    p { b { "Last error" } ", " (ago(self.now - when)) }
-                    pre { (message) }
-                    p {
-                        b { "What to do: " }
-                        (with_code((self.remedies)(code).unwrap_or_default()))
-                        " More: " code { "weir explain " (code) }
-                    }
-                }
-            }
-        }
-    }
-}
-
-/// The records that reached a sink's target: the committed ones, minus those that were set aside.
-fn delivered(sink: &SinkProgress) -> u64 {
-    sink.committed
-        .saturating_sub(sink.parts.map_or(0, |parts| parts.records_set_aside))
-}
-
-fn per_second(rate: f64) -> String {
-    if (0.05..10.0).contains(&rate) {
-        format!("{rate:.1}")
-    } else {
-        number(rate.round() as u64)
-    }
-}
-
-/// Shows text between backticks as code.
-fn with_code(text: &str) -> Markup {
-    html! {
-        @for (index, part) in text.split('`').enumerate() {
-            @if index % 2 == 1 { code { (part) } } @else { (part) }
-        }
-    }
-}
-
-fn number(number: u64) -> String {
-    grouped(number).replace('_', ",")
 }

@@ -24,8 +24,10 @@ pub(super) type Rates = BTreeMap<PipelineId, VecDeque<RateSample>>;
 pub(super) struct RateSample {
     /// Records read per second.
     pub(super) rate: f64,
-    /// The source's lag, in records if the source reports them, and otherwise in unread bytes.
-    pub(super) lag: u64,
+    /// The source's lag in records, if it is known.
+    pub(super) lag: Option<u64>,
+    /// The source's lag in bytes, if it is known.
+    pub(super) unread_bytes: Option<u64>,
 }
 
 /// Starts a task that samples `progress` until the returned receiver is dropped.
@@ -47,20 +49,20 @@ pub(super) fn measure(progress: watch::Receiver<Progress>) -> watch::Receiver<Ra
                     records.saturating_sub(before.get(id).copied().unwrap_or(0)) as f64
                         / (now - *then).as_secs_f64()
                 };
-                let lag = |id| {
-                    progress
-                        .borrow()
-                        .pipelines
-                        .get(id)
-                        .filter(|pipeline| pipeline.knows_backlog(now))
-                        .and_then(|pipeline| pipeline.lag.or(pipeline.unread_bytes))
-                        .unwrap_or(0)
+                let backlog = |id| {
+                    let progress = progress.borrow();
+                    let pipeline = progress.pipelines.get(id)?;
+                    pipeline
+                        .knows_backlog(now)
+                        .then_some((pipeline.lag, pipeline.unread_bytes))
                 };
                 let mut new = Vec::new();
                 for (id, records) in &read {
+                    let (lag, unread_bytes) = backlog(id).unwrap_or_default();
                     let sample = RateSample {
                         rate: rate(id, *records),
-                        lag: lag(id),
+                        lag,
+                        unread_bytes,
                     };
                     new.push((id, sample));
                 }

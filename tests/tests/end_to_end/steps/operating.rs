@@ -99,7 +99,10 @@ async fn the_status_page_and_the_epochs_show_a_window_and_a_label_is_escaped() {
         "a&quot;&lt;b&gt;",
         "<code>weir close orders</code>",
     ] {
-        eventually(text, async || get(&admin, "/").1.contains(text)).await;
+        eventually(text, async || {
+            get(&admin, "/pipelines/orders").1.contains(text)
+        })
+        .await;
     }
     assert!(get(&admin, "/metrics").1.contains(r#"a\"<b>"#));
     stop(host).await;

@@ -31,6 +31,7 @@ impl Driver<'_> {
     pub(super) async fn decide(&mut self, preparing: Preparing) -> Result<(), Stop> {
         let context = self.context.clone();
         let epoch = preparing.epoch;
+        self.decisions.barrier = preparing.barrier;
         let GenerationContext {
             pipeline, settings, ..
         } = &*context;
@@ -84,6 +85,7 @@ impl Driver<'_> {
             epoch,
             touched,
             mut parts,
+            ..
         }: Preparing,
     ) -> Result<Option<Decision>, Stop> {
         let context = &*self.context;
@@ -163,6 +165,7 @@ impl Driver<'_> {
         )]);
         self.decide(Preparing {
             epoch: self.next_epoch(),
+            barrier: clock::now(),
             touched: true,
             parts,
         })
@@ -177,6 +180,8 @@ pub(super) struct Decisions {
     /// Confirmations that are not yet in the ledger.
     unwritten: Vec<Confirmation>,
     unwritten_since: Instant,
+    /// The time of the barrier of the epoch that is being decided.
+    barrier: Instant,
     /// Transactions whose confirmation or replacement is in the ledger, and that may have a spool.
     settled: Vec<Label>,
     /// The sinks whose targets have received records in this generation.
@@ -190,6 +195,7 @@ impl Decisions {
             state,
             unwritten: Vec::new(),
             unwritten_since: clock::now(),
+            barrier: clock::now(),
             settled: Vec::new(),
             filled: BTreeSet::new(),
         }
@@ -242,6 +248,7 @@ impl Decisions {
             .flat_map(|handle| &handle.dead_letters)
             .flat_map(|letter| &letter.refusals);
         progress.update(|progress| {
+            progress.history.add_checkpoint(decision, self.barrier);
             for refusal in refusals {
                 progress.refused(refusal);
             }

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use weir_protocol::decide::LaneEpoch;
 use weir_protocol::{Epoch, Lane, PipelineState, Positions, SplitId};
 use weir_records::source::SplitOrder;
 
+use crate::base::clock;
 use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 use crate::effects::parked;
@@ -52,6 +54,8 @@ struct ReadingLane {
 /// An epoch that the lanes have been told to end.
 pub(super) struct Preparing {
     pub(super) epoch: Epoch,
+    /// When the lanes were told to end the epoch.
+    pub(super) barrier: Instant,
     /// Whether the epoch is certain to be non-empty. Its number is then used, so the next epoch can
     /// begin.
     pub(super) touched: bool,
@@ -297,6 +301,7 @@ impl Lanes {
         tracing::debug!(pipeline = %self.context.pipeline, %epoch, "barrier");
         self.preparing.push_back(Preparing {
             epoch,
+            barrier: clock::now(),
             touched: self.counts.touched(epoch),
             parts: BTreeMap::new(),
         });

@@ -115,6 +115,7 @@ impl PipelineProgress {
         if epoch > self.visible {
             self.visible = epoch;
             self.work.delivered();
+            self.history.set_visible(epoch);
         }
     }
 }
