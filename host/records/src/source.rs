@@ -39,6 +39,18 @@ pub trait Source: Send + Sync {
         self.identity()
     }
 
+    /// Whether this source reads any of the input that another source with the same
+    /// [identity](Source::identity) has read up to `positions`. The source is not opened for this.
+    fn shares_input(&self, _positions: &Positions) -> bool {
+        true
+    }
+
+    /// Tells the source that the ledger has no checkpoint of its pipeline. If the source finds
+    /// traces of an earlier run, that ledger may be the wrong one, so `discover` and `probe` fail.
+    /// `was_reset` says that an operator has just asked to read from the beginning anyway. Called
+    /// before [`Source::recall`].
+    fn note_new_pipeline(&mut self, _was_reset: bool) {}
+
     /// Whether reading comes to an end.
     fn bounded(&self) -> bool;
 

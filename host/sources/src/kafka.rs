@@ -183,6 +183,19 @@ impl Source for KafkaSource {
         }
     }
 
+    fn shares_input(&self, positions: &Positions) -> bool {
+        positions.iter().any(|(split, position)| {
+            KafkaPosition::decode(split, position)
+                .is_ok_and(|place| self.shared.config.reads(&place.partition.topic))
+        })
+    }
+
+    fn note_new_pipeline(&mut self, was_reset: bool) {
+        let state = &mut *self.shared.state();
+        state.is_new_pipeline = true;
+        state.memory.was_reset = was_reset;
+    }
+
     fn bounded(&self) -> bool {
         !self.shared.config.follow
     }
@@ -191,9 +204,9 @@ impl Source for KafkaSource {
         let state = &mut *self.shared.state();
         // `discover` reports a position of another source.
         drop(state.take_decided(decided));
-        state.memory = scan_state
-            .and_then(|bytes| serde_json::from_slice(bytes).ok())
-            .unwrap_or_default();
+        if let Some(memory) = scan_state.and_then(|bytes| serde_json::from_slice(bytes).ok()) {
+            state.memory = memory;
+        }
         state.memory.handover = state
             .memory
             .handover

@@ -67,8 +67,7 @@ pub fn judge(
     };
     let is_new = |id: &PipelineId| !known.iter().any(|summary| summary.pipeline == *id);
     let new = configured.iter().filter(|(id, _)| is_new(id));
-    let same =
-        new.filter(|(_, new)| reads(new).is_some_and(|source| source == facts.manifest.source));
+    let same = new.filter(|(_, new)| reads_again(new, &facts));
     let ran_with = facts.manifest.past.config.clone();
     Some(Ok(Missing {
         pipeline: pipeline.clone(),
@@ -84,13 +83,17 @@ pub fn judge(
     }))
 }
 
-/// The identity of a pipeline's source. The source is not opened for this.
-fn reads(pipeline: &Pipeline) -> Option<String> {
-    pipeline
-        .endpoints
-        .source()
-        .ok()
-        .map(|source| source.identity())
+/// Whether the pipeline `new` reads input that the pipeline of `old` has read. No source is opened
+/// for this.
+fn reads_again(new: &Pipeline, old: &PipelineFacts) -> bool {
+    let Ok(source) = new.endpoints.source() else {
+        return false;
+    };
+    let Ok(state) = weir_protocol::PipelineState::from_facts(old) else {
+        return false;
+    };
+    source.identity() == old.manifest.source
+        && source.shares_input(&weir_steps::position::all_of_source(state.positions()))
 }
 
 impl Missing {

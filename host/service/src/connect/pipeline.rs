@@ -33,7 +33,7 @@ pub(super) async fn check_pipeline(
 ) {
     let id = &endpoints.id;
     let known = facts.map(|(facts, _)| facts);
-    let (source, inputs) = match ask_source(endpoints, &mut findings.notes).await {
+    let (mut source, inputs) = match ask_source(endpoints, &mut findings.notes).await {
         Ok((source, Some(inputs))) => (source, inputs),
         Ok((_, None)) => {
             let waited = humantime::format_duration(sample::TIME_LIMIT);
@@ -68,6 +68,9 @@ pub(super) async fn check_pipeline(
         .filter(|sink| !deferred::is_deferred(sink))
         .filter_map(budget::lifetime)
         .max();
+    if known.is_none() {
+        source.note_new_pipeline(false);
+    }
     match source.probe(replay_within).await {
         Ok(warnings) => findings.warn(id, warnings),
         Err(error) => findings

@@ -34,6 +34,9 @@ weir_protocol::codes! {
     BAD_START = "kafka-bad-start", User, Never,
         "The consumer group or the offsets in `start` do not match the source's topics.",
         "Correct `start`, and check that `brokers` points to the cluster that the offsets come from.";
+    EARLIER_RUN = "kafka-earlier-run", User, Never,
+        "A pipeline is new to its ledger, but its consumer group has offsets that Weir has committed.",
+        "If the ledger was lost or the pipeline was renamed, restore the ledger or the name. Otherwise set `start`: `{ group: NAME }` continues at the group's offsets, and `earliest` reads all records again. If another pipeline uses the group, choose another `group`.";
     NO_METADATA = "kafka-no-metadata", User, Never,
         "Weir cannot add `metadata` to a record: its value is not a JSON object, or its key or a header is not UTF-8.",
         "For binary keys or headers, use `key_base64` or `headers_base64` under `metadata`. Or add a `dead_letter` sink for such records.";

@@ -46,8 +46,9 @@ pub struct KafkaSourceConfig {
     /// `2026-03-01T00:00:00Z`, `{ group: NAME }` or `{ offsets: … }`. Later runs continue at the
     /// offsets in the ledger. `start` also applies to a topic that you add to `topics` later. Other
     /// partitions that appear later start at their earliest offset.
-    #[serde(default = "earliest")]
-    pub(super) start: Start,
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "Start", extend("default" = "earliest"))]
+    pub(super) start: Option<Start>,
     /// Whether to keep running and wait for new records. With `false`, the pipeline ends when it
     /// reaches the offsets that were the latest when it started.
     #[serde(default = "yes")]
@@ -127,7 +128,8 @@ pub struct KafkaSourceConfig {
     pub(super) metadata: MetadataConfig,
     /// A consumer group to which Weir commits the offsets of completed checkpoints, so that
     /// monitoring tools can show consumer lag. Weir does not start reading at these offsets, unless
-    /// you also set `start: { group: NAME }`.
+    /// you also set `start: { group: NAME }`. If the group already has offsets from Weir, a
+    /// pipeline that is new to its ledger runs only if you set `start`.
     #[serde(default, skip_serializing)]
     #[schemars(with = "String", length(min = 1))]
     pub(super) group: Option<String>,
@@ -219,10 +221,6 @@ pub(super) enum ValueFormat {
     ConnectJson,
 }
 
-fn earliest() -> Start {
-    Start::Moment("earliest".to_owned())
-}
-
 fn yes() -> bool {
     true
 }
@@ -269,6 +267,14 @@ impl KafkaSourceConfig {
                 .is_some_and(|pattern| pattern.is_match(topic))
     }
 
+    /// Where the pipeline's first run begins.
+    pub(super) fn origin(&self) -> Result<Origin<'_>, Box<Contradiction>> {
+        match &self.start {
+            Some(start) => start.origin(),
+            None => Ok(Origin::Moment(weir_kafka::Moment::Earliest)),
+        }
+    }
+
     /// Whether a pattern in `abandon` matches a topic. The other entries have an `@` or a `:`, which no name has.
     pub(super) fn deletes_by_routine(&self, topic: &str) -> bool {
         self.abandon
@@ -281,7 +287,7 @@ impl KafkaSourceConfig {
         self.follow
             && self.changes.is_some()
             && !matches!(
-                self.start.origin(),
+                self.origin(),
                 Ok(Origin::Moment(weir_kafka::Moment::Latest))
             )
     }
@@ -364,7 +370,7 @@ impl KafkaSourceConfig {
         self.brokers()?;
         self.check_changes()?;
         self.check_new_fields()?;
-        let start = self.start.origin()?;
+        let start = self.origin()?;
         refuse(
             self.topics.is_empty() == self.pattern()?.is_none(),
             "topics",

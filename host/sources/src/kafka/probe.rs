@@ -38,7 +38,9 @@ pub(super) async fn probe(
     );
     all.extend(shared.state().awaited_topics().map(|topic| topic.message));
     let frames = registry.map(|registry| registry.frames).unwrap_or_default();
-    all.extend(group_warnings(shared, topics.iter().flat_map(Topic::partitions).collect()).await?);
+    let partitions: Vec<Partition> = topics.iter().flat_map(Topic::partitions).collect();
+    group::refuse_earlier_run(shared, partitions.clone(), GROUP_LIMIT).await?;
+    all.extend(group_warnings(shared, partitions).await?);
     if topics.iter().any(|topic| topic.id.is_stand_in()) {
         all.push(
             "the brokers have no topic ids, so Weir may not notice a topic that is deleted and \
@@ -94,7 +96,7 @@ async fn group_warnings(
     shared: &Shared,
     partitions: Vec<Partition>,
 ) -> Result<Vec<String>, SourceError> {
-    let start = if let Origin::Group(name) = shared.config.start.origin().map_err(unchecked)? {
+    let start = if let Origin::Group(name) = shared.config.origin().map_err(unchecked)? {
         Some(name)
     } else {
         None

@@ -2,6 +2,7 @@
 
 mod on_kafka {
     use serde_json::{Value, json};
+    use weir_tests::host::{says, weir};
     use weir_tests::kafka::{Kafka, Record, unique_name};
 
     use super::super::stops_with;
@@ -53,6 +54,48 @@ mod on_kafka {
                 ),
                 ["[]"]
             );
+        }
+    }
+
+    fn lose_ledger(job: &Job) {
+        for file in std::fs::read_dir(job.project.path()).unwrap() {
+            let file = file.unwrap();
+            let name = file.file_name().into_string().unwrap();
+            if name.starts_with("weir.db") || name.ends_with(".witness") {
+                std::fs::remove_file(file.path()).unwrap();
+            }
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_ledger_is_lost_and_the_group_has_weirs_offsets() {
+        let group = format!("group: {}", unique_name());
+        let (job, topic) = after(json!({ "id": 1 }), &format!("format: json, {group}")).await;
+        Kafka::shared().write(&topic, [Record::of(json!({ "id": 2 }))]);
+        lose_ledger(&job);
+        let check = weir(&job.config, &["check", "--connect"]).await;
+        assert_ne!(check.code, Some(0), "{check:?}");
+        says(&(check.stdout + &check.stderr), &["kafka-earlier-run"]);
+        // Neither a crash nor a refused run makes the pipeline count as known.
+        job.project.crash_at("ledger.raise-generation.after").await;
+        for _ in 0..2 {
+            stops_with(&job, "kafka-earlier-run").await;
+        }
+        assert_eq!(job.lines("out").len(), 1);
+        let with_start = format!("start: {{ {group} }}, {group}");
+        job.edit("weir.yaml", &group, &with_start);
+        delivers_both(&job).await;
+
+        // A reset lets the run continue, whether or not the pipeline has a checkpoint.
+        job.edit("weir.yaml", &with_start, &group);
+        for is_lost in [false, true] {
+            if is_lost {
+                lose_ledger(&job);
+                stops_with(&job, "kafka-earlier-run").await;
+            }
+            job.weir(&["reset", "p", "--yes"], 0).await;
+            job.empty_target();
+            delivers_both(&job).await;
         }
     }
 

@@ -80,8 +80,13 @@ impl<'a> Driver<'a> {
             .ledger
             .scan_state(setup.pipeline)
             .await
-            .map_err(Stop::from_ledger)?
-            .filter(|stored| !stored.is_empty());
+            .map_err(Stop::from_ledger)?;
+        if state.head().epoch == Epoch::GENESIS {
+            // Only `weir reset` stores an empty scan state.
+            let was_reset = scan_state.as_ref().is_some_and(Vec::is_empty);
+            setup.source.note_new_pipeline(was_reset);
+        }
+        let scan_state = scan_state.filter(|stored| !stored.is_empty());
         let (mut setup, intake) = add_steps(setup, &opened, &state);
         recall_finished(&mut setup).await?;
         setup

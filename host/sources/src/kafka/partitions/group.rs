@@ -1,5 +1,6 @@
 //! Consumer groups. Weir reports decided offsets to one, for tools that show lag; a failure of that
-//! stops nothing. It reads a group's offsets only for `start`, and before it overwrites them.
+//! stops nothing. It reads a group's offsets only for `start`, before a pipeline's first
+//! checkpoint, and before it overwrites them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,11 +13,12 @@ use weir_kafka::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use weir_kafka::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
-use weir_kafka::{Coordinator, Error, Partition, ResponseError, check, text};
+use weir_kafka::{Coordinator, Error, Moment, Partition, ResponseError, check, text};
 use weir_records::source::SourceError;
 
 use super::{Shared, start};
 use crate::kafka::brokers::Client;
+use crate::kafka::codes;
 
 /// As often as Kafka's own consumers commit. Offsets that have not changed are sent, too, since
 /// Kafka would expire them.
@@ -90,6 +92,78 @@ pub(crate) async fn report(shared: &Shared) -> Result<(), SourceError> {
             .map_err(with_advice)
     });
     reported.await
+}
+
+/// Fails if the pipeline is new to its ledger, although its group shows that Weir has already read
+/// records of these partitions. The ledger is then probably lost, and a run would duplicate those
+/// records. An explicit `start`, or a reset, says where the user wants to begin.
+pub(crate) async fn refuse_earlier_run(
+    shared: &Shared,
+    partitions: Vec<Partition>,
+    limit: Duration,
+) -> Result<(), SourceError> {
+    let is_unexplained = {
+        let state = shared.state();
+        state.is_new_pipeline && !state.memory.was_reset && shared.config.start.is_none()
+    };
+    let Some(group) = &shared.config.group else {
+        return Ok(());
+    };
+    if !is_unexplained || partitions.is_empty() {
+        return Ok(());
+    }
+    let name = group.clone();
+    let asked = shared.brokers.ask_within(limit, move |cluster| {
+        already_read(cluster, &name, &partitions)
+    });
+    let read = match asked.await {
+        Ok(read) => read,
+        // Without access to the group, Weir cannot have committed offsets to it either. The first
+        // report warns of the missing ACL.
+        Err(error) if !error.retry => return Ok(()),
+        Err(error) => {
+            let message = format!(
+                "cannot check whether consumer group {group} has the offsets of an earlier run: \
+                 {error}. To begin without this check, set `start`"
+            );
+            return Err(SourceError { message, ..error });
+        }
+    };
+    if read.is_empty() {
+        return Ok(());
+    }
+    let offsets = start::as_yaml(read.iter().map(|(partition, offset)| (partition, *offset)));
+    let message = format!(
+        "the ledger has no checkpoint of this pipeline, but consumer group {group} has offsets \
+         that Weir has committed: {offsets}. Starting at the earliest offsets would deliver those \
+         records again. {}",
+        codes::EARLIER_RUN.remedy
+    );
+    Err(SourceError::stop(codes::EARLIER_RUN, message))
+}
+
+/// The offsets that Weir has committed to the group, in the partitions that still have records
+/// before them.
+fn already_read(
+    cluster: &mut Client,
+    group: &str,
+    partitions: &[Partition],
+) -> Result<BTreeMap<Partition, i64>, Error> {
+    let mut ours = committed(cluster, group, partitions)?;
+    ours.retain(|_, one| one.is_ours);
+    if ours.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let earliest = cluster.offsets(&Vec::from_iter(ours.keys().cloned()), Moment::Earliest)?;
+    ours.retain(|partition, one| {
+        earliest
+            .get(partition)
+            .is_none_or(|first| *first < one.offset)
+    });
+    Ok(ours
+        .into_iter()
+        .map(|(partition, one)| (partition, one.offset))
+        .collect())
 }
 
 /// Logs the offsets of another program before the first report replaces them. They may be the only

@@ -38,7 +38,9 @@ pub(crate) async fn begin(
             .filter_map(|(split, one)| Some((split.clone(), *found.get(one)?)))
             .collect()
     };
-    let origin = shared.config.start.origin().map_err(unchecked)?;
+    let partitions = new.values().cloned().collect();
+    group::refuse_earlier_run(shared, partitions, shared.config.timeout.0).await?;
+    let origin = shared.config.origin().map_err(unchecked)?;
     let places: BTreeMap<SplitId, i64> = match &origin {
         Origin::Moment(Moment::Earliest) => BTreeMap::new(),
         Origin::Moment(moment) => {

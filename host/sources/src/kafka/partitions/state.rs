@@ -31,6 +31,8 @@ pub(crate) struct State {
     pub(crate) watched: BTreeMap<SplitId, PartitionState>,
     /// The named topics that do not exist yet.
     pub(super) awaited: Vec<String>,
+    /// Whether the ledger has no checkpoint of the pipeline, not even that of a rewind.
+    pub(crate) is_new_pipeline: bool,
     pub(crate) marks: Marks,
     pub(crate) memory: Memory,
     /// It enters the memory once its offsets are decided. After a start that fails before that, the
@@ -46,6 +48,9 @@ pub(crate) struct Memory {
     /// The last known end of each split with undecided records.
     pub(crate) ends: BTreeMap<SplitId, i64>,
     pub(crate) handover: Option<GroupOffsets>,
+    /// Whether an operator has reset the pipeline before its first checkpoint.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) was_reset: bool,
 }
 
 /// What this generation knows about one partition: its ends, and why it may be unreadable.
@@ -412,6 +417,7 @@ impl State {
         json(&Memory {
             ends,
             handover: self.memory.handover.clone(),
+            was_reset: self.memory.was_reset,
         })
         .0
         .to_vec()

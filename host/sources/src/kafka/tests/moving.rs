@@ -221,3 +221,58 @@ async fn a_sink_that_writes_to_the_sources_topic_is_found_by_any_address_of_its_
         .unwrap_err();
     assert_eq!(error.code, codes::OWN_OUTPUT);
 }
+
+#[tokio::test]
+async fn a_new_pipeline_stops_at_weirs_own_offsets_until_the_user_says_where_to_begin() {
+    let cluster = cluster_with(&[&["a", "b"]]);
+    let keys = json!({ "group": "g", "follow": false });
+    let new = |keys: &Value, was_reset: bool, ledger: &Ledger| {
+        let mut run = Run::new(&cluster, keys.clone(), &Ledger::default());
+        run.source.note_new_pipeline(was_reset);
+        run.source
+            .recall(&ledger.positions, ledger.scan_state.as_deref());
+        run
+    };
+    let empty = Ledger::default();
+    // Neither the offset of another program nor one before the first record shows an earlier run.
+    for (offset, mark) in [(2, ""), (0, "weir")] {
+        let committed = (offset, mark.to_owned());
+        cluster.state().group.insert(("t".to_owned(), 0), committed);
+        new(&keys, false, &empty).read().await.unwrap();
+    }
+
+    Run::to_end(&cluster, keys.clone(), &empty).await.unwrap();
+    let mut refused = new(&keys, false, &empty);
+    assert_eq!(
+        refused.source.probe(None).await.unwrap_err().code,
+        codes::EARLIER_RUN
+    );
+    assert_eq!(refused.read().await.unwrap_err().code, codes::EARLIER_RUN);
+
+    let explicit = json!({ "group": "g", "follow": false, "start": "earliest" });
+    // The first generation after a reset has failed before its first checkpoint.
+    let after_reset = Ledger {
+        scan_state: new(&keys, true, &empty).source.scan_state(),
+        ..Ledger::default()
+    };
+    for mut run in [
+        new(&explicit, false, &empty),
+        new(&keys, true, &empty),
+        new(&keys, false, &after_reset),
+    ] {
+        run.read().await.unwrap();
+        assert_eq!(run.values(), ["a", "b"]);
+    }
+}
+
+#[tokio::test]
+async fn two_sources_share_input_only_if_they_have_a_topic_in_common() {
+    let cluster = cluster_with(&[&["a"]]);
+    let old = Run::to_end(&cluster, json!({}), &Ledger::default())
+        .await
+        .unwrap();
+    for (pattern, is_shared) in [("t.*", true), ("u.*", false)] {
+        let new = Run::new(&cluster, json!({ "pattern": pattern }), &Ledger::default());
+        assert_eq!(new.source.shares_input(&old.ledger.positions), is_shared);
+    }
+}
