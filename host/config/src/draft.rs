@@ -33,6 +33,8 @@ pub struct Draft {
     pub(crate) errors: Vec<ConfigError>,
     /// The files that the configuration reads with `${file:PATH}`.
     secret_files: Vec<PathBuf>,
+    /// The parsed file with `each` expanded, but with its variables as they are written.
+    pub(crate) unexpanded: YamlNode,
 }
 
 impl Draft {
@@ -72,6 +74,7 @@ impl Draft {
             .into_iter()
             .map(|path| folder.join(path))
             .collect();
+        let unexpanded = root.clone();
         resolve(&mut root, variables, &folder, &mut Vec::new(), &mut errors);
         passwords::register(&root);
         match CompiledSchema::new(schema) {
@@ -91,6 +94,7 @@ impl Draft {
             root,
             errors,
             secret_files,
+            unexpanded,
         })
     }
 

@@ -46,7 +46,7 @@ pub(crate) fn add(secret: &str) {
 /// own key, and the node's variables must not be expanded yet.
 pub(crate) fn literals(key: &str, node: &YamlNode) -> BTreeSet<String> {
     match &node.value {
-        _ if FIELD_MAPS.contains(&key) || ["filter", "map"].contains(&key) => BTreeSet::new(),
+        _ if holds_no_passwords(key) => BTreeSet::new(),
         YamlValue::Map(entries) => entries
             .iter()
             .flat_map(|entry| literals(&entry.key, &entry.node))
@@ -55,6 +55,41 @@ pub(crate) fn literals(key: &str, node: &YamlNode) -> BTreeSet<String> {
         YamlValue::Text(text) if is_literal(key, &text.text) => [key.to_owned()].into(),
         _ => BTreeSet::new(),
     }
+}
+
+/// Converts `node` to JSON, without the passwords that [`literals`] would find. A hash of the
+/// result does not help to guess a password.
+pub(crate) fn without_literals(key: &str, node: &YamlNode) -> serde_json::Value {
+    match &node.value {
+        _ if holds_no_passwords(key) => node.to_json(),
+        YamlValue::Map(entries) => entries
+            .iter()
+            .map(|entry| (entry.key.clone(), without_literals(&entry.key, &entry.node)))
+            .collect(),
+        YamlValue::List(items) => items
+            .iter()
+            .map(|item| without_literals(key, item))
+            .collect(),
+        YamlValue::Text(text) if is_literal(key, &text.text) && is_secret_name(key) => {
+            serde_json::Value::Null
+        }
+        YamlValue::Text(text) if is_literal(key, &text.text) => {
+            // The rest of a connection string stays, because it names the target.
+            let passwords: Vec<_> = passwords_in_urls(&text.text)
+                .into_iter()
+                .chain(values_after_secret_names(&text.text, "=", &[]))
+                .collect();
+            let is_public = |at: &usize| !passwords.iter().any(|range| range.contains(at));
+            let public = text.text.char_indices().filter(|(at, _)| is_public(at));
+            String::from_iter(public.map(|(_, letter)| letter)).into()
+        }
+        _ => node.to_json(),
+    }
+}
+
+/// Whether the value of `key` consists of field names or of a program.
+fn holds_no_passwords(key: &str) -> bool {
+    FIELD_MAPS.contains(&key) || ["filter", "map"].contains(&key)
 }
 
 /// Whether `text`, the value of `key`, contains a literal password rather than a variable for one.

@@ -10,9 +10,11 @@ use weir_sources::{Contradiction, SourceConfig};
 
 use crate::catalog::Catalog;
 use crate::draft::{Draft, keys, under};
-use crate::node::PathSegment;
+use crate::node::{PathSegment, descend};
 use crate::steps::StepsReader;
-use crate::{LedgerConfig, PipelineConfig, SinkConfig, changes, codes, own_output, raw, sinks};
+use crate::{
+    LedgerConfig, PipelineConfig, SinkConfig, changes, codes, own_output, passwords, raw, sinks,
+};
 
 impl Draft {
     /// Reads all pipelines, and returns the valid ones. `ledger` is `None` if that key has an
@@ -86,6 +88,12 @@ impl Draft {
         sinks::refuse_duplicates(self, at);
         changes::check(self, at, source.as_ref(), catalog);
         let (dead_letter, dead_letters) = dead_letter?.unzip();
+        let sink_plugins = sinks.values().chain(&dead_letter).filter_map(|sink| {
+            let plugin = catalog.facts(&sink.plugin)?.ok()?;
+            // A built-in sink changes with Weir's version, which may differ during an upgrade.
+            (!plugin.is_built_in()).then(|| plugin.digest())
+        });
+        let plugin_files: Vec<Hash> = sink_plugins.chain(step_plugins.iter().copied()).collect();
         Some(PipelineConfig {
             source: source?,
             settings: Settings {
@@ -101,6 +109,10 @@ impl Draft {
                     .collect(),
                 abandon: abandon?.into_iter().filter_map(abandoned).collect(),
                 file: self.identity(),
+                definition: digest(
+                    passwords::without_literals("", descend(&self.unexpanded, at)?.0),
+                    &plugin_files,
+                )?,
                 record_ids: record_ids?.into(),
                 settles_only: false,
             },
@@ -109,8 +121,8 @@ impl Draft {
             state,
             spool,
             tests: tests?,
-            digest: self.digest(at, &step_plugins)?,
-            source_digest: self.digest(&under(at, "source"), &[])?,
+            digest: digest(self.node(at)?.to_json(), &step_plugins)?,
+            source_digest: digest(self.node(&under(at, "source"))?.to_json(), &[])?,
         })
     }
 
@@ -129,15 +141,6 @@ impl Draft {
             }
         }
         sinks
-    }
-
-    /// Hashes the mapping at `at`, without its key `tests`, together with the digests of `plugins`.
-    fn digest(&self, at: &[PathSegment], plugins: &[Hash]) -> Option<Hash> {
-        let mut values = self.node(at)?.to_json();
-        values.as_object_mut()?.shift_remove("tests");
-        Some(Hash::of(
-            serde_json::json!([values, plugins]).to_string().as_bytes(),
-        ))
     }
 
     fn read_source(&mut self, at: &[PathSegment]) -> Option<SourceConfig> {
@@ -223,6 +226,14 @@ impl Draft {
             attempts: attempts?.0,
         })
     }
+}
+
+/// Hashes a mapping, without its key `tests`, together with the digests of `plugins`.
+fn digest(mut values: serde_json::Value, plugins: &[Hash]) -> Option<Hash> {
+    values.as_object_mut()?.shift_remove("tests");
+    Some(Hash::of(
+        serde_json::json!([values, plugins]).to_string().as_bytes(),
+    ))
 }
 
 /// Whether a sink declares, with the hint `x-weir-needs-fields`, that it cannot use a record

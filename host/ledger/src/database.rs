@@ -33,7 +33,8 @@ pub(crate) enum Work<'a> {
     TakeLease,
     /// A write to the lease that may be lost.
     Heartbeat,
-    ReleaseLease,
+    /// A synced write of the lease's holder that concerns no single pipeline.
+    HostWrite,
     /// Its commit must also make all earlier commits durable.
     Raise(&'a PipelineId),
     /// An operator's write, outside of any generation.
@@ -116,15 +117,30 @@ impl<D: Database> Ledger for D {
 
     async fn heartbeat(&self, holder: &Holder) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Heartbeat).await?;
-        if write::beat(session.conn(), holder).await? {
-            return session.commit(Step::Heartbeat).await;
+        match write::beat(session.conn(), holder).await? {
+            Ok(()) => session.commit(Step::Heartbeat).await,
+            Err(lost) => session.end_with(Err(lost)).await,
         }
-        let other = write::current_lease(session.conn()).await?;
-        session
-            .end_with(Err(LedgerError::LeaseLost {
-                holder: other.map_or_else(|| "nobody".to_owned(), |(holder, _)| holder.to_string()),
-            }))
-            .await
+    }
+
+    async fn write_configurations(
+        &self,
+        holder: &Holder,
+        history: &[u8],
+    ) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::HostWrite).await?;
+        // The heartbeat locks the lease, so no other host takes it before this write is committed.
+        if let Err(lost) = write::beat(session.conn(), holder).await? {
+            return session.end_with(Err(lost)).await;
+        }
+        write::configurations(session.conn(), history).await?;
+        session.commit(Step::WriteConfigurations).await
+    }
+
+    async fn configurations(&self) -> Result<Option<Vec<u8>>, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let history = rows::configurations(session.conn()).await?;
+        session.end_with(Ok(history)).await
     }
 
     async fn write_status(&self, holder: &Holder, host_status: &[u8]) -> Result<(), LedgerError> {
@@ -134,7 +150,7 @@ impl<D: Database> Ledger for D {
     }
 
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {
-        let mut session = self.begin(Work::ReleaseLease).await?;
+        let mut session = self.begin(Work::HostWrite).await?;
         let written = write::release(session.conn(), holder).await;
         session.finish(written, Step::ReleaseLease).await?;
         self.after_last_write().await;

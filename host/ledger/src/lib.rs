@@ -139,6 +139,22 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         Ok(())
     }
 
+    /// Stores the history of the configurations that hosts have run, in a format that the holder
+    /// chooses. Durable on return. Fails with [`LedgerError::LeaseLost`] unless `holder` holds the
+    /// lease.
+    async fn write_configurations(
+        &self,
+        _holder: &Holder,
+        _history: &[u8],
+    ) -> Result<(), LedgerError> {
+        Ok(())
+    }
+
+    /// The last history that [`Ledger::write_configurations`] wrote.
+    async fn configurations(&self) -> Result<Option<Vec<u8>>, LedgerError> {
+        Ok(None)
+    }
+
     /// Releases the lease, so that the next host need not wait. Does nothing if another host holds
     /// it.
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError>;

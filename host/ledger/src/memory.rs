@@ -38,6 +38,7 @@ pub enum LostAnswer {
 #[derive(Clone, Debug, Default)]
 struct Store {
     lease: Option<(Holder, i64)>,
+    configurations: Option<Vec<u8>>,
     pipelines: BTreeMap<PipelineId, Pipeline>,
     lost_answers: VecDeque<LostAnswer>,
 }
@@ -428,6 +429,29 @@ impl Ledger for MemoryLedger {
             }
             _ => Err(LedgerError::LeaseLost { holder: other }),
         }
+    }
+
+    async fn write_configurations(
+        &self,
+        holder: &Holder,
+        history: &[u8],
+    ) -> Result<(), LedgerError> {
+        let mut store = self.lock();
+        if store
+            .lease
+            .as_ref()
+            .is_none_or(|(current, _)| current.id != holder.id)
+        {
+            return Err(LedgerError::LeaseLost {
+                holder: store.holder(),
+            });
+        }
+        store.configurations = Some(history.to_vec());
+        Ok(())
+    }
+
+    async fn configurations(&self) -> Result<Option<Vec<u8>>, LedgerError> {
+        Ok(self.lock().configurations.clone())
     }
 
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {

@@ -25,6 +25,7 @@ pub(crate) static SQLITE: LazyLock<Migrator> = migrations! {
     5 "0005_replay.sql" "replay";
     6 "0006_letters.sql" "letters";
     7 "0007_finished_splits.sql" "finished splits";
+    8 "0008_configurations.sql" "configurations";
 };
 
 pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
@@ -37,6 +38,7 @@ pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
     6 "0006_replay.sql" "replay";
     7 "0007_letters.sql" "letters";
     8 "0008_finished_splits.sql" "finished splits";
+    9 "0009_configurations.sql" "configurations";
 };
 
 fn migration(version: i64, description: &'static str, sql: &'static str) -> Migration {

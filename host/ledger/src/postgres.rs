@@ -110,7 +110,7 @@ impl Database for PostgresLedger {
             Work::Read | Work::Peek(_) => self.reads.begin_reading().await,
             Work::ReadBack => self.decides.begin_reading().await,
             Work::Heartbeat => self.beats.begin().await,
-            Work::ReleaseLease => self.decides.begin().await,
+            Work::HostWrite => self.decides.begin().await,
             Work::TakeLease => {
                 let mut session = self.decides.begin().await?;
                 // A free lease has no row to lock, so candidates lock the `ledger` row. The lock on

@@ -271,6 +271,12 @@ pub(crate) async fn scan_state(
         .transpose()
 }
 
+pub(crate) async fn configurations(sql: &mut impl Sql) -> Result<Option<Vec<u8>>, LedgerError> {
+    let row = sql.row("SELECT body FROM configurations", &[]).await?;
+    row.map(|row| row.bytes("body").map(<[u8]>::to_vec))
+        .transpose()
+}
+
 /// Checks the column `body` against the column `hash`, and decodes it.
 pub(crate) fn body<T: DeserializeOwned>(
     row: &impl Columns,

@@ -193,7 +193,7 @@ impl Database for SqliteLedger {
             Work::Read | Work::Peek(_) => self.reads.begin().await,
             Work::Heartbeat => self.beats.begin().await,
             Work::UnsyncedWrite(_) => self.sights.begin().await,
-            Work::ReadBack | Work::ReleaseLease | Work::Resolve(_) | Work::Write(_) => {
+            Work::ReadBack | Work::HostWrite | Work::Resolve(_) | Work::Write(_) => {
                 self.decides.begin().await
             }
             Work::Raise(_) => {

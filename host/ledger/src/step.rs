@@ -16,6 +16,8 @@ pub enum Step {
     Heartbeat,
     /// [`Ledger::write_status`](crate::Ledger::write_status).
     WriteStatus,
+    /// [`Ledger::write_configurations`](crate::Ledger::write_configurations).
+    WriteConfigurations,
     /// [`Ledger::release_lease`](crate::Ledger::release_lease).
     ReleaseLease,
     /// [`Ledger::raise_generation`](crate::Ledger::raise_generation).
@@ -48,6 +50,7 @@ impl Step {
         Self::TakeLease,
         Self::Heartbeat,
         Self::WriteStatus,
+        Self::WriteConfigurations,
         Self::ReleaseLease,
         Self::RaiseGeneration,
         Self::Decide,
@@ -77,6 +80,10 @@ impl Step {
             Self::TakeLease => ("ledger.take-lease.before", "ledger.take-lease.after"),
             Self::Heartbeat => ("ledger.heartbeat.before", "ledger.heartbeat.after"),
             Self::WriteStatus => ("ledger.write-status.before", "ledger.write-status.after"),
+            Self::WriteConfigurations => (
+                "ledger.write-configurations.before",
+                "ledger.write-configurations.after",
+            ),
             Self::ReleaseLease => ("ledger.release-lease.before", "ledger.release-lease.after"),
             Self::RaiseGeneration => (
                 "ledger.raise-generation.before",

@@ -68,15 +68,26 @@ pub(crate) async fn lease(
     Ok(())
 }
 
-/// Returns whether `holder` still holds the lease.
-pub(crate) async fn beat(sql: &mut impl Sql, holder: &Holder) -> Result<bool, LedgerError> {
-    Ok(sql
-        .run(
-            "UPDATE lease SET counter = counter + 1 WHERE holder_id = $1",
-            &[Value::Text(&holder.id)],
-        )
-        .await?
-        == 1)
+/// Counts a heartbeat. The inner error says that `holder` no longer holds the lease.
+pub(crate) async fn beat(
+    sql: &mut impl Sql,
+    holder: &Holder,
+) -> Result<Result<(), LedgerError>, LedgerError> {
+    let update = "UPDATE lease SET counter = counter + 1 WHERE holder_id = $1";
+    if sql.run(update, &[Value::Text(&holder.id)]).await? == 1 {
+        return Ok(Ok(()));
+    }
+    let other = current_lease(sql).await?;
+    Ok(Err(LedgerError::LeaseLost {
+        holder: other.map_or_else(|| "nobody".to_owned(), |(holder, _)| holder.to_string()),
+    }))
+}
+
+pub(crate) async fn configurations(sql: &mut impl Sql, history: &[u8]) -> Result<(), LedgerError> {
+    let write = "INSERT INTO configurations (one, body) VALUES (1, $1)
+         ON CONFLICT (one) DO UPDATE SET body = excluded.body";
+    sql.run(write, &[Value::Bytes(history)]).await?;
+    Ok(())
 }
 
 pub(crate) async fn write_status(

@@ -16,6 +16,7 @@
 //! | | `transaction_reader` | reads the contents of a prepared transaction again |
 //! | | `filled` | remembers the tables that have received records |
 //! | | `reconfigured`, `missing` | compare the configuration with the ledger |
+//! | | `configurations` | tells a standby that its configuration has been replaced |
 //! | | `restored` | warns if a restored ledger could go unnoticed |
 //! | | `unsettled` | words the errors for obligations that cannot be settled |
 //! | | `ids` | stops before an id would name two records in an idempotent sink |
@@ -58,7 +59,7 @@ mod running;
 pub use running::{host, moving, rewind};
 
 mod recovery;
-pub use recovery::{filled, ids, missing, reconfigured};
+pub use recovery::{configurations, filled, ids, missing, reconfigured};
 
 mod writing;
 pub use writing::{dead_letters, deferred, window};

@@ -1,5 +1,6 @@
 //! Finds and settles what earlier generations have left.
 
+pub mod configurations;
 pub mod filled;
 pub mod ids;
 pub mod missing;

@@ -50,6 +50,7 @@ pub mod code {
         PLUGIN_NOT_FETCHED = "plugin-not-fetched", User, Later, "`weir plugins add` cannot download or read the plugin.";
         PLUGIN_NOT_ADDED = "plugin-not-added", User, Never, "`weir plugins add` cannot put the plugin into the folder.";
         RELOAD_REFUSED = "reload-refused", User, Never, "The host refused a changed configuration, and keeps the old one.";
+        STANDBY_OUTDATED = "standby-outdated", User, Never, "A standby does not take over, because the active host has replaced the standby's configuration.";
         USAGE_NOT_CONFIRMED = "usage-not-confirmed", User, Never, "An irreversible action was not confirmed.";
         ADMIN_MISSING = "admin-missing", User, Never, "The configuration has no admin server, so the command cannot reach the host.";
         ADMIN_UNREACHABLE = "admin-unreachable", User, Later, "No running host responds at the address of the admin server.";

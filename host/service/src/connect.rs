@@ -24,10 +24,11 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use weir_config::{Config, PipelineConfig, SinkConfig, StateBucket, StateLocation};
-use weir_ledger::Times;
+use weir_ledger::{Holder, LedgerReader, Times};
+use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::stop::Stop;
 use weir_pipeline::window::check_store;
-use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, codes, missing};
+use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, codes, configurations, missing};
 use weir_protocol::{Code, Fault, PipelineFacts, PipelineId, Positions, SinkId};
 use weir_records::Profile;
 
@@ -263,6 +264,9 @@ async fn read_ledger(
         None => Ok(None),
     };
     let known = reader.pipelines().await.map_err(Stop::from_ledger)?;
+    findings
+        .notes
+        .extend(unrelated_holder(&*reader, config).await);
     let configured = pipelines(config, plugins, &mut Default::default());
     for id in missing::names(&configured, &known) {
         let Some(judged) = missing::judge(id, read_facts(id).await, &configured, &known) else {
@@ -307,6 +311,17 @@ async fn read_ledger(
         }
     }
     Ok(facts)
+}
+
+/// The warning if a running host holds the ledger's lease for other pipelines than these.
+async fn unrelated_holder(reader: &dyn LedgerReader, config: &Config) -> Option<String> {
+    let holder = reader.holder().await.ok()??;
+    if holder.is_gone(&Holder::this_process().ok()?) {
+        return None;
+    }
+    let status = HostStatus::read(&reader.host_status().await.ok()??);
+    let running = status.iter().map(|(id, _)| id.clone()).collect();
+    configurations::unrelated_holder(&config.pipelines.keys().cloned().collect(), &running)
 }
 
 /// Checks the pipeline's timing against the lifetime of prepared transactions.

@@ -10,6 +10,7 @@ use weir_config::LedgerConfig;
 use weir_ledger::{Holder, Ledger, LedgerError};
 use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::codes;
+use weir_pipeline::configurations::NewerConfiguration;
 use weir_pipeline::host::{Host, Pipelines};
 use weir_pipeline::lease::{self, Claim, LEASE_PERIOD, Lease, Taken, Wait};
 use weir_pipeline::progress::{Contact, Progress};
@@ -35,6 +36,8 @@ pub struct RunOptions {
     pub wait: Wait,
     /// Carries checkpoint requests to the pipelines.
     pub checkpoints: Checkpoints,
+    /// Receives the configuration that has superseded this host's own, while this host stands by.
+    pub newer_configuration: watch::Sender<Option<NewerConfiguration>>,
 }
 
 /// Why the host did not run, or may not run any more.
@@ -96,6 +99,7 @@ pub async fn run(
         progress: options.progress,
         wait: options.wait,
         checkpoints: options.checkpoints,
+        newer_configuration: options.newer_configuration,
     };
     tokio::select! {
         biased;

@@ -71,6 +71,7 @@ impl Ends {
             same_target: Vec::new(),
             abandon: Vec::new(),
             file: "weir.yaml".to_owned(),
+            definition: weir_protocol::Hash::of(b"simulation"),
             record_ids: Default::default(),
             settles_only: false,
         }

@@ -242,6 +242,7 @@ impl Host {
             progress,
             wait: Wait::StandBy,
             checkpoints: Default::default(),
+            newer_configuration: Default::default(),
         }
     }
 

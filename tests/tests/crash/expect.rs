@@ -162,7 +162,10 @@ impl Point {
     ) -> bool {
         let done = self.side == Side::After;
         match (step, &found.ledger) {
-            (LedgerStep::Create | LedgerStep::TakeLease, ledger) => ledger.is_none(),
+            (
+                LedgerStep::Create | LedgerStep::TakeLease | LedgerStep::WriteConfigurations,
+                ledger,
+            ) => ledger.is_none(),
             (LedgerStep::RaiseGeneration, None) => !done,
             // The host reports a pipeline while it starts, before or after its first generation.
             (LedgerStep::WriteStatus, _) => notes.has_status().await.unwrap() == done,

@@ -131,7 +131,7 @@ fn effect(step: Effect) -> &'static [Passed] {
 
 fn ledger(step: LedgerStep) -> &'static [Passed] {
     match step {
-        LedgerStep::Create => &[(Scenario::Run, &[1])],
+        LedgerStep::Create | LedgerStep::WriteConfigurations => &[(Scenario::Run, &[1])],
         LedgerStep::TakeLease => &[(Scenario::Run, &[1]), (Scenario::Rewind, &[1])],
         LedgerStep::RaiseGeneration => &[
             (Scenario::Run, &[1]),

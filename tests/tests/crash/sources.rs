@@ -21,6 +21,7 @@ const READS: &[(&str, &str)] = &[
     ("pipelines", "reads"),
     ("scan_state", "reads"),
     ("notes", "reads"),
+    ("configurations", "reads"),
     ("finished", "reads"),
     (
         "withdraw",

@@ -48,6 +48,7 @@ mod short_forms;
 mod shutdown;
 mod sigkill;
 mod standby;
+mod standby_config;
 mod status_page;
 mod steps;
 mod target_down;

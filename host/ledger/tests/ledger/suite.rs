@@ -88,6 +88,19 @@ fn holder(id: &str) -> Holder {
 }
 
 suite! {
+    async fn only_the_holder_of_the_lease_writes_the_configurations_and_they_outlast_it(case: Case) {
+        let (ledger, first) = (case.open().await, holder("first"));
+        assert_eq!(ledger.configurations().await.unwrap(), None);
+        ledger.take_lease(&first, None).await.unwrap();
+        for history in [b"old", b"new"] {
+            ledger.write_configurations(&first, history).await.unwrap();
+        }
+        let refused = ledger.write_configurations(&holder("second"), b"other").await;
+        assert!(matches!(refused, Err(LedgerError::LeaseLost { .. })), "{refused:?}");
+        ledger.release_lease(&first).await.unwrap();
+        assert_eq!(case.open().await.configurations().await.unwrap().unwrap(), b"new");
+    }
+
     async fn a_decision_is_found_again_with_its_positions_and_its_permits(case: Case) {
         let mut host = case.start().await;
         let decided = host.decide(&[]).await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use weir_protocol::window::OUTPUT_LANES;
-use weir_protocol::{Abandoned, Delivery};
+use weir_protocol::{Abandoned, Delivery, Hash};
 use weir_records::source::SplitOrder;
 use weir_steps::Steps;
 
@@ -37,6 +37,9 @@ pub struct Settings {
     /// The configuration file that defines the pipeline. The ledger stores it, so that a later
     /// start notices if the pipeline was removed from that file.
     pub file: String,
+    /// A hash of the pipeline as that file has it, and of its plugin files. It covers neither
+    /// passwords nor the values of variables, so it is the same on all hosts that share the file.
+    pub definition: Hash,
     /// Whether the record ids that idempotent sinks see include the pipeline's name.
     pub record_ids: RecordIds,
     /// Whether the pipeline only settles its transactions and reads nothing, as for `weir reset`.

@@ -4,6 +4,7 @@
 mod queues;
 mod running;
 mod standby;
+mod takeover;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,10 +16,11 @@ use weir_protocol::PipelineId;
 
 use crate::base::checkpoint::Checkpoints;
 use crate::base::clock::{self, BootClock};
-use crate::base::lease::{self, Claim, Taken, Wait};
+use crate::base::lease::{Claim, Taken, Wait};
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::Stop;
 pub use crate::ports::endpoints::Pipeline;
+use crate::recovery::configurations::NewerConfiguration;
 use crate::recovery::missing;
 use crate::recovery::restored;
 use crate::recovery::sweep::QuietTimes;
@@ -52,6 +54,8 @@ pub struct Host {
     pub wait: Wait,
     /// The checkpoint requests for the host's pipelines.
     pub checkpoints: Checkpoints,
+    /// Receives the configuration that has superseded this host's own, while this host stands by.
+    pub newer_configuration: watch::Sender<Option<NewerConfiguration>>,
 }
 
 /// How a host ended, other than by a fatal error.
@@ -89,7 +93,7 @@ impl Host {
         let mut has_stood_by = false;
         let taken = tokio::select! {
             biased;
-            taken = lease::take(claim, &shutdown, |holder| self.progress.send_modify(|progress| progress.standing_by = holder)) => taken.map_err(Stop::from_ledger)?,
+            taken = self.take_over(claim, &shutdown) => taken?,
             never = self.watch_state(&mut has_stood_by) => match never {},
         };
         let (lease, predecessor) = match taken {

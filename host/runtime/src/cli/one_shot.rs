@@ -46,6 +46,7 @@ pub(super) async fn run_together(
         only,
         progress,
         wait: Wait::No,
+        newer_configuration: Default::default(),
     };
     let (stopper, shutdown) = shutdown::channel();
     let ignored_reload = Notify::new();

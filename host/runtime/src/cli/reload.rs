@@ -3,11 +3,13 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::path::PathBuf;
 
 use tokio::sync::{Notify, watch};
-use weir_config::Config;
+use weir_config::{Config, Draft, ProcessVariables, Report};
+use weir_pipeline::configurations::{ConfigurationVersion, NewerConfiguration};
 use weir_pipeline::host::Pipelines;
-use weir_protocol::PipelineId;
+use weir_protocol::{Hash, PipelineId};
 use weir_service::connect::{configs, try_sinks};
 use weir_service::endpoints::{ConfiguredPipeline, SourceStates, pipelines};
 
@@ -26,6 +28,15 @@ pub(super) struct Reloader {
     /// The pipelines that `--pipeline` has selected. If the list is empty, all pipelines run.
     only: Vec<PipelineId>,
     host: watch::Sender<Pipelines>,
+}
+
+/// What makes the reloader look at the configuration.
+enum ReloadEvent {
+    Signal,
+    /// These files have changed.
+    Files(Vec<PathBuf>),
+    /// Another host has changed its configuration while this one stands by.
+    NewerConfiguration,
 }
 
 impl Reloader {
@@ -54,25 +65,34 @@ impl Reloader {
 
     /// Reloads whenever `asked` is notified, which SIGHUP does. With `follows_files`, a changed
     /// file also causes a reload; otherwise the change is only logged, once for each file.
-    pub(super) async fn run(mut self, asked: &Notify, follows_files: bool) -> Infallible {
+    ///
+    /// A standby also reloads without either, if its files hold the configuration that `newer`
+    /// says another host has switched to.
+    pub(super) async fn run(
+        mut self,
+        asked: &Notify,
+        follows_files: bool,
+        mut newer: watch::Receiver<Option<NewerConfiguration>>,
+    ) -> Infallible {
         let mut logged = BTreeSet::new();
         loop {
-            let changed = tokio::select! {
+            let event = tokio::select! {
                 biased;
-                () = asked.notified() => None,
-                files = self.watcher.changes() => Some(files),
+                () = asked.notified() => ReloadEvent::Signal,
+                Ok(()) = newer.changed() => ReloadEvent::NewerConfiguration,
+                files = self.watcher.changes() => ReloadEvent::Files(files),
             };
-            match changed {
-                None => {
+            match event {
+                ReloadEvent::Signal => {
                     logged.clear();
                     let read = self.read_and_try().await;
                     self.conclude(read);
                 }
-                Some(files) if follows_files => {
+                ReloadEvent::Files(files) if follows_files => {
                     tracing::info!(?files, "files have changed; reloading");
                     self.follow_files().await;
                 }
-                Some(files) => {
+                ReloadEvent::Files(files) => {
                     for file in files.iter().filter(|&file| logged.insert(file.clone())) {
                         tracing::info!(
                             "{} has changed; send SIGHUP to reload it, or start the host with \
@@ -82,7 +102,44 @@ impl Reloader {
                     }
                     self.watcher.ignore_changes(&files).await;
                 }
+                ReloadEvent::NewerConfiguration => {}
             }
+            let newer = *newer.borrow_and_update();
+            if let Some(newer) = newer {
+                self.follow_active_host(newer).await;
+            }
+        }
+    }
+
+    /// Loads the configuration that another host has switched to, if this standby's files hold
+    /// exactly that one. Any other contents may be an unfinished edit, and wait for a reload. The
+    /// sinks are not tried, because a standby has no running pipeline to protect.
+    async fn follow_active_host(&mut self, newer: NewerConfiguration) {
+        if digest(&self.current.config) == newer.digest {
+            return;
+        }
+        // This read bypasses the watcher, which must still report any other change of the files.
+        let draft = Draft::read(&self.current.config.file, &ProcessVariables);
+        let reason = match self.load(draft).await {
+            Ok(next) if digest(&next.config) == newer.digest => {
+                tracing::info!("the active host has changed its configuration; loading the same");
+                return self.conclude(Ok(next));
+            }
+            Ok(_) => "its files differ from that configuration".to_owned(),
+            Err(reason) => format!("it cannot load its files: {}", reason.trim_end()),
+        };
+        if newer.blocks_takeover {
+            tracing::error!(
+                code = code::STANDBY_OUTDATED.text,
+                "this standby does not take over until you give it the configuration and the \
+                 plugins of the active host, or restart it to return to its old configuration. \
+                 The active host has replaced the standby's configuration, and {reason}"
+            );
+        } else {
+            tracing::warn!(
+                "this standby would take over with another configuration than the active host has \
+                 switched to, because {reason}"
+            );
         }
     }
 
@@ -105,7 +162,12 @@ impl Reloader {
     /// Reads and checks the configuration, without connecting to a target. The error says why the
     /// reload is refused.
     async fn read(&mut self) -> Result<LoadedConfig, String> {
-        let draft = self.watcher.read().map_err(|report| report.plain())?;
+        let draft = self.watcher.read();
+        self.load(draft).await
+    }
+
+    async fn load(&self, draft: Result<Draft, Report>) -> Result<LoadedConfig, String> {
+        let draft = draft.map_err(|report| report.plain())?;
         match load_draft(draft, &self.engine).await {
             Ok(next) if next.config.ledger == self.current.config.ledger => {
                 self.check_changed_sinks(&next).await.map(|()| next)
@@ -181,21 +243,25 @@ impl Reloader {
                 tracing::warn!("a change of `{key}` needs a restart");
             }
         }
-        let digest = |config: &Config, id: &PipelineId| {
+        let source_digest = |config: &Config, id: &PipelineId| {
             config
                 .pipelines
                 .get(id)
                 .map(|pipeline| pipeline.source_digest)
         };
         self.states
-            .retain(|id, _| digest(old, id) == digest(new, id));
+            .retain(|id, _| source_digest(old, id) == source_digest(new, id));
         let mut before = self.host.borrow().clone();
         let mut after = pipelines(new, &next.plugins, &mut self.states);
         let mut added = Vec::new();
         let mut changed = Vec::new();
         for (id, pipeline) in &mut after {
             match before.remove(id) {
-                Some(old) if self.is_unchanged(id, &next) => *pipeline = old,
+                Some(mut old) if self.is_unchanged(id, &next) => {
+                    // The text can change without any effect, as when a variable replaces a value.
+                    old.settings.definition = pipeline.settings.definition;
+                    *pipeline = old;
+                }
                 Some(_) => changed.push(id.as_str()),
                 None => added.push(id.as_str()),
             }
@@ -244,4 +310,10 @@ impl Reloader {
             .zip(next.digests.get(plugin))
             .is_some_and(|(old, new)| old != new)
     }
+}
+
+/// The digest by which the ledger knows a configuration.
+fn digest(config: &Config) -> Hash {
+    let pipelines = config.pipelines.iter();
+    ConfigurationVersion::of(pipelines.map(|(id, pipeline)| (id, &pipeline.settings))).digest
 }

@@ -63,7 +63,9 @@ pub(super) async fn run(
     let (reloader, pipelines) = Reloader::new(loaded, watcher, args.engine, args.pipeline.clone());
     let (stopper, shutdown) = shutdown::channel();
     let reload = Notify::new();
+    let (newer_configuration, newer) = watch::channel(None);
     let options = RunOptions {
+        newer_configuration,
         pipelines,
         only: args.pipeline,
         progress,
@@ -86,7 +88,7 @@ pub(super) async fn run(
         biased;
         error = signals::handle(hangups, &stopper, &reload) => return Err(no_signals(error)),
         result = supervisor::run(&ledger, lease_period, options, shutdown) => result,
-        never = reloader.run(&reload, args.watch) => match never {},
+        never = reloader.run(&reload, args.watch, newer) => match never {},
         never = time_limit => match never {},
     };
     if let Some(display) = display {

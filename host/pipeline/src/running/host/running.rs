@@ -108,7 +108,7 @@ impl<'a> RunningPipelines<'a> {
     async fn supervise(&mut self, shutdown: &Shutdown, has_stood_by: bool) -> Result<(), Stop> {
         let mut pipelines = self.host.pipelines.clone();
         let mut queues = QueueWatcher::start(self.host.ledger.clone().queues()).await;
-        self.configure(pipelines.borrow_and_update().clone());
+        self.adopt(&mut pipelines, shutdown).await?;
         // A reload during standby may have removed pipelines.
         for id in self
             .host
@@ -142,8 +142,7 @@ impl<'a> RunningPipelines<'a> {
                 Ok(()) = pipelines.changed(), if !finishing => {
                     has_reloaded = true;
                     self.interrupt_replays(&mut queues);
-                    let removed = self.configure(pipelines.borrow_and_update().clone());
-                    for id in removed {
+                    for id in self.adopt(&mut pipelines, shutdown).await? {
                         self.forget(&id).await;
                     }
                 }
@@ -200,6 +199,25 @@ impl<'a> RunningPipelines<'a> {
         self.states.values().filter_map(|state| match state {
             SupervisorState::Running(stopper) | SupervisorState::Draining(stopper) => Some(stopper),
             SupervisorState::Ended(_) => None,
+        })
+    }
+
+    /// Records the newest configuration in the ledger, and then applies it. Returns the removed
+    /// pipelines that have ended already.
+    async fn adopt(
+        &mut self,
+        newest: &mut watch::Receiver<Pipelines>,
+        shutdown: &Shutdown,
+    ) -> Result<Vec<PipelineId>, Stop> {
+        let pipelines = newest.borrow_and_update().clone();
+        let is_recorded = self
+            .host
+            .record_configuration(&pipelines, &self.lease, shutdown)
+            .await?;
+        Ok(if is_recorded {
+            self.configure(pipelines)
+        } else {
+            Vec::new()
         })
     }
 

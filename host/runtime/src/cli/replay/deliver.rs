@@ -108,6 +108,7 @@ async fn deliver_in_process(
         only,
         progress,
         wait: Wait::No,
+        newer_configuration: Default::default(),
     };
     match supervisor::run(&config.ledger, config.lease.period, options, shutdown).await {
         Err(error) if error.code == LEASE_HELD => Ok(false),
