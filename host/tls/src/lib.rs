@@ -2,6 +2,7 @@
 //! servers without depending on each other.
 
 mod explain;
+mod renewed;
 mod server;
 #[cfg(test)]
 mod tests;
@@ -10,14 +11,16 @@ use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
 
-use rustls::client::WebPkiServerVerifier;
+use rustls::client::danger::ServerCertVerifier;
+use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, RootCertStore};
 
 pub use explain::explain;
+use renewed::Renewed;
 
 /// Which file cannot be used, and why.
 #[derive(Debug, thiserror::Error)]
@@ -31,27 +34,42 @@ pub enum TlsError {
 }
 
 /// Trusts the public authorities and those in `ca_file`, and shows the client certificate to
-/// servers that ask for one.
+/// servers that ask for one. The files must be valid now, and each handshake reads them again.
 pub fn client(
     ca_file: Option<&Path>,
     cert_file: Option<&Path>,
     key_file: Option<&Path>,
 ) -> Result<Arc<ClientConfig>, TlsError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = verifier(ca_file, &provider).map_err(TlsError::Authorities)?;
+    let verifier: Arc<dyn ServerCertVerifier> = match ca_file.map(Path::to_owned) {
+        None => Arc::new(verifier(None, &provider).map_err(TlsError::Authorities)?),
+        Some(file) => {
+            let provider = provider.clone();
+            let read = move || verifier(Some(&file), &provider);
+            Arc::new(Renewed::new(read).map_err(TlsError::Authorities)?)
+        }
+    };
     let builder =
         ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| TlsError::Authorities(error.to_string()))?;
     let builder = builder
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier));
-    let config = match (cert_file, key_file) {
-        (None, None) => Ok(builder.with_no_client_auth()),
-        (Some(chain), Some(key)) => identity(chain, key, &provider)
-            .map(|identity| builder.with_client_cert_resolver(Arc::new(identity))),
-        _ => Err("set both `cert_file` and `key_file`".to_owned()),
+        .with_custom_certificate_verifier(verifier);
+    let (chain, key) = match (cert_file, key_file) {
+        (None, None) => return Ok(Arc::new(builder.with_no_client_auth())),
+        (Some(chain), Some(key)) => (chain.to_owned(), key.to_owned()),
+        _ => {
+            return Err(TlsError::Identity(
+                "set both `cert_file` and `key_file`".to_owned(),
+            ));
+        }
     };
-    config.map(Arc::new).map_err(TlsError::Identity)
+    let identity =
+        Renewed::new(move || identity(&chain, &key, &provider)).map_err(TlsError::Identity)?;
+    let mut config = builder.with_client_cert_resolver(Arc::new(identity));
+    // A resumed session would keep the identity of the certificate that it began with.
+    config.resumption = Resumption::disabled();
+    Ok(Arc::new(config))
 }
 
 /// The same client, for any server that these [`authorities`] have signed, and for no other. `None`
@@ -76,7 +94,7 @@ pub fn trusting_only(client: &ClientConfig, authorities: &[Vec<u8>]) -> Option<A
             checks_name: false,
         }));
     // A session must not pass between the two rules.
-    client.resumption = rustls::client::Resumption::disabled();
+    client.resumption = Resumption::disabled();
     Some(client.into())
 }
 
@@ -120,7 +138,7 @@ fn identity(
     cert_file: &Path,
     key_file: &Path,
     provider: &CryptoProvider,
-) -> Result<SingleCertAndKey, String> {
+) -> Result<CertifiedKey, String> {
     let chain = certificates(cert_file)?;
     let key = PrivateKeyDer::from_pem_file(key_file)
         .map_err(|_| about(key_file, "cannot be read as a PEM key without a passphrase"))?;
@@ -151,7 +169,7 @@ fn identity(
             ),
         ));
     }
-    Ok(CertifiedKey::new(chain, key).into())
+    Ok(CertifiedKey::new(chain, key))
 }
 
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {

@@ -4,6 +4,7 @@
 
 use std::process::Command;
 
+use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConnection, Connection, ServerConfig, ServerConnection};
 use tempfile::TempDir;
 
@@ -38,7 +39,17 @@ impl Files {
     }
 
     /// Connects to a server that has the certificate `served` and the key `key`.
-    fn connect(&self, trusted: &str, [served, key]: [&str; 2], host: &str) -> Result<(), String> {
+    fn connect(&self, trusted: &str, served: [&str; 2], host: &str) -> Result<(), String> {
+        let config = client(Some(&self.path(trusted, "crt")), None, None).unwrap();
+        self.connect_with(config, served, host)
+    }
+
+    fn connect_with(
+        &self,
+        config: Arc<ClientConfig>,
+        [served, key]: [&str; 2],
+        host: &str,
+    ) -> Result<(), String> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let key = provider
             .key_provider
@@ -57,7 +68,6 @@ impl Files {
                 .with_cert_resolver(Arc::new(identity)),
         ))
         .unwrap();
-        let config = client(Some(&self.path(trusted, "crt")), None, None).unwrap();
         let client = ClientConnection::new(config, host.to_owned().try_into().unwrap()).unwrap();
         let (mut from, mut to) = (Connection::from(client), Connection::from(server));
         while from.is_handshaking() || to.is_handshaking() {
@@ -181,4 +191,44 @@ fn version_1_serves_a_client_and_is_explained_for_a_server() {
         error.contains("is X.509 version 1") && error.contains("subjectAltName=DNS:HOST"),
         "{error}"
     );
+}
+
+#[test]
+fn a_renewed_client_certificate_is_used_once_its_key_has_arrived_too() {
+    let files = files();
+    let [certificate, key] = ["crt", "key"].map(|ending| files.path("own", ending));
+    let config = client(None, Some(&certificate), Some(&key)).unwrap();
+    let shown = || {
+        config
+            .client_auth_cert_resolver
+            .resolve(&[], &[])
+            .unwrap()
+            .cert
+            .clone()
+    };
+    let old = certificates(&certificate).unwrap();
+    std::fs::copy(files.path("twin", "crt"), &certificate).unwrap();
+    assert_eq!(shown(), old);
+    std::fs::remove_file(&key).unwrap();
+    assert_eq!(shown(), old);
+    std::fs::copy(files.path("twin", "key"), &key).unwrap();
+    assert_eq!(shown(), certificates(&certificate).unwrap());
+}
+
+#[test]
+fn each_handshake_trusts_the_authorities_that_ca_file_has_then() {
+    let files = files();
+    let trusted = files.path("trusted", "crt");
+    std::fs::copy(files.path("own", "crt"), &trusted).unwrap();
+    let config = client(Some(&trusted), None, None).unwrap();
+    let accepts = |name| {
+        files
+            .connect_with(config.clone(), [name, name], "db.test")
+            .is_ok()
+    };
+    assert_eq!([accepts("own"), accepts("twin")], [true, false]);
+    std::fs::write(&trusted, "").unwrap();
+    assert_eq!([accepts("own"), accepts("twin")], [true, false]);
+    std::fs::copy(files.path("twin", "crt"), &trusted).unwrap();
+    assert_eq!([accepts("own"), accepts("twin")], [false, true]);
 }
