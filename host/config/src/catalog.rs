@@ -119,11 +119,11 @@ impl LoadedPlugins {
     }
 
     /// The sink plugins that could be loaded.
-    pub fn into_plugins(self) -> BTreeMap<String, Plugin> {
+    pub fn sink_plugins(&self) -> BTreeMap<String, Plugin> {
         self.sinks
             .used
-            .into_iter()
-            .filter_map(|(name, plugin)| plugin.ok().map(|plugin| (name, plugin)))
+            .iter()
+            .filter_map(|(name, plugin)| Some((name.clone(), plugin.as_ref().ok()?.clone())))
             .collect()
     }
 }

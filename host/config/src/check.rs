@@ -11,7 +11,7 @@ use crate::catalog::Catalog;
 use crate::draft::{Draft, under};
 use crate::node::PathSegment;
 use crate::report::Report;
-use crate::{Config, LeaseConfig, LedgerConfig, codes, raw};
+use crate::{Config, LeaseConfig, LedgerConfig, codes, raw, variables};
 
 impl Draft {
     /// Checks the whole file against the plugins in `catalog`. Of the plugins, only the steps are
@@ -87,7 +87,12 @@ impl Draft {
         let shown = self.shown(&at);
         if url.starts_with("postgres://") || url.starts_with("postgresql://") {
             return match PostgresUrl::parse(&url) {
-                Ok(url) => Some(LedgerConfig::Postgres { url }),
+                Ok(url) => {
+                    let text = self.node(&at)?.text()?.clone();
+                    let folder = self.folder.clone();
+                    url.renew_with(move || variables::with_current_files(&text, &folder));
+                    Some(LedgerConfig::Postgres { url })
+                }
                 Err(message) => {
                     let help = "write `postgres://USER@HOST/DATABASE`, with a password as \
                                 `${VARIABLE}` after the user, or in `~/.pgpass`";

@@ -157,6 +157,21 @@ impl Draft {
             .collect()
     }
 
+    /// Parses the same text again, with the present contents of its secret files.
+    pub fn with_current_secrets(&self, variables: &dyn Variables) -> Result<Self, Report> {
+        Self::from_text(
+            &self.file,
+            self.folder.clone(),
+            self.text.clone(),
+            variables,
+        )
+    }
+
+    /// The files that the configuration reads with `${file:PATH}`.
+    pub fn secret_files(&self) -> &[PathBuf] {
+        &self.secret_files
+    }
+
     /// The other files on which the configuration depends: its secret files, and the path of each
     /// used plugin in the plugin folder. Such a path need not exist, because the plugin may be
     /// built in or missing.

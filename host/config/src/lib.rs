@@ -188,6 +188,9 @@ pub struct PipelineConfig {
     pub digest: Hash,
     /// A hash of the keys under `source`, which tells a reload whether the source has changed.
     pub source_digest: Hash,
+    /// Whether the pipeline reads a secret or a certificate from a file, which can change while the
+    /// host runs.
+    pub has_credential_files: bool,
 }
 
 impl PipelineConfig {

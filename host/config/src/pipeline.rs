@@ -10,10 +10,11 @@ use weir_sources::{Contradiction, SourceConfig};
 
 use crate::catalog::Catalog;
 use crate::draft::{Draft, keys, under};
-use crate::node::{PathSegment, descend};
+use crate::node::{PathSegment, YamlNode, descend};
 use crate::steps::StepsReader;
 use crate::{
     LedgerConfig, PipelineConfig, SinkConfig, changes, codes, own_output, passwords, raw, sinks,
+    variables,
 };
 
 impl Draft {
@@ -88,6 +89,7 @@ impl Draft {
         sinks::refuse_duplicates(self, at);
         changes::check(self, at, source.as_ref(), catalog);
         let (dead_letter, dead_letters) = dead_letter?.unzip();
+        let (written, _) = descend(&self.unexpanded, at)?;
         let sink_plugins = sinks.values().chain(&dead_letter).filter_map(|sink| {
             let plugin = catalog.facts(&sink.plugin)?.ok()?;
             // A built-in sink changes with Weir's version, which may differ during an upgrade.
@@ -109,10 +111,7 @@ impl Draft {
                     .collect(),
                 abandon: abandon?.into_iter().filter_map(abandoned).collect(),
                 file: self.identity(),
-                definition: digest(
-                    passwords::without_literals("", descend(&self.unexpanded, at)?.0),
-                    &plugin_files,
-                )?,
+                definition: digest(passwords::without_literals("", written), &plugin_files)?,
                 record_ids: record_ids?.into(),
                 settles_only: false,
             },
@@ -121,6 +120,8 @@ impl Draft {
             state,
             spool,
             tests: tests?,
+            has_credential_files: !variables::secret_files(written).is_empty()
+                || has_certificate_files(written),
             digest: digest(self.node(at)?.to_json(), &step_plugins)?,
             source_digest: digest(self.node(&under(at, "source"))?.to_json(), &[])?,
         })
@@ -234,6 +235,13 @@ fn digest(mut values: serde_json::Value, plugins: &[Hash]) -> Option<Hash> {
     Some(Hash::of(
         serde_json::json!([values, plugins]).to_string().as_bytes(),
     ))
+}
+
+/// Whether a source, a schema registry or a grant below `node` has a PEM file.
+fn has_certificate_files(node: &YamlNode) -> bool {
+    node.entries().iter().any(|entry| {
+        ["ca_file", "cert_file"].contains(&entry.key.as_str()) || has_certificate_files(&entry.node)
+    })
 }
 
 /// Whether a sink declares, with the hint `x-weir-needs-fields`, that it cannot use a record

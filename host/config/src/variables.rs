@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use weir_records::secrets::is_secret_name;
 
 use crate::codes;
-use crate::node::{PathSegment, StringOrigin, Substitution, YamlNode, YamlValue, path_text};
+use crate::node::{
+    PathSegment, StringOrigin, Substitution, YamlNode, YamlString, YamlValue, path_text,
+};
 use crate::report::ConfigError;
 use crate::spelling::nearest;
 
@@ -102,6 +104,21 @@ pub(crate) fn secret_files(node: &YamlNode) -> Vec<&str> {
             .collect(),
         YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => Vec::new(),
     }
+}
+
+/// Returns an expanded string with the present contents of its secret files. Returns `None` if one
+/// of them cannot be read.
+pub(crate) fn with_current_files(string: &YamlString, folder: &Path) -> Option<String> {
+    let mut text = string.text.clone();
+    for Substitution { written, value } in string.substitutions.iter().rev() {
+        let name = written
+            .strip_prefix("${")
+            .and_then(|rest| rest.strip_suffix('}'));
+        if let Some(path) = name.and_then(file_path) {
+            text.replace_range(value.clone(), &secret::read(&folder.join(path)).ok()?);
+        }
+    }
+    Some(text)
 }
 
 /// A string after the expansion of its variables. A variable with an error adds no text.

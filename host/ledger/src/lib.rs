@@ -82,6 +82,10 @@ pub use sqlite::{BackupError, SqliteLedger, SqliteReader};
 pub use step::Step;
 pub use times::{Times, Written};
 
+/// How long Weir retries after a server has begun to reject credentials that worked before. In a
+/// rotation, the server and the file with the credentials do not change at the same moment.
+pub const ROTATION_PATIENCE: std::time::Duration = std::time::Duration::from_secs(10 * 60);
+
 /// One line in a listing of a ledger's pipelines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PipelineSummary {

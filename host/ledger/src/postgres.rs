@@ -9,6 +9,7 @@
 //! explains the limits. A call without an answer fails with [`LedgerError::Unavailable`], and a
 //! retry finds out the outcome.
 
+mod credentials;
 mod dump;
 mod files;
 mod open;

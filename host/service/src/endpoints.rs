@@ -15,7 +15,7 @@ use weir_pipeline::queue::QueueSource;
 use weir_pipeline::settings::RecordIds;
 use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink};
-use weir_protocol::{LedgerId, PipelineId, SinkId};
+use weir_protocol::{Code, LedgerId, PipelineId, SinkId};
 use weir_records::source::{Source, SourceError};
 use weir_records::{Guarantee, Input};
 use weir_sources::SourceState;
@@ -244,6 +244,10 @@ impl Endpoints for ConfiguredPipeline {
 
     fn id_conflicts(&self) -> &[PipelineId] {
         &self.id_conflicts
+    }
+
+    fn may_be_fixed_by_rotation(&self, code: Code) -> bool {
+        self.config.has_credential_files && crate::rotation::is_rejection(code)
     }
 
     fn wall_clock(&self) -> Arc<dyn WallClock> {

@@ -13,6 +13,7 @@
 //! | [`admin`] | serves the status page, health, metrics and the HTTP API |
 //! | [`worker`] | serves one sink to the Flink connector, over a pipe |
 //! | [`connect`] | runs the checks of `weir check` that call sinks, sources or the ledger |
+//! | [`rotation`] | recognises the errors of rejected credentials |
 //! | [`sample`] | reads the first records of a source |
 //! | [`evaluate`] | passes a few records through the steps, in memory |
 //! | [`window_status`], [`units`] | format the state of a window, and numbers, for people |
@@ -29,6 +30,7 @@ pub mod endpoints;
 pub mod evaluate;
 pub mod exit;
 pub mod ledger;
+pub mod rotation;
 pub mod sample;
 mod servers;
 mod spool_folder;

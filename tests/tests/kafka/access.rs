@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use weir_tests::host::weir;
+use weir_tests::host::{Host, weir};
 use weir_tests::kafka::{Kafka, Pipe, Record, unique_name};
 
 use crate::kafka::says;
@@ -74,6 +74,47 @@ async fn each_login_and_a_client_certificate_work_over_tls_with_a_private_author
 
 mod servers_long {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_sources_password_changes_in_either_order_of_file_and_broker() {
+        let kafka = Kafka::start(&["--secure"]);
+        let pipe = Pipe::new(&kafka);
+        for file in ["ca.pem", "password"] {
+            std::fs::copy(kafka.folder.join(file), pipe.project.join(file)).unwrap();
+        }
+        let keys = login("SCRAM-SHA-512", "weir", "${file:password}");
+        let [source, _] = ends(&pipe, &kafka.secure[1], &keys, CA);
+        let config = pipe.config_of(&source.replace("follow: false, ", ""), &pipe.sink(""), "");
+        let change_broker = |password: &str| {
+            let user = "--entity-type users --entity-name weir";
+            let setting = format!("SCRAM-SHA-512=[password={password}]");
+            kafka.tool(
+                &format!("ConfigCommand --alter {user} --add-config {setting}"),
+                "",
+            );
+        };
+        let delivers = async |number: usize| {
+            kafka.write(&pipe.input, [Record::of(number)]);
+            pipe.shows(number).await;
+        };
+        let host = Host::start(&config, &["--watch"]);
+        delivers(1).await;
+
+        pipe.project.write("password", "second-password");
+        host.says("reload-refused").await;
+        delivers(2).await;
+        change_broker("second-password");
+        host.says(r#"changed=["orders"]"#).await;
+        delivers(3).await;
+
+        change_broker("third-password");
+        kafka.kill(1);
+        kafka.restart(1);
+        host.says(r#"code="kafka-refused""#).await;
+        pipe.project.write("password", "third-password");
+        delivers(4).await;
+        assert_eq!(pipe.numbers(), [1, 2, 3, 4]);
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_check_warns_of_a_schema_registry_compaction_short_retention_and_a_single_replica() {

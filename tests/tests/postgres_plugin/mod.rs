@@ -16,6 +16,7 @@ mod newest;
 mod pipelines;
 mod refused_rows;
 mod rejections;
+mod rotation;
 mod secrets;
 mod tables;
 mod target;

@@ -22,6 +22,7 @@ use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 use weir_protocol::{LedgerId, PipelineId};
 
+use super::credentials::is_tls_failure;
 use super::url::PostgresUrl;
 use crate::LedgerError;
 use crate::reached::Memory;
@@ -180,13 +181,16 @@ pub(super) async fn connect(
     url: &PostgresUrl,
     purpose: Purpose,
 ) -> Result<Connection, LedgerError> {
-    let options = url.options().map_err(|error| explain(url, &error))?;
-    let settings = settings(options, url, purpose);
-    let conn = answered(
-        url,
-        CONNECT_TIMEOUT,
-        timeout(CONNECT_TIMEOUT, settings.connect()).await,
-    )?;
+    let connecting = url
+        .credentials
+        .connect(&url.url, |options| settings(options, url, purpose));
+    let conn = match timeout(CONNECT_TIMEOUT, connecting).await {
+        Ok(Err(error)) if url.credentials.may_be_rotating(&error) => {
+            let message = format!("{url}: {error}; waiting for new credentials");
+            return Err(LedgerError::Unavailable { message });
+        }
+        connected => answered(url, CONNECT_TIMEOUT, connected)?,
+    };
     let version = conn.server_version_num().unwrap_or_default() / 10_000;
     if version < OLDEST_SERVER {
         let message = format!(
@@ -429,11 +433,8 @@ pub(super) fn explain(url: &PostgresUrl, error: &sqlx::Error) -> LedgerError {
     };
     let Some(database) = error.as_database_error() else {
         return match error {
-            sqlx::Error::Tls(_) | sqlx::Error::Configuration(_) => cannot_open(error.to_string()),
-            // The TLS library reports an untrusted certificate this way.
-            sqlx::Error::Io(io) if io.kind() == std::io::ErrorKind::InvalidData => {
-                cannot_open(error.to_string())
-            }
+            sqlx::Error::Configuration(_) => cannot_open(error.to_string()),
+            _ if is_tls_failure(error) => cannot_open(error.to_string()),
             _ => LedgerError::Unavailable {
                 message: format!("{url}: {error}"),
             },

@@ -1,11 +1,15 @@
 //! Parses a `postgres://` URL, and refuses options that could weaken the ledger's guarantees.
 
 use std::fmt;
+use std::ops::Index as _;
 use std::path::Path;
 use std::str::FromStr;
+use std::sync::Arc;
 
 use sqlx::postgres::PgConnectOptions;
-use url::Url;
+use url::{Position, Url};
+
+use super::credentials::Credentials;
 
 /// The schema of a ledger unless the URL names another.
 const DEFAULT_SCHEMA: &str = "weir";
@@ -18,11 +22,23 @@ const MAX_NAME_BYTES: usize = 63;
 /// Missing parts come from the same places as for `psql`: variables such as `PGHOST` and
 /// `PGPASSWORD`, and `~/.pgpass`. The options are `sslmode`, `sslrootcert`, `sslcert`, `sslkey`,
 /// `host` (a folder with a Unix socket) and `schema`. The URL is displayed without its password.
-#[derive(Clone, PartialEq, Eq)]
+///
+/// Two URLs are equal if they differ only in user and password, because they name the same ledger.
+/// Clones share their credentials, which can be [renewed](PostgresUrl::renew_with).
+#[derive(Clone)]
 pub struct PostgresUrl {
-    url: Url,
+    pub(super) url: Url,
     schema: String,
+    pub(super) credentials: Arc<Credentials>,
 }
+
+impl PartialEq for PostgresUrl {
+    fn eq(&self, other: &Self) -> bool {
+        self.location() == other.location()
+    }
+}
+
+impl Eq for PostgresUrl {}
 
 impl PostgresUrl {
     /// Parses a URL. An error never quotes the URL, which may contain a password.
@@ -74,18 +90,46 @@ impl PostgresUrl {
         if !kept.is_empty() {
             url.query_pairs_mut().extend_pairs(kept);
         }
-        let parsed = Self { url, schema };
-        parsed.options().map_err(|error| error.to_string())?;
-        Ok(parsed)
+        PgConnectOptions::from_str(url.as_str()).map_err(|error| error.to_string())?;
+        Ok(Self {
+            url,
+            schema,
+            credentials: Arc::default(),
+        })
+    }
+
+    /// Lets connections get newer credentials when the server rejects theirs. `read` returns the
+    /// text of the URL as it is then. A URL of another ledger is ignored.
+    pub fn renew_with(&self, read: impl Fn() -> Option<String> + Send + Sync + 'static) {
+        // A clone would keep the credentials alive through their own reference to this function.
+        let ledger = Self {
+            credentials: Arc::default(),
+            ..self.clone()
+        };
+        self.credentials.set_newest(Arc::new(move || {
+            let newest = Self::parse(&read()?).ok()?;
+            (newest == ledger).then_some(newest.url)
+        }));
+    }
+
+    /// Renews the credentials in the same way as `newer` does, which is an equal URL from a
+    /// reloaded configuration.
+    pub fn renew_from(&self, newer: &Self) {
+        if let Some(newest) = newer.credentials.newest() {
+            self.credentials.set_newest(newest);
+        }
+    }
+
+    /// The parts of the URL that say where the ledger is. The database defaults to the user's name.
+    fn location(&self) -> (&str, &str, Option<&str>) {
+        let has_database = self.url.path().len() > 1;
+        let user = (!has_database).then(|| self.url.username());
+        (self.url.index(Position::BeforeHost..), &self.schema, user)
     }
 
     /// The schema that holds the ledger's tables.
     pub fn schema(&self) -> &str {
         &self.schema
-    }
-
-    pub(super) fn options(&self) -> Result<PgConnectOptions, sqlx::Error> {
-        PgConnectOptions::from_str(self.url.as_str())
     }
 }
 
@@ -194,6 +238,20 @@ mod tests {
             let error = PostgresUrl::parse(text).unwrap_err();
             assert!(error.contains(said), "{text}: {error}");
         }
+    }
+
+    #[test]
+    fn only_the_credentials_may_differ_between_two_urls_of_one_ledger() {
+        let url = |rest: &str| PostgresUrl::parse(&format!("postgres://{rest}")).unwrap();
+        assert_eq!(url("a:old@db/shop"), url("b:new@db/shop"));
+        for other in [
+            "a:old@db2/shop",
+            "a:old@db:5433/shop",
+            "a:old@db/shop?schema=two",
+        ] {
+            assert_ne!(url("a:old@db/shop"), url(other));
+        }
+        assert_ne!(url("a@db"), url("b@db"));
     }
 
     #[test]

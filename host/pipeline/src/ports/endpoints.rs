@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use weir_protocol::{Lane, LedgerId, PipelineId, PreparedHandle, SinkId, SinkManifest};
+use weir_protocol::{Code, Lane, LedgerId, PipelineId, PreparedHandle, SinkId, SinkManifest};
 use weir_records::schema::Schema;
 use weir_records::source::{Source, SourceError};
 use weir_records::{Committer, Input, OpenRequest, PluginError, Profile, Sender, Writer};
@@ -77,6 +77,12 @@ pub trait Endpoints: Send + Sync {
     /// its sinks.
     fn id_conflicts(&self) -> &[PipelineId] {
         &[]
+    }
+
+    /// Whether an error with this code can go away when a secret or a certificate of the pipeline
+    /// is rotated.
+    fn may_be_fixed_by_rotation(&self, _code: Code) -> bool {
+        false
     }
 
     /// The wall clock, beyond which a window's watermark never advances.

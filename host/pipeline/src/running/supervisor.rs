@@ -1,8 +1,11 @@
 //! Runs one pipeline until it ends or is stopped, and raises a new generation after each failure.
 
+pub(crate) mod rotation;
+
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
 use weir_ledger::{Ledger, Times};
 use weir_protocol::PipelineId;
 use weir_records::source::Source;
@@ -22,6 +25,7 @@ use crate::running::driver::{
 };
 use crate::status::owed::Owed;
 use crate::status::progress::{PipelineProgress, PipelineState, Publisher};
+use rotation::{RejectedGeneration, RotationRetries};
 
 /// How long to wait for the source's format before committing decided transactions without it.
 const SOURCE_PATIENCE: Duration = Duration::from_secs(1);
@@ -46,6 +50,7 @@ pub(crate) struct Supervisor {
     pub(crate) timers_done: bool,
     pub(crate) awaited: Arc<crate::effects::schemas::AwaitedSchemas>,
     pub(crate) epoch_limit: Arc<AdaptiveEpochLimit>,
+    pub(crate) rotation: RotationRetries,
 }
 
 impl Supervisor {
@@ -89,6 +94,7 @@ impl Supervisor {
         loop {
             let decided = self.publisher.decided();
             let records = self.publisher.records();
+            let began = clock::now();
             let mut stop = match self.generation(GenerationPurpose::Run).await {
                 Ok(ending) => return Ok(ending),
                 Err(stop) => stop,
@@ -98,6 +104,7 @@ impl Supervisor {
                 self.publisher
                     .update(|progress| progress.restarting_since = None);
                 backoff.reset();
+                self.rotation.reset();
                 if stop.is_used_up_instance() {
                     stop.then = Then::Restart;
                 }
@@ -124,6 +131,9 @@ impl Supervisor {
                     stop.message
                 );
                 continue;
+            }
+            if self.waits_for_rotation(&stop, began) {
+                stop.then = Then::Restart;
             }
             // A ledger outage does not count as a failure. The pipeline waits for the ledger.
             failures += u32::from(!stop.is_ledger_outage());
@@ -164,6 +174,25 @@ impl Supervisor {
         }
     }
 
+    /// Whether the pipeline restarts after `stop`, because its credentials may be in the middle of
+    /// a rotation. The failed generation has begun at `began`.
+    fn waits_for_rotation(&mut self, stop: &Stop, began: Instant) -> bool {
+        if stop.then != Then::EndPipeline
+            || !self.pipeline.endpoints.may_be_fixed_by_rotation(stop.code)
+        {
+            return false;
+        }
+        let mut has_committed = false;
+        self.publisher.update(|progress| {
+            has_committed = progress.sinks.values().any(|sink| sink.committed > 0);
+        });
+        self.rotation.allows_retry(RejectedGeneration {
+            began,
+            ended: clock::now(),
+            has_committed,
+        })
+    }
+
     /// Reduces the pipeline to one lane, because lanes that wait for each other's locks would do so
     /// again after each restart. A pipeline with a window is left alone, because the window's own
     /// lanes write to the sinks.
@@ -185,6 +214,13 @@ impl Supervisor {
                     "some commits or aborts are still pending: {}",
                     stop.message
                 );
+                Ok(GenerationEnd::Outstanding)
+            }
+            // The reloaded pipeline may have the new credentials, and settles with them.
+            Err(stop)
+                if self.shutdown.has_successor()
+                    && self.pipeline.endpoints.may_be_fixed_by_rotation(stop.code) =>
+            {
                 Ok(GenerationEnd::Outstanding)
             }
             settled => settled,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use weir_config::catalog::LoadedPlugins;
 use weir_config::{Config, DEFAULT_PLUGINS, Draft, PipelineConfig, ProcessVariables};
@@ -68,12 +69,15 @@ pub(super) async fn refuse_foreign_ledger(config: &Config) -> Result<(), Failure
 }
 
 /// A checked configuration with its plugins.
+#[derive(Clone)]
 pub(super) struct LoadedConfig {
     pub(super) config: Config,
     /// The plugins of the configuration's sinks, by name.
     pub(super) plugins: BTreeMap<String, Plugin>,
     /// The SHA-256 of each sink and step plugin that the configuration uses, by name.
     pub(super) digests: BTreeMap<String, Hash>,
+    /// The file's contents and its plugins, with which a host can read only the secrets again.
+    pub(super) origin: Arc<(Draft, LoadedPlugins)>,
 }
 
 /// Checks a configuration that was already read, and loads its plugins. Unlike [`load`], it does
@@ -95,11 +99,12 @@ pub(super) async fn load_draft_with(
         engine,
     )
     .await?;
-    let config = draft.check(&catalog).await?;
+    let config = draft.clone().check(&catalog).await?;
     Ok(LoadedConfig {
         config,
         digests: catalog.digests(),
-        plugins: catalog.into_plugins(),
+        plugins: catalog.sink_plugins(),
+        origin: Arc::new((draft, catalog)),
     })
 }
 

@@ -1,23 +1,30 @@
 //! Reads the configuration again after SIGHUP or a change of its files, and sends the pipelines to
 //! the host.
 
+mod rotation;
+mod standby;
+
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::path::PathBuf;
 
 use tokio::sync::{Notify, watch};
-use weir_config::{Config, Draft, ProcessVariables, Report};
-use weir_pipeline::configurations::{ConfigurationVersion, NewerConfiguration};
+use weir_config::{Config, Draft, LedgerConfig, Report, StateLocation};
+use weir_pipeline::configurations::NewerConfiguration;
 use weir_pipeline::host::Pipelines;
-use weir_protocol::{Hash, PipelineId};
+use weir_pipeline::progress::Progress;
+use weir_pipeline::stop::Stop;
+use weir_protocol::PipelineId;
 use weir_service::connect::{configs, try_sinks};
 use weir_service::endpoints::{ConfiguredPipeline, SourceStates, pipelines};
+use weir_service::rotation::{is_rejection, try_source};
 
 use super::Failure;
 use super::args::EngineArgs;
 use super::load::{LoadedConfig, load_draft};
 use super::watch::ConfigWatcher;
 use crate::error::code;
+use rotation::{CurrentSecrets, RejectedReload};
 
 /// Holds the configuration that is in force, and replaces it on a reload.
 pub(super) struct Reloader {
@@ -28,6 +35,10 @@ pub(super) struct Reloader {
     /// The pipelines that `--pipeline` has selected. If the list is empty, all pipelines run.
     only: Vec<PipelineId>,
     host: watch::Sender<Pipelines>,
+    /// The last reload, if a server has rejected its credentials and no file has changed since.
+    rejected: Option<RejectedReload>,
+    /// The configuration in force with newer secrets, once a pipeline has needed them.
+    secrets: Option<CurrentSecrets>,
 }
 
 /// What makes the reloader look at the configuration.
@@ -37,6 +48,10 @@ enum ReloadEvent {
     Files(Vec<PathBuf>),
     /// Another host has changed its configuration while this one stands by.
     NewerConfiguration,
+    /// It is time to repeat the reload whose credentials were rejected.
+    RetryDue,
+    /// A pipeline needs the present contents of its secret files.
+    SecretsNeeded,
 }
 
 impl Reloader {
@@ -58,6 +73,8 @@ impl Reloader {
                 engine,
                 only,
                 host,
+                rejected: None,
+                secrets: None,
             },
             received,
         )
@@ -67,12 +84,14 @@ impl Reloader {
     /// file also causes a reload; otherwise the change is only logged, once for each file.
     ///
     /// A standby also reloads without either, if its files hold the configuration that `newer`
-    /// says another host has switched to.
+    /// says another host has switched to. And a pipeline whose `progress` shows rejected
+    /// credentials gets its secrets again.
     pub(super) async fn run(
         mut self,
         asked: &Notify,
         follows_files: bool,
         mut newer: watch::Receiver<Option<NewerConfiguration>>,
+        progress: watch::Receiver<Progress>,
     ) -> Infallible {
         let mut logged = BTreeSet::new();
         loop {
@@ -81,6 +100,8 @@ impl Reloader {
                 () = asked.notified() => ReloadEvent::Signal,
                 Ok(()) = newer.changed() => ReloadEvent::NewerConfiguration,
                 files = self.watcher.changes() => ReloadEvent::Files(files),
+                () = self.retry_due() => ReloadEvent::RetryDue,
+                () = self.secrets_needed(&progress) => ReloadEvent::SecretsNeeded,
             };
             match event {
                 ReloadEvent::Signal => {
@@ -93,6 +114,7 @@ impl Reloader {
                     self.follow_files().await;
                 }
                 ReloadEvent::Files(files) => {
+                    self.rejected = None;
                     for file in files.iter().filter(|&file| logged.insert(file.clone())) {
                         tracing::info!(
                             "{} has changed; send SIGHUP to reload it, or start the host with \
@@ -103,6 +125,14 @@ impl Reloader {
                     self.watcher.ignore_changes(&files).await;
                 }
                 ReloadEvent::NewerConfiguration => {}
+                ReloadEvent::RetryDue => {
+                    self.retry_rejected().await;
+                    continue;
+                }
+                ReloadEvent::SecretsNeeded => {
+                    self.renew_secrets(&progress).await;
+                    continue;
+                }
             }
             let newer = *newer.borrow_and_update();
             if let Some(newer) = newer {
@@ -111,43 +141,23 @@ impl Reloader {
         }
     }
 
-    /// Loads the configuration that another host has switched to, if this standby's files hold
-    /// exactly that one. Any other contents may be an unfinished edit, and wait for a reload. The
-    /// sinks are not tried, because a standby has no running pipeline to protect.
-    async fn follow_active_host(&mut self, newer: NewerConfiguration) {
-        if digest(&self.current.config) == newer.digest {
-            return;
-        }
-        // This read bypasses the watcher, which must still report any other change of the files.
-        let draft = Draft::read(&self.current.config.file, &ProcessVariables);
-        let reason = match self.load(draft).await {
-            Ok(next) if digest(&next.config) == newer.digest => {
-                tracing::info!("the active host has changed its configuration; loading the same");
-                return self.conclude(Ok(next));
-            }
-            Ok(_) => "its files differ from that configuration".to_owned(),
-            Err(reason) => format!("it cannot load its files: {}", reason.trim_end()),
-        };
-        if newer.blocks_takeover {
-            tracing::error!(
-                code = code::STANDBY_OUTDATED.text,
-                "this standby does not take over until you give it the configuration and the \
-                 plugins of the active host, or restart it to return to its old configuration. \
-                 The active host has replaced the standby's configuration, and {reason}"
-            );
-        } else {
-            tracing::warn!(
-                "this standby would take over with another configuration than the active host has \
-                 switched to, because {reason}"
-            );
-        }
-    }
-
     /// Reads the configuration, and opens each sink of the changed pipelines once. A mistake such
     /// as a wrong password then refuses the reload, instead of stopping a healthy pipeline.
     async fn read_and_try(&mut self) -> Result<LoadedConfig, String> {
+        self.rejected = None;
         let next = self.read().await?;
-        self.try_changed_sinks(&next).await.map(|()| next)
+        let Err((id, stop)) = self.try_changed(&next).await else {
+            return Ok(next);
+        };
+        let mut reason = format!("error[{}]: pipeline {id}: {}", stop.code, stop.message);
+        if is_rejection(stop.code) {
+            reason.push_str(
+                "\n    Weir repeats this reload for some minutes, in case the server is about to \
+                 change",
+            );
+            self.rejected = Some(RejectedReload::new(next));
+        }
+        Err(reason)
     }
 
     async fn follow_files(&mut self) {
@@ -156,6 +166,8 @@ impl Reloader {
         // Another reload follows when the files stop changing.
         if self.watcher.is_current().await {
             self.conclude(read);
+        } else {
+            self.rejected = None;
         }
     }
 
@@ -207,14 +219,17 @@ impl Reloader {
         Ok(())
     }
 
-    async fn try_changed_sinks(&self, next: &LoadedConfig) -> Result<(), String> {
+    /// Opens the sinks of each changed pipeline, and the source if its secret may be the change.
+    async fn try_changed(&self, next: &LoadedConfig) -> Result<(), (PipelineId, Stop)> {
         for pipeline in self.changed(next) {
-            try_sinks(&pipeline).await.map_err(|stop| {
-                format!(
-                    "error[{}]: pipeline {}: {}",
-                    stop.code, pipeline.id, stop.message
-                )
-            })?;
+            let failed = |stop| (pipeline.id.clone(), stop);
+            try_sinks(&pipeline).await.map_err(failed)?;
+            let old = self.current.config.pipelines.get(&pipeline.id);
+            let has_new_source =
+                old.is_some_and(|old| old.source_digest != pipeline.config.source_digest);
+            if has_new_source && pipeline.config.has_credential_files {
+                try_source(&pipeline).await.map_err(failed)?;
+            }
         }
         Ok(())
     }
@@ -222,7 +237,11 @@ impl Reloader {
     /// Applies a configuration that has passed its checks, or logs why it was refused.
     fn conclude(&mut self, read: Result<LoadedConfig, String>) {
         match read {
-            Ok(next) => self.apply(next),
+            Ok(next) => {
+                self.rejected = None;
+                self.secrets = None;
+                self.apply(next);
+            }
             Err(reason) => tracing::error!(
                 code = code::RELOAD_REFUSED.text,
                 "the reload was refused, so the host keeps the old configuration: {}",
@@ -232,7 +251,8 @@ impl Reloader {
     }
 
     /// Sends the pipelines of `next` to the host. Unchanged pipelines keep running.
-    fn apply(&mut self, next: LoadedConfig) {
+    fn apply(&mut self, mut next: LoadedConfig) {
+        self.share_ledger_credentials(&mut next.config);
         let old = &self.current.config;
         let new = &next.config;
         for (key, changed) in [
@@ -282,7 +302,24 @@ impl Reloader {
         self.current.config.pipelines = next.config.pipelines;
         self.current.plugins = next.plugins;
         self.current.digests = next.digests;
+        self.current.origin = next.origin;
         self.host.send_replace(after);
+    }
+
+    /// Offers the ledger's credentials in `next` to its connections, which keep their own until the
+    /// server rejects them. The state stores of `next` then use the same credentials.
+    fn share_ledger_credentials(&self, next: &mut Config) {
+        let (LedgerConfig::Postgres { url }, LedgerConfig::Postgres { url: newer }) =
+            (&self.current.config.ledger, &next.ledger)
+        else {
+            return;
+        };
+        url.renew_from(newer);
+        for pipeline in next.pipelines.values_mut() {
+            if let Some(StateLocation::Ledger(own)) = &mut pipeline.state {
+                own.clone_from(url);
+            }
+        }
     }
 
     /// Whether the pipeline `id` has the same configuration and the same sink plugins in `next`.
@@ -310,10 +347,4 @@ impl Reloader {
             .zip(next.digests.get(plugin))
             .is_some_and(|(old, new)| old != new)
     }
-}
-
-/// The digest by which the ledger knows a configuration.
-fn digest(config: &Config) -> Hash {
-    let pipelines = config.pipelines.iter();
-    ConfigurationVersion::of(pipelines.map(|(id, pipeline)| (id, &pipeline.settings))).digest
 }

@@ -88,7 +88,7 @@ pub(super) async fn run(
         biased;
         error = signals::handle(hangups, &stopper, &reload) => return Err(no_signals(error)),
         result = supervisor::run(&ledger, lease_period, options, shutdown) => result,
-        never = reloader.run(&reload, args.watch, newer) => match never {},
+        never = reloader.run(&reload, args.watch, newer, watched.clone()) => match never {},
         never = time_limit => match never {},
     };
     if let Some(display) = display {

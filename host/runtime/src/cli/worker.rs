@@ -147,7 +147,7 @@ async fn open(request: &Open, engine: &EngineArgs) -> Result<(Worker, Answer), W
     Worker::open(
         request,
         config.map_err(|report| WorkerError::from(&report))?,
-        &catalog.into_plugins(),
+        &catalog.sink_plugins(),
     )
     .await
 }

@@ -12,19 +12,21 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use weir_protocol::PipelineId;
 
 use super::queues::QueueWatcher;
 use super::{Host, Outcome, Pipeline, Pipelines};
-use crate::base::codes;
 use crate::base::lease::Lease;
 use crate::base::shutdown::{self, Shutdown, Stopper};
 use crate::base::stop::{Stop, Then};
+use crate::base::{clock, codes};
 use crate::ports::queue::QueueSource;
 use crate::recovery::sweep::QuietTimes;
 use crate::running::driver::GenerationEnd;
 use crate::running::supervisor::Supervisor;
-use crate::status::progress::{Contact, Progress, Publisher};
+use crate::running::supervisor::rotation::{RotationRetries, START_PHASE};
+use crate::status::progress::{Contact, PipelineState, Progress, Publisher};
 
 pub(super) struct RunningPipelines<'a> {
     host: &'a Host,
@@ -34,6 +36,8 @@ pub(super) struct RunningPipelines<'a> {
     /// The [`QuietTimes`] of each pipeline that has run in this process, for its next supervisor.
     quiet_times: BTreeMap<PipelineId, QuietTimes>,
     unused_for: Option<Duration>,
+    /// The end of the [`START_PHASE`].
+    started: Instant,
     configured: Pipelines,
     states: BTreeMap<PipelineId, SupervisorState>,
     tasks: JoinSet<(PipelineId, QuietTimes, Result<GenerationEnd, Stop>)>,
@@ -64,6 +68,7 @@ impl<'a> RunningPipelines<'a> {
             first_quiet_times,
             quiet_times: BTreeMap::new(),
             unused_for,
+            started: clock::now() + START_PHASE,
             configured: Pipelines::new(),
             states,
             tasks: JoinSet::new(),
@@ -77,6 +82,10 @@ impl<'a> RunningPipelines<'a> {
         shutdown: &Shutdown,
         has_stood_by: bool,
     ) -> Result<Outcome, Stop> {
+        if has_stood_by {
+            // No operator watches a takeover, and the credentials may have changed since the start.
+            self.started = clock::now();
+        }
         let heartbeats = publish_heartbeats(self.lease.clone(), &self.host.progress);
         let supervised = tokio::select! {
             biased;
@@ -340,6 +349,7 @@ impl<'a> RunningPipelines<'a> {
         Supervisor {
             awaited: Default::default(),
             epoch_limit: Default::default(),
+            rotation: RotationRetries::new(self.started),
             publisher,
             requests: self.host.checkpoints.receiver(&id),
             unused_for: if may_be_restored {
