@@ -43,6 +43,13 @@ impl Eq for PostgresUrl {}
 impl PostgresUrl {
     /// Parses a URL. An error never quotes the URL, which may contain a password.
     pub fn parse(text: &str) -> Result<Self, String> {
+        if lists_servers(text) {
+            return Err(
+                "it lists several servers, but a ledger accepts only one; use an address that \
+                 always leads to the primary server, such as a DNS name or a TCP proxy"
+                    .to_owned(),
+            );
+        }
         let mut url = Url::parse(text).map_err(|error| {
             format!("it is not a URL ({error}); write special characters as `%` and two digits")
         })?;
@@ -131,6 +138,19 @@ impl PostgresUrl {
     pub fn schema(&self) -> &str {
         &self.schema
     }
+}
+
+/// Whether a URL has servers with commas between them, as libpq allows. A password may have commas
+/// too.
+fn lists_servers(text: &str) -> bool {
+    let after_scheme = text.split_once("://").map_or(text, |(_, rest)| rest);
+    let after_user = after_scheme
+        .rsplit_once('@')
+        .map_or(after_scheme, |(_, rest)| rest);
+    after_user
+        .split(['/', '?'])
+        .next()
+        .is_some_and(|servers| servers.contains(','))
 }
 
 /// Refuses `allow`, which the driver would treat as `disable`.
@@ -233,6 +253,13 @@ mod tests {
             ("postgres://db.example/shop?schema=Shop", "`schema` is"),
             ("postgres://db.example/shop?schema=a;b", "`schema` is"),
             ("postgres://db.example/shop?schema=pg_weir", "`schema` is"),
+            ("postgres://weir@db1:5432,db2:5432/shop", "several servers"),
+            (
+                "postgres://db1,db2/shop?target_session_attrs=read-write",
+                "several servers",
+            ),
+            ("postgres://[::1]:5432,[::2]/shop", "several servers"),
+            ("postgres://weir:a,b@db/shop?x=1,2", "`x` is not an option"),
             ("postgres://db.example:99999/shop", "port"),
         ] {
             let error = PostgresUrl::parse(text).unwrap_err();
