@@ -36,7 +36,7 @@ pub struct Stop {
     pub message: String,
     /// Whether the pipeline restarts, the pipeline ends, or the host ends.
     pub then: Then,
-    /// The cause of a writer's error, if its sink has named one.
+    /// The cause of a writer's error, if its sink has named one, or of too many dead letters.
     pub(crate) cause: Option<Cause>,
 }
 

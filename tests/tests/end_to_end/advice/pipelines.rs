@@ -68,9 +68,8 @@ async fn an_epoch_has_more_letters_than_fit() {
     job.write("in/a", orders(1..=5));
     job.run(0).await;
     job.write("in/b", "{\"id\":[]}\n".repeat(20_100));
-    stops_with(&job, "dead-letter-limit").await;
-    job.edit("weir.yaml", "interval: 1m", "records: 10000");
-    job.delivers(&(orders(1..=5) + &job.read("in/b"))).await;
+    let log = job.delivers(&(orders(1..=5) + &job.read("in/b"))).await;
+    assert!(log.contains("Weir limits each epoch"), "{log}");
     assert_eq!(job.lines("letters").len(), 20_100);
 }
 

@@ -1,7 +1,7 @@
 //! The errors that dead letters, or the search for refused records, can cause.
 
 use weir_protocol::SinkId;
-use weir_records::codes as plugin_codes;
+use weir_records::{Cause, codes as plugin_codes};
 
 use super::{MAX_LETTER_BYTES, MAX_LETTERS};
 use crate::base::codes;
@@ -21,18 +21,19 @@ impl Stop {
         )
     }
 
-    /// The stop for an epoch with more dead letters than a lane can keep in memory.
+    /// The stop for an epoch with more dead letters than a lane can keep in memory. The supervisor
+    /// first tries shorter epochs.
     pub(crate) fn letters_limit(letters: usize, bytes: usize) -> Self {
-        Self::new(
-            codes::DEAD_LETTER_LIMIT,
-            Then::EndPipeline,
-            format!(
-                "one epoch has {letters} dead letters of {bytes} bytes, but the limit is \
-                 {MAX_LETTERS} dead letters of {MAX_LETTER_BYTES} bytes, so its checkpoint does \
-                 not complete. Make epochs smaller with `checkpoint: {{ records: … }}`, or fix \
-                 the records or the sinks"
-            ),
-        )
+        let message = format!(
+            "one epoch has {letters} dead letters of {bytes} bytes, but the limit is \
+             {MAX_LETTERS} dead letters of {MAX_LETTER_BYTES} bytes, so its checkpoint does not \
+             complete. Make epochs smaller with `checkpoint: {{ records: … }}`, or fix the \
+             records or the sinks"
+        );
+        Self {
+            cause: Some(Cause::EpochTooLarge),
+            ..Self::new(codes::DEAD_LETTER_LIMIT, Then::EndPipeline, message)
+        }
     }
 
     /// The stop for a dead letter that is larger than its sink accepts.
