@@ -186,7 +186,11 @@ pub(super) async fn connect(
         .connect(&url.url, |options| settings(options, url, purpose));
     let conn = match timeout(CONNECT_TIMEOUT, connecting).await {
         Ok(Err(error)) if url.credentials.may_be_rotating(&error) => {
-            let message = format!("{url}: {error}; waiting for new credentials");
+            let reason = match error.as_database_error() {
+                Some(database) => database.message().to_owned(),
+                None => error.to_string(),
+            };
+            let message = format!("{url}: {reason}; waiting for new credentials");
             return Err(LedgerError::Unavailable { message });
         }
         connected => answered(url, CONNECT_TIMEOUT, connected)?,

@@ -169,6 +169,8 @@ impl TakeoverGuard<'_> {
 
     /// Reads the history periodically, until the takeover is blocked, or until it is not.
     async fn poll_until(&mut self, is_blocked: bool) {
+        // While this host asks for the lease, that request reports an outage of the ledger.
+        let mut is_outage_reported = is_blocked;
         loop {
             match self.host.ledger.configurations().await {
                 Ok(stored) => {
@@ -178,7 +180,10 @@ impl TakeoverGuard<'_> {
                         return;
                     }
                 }
-                // The request for the lease reports an outage of the ledger.
+                Err(error) if !is_outage_reported => {
+                    is_outage_reported = true;
+                    tracing::warn!(%error, "cannot read the ledger's configurations; trying again");
+                }
                 Err(error) => tracing::debug!(%error, "cannot read the ledger's configurations"),
             }
             clock::sleep(POLL_INTERVAL).await;
