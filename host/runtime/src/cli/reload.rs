@@ -12,7 +12,7 @@ use tokio::sync::{Notify, watch};
 use weir_config::{Config, Draft, LedgerConfig, Report, StateLocation};
 use weir_pipeline::configurations::NewerConfiguration;
 use weir_pipeline::host::Pipelines;
-use weir_pipeline::progress::Progress;
+use weir_pipeline::progress::{Progress, ReloadReporter};
 use weir_pipeline::stop::Stop;
 use weir_protocol::PipelineId;
 use weir_service::connect::{configs, try_sinks};
@@ -35,6 +35,7 @@ pub(super) struct Reloader {
     /// The pipelines that `--pipeline` has selected. If the list is empty, all pipelines run.
     only: Vec<PipelineId>,
     host: watch::Sender<Pipelines>,
+    reporter: ReloadReporter,
     /// The last reload, if a server has rejected its credentials and no file has changed since.
     rejected: Option<RejectedReload>,
     /// The configuration in force with newer secrets, once a pipeline has needed them.
@@ -61,6 +62,7 @@ impl Reloader {
         watcher: ConfigWatcher,
         engine: EngineArgs,
         only: Vec<PipelineId>,
+        reporter: ReloadReporter,
     ) -> (Self, watch::Receiver<Pipelines>) {
         let mut states = SourceStates::new();
         let (host, received) =
@@ -73,6 +75,7 @@ impl Reloader {
                 engine,
                 only,
                 host,
+                reporter,
                 rejected: None,
                 secrets: None,
             },
@@ -236,6 +239,8 @@ impl Reloader {
 
     /// Applies a configuration that has passed its checks, or logs why it was refused.
     fn conclude(&mut self, read: Result<LoadedConfig, String>) {
+        self.reporter
+            .report(read.as_ref().err().map(String::as_str));
         match read {
             Ok(next) => {
                 self.rejected = None;

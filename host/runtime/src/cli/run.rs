@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::sync::{Notify, watch};
 use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::lease::Wait;
-use weir_pipeline::progress::Progress;
+use weir_pipeline::progress::{Progress, ReloadReporter};
 use weir_pipeline::shutdown;
 use weir_pipeline::stop::{Stop, Then};
 use weir_protocol::PipelineId;
@@ -60,7 +60,13 @@ pub(super) async fn run(
     };
     let ledger = config.ledger.clone();
     let lease_period = config.lease.period;
-    let (reloader, pipelines) = Reloader::new(loaded, watcher, args.engine, args.pipeline.clone());
+    let (reloader, pipelines) = Reloader::new(
+        loaded,
+        watcher,
+        args.engine,
+        args.pipeline.clone(),
+        ReloadReporter(progress.clone()),
+    );
     let (stopper, shutdown) = shutdown::channel();
     let reload = Notify::new();
     let (newer_configuration, newer) = watch::channel(None);
