@@ -73,8 +73,15 @@ impl Catalogue {
              FROM system.tables WHERE database = {} AND name = {}",
             database.map_or("currentDatabase()".to_owned(), text),
             text(name)
-        ))?;
-        Ok(found.into_iter().next())
+        ));
+        // A very old server rejects that query. The check of its settings says what to do.
+        if found
+            .as_ref()
+            .is_err_and(|error| error.kind == ErrorKind::Refused)
+        {
+            self.settings()?;
+        }
+        Ok(found?.into_iter().next())
     }
 
     /// Those that an insert can fill.
@@ -109,7 +116,7 @@ impl Catalogue {
         let has_token = known.iter().any(|name| name == TOKEN);
         has_token.then_some(known).ok_or_else(|| {
             refused(format!(
-                "the server lacks the setting `{TOKEN}`; upgrade ClickHouse"
+                "the server lacks the setting `{TOKEN}`; upgrade to ClickHouse 22.2 or later"
             ))
         })
     }

@@ -11,6 +11,7 @@ use weir_tests::moments::Moments;
 use weir_tests::paths;
 use weir_tests::project::Project;
 use weir_tests::soak::size;
+use weir_tests::webhook::{Reply, Webhook};
 
 const ENGINE: &str =
     "ENGINE = MergeTree ORDER BY tuple() SETTINGS non_replicated_deduplication_window = 10000";
@@ -30,6 +31,23 @@ fn configure(project: &Project, server: &ClickHouse, format: &str, epoch: u64, k
 
 fn aside(project: &Project) -> Vec<Letter> {
     letters::visible_in_folder(&project.join("refused"))
+}
+
+/// The mock responds as ClickHouse 18.16 does.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_very_old_server_is_refused_with_the_version_that_the_sink_needs() {
+    let (server, project) = (Webhook::start(), Project::default());
+    server.reply(|_, request| match request.text().contains("uuid") {
+        true => Reply::status(404, "Code: 47, Unknown identifier: uuid"),
+        false => Reply::status(200, ""),
+    });
+    let sink = format!(
+        "plugin: clickhouse, config: {{ url: 'http://{}', table: t }}",
+        server.address
+    );
+    let config = project.quick_config("generate: { records: 1 }", &sink, "");
+    let end = weir(&config, &["check", "--connect"]).await;
+    says(&(end.stdout + &end.stderr), &["ClickHouse 22.2 or later"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
