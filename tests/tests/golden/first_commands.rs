@@ -23,10 +23,11 @@ const REAL_FILES: [&str; 7] = [
 ];
 
 /// The programs that would build, install or test something. [`RECORDER`] replaces each of them.
-const RECORDED_PROGRAMS: [&str; 7] = [
+const RECORDED_PROGRAMS: [&str; 8] = [
     "bin/cargo",
     "scripts/build-rust.sh",
     "scripts/setup.sh",
+    "scripts/prometheus.sh",
     "scripts/suites.py",
     "scripts/tools.sh",
     "target/debug/demo",
