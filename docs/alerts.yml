@@ -48,6 +48,17 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "Weir on {{ $labels.instance }} refused a reload, and keeps its old configuration. Its status page gives the reason." }
+      - alert: WeirStandbyOutdated
+        expr: weir_standby_outdated == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "The standby on {{ $labels.instance }} cannot take over. Give it the configuration of the active host." }
+      # Kafka keeps deleting old records while a pipeline is paused.
+      - alert: WeirPipelinePaused
+        expr: weir_pipeline_state{state="paused"} == 1
+        for: 12h
+        labels: { severity: warning }
+        annotations: { summary: "Pipeline {{ $labels.pipeline }} has been paused for 12 hours. Run `weir resume` before its source deletes unread records." }
       - alert: WeirSplitBlocked
         expr: weir_source_blocked{cause!="no-topic"} == 1
         for: 5m

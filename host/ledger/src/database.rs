@@ -2,6 +2,7 @@
 //! syncs.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use weir_protocol::notes::Note;
@@ -12,6 +13,8 @@ use weir_protocol::{
 
 use crate::durable::vouch;
 use crate::lease::{self, Doubts};
+use crate::pause::stored::{self as pause, ForPaused};
+use crate::pause::{PauseScope, Pauses};
 use crate::reached::ProgressMark;
 use crate::rows::{self, Extent};
 use crate::session::{Session, Transactional};
@@ -33,7 +36,7 @@ pub(crate) enum Work<'a> {
     TakeLease,
     /// A write to the lease that may be lost.
     Heartbeat,
-    /// A synced write of the lease's holder that concerns no single pipeline.
+    /// A synced write that changes no pipeline's facts.
     HostWrite,
     /// Its commit must also make all earlier commits durable.
     Raise(&'a PipelineId),
@@ -52,6 +55,11 @@ pub(crate) trait Database: std::fmt::Debug + Send + Sync + 'static {
     fn ledger_id(&self) -> LedgerId;
 
     fn doubts(&self) -> &Doubts;
+
+    /// Present in the handle of a paused pipeline.
+    fn pause_scope(&self) -> Option<&PauseScope> {
+        None
+    }
 
     /// Begins a transaction. It must refuse to write to a pipeline whose earlier writes it has
     /// lost.
@@ -117,7 +125,11 @@ impl<D: Database> Ledger for D {
 
     async fn heartbeat(&self, holder: &Holder) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Heartbeat).await?;
-        match write::beat(session.conn(), holder).await? {
+        let renewed = match self.pause_scope() {
+            Some(scope) => pause::beat(session.conn(), scope).await?,
+            None => write::beat(session.conn(), holder).await?,
+        };
+        match renewed {
             Ok(()) => session.commit(Step::Heartbeat).await,
             Err(lost) => session.end_with(Err(lost)).await,
         }
@@ -151,10 +163,39 @@ impl<D: Database> Ledger for D {
 
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::HostWrite).await?;
-        let written = write::release(session.conn(), holder).await;
+        let written = match self.pause_scope() {
+            Some(scope) => pause::release(session.conn(), scope, holder).await,
+            None => write::release(session.conn(), holder).await,
+        };
         session.finish(written, Step::ReleaseLease).await?;
         self.after_last_write().await;
         Ok(())
+    }
+
+    async fn pauses(&self) -> Result<Pauses, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let pauses = pause::all(session.conn()).await;
+        session.end_with(pauses).await
+    }
+
+    async fn pause(&self, pipeline: &PipelineId) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::HostWrite).await?;
+        let written = pause::add(session.conn(), pipeline).await;
+        session.finish(written, Step::WritePause).await
+    }
+
+    async fn resume(&self, pipeline: &PipelineId) -> Result<bool, LedgerError> {
+        let mut session = self.begin(Work::HostWrite).await?;
+        let written = pause::remove(session.conn(), pipeline, self.pause_scope()).await;
+        session.finish(written, Step::WritePause).await
+    }
+
+    fn for_paused(self: Arc<Self>, pipeline: &PipelineId) -> Arc<dyn Ledger> {
+        Arc::new(ForPaused::new(self, pipeline.clone()))
+    }
+
+    fn paused_pipeline(&self) -> Option<&PipelineId> {
+        self.pause_scope().map(|scope| &scope.pipeline)
     }
 
     async fn peek(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError> {
@@ -180,6 +221,11 @@ impl<D: Database> Ledger for D {
         manifest: &Manifest,
     ) -> Result<Durable<PipelineFacts>, LedgerError> {
         let mut session = self.begin(Work::Raise(pipeline)).await?;
+        if self.pause_scope().is_none()
+            && let Err(error) = pause::refuse_released(session.conn(), pipeline).await
+        {
+            return session.end_with(Err(error)).await;
+        }
         let written = write::raise(session.conn(), pipeline, seen, manifest).await;
         let mark = session.finish(written, Step::RaiseGeneration).await?;
         self.note(pipeline, mark).await;
@@ -329,7 +375,7 @@ impl<D: Database> Ledger for D {
         session.end_with(page).await
     }
 
-    fn queues(self: std::sync::Arc<Self>) -> Option<std::sync::Arc<dyn crate::queues::Queues>> {
+    fn queues(self: Arc<Self>) -> Option<Arc<dyn crate::queues::Queues>> {
         Some(self)
     }
 
@@ -372,6 +418,9 @@ async fn ask_for_lease(
     holder: &Holder,
     stale: Option<&LeaseAnswer>,
 ) -> Result<LeaseAnswer, LedgerError> {
+    if let Some(scope) = database.pause_scope() {
+        return pause::ask_for_lease(database, scope, holder, stale).await;
+    }
     let mut session = database.begin(Work::TakeLease).await?;
     let current = write::current_lease(session.conn()).await?;
     let answer = lease::answer(

@@ -1,7 +1,7 @@
 //! Ledger errors, grouped by how the caller must react.
 
 use thiserror::Error;
-use weir_protocol::{Code, Generation, ProtocolError};
+use weir_protocol::{Code, Generation, PipelineId, ProtocolError};
 
 use crate::codes;
 
@@ -25,6 +25,18 @@ pub enum LedgerError {
     LeaseLost {
         /// The current holder, for display.
         holder: String,
+    },
+    /// Only the holder of a paused pipeline's lease may raise its generation.
+    #[error("pipeline {pipeline} is paused; run `weir resume {pipeline}`")]
+    Paused {
+        /// The paused pipeline.
+        pipeline: PipelineId,
+    },
+    /// The pipeline has no lease of its own, because a host may still run it.
+    #[error("pipeline {pipeline} is not paused; run `weir pause {pipeline}`")]
+    NotPaused {
+        /// The pipeline.
+        pipeline: PipelineId,
     },
     /// The database did not answer, or is busy. A write may have succeeded. Retry.
     #[error("the ledger cannot be reached now: {message}")]
@@ -76,6 +88,7 @@ impl LedgerError {
         match self {
             LedgerError::Fenced { .. } => codes::FENCED,
             LedgerError::LeaseLost { .. } => codes::LEASE_LOST,
+            LedgerError::Paused { .. } | LedgerError::NotPaused { .. } => codes::PAUSE_CHANGED,
             LedgerError::Unavailable { .. } => codes::LEDGER_UNAVAILABLE,
             LedgerError::Corrupt { .. } => codes::LEDGER_CORRUPT,
             LedgerError::Older { .. } => codes::LEDGER_IS_OLDER,

@@ -4,17 +4,8 @@
 use weir_protocol::{Decision, PipelineId, Positions, ProtocolError, SplitId};
 
 use crate::LedgerError;
-use crate::sql::{Columns, OverLabels, Sql, Value, signed};
+use crate::sql::{Columns, OverLabels, Sql, Value, over_rows, signed};
 
-/// Inserts the rows of `$1`, a JSON list, between the two parts of a statement.
-macro_rules! over_rows {
-    ($before:literal, $after:literal) => {
-        OverLabels {
-            sqlite: concat!($before, " json_each($1)", $after),
-            postgres: concat!($before, " json_array_elements($1::json)", $after),
-        }
-    };
-}
 const UNDO: OverLabels = over_rows!(
     "UPDATE finished_split SET undone = $3 WHERE pipeline = $2 AND undone IS NULL AND split IN \
      (SELECT value ->> 0 FROM",

@@ -3,9 +3,14 @@
 //! the sequences.
 
 #[cfg(feature = "sql")]
+mod prune;
+#[cfg(feature = "sql")]
+mod rewind;
+#[cfg(feature = "sql")]
 pub(crate) mod stored;
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
 use weir_protocol::{Epoch, Hash, PipelineId, SinkId, SplitId};
@@ -36,6 +41,8 @@ pub struct Refused {
     pub split: SplitId,
     /// Its number there.
     pub record: u64,
+    /// See [`DeadLetter::source_record`](weir_protocol::DeadLetter::source_record).
+    pub source_record: Option<u64>,
     /// `None` if no sink got it.
     pub sink: Option<SinkId>,
     /// Why.
@@ -102,6 +109,17 @@ pub struct Book {
     pub closed: BTreeMap<(String, SinkId), Closed>,
     /// Whether that list may lack some.
     pub unlisted: Unlisted,
+    /// For each split, the range of the record numbers whose rows the ledger has deleted.
+    pub pruned: BTreeMap<String, RangeInclusive<u64>>,
+}
+
+impl Book {
+    /// Whether a dead letter that is not listed may have been replayed or discarded, and pruned.
+    pub fn is_pruned(&self, split: &str, record: u64) -> bool {
+        self.pruned
+            .get(split)
+            .is_some_and(|range| range.contains(&record))
+    }
 }
 
 /// A letter that an operator gives up for one sink.

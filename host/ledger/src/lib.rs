@@ -44,6 +44,7 @@ mod lease;
 mod liveness;
 #[cfg(feature = "sql")]
 mod migrations;
+mod pause;
 #[cfg(feature = "sql")]
 mod reached;
 mod reader;
@@ -59,6 +60,7 @@ mod times;
 mod write;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -73,6 +75,7 @@ pub use check::DECISIONS_KEPT;
 pub use error::LedgerError;
 pub use lease::{Holder, LeaseAnswer};
 pub use memory::MemoryLedger;
+pub use pause::{Pause, Pauses};
 #[cfg(feature = "sql")]
 pub use postgres::{PostgresFiles, PostgresLedger, PostgresReader, PostgresUrl};
 pub use reader::LedgerReader;
@@ -163,6 +166,25 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// it.
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError>;
 
+    /// The paused pipelines.
+    async fn pauses(&self) -> Result<Pauses, LedgerError>;
+
+    /// Asks the host to stop running a pipeline. Durable on return. Needs no lease, and changes
+    /// nothing if the pipeline is paused already.
+    async fn pause(&self, pipeline: &PipelineId) -> Result<(), LedgerError>;
+
+    /// Ends a pause, unless another process holds the pipeline's lease. Returns whether the
+    /// pipeline is no longer paused. Durable on return.
+    async fn resume(&self, pipeline: &PipelineId) -> Result<bool, LedgerError>;
+
+    /// A handle for the work on one paused pipeline and its replay queues. Its methods for the
+    /// lease act on that pipeline's own lease, and each of its writes fails with
+    /// [`LedgerError::LeaseLost`] unless it holds that lease.
+    fn for_paused(self: Arc<Self>, pipeline: &PipelineId) -> Arc<dyn Ledger>;
+
+    /// The pipeline for which [`Ledger::for_paused`] has made this handle.
+    fn paused_pipeline(&self) -> Option<&PipelineId>;
+
     /// Reads a pipeline's facts for display, or for checks before a start. These facts give no
     /// right to commit or abort. `None` if the pipeline is unknown.
     async fn peek(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError>;
@@ -184,7 +206,8 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
 
     /// Raises a pipeline's generation to `seen` + 1, with a new manifest. `seen` is 0 for a new
     /// pipeline. The previous generation becomes a debt, unless it stepped down with nothing in
-    /// flight. Fails with [`LedgerError::Fenced`] if the newest generation is not `seen`. The write
+    /// flight. Fails with [`LedgerError::Fenced`] if the newest generation is not `seen`, and with
+    /// [`LedgerError::Paused`] if the pipeline's pause [is released](Pause::is_released). The write
     /// is synced before the facts are read. SQLite first runs `wal_checkpoint(TRUNCATE)`, so that
     /// the writes of a crashed process are on disk.
     async fn raise_generation(
@@ -299,7 +322,7 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     ) -> Result<Positions, LedgerError>;
 
     /// The queues of `weir replay`, if another process can write to this ledger.
-    fn queues(self: std::sync::Arc<Self>) -> Option<std::sync::Arc<dyn queues::Queues>> {
+    fn queues(self: Arc<Self>) -> Option<Arc<dyn queues::Queues>> {
         None
     }
 

@@ -16,6 +16,7 @@ use weir_protocol::{
 use crate::check::{self, DECISIONS_KEPT, Sealed};
 use crate::durable::vouch;
 use crate::lease::{self, Doubts};
+use crate::pause::{Pause, PauseScope, Pauses};
 use crate::{Decided, Holder, LeaseAnswer, Ledger, LedgerError, PipelineSummary};
 
 /// A ledger in memory. Cloning it gives another handle to the same facts.
@@ -24,6 +25,8 @@ pub struct MemoryLedger {
     id: LedgerId,
     store: Arc<Mutex<Store>>,
     doubts: Arc<Doubts>,
+    /// Present in the handle of a paused pipeline.
+    scope: Option<Arc<PauseScope>>,
 }
 
 /// How the answer to a decision gets lost.
@@ -39,6 +42,7 @@ pub enum LostAnswer {
 struct Store {
     lease: Option<(Holder, i64)>,
     configurations: Option<Vec<u8>>,
+    pauses: Pauses,
     pipelines: BTreeMap<PipelineId, Pipeline>,
     lost_answers: VecDeque<LostAnswer>,
 }
@@ -80,6 +84,7 @@ impl MemoryLedger {
             id,
             store: Arc::default(),
             doubts: Arc::default(),
+            scope: None,
         }
     }
 
@@ -89,12 +94,23 @@ impl MemoryLedger {
             id: self.id,
             store: Arc::new(Mutex::new(self.lock().clone())),
             doubts: Arc::default(),
+            scope: None,
         }
     }
 
     /// Loses the answer to the next decision. Each further call loses one more answer.
     pub fn lose_next_answer(&self, how: LostAnswer) {
         self.lock().lost_answers.push_back(how);
+    }
+
+    /// Like [`Ledger::for_paused`], but returns this type.
+    #[must_use]
+    pub fn of_paused(&self, pipeline: &PipelineId) -> Self {
+        Self {
+            doubts: Arc::default(),
+            scope: Some(Arc::new(PauseScope::new(pipeline.clone()))),
+            ..self.clone()
+        }
     }
 
     /// [`Ledger::take_lease`] for a caller that has its own clock. The answer is final unless it
@@ -104,21 +120,32 @@ impl MemoryLedger {
         &self,
         holder: &Holder,
         stale: Option<&LeaseAnswer>,
-    ) -> (LeaseAnswer, Option<Duration>) {
-        let answer = self.answer_lease(holder, stale);
+    ) -> Result<(LeaseAnswer, Option<Duration>), LedgerError> {
+        let answer = self.answer_lease(holder, stale)?;
         let silence = self.doubts.about(&answer, holder);
-        (answer, silence)
+        Ok((answer, silence))
     }
 
     /// The final answer, after the wait that [`MemoryLedger::ask_for_lease`] asked for.
-    pub fn ask_again_for_lease(&self, holder: &Holder, before: &LeaseAnswer) -> LeaseAnswer {
-        let answer = self.answer_lease(holder, Some(before));
+    pub fn ask_again_for_lease(
+        &self,
+        holder: &Holder,
+        before: &LeaseAnswer,
+    ) -> Result<LeaseAnswer, LedgerError> {
+        let answer = self.answer_lease(holder, Some(before))?;
         self.doubts.dispel(&answer);
-        answer
+        Ok(answer)
     }
 
-    fn answer_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> LeaseAnswer {
+    fn answer_lease(
+        &self,
+        holder: &Holder,
+        stale: Option<&LeaseAnswer>,
+    ) -> Result<LeaseAnswer, LedgerError> {
         let mut store = self.lock();
+        if let Some(scope) = &self.scope {
+            return store.answer_lease_of_paused(scope, holder, stale);
+        }
         let current = store
             .lease
             .as_ref()
@@ -128,15 +155,53 @@ impl MemoryLedger {
             let counter = store.lease.as_ref().map_or(0, |(_, counter)| counter + 1);
             store.lease = Some((holder.clone(), counter));
         }
-        answer
+        Ok(answer)
     }
 
     fn lock(&self) -> MutexGuard<'_, Store> {
         self.store.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    /// Locks the facts for a write. The handle of a paused pipeline renews that pipeline's lease,
+    /// and fails if it has lost the lease.
+    fn write(&self) -> Result<MutexGuard<'_, Store>, LedgerError> {
+        let mut store = self.lock();
+        if let Some(scope) = &self.scope {
+            match store.pauses.get_mut(&scope.pipeline) {
+                Some(pause) if is_held_by(pause, scope.holder_id()) => pause.counter += 1,
+                other => return Err(scope.lease_lost(other.as_deref())),
+            }
+        }
+        Ok(store)
+    }
+}
+
+fn is_held_by(pause: &Pause, id: Option<String>) -> bool {
+    id.is_some_and(|id| pause.holder.as_ref().is_some_and(|holder| holder.id == id))
 }
 
 impl Store {
+    fn answer_lease_of_paused(
+        &mut self,
+        scope: &PauseScope,
+        holder: &Holder,
+        stale: Option<&LeaseAnswer>,
+    ) -> Result<LeaseAnswer, LedgerError> {
+        scope.set_holder(holder);
+        let host = self.lease.as_ref().map(|(host, _)| host);
+        let pause = self
+            .pauses
+            .get_mut(&scope.pipeline)
+            .ok_or_else(|| scope.not_paused())?;
+        let answer = pause.answer(&scope.pipeline, host, holder, stale)?;
+        if answer == LeaseAnswer::Taken {
+            pause.is_released = true;
+            pause.holder = Some(holder.clone());
+            pause.counter += 1;
+        }
+        Ok(answer)
+    }
+
     /// The pipeline, if that generation is its newest.
     fn fenced(
         &mut self,
@@ -411,15 +476,18 @@ impl Ledger for MemoryLedger {
         holder: &Holder,
         stale: Option<&LeaseAnswer>,
     ) -> Result<LeaseAnswer, LedgerError> {
-        let (answer, silence) = self.ask_for_lease(holder, stale);
+        let (answer, silence) = self.ask_for_lease(holder, stale)?;
         let Some(silence) = silence else {
             return Ok(answer);
         };
         tokio::time::sleep(silence).await;
-        Ok(self.ask_again_for_lease(holder, &answer))
+        self.ask_again_for_lease(holder, &answer)
     }
 
     async fn heartbeat(&self, holder: &Holder) -> Result<(), LedgerError> {
+        if self.scope.is_some() {
+            return self.write().map(drop);
+        }
         let mut store = self.lock();
         let other = store.holder();
         match &mut store.lease {
@@ -456,11 +524,51 @@ impl Ledger for MemoryLedger {
 
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {
         let mut store = self.lock();
+        if let Some(scope) = &self.scope {
+            if let Some(pause) = store.pauses.get_mut(&scope.pipeline) {
+                pause.holder.take_if(|current| current.id == holder.id);
+            }
+            return Ok(());
+        }
         store.lease = store
             .lease
             .take()
             .filter(|(current, _)| current.id != holder.id);
         Ok(())
+    }
+
+    async fn pauses(&self) -> Result<Pauses, LedgerError> {
+        let store = self.lock();
+        let host_id = store.lease.as_ref().map(|(host, _)| host.id.clone());
+        let mut pauses = store.pauses.clone();
+        for pause in pauses.values_mut() {
+            pause.is_held_by_host = is_held_by(pause, host_id.clone());
+        }
+        Ok(pauses)
+    }
+
+    async fn pause(&self, pipeline: &PipelineId) -> Result<(), LedgerError> {
+        self.lock().pauses.entry(pipeline.clone()).or_default();
+        Ok(())
+    }
+
+    async fn resume(&self, pipeline: &PipelineId) -> Result<bool, LedgerError> {
+        let own_id = self.scope.as_ref().and_then(|scope| scope.holder_id());
+        let mut store = self.lock();
+        let pause = store.pauses.get(pipeline);
+        let is_free = pause.is_none_or(|pause| pause.holder.is_none() || is_held_by(pause, own_id));
+        if is_free {
+            store.pauses.remove(pipeline);
+        }
+        Ok(is_free)
+    }
+
+    fn for_paused(self: Arc<Self>, pipeline: &PipelineId) -> Arc<dyn Ledger> {
+        Arc::new(self.of_paused(pipeline))
+    }
+
+    fn paused_pipeline(&self) -> Option<&PipelineId> {
+        self.scope.as_ref().map(|scope| &scope.pipeline)
     }
 
     async fn peek(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError> {
@@ -486,7 +594,13 @@ impl Ledger for MemoryLedger {
         seen: Generation,
         manifest: &Manifest,
     ) -> Result<Durable<PipelineFacts>, LedgerError> {
-        let mut store = self.lock();
+        let mut store = self.write()?;
+        let pause = store.pauses.get(pipeline);
+        if self.scope.is_none() && pause.is_some_and(|pause| pause.is_released) {
+            return Err(LedgerError::Paused {
+                pipeline: pipeline.clone(),
+            });
+        }
         let found = store
             .pipelines
             .get(pipeline)
@@ -521,7 +635,7 @@ impl Ledger for MemoryLedger {
         generation: Generation,
         names: &BTreeMap<String, String>,
     ) -> Result<(), LedgerError> {
-        let mut store = self.lock();
+        let mut store = self.write()?;
         let known = store.fenced(pipeline, generation)?;
         known
             .debts
@@ -538,7 +652,7 @@ impl Ledger for MemoryLedger {
         confirmations: &[Confirmation],
     ) -> Result<Decided, LedgerError> {
         let Sealed { head, .. } = check::decision(decision)?;
-        let mut store = self.lock();
+        let mut store = self.write()?;
         let lost = store.lost_answers.pop_front();
         let unavailable = || LedgerError::Unavailable {
             message: "the answer was lost".to_owned(),
@@ -610,7 +724,7 @@ impl Ledger for MemoryLedger {
         generation: Generation,
         confirmations: &[Confirmation],
     ) -> Result<(), LedgerError> {
-        let mut store = self.lock();
+        let mut store = self.write()?;
         let known = store.fenced(pipeline, generation)?;
         known.confirm(known.new_confirmations(confirmations, None)?);
         Ok(())
@@ -622,7 +736,7 @@ impl Ledger for MemoryLedger {
         generation: Generation,
         replacement: &Replacement,
     ) -> Result<Durable<Replacement>, LedgerError> {
-        let mut store = self.lock();
+        let mut store = self.write()?;
         let known = store.running(pipeline, generation)?;
         if known.replacements.contains(replacement) {
             return Ok(vouch(replacement.clone()));
@@ -665,7 +779,7 @@ impl Ledger for MemoryLedger {
             attempt.lane,
             attempt.attempt,
         )?;
-        let mut store = self.lock();
+        let mut store = self.write()?;
         let known = store.running(pipeline, generation)?;
         if known.handles.contains_key(&transaction.label) {
             return Err(check::used_twice(&transaction.label));
@@ -686,7 +800,7 @@ impl Ledger for MemoryLedger {
         scan_state: &[u8],
         _durable: bool,
     ) -> Result<(), LedgerError> {
-        self.lock().fenced(pipeline, generation)?.scan_state = Some(scan_state.to_owned());
+        self.write()?.fenced(pipeline, generation)?.scan_state = Some(scan_state.to_owned());
         Ok(())
     }
 
@@ -705,7 +819,7 @@ impl Ledger for MemoryLedger {
         added: &[Note],
         removed: &[Note],
     ) -> Result<(), LedgerError> {
-        let mut store = self.lock();
+        let mut store = self.write()?;
         let notes = &mut store.fenced(pipeline, generation)?.notes;
         for note in removed {
             notes.remove(&note.to_stored());
@@ -745,7 +859,7 @@ impl Ledger for MemoryLedger {
         generation: Generation,
         owed_by: Generation,
     ) -> Result<(), LedgerError> {
-        let mut store = self.lock();
+        let mut store = self.write()?;
         let known = store.fenced(pipeline, generation)?;
         if owed_by >= generation {
             return Err(ProtocolError::NotOwed {
@@ -763,7 +877,7 @@ impl Ledger for MemoryLedger {
         pipeline: &PipelineId,
         generation: Generation,
     ) -> Result<(), LedgerError> {
-        self.lock().fenced(pipeline, generation)?.stepped_down = true;
+        self.write()?.fenced(pipeline, generation)?.stepped_down = true;
         Ok(())
     }
 
@@ -772,7 +886,7 @@ impl Ledger for MemoryLedger {
         pipeline: &PipelineId,
         resolution: &Resolution,
     ) -> Result<(), LedgerError> {
-        let (mut store, label) = (self.lock(), &resolution.label);
+        let (mut store, label) = (self.write()?, &resolution.label);
         let known = store
             .pipelines
             .get_mut(pipeline)

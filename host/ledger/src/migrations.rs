@@ -26,6 +26,8 @@ pub(crate) static SQLITE: LazyLock<Migrator> = migrations! {
     6 "0006_letters.sql" "letters";
     7 "0007_finished_splits.sql" "finished splits";
     8 "0008_configurations.sql" "configurations";
+    9 "0009_pauses.sql" "pauses";
+    10 "0010_pruned_letters.sql" "pruned letters";
 };
 
 pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
@@ -39,6 +41,8 @@ pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
     7 "0007_letters.sql" "letters";
     8 "0008_finished_splits.sql" "finished splits";
     9 "0009_configurations.sql" "configurations";
+    10 "0010_pauses.sql" "pauses";
+    11 "0011_pruned_letters.sql" "pruned letters";
 };
 
 fn migration(version: i64, description: &'static str, sql: &'static str) -> Migration {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 
-use crate::{Holder, LedgerError, PipelineSummary, Times};
+use crate::{Holder, LedgerError, Pauses, PipelineSummary, Times};
 
 /// A ledger opened for reading, with or without a running host. It never takes the lease or writes.
 #[async_trait]
@@ -48,6 +48,9 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
     async fn open_letters(&self) -> Result<BTreeMap<PipelineId, u64>, LedgerError> {
         Ok(BTreeMap::new())
     }
+
+    /// See [`Ledger::pauses`](crate::Ledger::pauses).
+    async fn pauses(&self) -> Result<Pauses, LedgerError>;
 
     /// See [`Ledger::pipelines`](crate::Ledger::pipelines).
     async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError>;

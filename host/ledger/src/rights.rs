@@ -166,6 +166,7 @@ impl Rights {
             handles,
             once: Vec::new(),
             rewound_to: None,
+            seeks: Default::default(),
             finished: Vec::new(),
             state: None,
         };

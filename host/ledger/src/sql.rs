@@ -50,6 +50,17 @@ macro_rules! over_labels {
 }
 pub(crate) use over_labels;
 
+/// Inserts the rows of `$1`, a JSON list, between the two parts of a statement.
+macro_rules! over_rows {
+    ($before:literal, $after:literal) => {
+        $crate::sql::OverLabels {
+            sqlite: concat!($before, " json_each($1)", $after),
+            postgres: concat!($before, " json_array_elements($1::json)", $after),
+        }
+    };
+}
+pub(crate) use over_rows;
+
 /// A connection within a transaction, or one that only reads.
 pub(crate) trait Sql: Send {
     type Row: Columns + Send + Sync;

@@ -18,6 +18,8 @@ pub enum Step {
     WriteStatus,
     /// [`Ledger::write_configurations`](crate::Ledger::write_configurations).
     WriteConfigurations,
+    /// [`Ledger::pause`](crate::Ledger::pause) and [`Ledger::resume`](crate::Ledger::resume).
+    WritePause,
     /// [`Ledger::release_lease`](crate::Ledger::release_lease).
     ReleaseLease,
     /// [`Ledger::raise_generation`](crate::Ledger::raise_generation).
@@ -51,6 +53,7 @@ impl Step {
         Self::Heartbeat,
         Self::WriteStatus,
         Self::WriteConfigurations,
+        Self::WritePause,
         Self::ReleaseLease,
         Self::RaiseGeneration,
         Self::Decide,
@@ -84,6 +87,7 @@ impl Step {
                 "ledger.write-configurations.before",
                 "ledger.write-configurations.after",
             ),
+            Self::WritePause => ("ledger.write-pause.before", "ledger.write-pause.after"),
             Self::ReleaseLease => ("ledger.release-lease.before", "ledger.release-lease.after"),
             Self::RaiseGeneration => (
                 "ledger.raise-generation.before",

@@ -9,6 +9,7 @@
 //! | `running` | `host` | takes the lease, runs the pipelines, and replaces them in a reload |
 //! | | `supervisor` | starts a pipeline's generation, and another after each failure |
 //! | | `driver` | runs one generation: fills, decides and commits its epochs |
+//! | | `pause` | takes the lease of a paused pipeline, and ends a pause |
 //! | | `moving`, `rewind` | move a pipeline to or from Flink, and rewind it |
 //! | `recovery` | `sweep` | aborts the undecided transactions of earlier generations |
 //! | | `settling` | retries the commit of a decided transaction, or withdraws it |
@@ -56,7 +57,7 @@
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 mod running;
-pub use running::{host, moving, rewind};
+pub use running::{host, moving, pause, rewind};
 
 mod recovery;
 pub use recovery::{configurations, filled, ids, missing, reconfigured};

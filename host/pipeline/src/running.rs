@@ -4,5 +4,6 @@
 pub(crate) mod driver;
 pub mod host;
 pub mod moving;
+pub mod pause;
 pub mod rewind;
 pub(crate) mod supervisor;

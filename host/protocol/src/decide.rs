@@ -16,7 +16,7 @@ use crate::state::PipelineState;
 use crate::window::WindowState;
 
 pub use obligations::{Obligation, Owed, Unsettled, still_writes_there, unsettled};
-pub use rewind::{CannotRewind, Rewind, rewind, rewindable};
+pub use rewind::{CannotRewind, Rewind, rewind, rewindable, seek};
 
 /// Interval between snapshots, which are decisions that list every position. Bounds both the size
 /// of other decisions and how many a start reads.
@@ -187,6 +187,7 @@ impl EpochDraft<'_> {
             handles,
             once: Vec::new(),
             rewound_to: None,
+            seeks: Default::default(),
             finished: Vec::new(),
             state: state.or_else(|| {
                 self.manifest

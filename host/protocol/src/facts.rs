@@ -138,6 +138,10 @@ pub struct DeadLetter {
     pub split: SplitId,
     /// Its number in the split.
     pub record: u64,
+    /// Behind steps, `record` counts their output. This is then the source's number of the record
+    /// that it came from, if that is known. It is known for a Kafka source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_record: Option<u64>,
     /// The reasons. There is at least one.
     pub refusals: Vec<Refusal>,
     /// Whether the letter shows the record's key and headers. A repair writes the same line.
@@ -238,6 +242,10 @@ pub struct Decision {
     /// are re-read. Such a decision is a snapshot of that epoch's positions, without handles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rewound_to: Option<Epoch>,
+    /// The splits that an operator has moved to other records, as in a rewind to a time. Such a
+    /// decision is a snapshot without handles.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub seeks: BTreeMap<SplitId, Seek>,
     /// The window's state after this epoch. A host that does not know the field refuses the
     /// decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -248,7 +256,29 @@ pub struct Decision {
     pub finished: Vec<SplitId>,
 }
 
+/// The move of one split, in the source's record numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Seek {
+    /// The number of the next record before the move.
+    pub from: u64,
+    /// The number of the next record after the move.
+    pub to: u64,
+}
+
+impl Seek {
+    /// Whether records are read again.
+    pub fn goes_back(&self) -> bool {
+        self.to < self.from
+    }
+}
+
 impl Decision {
+    /// Whether an operator has set its positions, so that they need not continue the earlier ones.
+    pub fn is_rewind(&self) -> bool {
+        self.rewound_to.is_some() || !self.seeks.is_empty()
+    }
+
     /// The positions of the splits that it finishes.
     pub fn finished_positions(&self) -> impl Iterator<Item = (&SplitId, &Position)> {
         self.finished

@@ -75,6 +75,9 @@ pub struct Batch {
     pub timestamps: Option<Arc<[i64]>>,
     /// Headers, where the source has them.
     pub headers: Option<HeaderColumns>,
+    /// Behind steps, the source's number of the record that each record came from. It is present
+    /// only for a source with keys, timestamps or headers.
+    pub source_records: Option<Arc<[u64]>>,
     /// The columns of all its records, if they are known and wanted.
     pub schema: Option<Arc<Schema>>,
     /// Its CSV header, if that differs from the [`Input`]'s.
@@ -103,6 +106,7 @@ impl Batch {
             keys: None,
             timestamps: None,
             headers: None,
+            source_records: None,
             schema: None,
             header: None,
         }
@@ -119,6 +123,11 @@ impl Batch {
             .copied()
             .unwrap_or((0, self.first));
         first + u64::from(index - start)
+    }
+
+    /// One entry of [`Batch::source_records`].
+    pub fn source_record(&self, index: u32) -> Option<u64> {
+        self.source_records.as_ref()?.get(index as usize).copied()
     }
 
     /// Whether its records have other numbers than `first + index`.

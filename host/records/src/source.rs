@@ -394,6 +394,8 @@ pub struct Undecodable {
     pub split: SplitId,
     /// Its number in the split.
     pub record: u64,
+    /// See [`Batch::source_records`].
+    pub source_record: Option<u64>,
     /// Its bytes, without the terminator.
     pub bytes: Bytes,
     /// True: it is longer, and these are its first bytes, at most [`MAX_UNDECODABLE_BYTES`].

@@ -13,6 +13,8 @@
 //! | `test` | `test` | runs the tests in a configuration |
 //! | `explain` | `explain` | prints the page of an error code |
 //! | `status` | `status` | shows the state of each pipeline, and the lease holder |
+//! | `pause` | `pause`, `resume` | stops and starts one pipeline |
+//! | `offsets` | `offsets` | shows the offsets and lags of Kafka partitions |
 //! | `epochs` | `epochs` | lists decided epochs |
 //! | `transactions` | `transactions` | lists pending commits and aborts |
 //! | `checkpoint` | `checkpoint` | asks a running host to end an epoch |
@@ -21,7 +23,7 @@
 //! | `flink` | `flink` | moves a pipeline to Flink, and back |
 //! | `replay` | `letters`, `replay` | lists dead letters, and delivers them |
 //! | `reset` | `reset` | starts a pipeline over |
-//! | `rewind` | `rewind` | sets a pipeline back to an older epoch |
+//! | `rewind` | `rewind` | moves a pipeline to an older epoch, a time or offsets |
 //! | `resolve` | `resolve`, `rekey` | records a transaction's outcome, or renews a part's key |
 //! | `rewrite` | `rewrite` | replaces transactions that cannot commit |
 //! | `copy_state` | `copy-state` | copies state files to another state store |
@@ -38,7 +40,8 @@
 //! | `args`, `help`, `markdown` | define the flags, group the help, and generate `docs/reference/cli.md` |
 //! | `output`, `confirm` | print data, messages and tables, and ask for confirmation |
 //! | `load` | reads a configuration, and loads its plugins |
-//! | `ledger` | opens the ledger, and takes its lease |
+//! | `ledger` | opens and reads the ledger |
+//! | `access` | takes the lease of a paused pipeline, or of the whole ledger |
 //! | `one_shot` | runs pipelines as one step of a command |
 //! | `display` | draws the progress of `weir run` |
 //! | `watch`, `reload` | notice changed files, and reload the configuration |
@@ -56,6 +59,7 @@
 //!    `docs/errors/README.md`.
 //! 6. Run this package's golden tests with `BLESS=1`, which updates `docs/reference/cli.md`.
 
+mod access;
 mod args;
 mod backup;
 mod check;
@@ -76,8 +80,10 @@ mod ledger;
 mod load;
 mod markdown;
 mod new;
+mod offsets;
 mod one_shot;
 mod output;
+mod pause;
 mod plugins;
 mod reload;
 mod replay;
@@ -180,6 +186,9 @@ async fn dispatch(
         Command::Epochs(args) => epochs::epochs(args, output).await,
         Command::Verify(args) => verify::verify(args, output).await,
         Command::Status(args) => status::status(args, output).await,
+        Command::Offsets(args) => offsets::offsets(args, output).await,
+        Command::Pause(args) => pause::pause(args, output).await,
+        Command::Resume(args) => pause::resume(args, output).await,
         Command::Transactions(args) => transactions::transactions(args, output).await,
         Command::Checkpoint(args) => checkpoint::checkpoint(args, output).await,
         Command::Resolve(args) => resolve::resolve(args, output).await,

@@ -34,6 +34,7 @@ pub mod code {
 
     weir_protocol::codes! {
         USAGE_NO_WINDOW = "usage-no-window", User, Never, "The pipeline has no window to close.";
+        USAGE_NOT_KAFKA = "usage-not-kafka", User, Never, "The command needs a pipeline that reads from Kafka.";
         USAGE_BAD_LOG = "usage-bad-log", User, Never, "The log filter is not a level or a list of directives.";
         USAGE_UNKNOWN_CASE = "usage-unknown-case", User, Never, "The conformance suite has no such case.";
         USAGE_UNKNOWN_CODE = "usage-unknown-code", User, Never, "Weir has no such error code.";
@@ -54,7 +55,7 @@ pub mod code {
         USAGE_NOT_CONFIRMED = "usage-not-confirmed", User, Never, "An irreversible action was not confirmed.";
         ADMIN_MISSING = "admin-missing", User, Never, "The configuration has no admin server, so the command cannot reach the host.";
         ADMIN_UNREACHABLE = "admin-unreachable", User, Later, "No running host responds at the address of the admin server.";
-        REWIND_NOT_POSSIBLE = "rewind-not-possible", User, Never, "Weir cannot rewind the pipeline to that epoch.";
+        REWIND_NOT_POSSIBLE = "rewind-not-possible", User, Never, "Weir cannot rewind the pipeline as requested.";
         BACKUP_NOT_MADE = "backup-not-made", Host, Later, "Weir could not copy the ledger.";
         STATE_NOT_COPIED = "state-not-copied", User, Never, "`weir copy-state` could not copy all of a pipeline's state.";
         FLINK_MISSING = "flink-missing", User, Never, "Flink's command or Weir's connector is not installed.";

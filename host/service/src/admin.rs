@@ -31,7 +31,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use weir_pipeline::checkpoint::{CheckpointError, Checkpoints};
 use weir_pipeline::codes::INTERNAL;
-use weir_pipeline::progress::{PipelineProgress, Progress};
+use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
 use weir_protocol::{Code, PipelineId};
 
 use crate::exit::Exit;
@@ -215,7 +215,10 @@ async fn live() -> Response {
 
 /// The readiness probe: whether this host runs the pipelines, or could take them over.
 async fn ready(State(host): State<Arc<AdminState>>) -> Response {
-    let is_ready = host.progress.borrow().sees_ledger(clock::now());
+    let is_ready = {
+        let progress = host.progress.borrow();
+        progress.sees_ledger(clock::now()) && !progress.is_outdated
+    };
     check_response(is_ready, &json!({ "ready": is_ready }))
 }
 
@@ -344,6 +347,16 @@ async fn checkpoint(
         let message = format!(
             "this host stands by: {holder} holds the ledger's lease; send the request to that host"
         );
+        return failure(StatusCode::CONFLICT, codes::CHECKPOINT_NOT_MADE, &message);
+    }
+    let state = host
+        .progress
+        .borrow()
+        .pipelines
+        .get(&pipeline)
+        .map(|one| one.state);
+    if state == Some(PipelineState::Paused) {
+        let message = format!("pipeline {pipeline} is paused; run `weir resume {pipeline}`");
         return failure(StatusCode::CONFLICT, codes::CHECKPOINT_NOT_MADE, &message);
     }
     match tokio::time::timeout(timeout, host.checkpoints.checkpoint(&pipeline)).await {

@@ -193,6 +193,10 @@ impl Endpoints for ConfiguredPipeline {
             .open(&self.folder, self.config.settings.lanes, &self.source_state)
     }
 
+    fn forget_source_state(&self) {
+        self.source_state.clear();
+    }
+
     fn input(&self) -> Input {
         self.queue
             .as_ref()

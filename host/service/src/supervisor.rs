@@ -13,6 +13,7 @@ use weir_pipeline::codes;
 use weir_pipeline::configurations::NewerConfiguration;
 use weir_pipeline::host::{Host, Pipelines};
 use weir_pipeline::lease::{self, Claim, LEASE_PERIOD, Lease, Taken, Wait};
+use weir_pipeline::pause::HeldPipeline;
 use weir_pipeline::progress::{Contact, Progress};
 use weir_pipeline::shutdown::{self, Shutdown};
 use weir_pipeline::stop::Stop;
@@ -56,6 +57,8 @@ impl From<Stop> for RunError {
     fn from(stop: Stop) -> Self {
         let exit = if stop.code == codes::INTERNAL {
             Exit::Internal
+        } else if [codes::PAUSE_INCOMPLETE, codes::PIPELINE_BUSY].contains(&stop.code) {
+            Exit::NotPossible
         } else {
             Exit::LedgerRefused
         };
@@ -88,11 +91,37 @@ pub async fn run(
     else {
         return Ok(Outcome::StoodBy);
     };
+    let host = host(ledger.clone(), config, this_host(lease_period)?, options);
+    tokio::select! {
+        biased;
+        never = publish_time(&progress) => match never {},
+        outcome = host.run(shutdown) => Ok(outcome?),
+        never = check_while_standing_by(ledger.as_ref(), &progress) => match never {},
+    }
+}
+
+/// Runs a paused pipeline or its replay queues for a command that holds the pipeline's lease.
+pub async fn run_paused(
+    config: &LedgerConfig,
+    held: &HeldPipeline,
+    options: RunOptions,
+    shutdown: Shutdown,
+) -> Result<Outcome, RunError> {
+    let host = host(held.ledger.clone(), config, held.holder.clone(), options);
+    Ok(host.run_paused(held, shutdown).await?)
+}
+
+fn host(
+    ledger: Arc<dyn Ledger>,
+    config: &LedgerConfig,
+    holder: Holder,
+    options: RunOptions,
+) -> Host {
     raise_file_limit();
-    let host = Host {
-        ledger: ledger.clone(),
+    Host {
+        ledger,
         ledger_name: config.to_string(),
-        holder: this_host(lease_period)?,
+        holder,
         boot_clock: Arc::new(MachineClock),
         pipelines: options.pipelines,
         only: options.only,
@@ -100,12 +129,6 @@ pub async fn run(
         wait: options.wait,
         checkpoints: options.checkpoints,
         newer_configuration: options.newer_configuration,
-    };
-    tokio::select! {
-        biased;
-        never = publish_time(&progress) => match never {},
-        outcome = host.run(shutdown) => Ok(outcome?),
-        never = check_while_standing_by(ledger.as_ref(), &progress) => match never {},
     }
 }
 
@@ -193,14 +216,9 @@ pub async fn take_lease_alone(
     ledger: &Arc<dyn Ledger>,
     config: &LedgerConfig,
 ) -> Result<(Lease, Holder), RunError> {
-    let holder = this_host(LEASE_PERIOD)?;
+    let claim = command_claim(ledger)?;
+    let holder = claim.holder.clone();
     let (_stopper, shutdown) = shutdown::channel();
-    let claim = Claim {
-        ledger: ledger.clone(),
-        holder: holder.clone(),
-        clock: Arc::new(MachineClock),
-        wait: Wait::No,
-    };
     match lease::take(claim, &shutdown, drop)
         .await
         .map_err(Stop::from_ledger)?
@@ -211,6 +229,16 @@ pub async fn take_lease_alone(
             Err(Stop::internal("taking the lease stopped without a stop request".to_owned()).into())
         }
     }
+}
+
+/// Makes this process, which runs a command, a candidate for a lease.
+pub fn command_claim(ledger: &Arc<dyn Ledger>) -> Result<Claim, RunError> {
+    Ok(Claim {
+        ledger: ledger.clone(),
+        holder: this_host(LEASE_PERIOD)?,
+        clock: Arc::new(MachineClock),
+        wait: Wait::No,
+    })
 }
 
 /// Identifies this process as a holder of the ledger's lease.

@@ -43,7 +43,8 @@ pub fn explain(pipeline: &PipelineId, window: &WindowProgress) -> Vec<String> {
     if window.open_windows > 0 {
         lines.push(format!(
             "the last window stays open until a later record arrives, because windows close by \
-             event time only; to close it now, stop the host and run `weir close {pipeline}`"
+             event time only; to close it now, run `weir pause {pipeline}` and `weir close \
+             {pipeline}`"
         ));
     }
     lines

@@ -6,7 +6,6 @@
 //! derived from its number, not from a clock.
 
 mod orders;
-mod pace;
 
 #[cfg(test)]
 mod tests;
@@ -24,11 +23,11 @@ use weir_records::{Batch, Format, Framing, Input};
 
 use crate::codes;
 use crate::kind::SourceKind;
+use crate::pace::Pace;
 use crate::values::Count;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
 
 use orders::{COLUMNS, Orders};
-use pace::Pace;
 
 /// Maximum bytes generated at a time.
 const BLOCK_BYTES: usize = 256 * 1024;

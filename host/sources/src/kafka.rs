@@ -12,7 +12,7 @@
 //! | `decode` | turns one record into a value, and knows no broker |
 //! | `partitions` | keeps the state of topics and partitions up to date, and knows no record |
 //! | `read` | fetches one partition, and makes batches |
-//! | `probe`, `handover` | serve `weir check --connect`, and a move to Flink |
+//! | `probe`, `handover`, `seek` | serve `weir check --connect`, a move to Flink, and `weir rewind` |
 
 mod brokers;
 pub mod codes;
@@ -24,9 +24,11 @@ mod partitions;
 mod position;
 mod probe;
 mod read;
+mod seek;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,6 +44,7 @@ use crate::kind::{Contradiction, Rehearsed, SourceKind};
 use brokers::Brokers;
 pub use config::KafkaSourceConfig;
 pub use config::own_output::Output;
+pub use config::start::parse_time;
 use decode::Decoder;
 use decode::registry::Registry;
 pub(crate) use decode::registry::Schemas;
@@ -53,6 +56,7 @@ use partitions::{Shared, group, refresh};
 use position::KafkaPosition;
 use read::Readers;
 use read::reader::{KafkaReader, Purpose};
+pub use seek::{OffsetChoice, OffsetChoices, PartitionSeek, SeekPlan};
 pub use weir_kafka::is_topic_name;
 
 /// The timeout for the first response. It is shorter than the source timeout of
@@ -69,7 +73,7 @@ struct KafkaSource {
 
 impl SourceKind for KafkaSourceConfig {
     fn follows(&self) -> bool {
-        self.follow
+        self.is_following()
     }
 
     fn open(
@@ -134,12 +138,48 @@ impl KafkaSource {
     ) -> Result<Self, SourceError> {
         let brokers = Brokers::new(config, folder)?;
         let registry = Registry::of(config, folder, schemas)?;
-        let readers = Arc::new(Readers::new(Decoder::new(config), registry));
+        let readers = Arc::new(Readers::new(config, registry));
         Ok(Self {
             shared: Arc::new(Shared::new(config.clone(), brokers)),
             readers,
             tasks: JoinSet::new(),
         })
+    }
+
+    /// Opens a source for a command, and asks the brokers as a start does. The source reads
+    /// nothing, and reports nothing to the consumer group.
+    async fn discovered(
+        config: &KafkaSourceConfig,
+        folder: &Path,
+        decided: &Positions,
+        scan_state: Option<&[u8]>,
+    ) -> Result<Self, SourceError> {
+        let mut source = Self::new(config, folder, Schemas::default())?;
+        source.recall(decided, scan_state);
+        source.prepare().await?;
+        source.discover(decided).await?;
+        source.tasks.abort_all();
+        Ok(source)
+    }
+
+    /// The place of each partition. Fails if a partition has none, because it has no leader.
+    fn all_places(&self) -> Result<BTreeMap<SplitId, KafkaPosition>, SourceError> {
+        let state = self.shared.state();
+        let places: BTreeMap<_, _> = state
+            .splits()
+            .map(|(split, place, _)| (split.clone(), place.clone()))
+            .collect();
+        if places.len() < state.watched.len() {
+            let trouble = state.first_trouble();
+            return Err(trouble.unwrap_or_else(|| position::foreign("without a leader")));
+        }
+        Ok(places)
+    }
+
+    fn undecided_beginnings(&self, decided: &Positions) -> Positions {
+        let mut beginnings = self.beginnings();
+        beginnings.retain(|split, _| !decided.contains_key(split));
+        beginnings
     }
 
     fn place(
@@ -197,7 +237,7 @@ impl Source for KafkaSource {
     }
 
     fn bounded(&self) -> bool {
-        !self.shared.config.follow
+        !self.shared.config.is_following()
     }
 
     fn recall(&mut self, decided: &Positions, scan_state: Option<&[u8]>) {
@@ -232,13 +272,13 @@ impl Source for KafkaSource {
         if self.tasks.is_empty() {
             self.shared.state().take_decided(known)?;
             refresh::first_refresh(&self.shared, known.is_empty()).await?;
-            if self.shared.config.follow {
+            if self.shared.config.is_following() {
                 self.tasks
                     .spawn(refresh::keep_refreshing(self.shared.clone()));
             }
             self.tasks.spawn(group::keep_reporting(self.shared.clone()));
             // A window must know the empty partitions too, because they hold its time back.
-            if self.shared.config.follow {
+            if self.shared.config.is_following() {
                 return Ok(self
                     .shared
                     .state()

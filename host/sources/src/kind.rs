@@ -129,6 +129,11 @@ impl Rehearsed {
 pub struct SourceState(Arc<Mutex<HashMap<TypeId, Box<dyn Any + Send + Sync>>>>);
 
 impl SourceState {
+    /// Makes the next generation start as in a new process.
+    pub fn clear(&self) {
+        lock(&self.0).clear();
+    }
+
     /// Returns a clone of the stored `T`, and stores a default one at the first call. `T` must be a
     /// handle whose clones share their contents.
     pub(crate) fn get<T: Any + Clone + Default + Send + Sync>(&self) -> T {

@@ -34,6 +34,7 @@
 //! | `kafka` | | reads Kafka topics |
 //! | `generate` | | generates sample records |
 //! | `kind` | | defines the trait that each kind of source implements |
+//! | `pace` | | limits the rate of a source |
 //! | `values` | | parses times, sizes and counts |
 //! | `tasks` | | runs blocking work |
 //! | `codes` | | lists the error codes |
@@ -48,6 +49,7 @@ pub mod kafka;
 mod kind;
 pub mod layout;
 mod objects;
+mod pace;
 mod parquet;
 mod source_config;
 mod store;

@@ -76,6 +76,7 @@ pub fn cut<'a>(
             let envelope = entry.metadata.as_ref().map(Into::into).unwrap_or_default();
             return (
                 Read::Undecodable(Undecodable {
+                    source_record: None,
                     split: split.clone(),
                     record: first,
                     bytes,

@@ -247,6 +247,7 @@ impl SplitReader for HostReader {
                     format!("record {first} of {} cannot be decoded", self.split),
                 );
                 Read::Undecodable(Undecodable {
+                    source_record: None,
                     header: None,
                     split: self.split.clone(),
                     record: first,

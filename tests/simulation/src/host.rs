@@ -10,13 +10,13 @@ use tokio::task::{AbortHandle, JoinHandle};
 use weir_ledger::{Holder, Ledger};
 use weir_pipeline::clock::BootClock;
 use weir_pipeline::host::{Host as Process, Outcome, Pipeline, Pipelines};
-use weir_pipeline::lease::{self, Claim, LEASE_PERIOD, Taken, Wait};
+use weir_pipeline::lease::{self, Claim, LEASE_PERIOD, Lease, Taken, Wait};
 use weir_pipeline::progress::Progress;
 use weir_pipeline::rewind::{RewindError, set_back};
 use weir_pipeline::shutdown::{self, Shutdown, Stopper};
 use weir_pipeline::stop::{Stop, Then};
 use weir_protocol::decide::{CannotRewind, rewindable};
-use weir_protocol::{Delivery, Epoch, Generation, SinkId};
+use weir_protocol::{Code, Delivery, Epoch, Generation, SinkId};
 
 use crate::endpoints::Ends;
 use crate::kinds::Kind;
@@ -116,13 +116,18 @@ impl Host {
     /// Starts it. The task ends with the process, however that ends.
     pub(crate) fn start(self: &Arc<Self>, sets_back: bool) -> JoinHandle<()> {
         let host = self.clone();
-        let task = tokio::spawn(async move {
+        self.spawn(async move {
             if sets_back {
                 host.set_back(None).await
             } else {
                 host.run().await
             }
-        });
+        })
+    }
+
+    /// Runs the process's main task, which a kill ends.
+    pub(crate) fn spawn(&self, main: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+        let task = tokio::spawn(main);
         self.task.set(Some(task.abort_handle()));
         task
     }
@@ -288,53 +293,74 @@ impl Host {
     pub(crate) async fn set_back(self: Arc<Self>, to: Option<Epoch>) {
         let world = &self.world;
         world.note(&self.name, || "wants to set the pipeline back".to_owned());
-        let ledger = self.ledger();
-        let claim = Claim {
-            ledger: ledger.clone(),
-            holder: self.holder.clone(),
-            clock: Arc::new(world.clock),
-            wait: Wait::No,
-        };
+        let claim = self.claim();
+        let ledger = claim.ledger.clone();
         let Ok(Taken::Lease { lease, .. }) = lease::take(claim, &self.shutdown, drop).await else {
             return;
         };
-        if let Ok(Some(history)) = ledger.peek(&world.pipeline).await {
-            // `weir rewind` refuses an epoch whose state is no longer kept.
-            let has_state = |epoch: &Epoch| {
-                let states = history
-                    .decisions
-                    .iter()
-                    .filter(|decision| decision.epoch == *epoch)
-                    .flat_map(|decision| &decision.state);
-                states
-                    .flat_map(|state| &state.files)
-                    .all(|file| world.folder.borrow().has_whole(&file.name))
-            };
-            let epochs: Vec<Epoch> = rewindable(&history).into_iter().filter(has_state).collect();
-            if let Some(to) = to.or_else(|| world.dice.pick(&epochs).copied()) {
-                let done = set_back(&ledger, &lease, &history, to).await;
-                world.note(&self.name, || format!("ends: {done:?}"));
-                match done {
-                    Ok(found) => world.check_what_is_doubled(&found, to),
-                    Err(RewindError::Cannot(CannotRewind::Unconfirmed(_))) => {
-                        world.count(Kind::RewindRefused)
-                    }
-                    Err(RewindError::Cannot(why)) => {
-                        world.fail(None, By::Protocol, why.to_string())
-                    }
-                    Err(RewindError::Stop(stop)) => {
-                        world.stopped_with(stop.code.text, &stop.message)
-                    }
-                }
-            }
-        }
+        let _ = self.rewind(&ledger, &lease, to).await;
         drop(lease);
         // If it cannot be given back, the next start waits or sees that this process is gone.
         let _ = ledger.release_lease(&self.holder).await;
     }
 
+    /// Rewinds under a lease. Returns whether it has, or the code of the error that stopped it.
+    pub(crate) async fn rewind(
+        &self,
+        ledger: &Arc<dyn Ledger>,
+        lease: &Lease,
+        to: Option<Epoch>,
+    ) -> Result<bool, Code> {
+        let world = &self.world;
+        let Ok(Some(history)) = ledger.peek(&world.pipeline).await else {
+            return Ok(false);
+        };
+        // `weir rewind` refuses an epoch whose state is no longer kept.
+        let has_state = |epoch: &Epoch| {
+            let states = history
+                .decisions
+                .iter()
+                .filter(|decision| decision.epoch == *epoch)
+                .flat_map(|decision| &decision.state);
+            states
+                .flat_map(|state| &state.files)
+                .all(|file| world.folder.borrow().has_whole(&file.name))
+        };
+        let epochs: Vec<Epoch> = rewindable(&history).into_iter().filter(has_state).collect();
+        let Some(to) = to.or_else(|| world.dice.pick(&epochs).copied()) else {
+            return Ok(false);
+        };
+        let done = set_back(ledger, lease, &history, to).await;
+        world.note(&self.name, || format!("ends: {done:?}"));
+        match &done {
+            Ok(found) => world.check_what_is_doubled(found, to),
+            Err(RewindError::Cannot(CannotRewind::Unconfirmed(_))) => {
+                world.count(Kind::RewindRefused)
+            }
+            Err(RewindError::Cannot(why)) => world.fail(None, By::Protocol, why.to_string()),
+            Err(RewindError::Stop(stop)) => {
+                world.stopped_with(stop.code.text, &stop.message);
+                return Err(stop.code);
+            }
+        }
+        Ok(done.is_ok())
+    }
+
+    /// This process, as a command that wants a lease.
+    pub(crate) fn claim(self: &Arc<Self>) -> Claim {
+        Claim {
+            ledger: self.ledger(),
+            holder: self.holder.clone(),
+            clock: Arc::new(self.world.clock),
+            wait: Wait::No,
+        }
+    }
+
     fn ledger(self: &Arc<Self>) -> Arc<dyn Ledger> {
-        Arc::new(HostLedger { host: self.clone() })
+        Arc::new(HostLedger {
+            host: self.clone(),
+            ledger: self.world.ledger.clone(),
+        })
     }
 }
 

@@ -193,6 +193,14 @@ kinds! {
     Rewound = "set back to an older epoch",
     /// It was not, because something was not known to be visible.
     RewindRefused = "not set back, something is unconfirmed",
+    /// `weir pause`.
+    Paused = "pause recorded",
+    /// `weir resume`.
+    Resumed = "pipeline resumed",
+    /// `weir rewind` under the lease of the paused pipeline.
+    RewoundInPause = "paused pipeline set back",
+    /// A command found that another process had taken the lease of the paused pipeline.
+    CommandReplaced = "command on a paused pipeline replaced",
     /// A record is there once more for each time that it was read again on purpose.
     RewoundAtTheEnd = "record doubled on purpose",
 

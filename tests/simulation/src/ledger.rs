@@ -7,7 +7,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
-use weir_ledger::{Decided, Holder, LeaseAnswer, Ledger, LedgerError, PipelineSummary};
+use weir_ledger::{
+    Decided, Holder, LeaseAnswer, Ledger, LedgerError, MemoryLedger, Pauses, PipelineSummary,
+};
 use weir_protocol::invariants::Event;
 use weir_protocol::notes::{Note, PartFact};
 use weir_protocol::{
@@ -34,6 +36,8 @@ const LATEST: Millis = 8_000;
 #[derive(Debug)]
 pub(crate) struct HostLedger {
     pub(crate) host: Arc<Host>,
+    /// The handle through which it writes: the world's own, or that of the paused pipeline.
+    pub(crate) ledger: MemoryLedger,
 }
 
 #[async_trait]
@@ -49,14 +53,16 @@ impl Ledger for HostLedger {
     ) -> Result<LeaseAnswer, LedgerError> {
         let (holder, stale) = (holder.clone(), stale.cloned());
         let (candidate, was_silent) = (holder.clone(), stale.is_some());
-        let asked = call(&self.host, "take lease".to_owned(), move |world| {
-            Ok(world.ledger.ask_for_lease(&candidate, stale.as_ref()))
+        let ledger = self.ledger.clone();
+        let asked = call(&self.host, "take lease".to_owned(), move |_| {
+            ledger.ask_for_lease(&candidate, stale.as_ref())
         });
         let (mut answer, silence) = asked.await?;
         if let Some(silence) = silence {
             tokio::time::sleep(silence).await;
-            answer = call(&self.host, "take lease".to_owned(), move |world| {
-                Ok(world.ledger.ask_again_for_lease(&holder, &answer))
+            let ledger = self.ledger.clone();
+            answer = call(&self.host, "take lease".to_owned(), move |_| {
+                ledger.ask_again_for_lease(&holder, &answer)
             })
             .await?;
         }
@@ -74,9 +80,10 @@ impl Ledger for HostLedger {
     }
 
     async fn heartbeat(&self, holder: &Holder) -> Result<(), LedgerError> {
+        let ledger = self.ledger.clone();
         let holder = holder.clone();
-        let answer = call(&self.host, "heartbeat".to_owned(), move |world| {
-            now(world.ledger.heartbeat(&holder))
+        let answer = call(&self.host, "heartbeat".to_owned(), move |_| {
+            now(ledger.heartbeat(&holder))
         })
         .await;
         if matches!(answer, Err(LedgerError::LeaseLost { .. })) {
@@ -86,11 +93,52 @@ impl Ledger for HostLedger {
     }
 
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {
+        let ledger = self.ledger.clone();
         let holder = holder.clone();
-        call(&self.host, "release lease".to_owned(), move |world| {
-            now(world.ledger.release_lease(&holder))
+        call(&self.host, "release lease".to_owned(), move |_| {
+            now(ledger.release_lease(&holder))
         })
         .await
+    }
+
+    async fn pauses(&self) -> Result<Pauses, LedgerError> {
+        // Runs without pauses spend no faults on them.
+        if !self.host.world.plan.has_pauses {
+            return Ok(Pauses::new());
+        }
+        call(&self.host, "pauses".to_owned(), |world| {
+            now(world.ledger.pauses())
+        })
+        .await
+    }
+
+    async fn pause(&self, pipeline: &PipelineId) -> Result<(), LedgerError> {
+        let pipeline = pipeline.clone();
+        call(&self.host, "pause".to_owned(), move |world| {
+            now(world.ledger.pause(&pipeline))
+        })
+        .await
+    }
+
+    async fn resume(&self, pipeline: &PipelineId) -> Result<bool, LedgerError> {
+        self.about_to_write().await;
+        let ledger = self.ledger.clone();
+        let pipeline = pipeline.clone();
+        call(&self.host, "resume".to_owned(), move |_| {
+            now(ledger.resume(&pipeline))
+        })
+        .await
+    }
+
+    fn for_paused(self: Arc<Self>, pipeline: &PipelineId) -> Arc<dyn Ledger> {
+        Arc::new(Self {
+            host: self.host.clone(),
+            ledger: self.ledger.of_paused(pipeline),
+        })
+    }
+
+    fn paused_pipeline(&self) -> Option<&PipelineId> {
+        self.ledger.paused_pipeline()
     }
 
     async fn peek(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError> {
@@ -114,11 +162,12 @@ impl Ledger for HostLedger {
         seen: Generation,
         manifest: &Manifest,
     ) -> Result<Durable<PipelineFacts>, LedgerError> {
+        let ledger = self.ledger.clone();
         self.about_to_write().await;
         let (pipeline, manifest) = (pipeline.clone(), manifest.clone());
         let raised = call(&self.host, "raise".to_owned(), move |world| {
             let before = now(world.ledger.peek(&pipeline)).ok().flatten();
-            let facts = now(world.ledger.raise_generation(&pipeline, seen, &manifest));
+            let facts = now(ledger.raise_generation(&pipeline, seen, &manifest));
             match &facts {
                 Ok(facts) => {
                     if facts.get().debts.iter().any(|debt| debt.generation == seen) {
@@ -153,6 +202,7 @@ impl Ledger for HostLedger {
         decision: &Decision,
         confirmations: &[Confirmation],
     ) -> Result<Decided, LedgerError> {
+        let ledger = self.ledger.clone();
         self.about_to_write().await;
         let (mut decision, confirmations) = (decision.clone(), confirmations.to_vec());
         self.host.world.tamper(&mut decision);
@@ -164,7 +214,7 @@ impl Ledger for HostLedger {
         );
         let handles = decision.handles.clone();
         let answer = call(&self.host, what, move |world| {
-            let mut decided = now(world.ledger.decide(&decision, &confirmations));
+            let mut decided = now(ledger.decide(&decision, &confirmations));
             if let Ok(Decided::Refused { generation, head }) = &decided
                 && world.sabotages(Sabotage::LedgerWithoutFence)
                 && *head
@@ -178,7 +228,7 @@ impl Ledger for HostLedger {
                     ..decision.clone()
                 };
                 // One that has stepped down is refused all the same.
-                decided = now(world.ledger.decide(&unfenced, &[])).or(decided);
+                decided = now(ledger.decide(&unfenced, &[])).or(decided);
             }
             match &decided {
                 Ok(Decided::Made(_)) => {
@@ -216,10 +266,11 @@ impl Ledger for HostLedger {
         generation: Generation,
         confirmations: &[Confirmation],
     ) -> Result<(), LedgerError> {
+        let ledger = self.ledger.clone();
         self.about_to_write().await;
         let (pipeline, confirmations) = (pipeline.clone(), confirmations.to_vec());
         let confirmed = call(&self.host, "confirm".to_owned(), move |world| {
-            let result = now(world.ledger.confirm(&pipeline, generation, &confirmations));
+            let result = now(ledger.confirm(&pipeline, generation, &confirmations));
             match &result {
                 Ok(()) => confirmations
                     .iter()
@@ -237,6 +288,7 @@ impl Ledger for HostLedger {
         generation: Generation,
         replacement: &Replacement,
     ) -> Result<Durable<Replacement>, LedgerError> {
+        let ledger = self.ledger.clone();
         self.host.repairs(Kind::KilledBeforeReplace).await;
         // Replacements are few, and so are hosts that are replaced before they write one.
         for _ in 0..FREEZES_BEFORE_REPLACING {
@@ -251,7 +303,7 @@ impl Ledger for HostLedger {
             &self.host,
             format!("replace {} by {label}", replacement.lost),
             move |world| {
-                let result = now(world.ledger.replace(&pipeline, generation, &replacement));
+                let result = now(ledger.replace(&pipeline, generation, &replacement));
                 match &result {
                     Ok(_) => world.replacement_made(&replacement),
                     Err(error) => fenced(world, error, Kind::ReplaceFenced),
@@ -269,6 +321,7 @@ impl Ledger for HostLedger {
         attempt: &AttemptRecord,
         aborted: &[Label],
     ) -> Result<(), LedgerError> {
+        let ledger = self.ledger.clone();
         let world = &self.host.world;
         if world.books.borrow().is_decided(attempt.epoch) {
             self.host.repairs(Kind::KilledBeforeAttempt).await;
@@ -293,9 +346,7 @@ impl Ledger for HostLedger {
             &self.host,
             format!("record attempt {}", transaction.label),
             move |world| {
-                let result = now(world
-                    .ledger
-                    .record_attempt(&pipeline, generation, &attempt, &aborted));
+                let result = now(ledger.record_attempt(&pipeline, generation, &attempt, &aborted));
                 match &result {
                     Ok(()) => world.observe(&Event::AttemptRecorded(&transaction)),
                     Err(error) => fenced(world, error, Kind::AttemptFenced),
@@ -327,14 +378,13 @@ impl Ledger for HostLedger {
         added: &[Note],
         removed: &[Note],
     ) -> Result<(), LedgerError> {
+        let ledger = self.ledger.clone();
         let world = &self.host.world;
         if world.sabotages(Sabotage::NotesNoSplit) || world.sabotages(Sabotage::NotesNoWithdrawal) {
             return Ok(());
         }
         if !notes_matter(world) {
-            return now(world
-                .ledger
-                .write_notes(pipeline, generation, added, removed));
+            return now(ledger.write_notes(pipeline, generation, added, removed));
         }
         if self.host.world.deferred.borrow().holds_splits && added.iter().any(is_split) {
             self.host.world.deferred.borrow_mut().held_notes = added.to_vec();
@@ -349,9 +399,7 @@ impl Ledger for HostLedger {
             for _ in added.iter().filter(|note| is_split(note)) {
                 world.count(Kind::PartSplit);
             }
-            now(world
-                .ledger
-                .write_notes(&pipeline, generation, &added, &removed))?;
+            now(ledger.write_notes(&pipeline, generation, &added, &removed))?;
             for note in &added {
                 if let Note::Withdrawn { label, .. } = note {
                     world.observe(&Event::Withdrawn(label));
@@ -416,13 +464,14 @@ impl Ledger for HostLedger {
         generation: Generation,
         owed_by: Generation,
     ) -> Result<(), LedgerError> {
+        let ledger = self.ledger.clone();
         self.about_to_write().await;
         let pipeline = pipeline.clone();
         let discharged = call(&self.host, format!("discharge {owed_by}"), move |world| {
             let owed = now(world.ledger.peek(&pipeline)).ok().flatten();
             let owed =
                 owed.is_some_and(|facts| facts.debts.iter().any(|debt| debt.generation == owed_by));
-            let result = now(world.ledger.discharge(&pipeline, generation, owed_by));
+            let result = now(ledger.discharge(&pipeline, generation, owed_by));
             match &result {
                 Ok(()) if owed => {
                     world.count(Kind::DebtPaid);
@@ -442,10 +491,11 @@ impl Ledger for HostLedger {
         generation: Generation,
         names: &std::collections::BTreeMap<String, String>,
     ) -> Result<(), LedgerError> {
+        let ledger = self.ledger.clone();
         self.about_to_write().await;
         let (pipeline, names) = (pipeline.clone(), names.clone());
-        let replaced = call(&self.host, "replace names".to_owned(), move |world| {
-            now(world.ledger.replace_names(&pipeline, generation, &names))
+        let replaced = call(&self.host, "replace names".to_owned(), move |_| {
+            now(ledger.replace_names(&pipeline, generation, &names))
         });
         replaced.await
     }
@@ -455,10 +505,11 @@ impl Ledger for HostLedger {
         pipeline: &PipelineId,
         generation: Generation,
     ) -> Result<(), LedgerError> {
+        let ledger = self.ledger.clone();
         self.about_to_write().await;
         let pipeline = pipeline.clone();
         let stepped_down = call(&self.host, "step down".to_owned(), move |world| {
-            let result = now(world.ledger.step_down(&pipeline, generation));
+            let result = now(ledger.step_down(&pipeline, generation));
             if result.is_ok() {
                 world.count(Kind::SteppedDown);
             }
@@ -555,7 +606,7 @@ async fn call<T: Send + 'static>(
 ) -> Result<T, LedgerError> {
     host.crosses().await;
     let world = &host.world;
-    if what != "heartbeat" {
+    if what != "heartbeat" && what != "pauses" {
         world.note(&host.name, || format!("ledger {what}"));
     }
     let (arrives, fails) = draw(world);

@@ -26,6 +26,9 @@ pub(crate) fn unleash(world: &Arc<World>) -> JoinSet<()> {
     if let Some(limit) = world.limit.get() {
         tokio::spawn(crate::limited::person(world.clone(), limit));
     }
+    if world.plan.has_pauses {
+        tokio::spawn(crate::operators::operate(world.clone()));
+    }
     let mut machines = JoinSet::new();
     for number in 0..world.machines.len() {
         machines.spawn(machine(world.clone(), number));
@@ -56,6 +59,8 @@ async fn machine(world: Arc<World>, number: usize) {
         machine.starts.set(machine.starts.get() + 1);
         let host = Host::new(&world, number, machine.starts.get());
         machine.host.set(Some(host.clone()));
+        // An operator may rewind the pipeline after this host has finished.
+        let may_be_last = !world.has_operators.get();
         let ended = host.start(sets_back(&world)).await;
         if let Err(panic) = ended.map_err(|error| error.try_into_panic())
             && let Ok(panic) = panic
@@ -65,7 +70,7 @@ async fn machine(world: Arc<World>, number: usize) {
         host.end();
         machine.host.set(None);
         // Sometimes it is started again although there is nothing left to do.
-        if host.finished.get() && (world.calm.get() || world.dice.percent(70)) {
+        if may_be_last && host.finished.get() && (world.calm.get() || world.dice.percent(70)) {
             return;
         }
     }

@@ -36,6 +36,8 @@ pub(crate) struct Plan {
     pub(crate) deliveries: [Delivery; 2],
     /// How often an operator rewinds the pipeline to an older epoch.
     pub(crate) rewinds: u32,
+    /// Whether operators pause and resume the pipeline.
+    pub(crate) has_pauses: bool,
     /// An epoch ends after so many records of all lanes, or after this time.
     pub(crate) epoch_records: u64,
     pub(crate) epoch_interval: Millis,
@@ -247,6 +249,7 @@ impl Plan {
             lanes: [0; 2].map(|_| u32::try_from(dice.between(1..=3)).unwrap_or(1)),
             deliveries: draw_deliveries(dice),
             rewinds: dice.one_of([0, 0, 0, 1, 2]),
+            has_pauses: false,
             epoch_records: if long { 1 } else { dice.between(3..=24) },
             epoch_interval: dice.one_of([100, 500, 2_000, 8_000]),
             batch_records: if long { 1 } else { dice.between(1..=6) },

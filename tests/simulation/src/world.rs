@@ -88,6 +88,8 @@ pub(crate) struct World {
     /// Nothing goes wrong any more.
     pub(crate) calm: Value<bool>,
     pub(crate) rewinds_left: Value<u32>,
+    /// Whether operators may still pause or rewind the pipeline.
+    pub(crate) has_operators: Value<bool>,
     /// The operator has lifted the limit on dead letters.
     pub(crate) any_letters: Value<bool>,
     pub(crate) machines: Vec<Machine>,
@@ -136,6 +138,7 @@ impl World {
             ledger_down_until: Value::new(0),
             calm: Value::new(false),
             rewinds_left: Value::new(plan.rewinds),
+            has_operators: Value::new(plan.has_pauses),
             any_letters: Value::new(false),
             machines: (0..plan.machines).map(|_| Machine::default()).collect(),
             attempts: Shared::default(),

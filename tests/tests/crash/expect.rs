@@ -202,7 +202,9 @@ impl Point {
             (LedgerStep::SaveScanState, Some(_)) => notes.has_scan_state().await.unwrap() == done,
             // A heartbeat changes no fact, so only the output after the restart judges this crash.
             (LedgerStep::Heartbeat, Some(_)) => true,
-            (LedgerStep::Resolve | LedgerStep::WriteNotes, Some(_)) => false,
+            (LedgerStep::Resolve | LedgerStep::WriteNotes | LedgerStep::WritePause, Some(_)) => {
+                false
+            }
         }
     }
 }

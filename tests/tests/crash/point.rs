@@ -163,6 +163,8 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
         LedgerStep::SaveScanState => &[(Scenario::Window, &[1])],
         // Only the pipeline of `crate::deferred` passes it.
         LedgerStep::WriteNotes => &[],
+        // Only `weir pause` and `weir resume` pass it.
+        LedgerStep::WritePause => &[],
         LedgerStep::Discharge => &[(Scenario::Leftovers, &[1])],
         LedgerStep::StepDown | LedgerStep::ReleaseLease => &[
             (Scenario::Run, &[1]),

@@ -120,7 +120,10 @@ pub(crate) fn trials() -> Vec<Trial> {
 
 fn every_step_has_a_scenario() -> Result<(), String> {
     let is_passed = |step: Step| {
-        step.passed().iter().any(|(_, passes)| !passes.is_empty()) || deferred::passes(step)
+        step.passed().iter().any(|(_, passes)| !passes.is_empty())
+            || deferred::passes(step)
+            // `end_to_end/pause.rs` of the system tests crashes commands around this step.
+            || step == Step::Ledger(weir_ledger::Step::WritePause)
     };
     let without: Vec<Step> = Step::all().filter(|step| !is_passed(*step)).collect();
     if without.is_empty() {

@@ -7,9 +7,10 @@ use serde_json::json;
 use weir_protocol::{Decision, Epoch, PipelineId, Position, SinkId};
 
 use super::{Book, Closed, Discard, Letters, Listed, Refused, State, Unlisted, name, short_reason};
+use super::{prune, rewind};
 use crate::LedgerError;
 use crate::database::{Database, Work};
-use crate::sql::{Columns, OverLabels, Sql, Value, signed};
+use crate::sql::{Columns, OverLabels, Sql, Value, over_rows, signed};
 use crate::step::Step;
 
 /// Stands in the place of a value's hash.
@@ -17,24 +18,18 @@ const DISCARDED: &str = "discarded";
 /// Keeps each statement short, for a part of a million records.
 const ROWS_PER_STATEMENT: usize = 5_000;
 
+/// Stands for a `source_record` that is not known.
+const UNKNOWN_RECORD: i64 = -1;
+
 /// `$1` is a JSON list of rows. A later reading of a record replaces the row of an earlier one.
-macro_rules! insert {
-    ($rows:literal) => {
-        concat!(
-            "INSERT INTO dead_letter SELECT $2, value ->> 0, value ->> 1, $3, $4, CAST(value ->> \
-             2 AS INTEGER), value ->> 3, 'open' FROM ",
-            $rows,
-            " WHERE TRUE ON CONFLICT (pipeline, letter, sink) DO UPDATE
-             SET epoch = excluded.epoch, behind_steps = excluded.behind_steps, reason = \
-             excluded.reason, state = excluded.state
-             WHERE dead_letter.epoch < excluded.epoch AND excluded.is_repeat = 0"
-        )
-    };
-}
-const INSERT: OverLabels = OverLabels {
-    sqlite: insert!("json_each($1)"),
-    postgres: insert!("json_array_elements($1::json)"),
-};
+const INSERT: OverLabels = over_rows!(
+    "INSERT INTO dead_letter SELECT $2, value ->> 0, value ->> 1, $3, $4, CAST(value ->> 2 AS \
+     INTEGER), value ->> 3, 'open', CAST(value ->> 4 AS BIGINT), 0, 0 FROM",
+    " WHERE TRUE ON CONFLICT (pipeline, letter, sink) DO UPDATE
+     SET epoch = excluded.epoch, behind_steps = excluded.behind_steps, reason = excluded.reason,
+         state = excluded.state, source_record = excluded.source_record, rewinds = 0
+     WHERE dead_letter.epoch < excluded.epoch AND excluded.is_repeat = 0"
+);
 
 #[async_trait]
 impl<D: Database> Letters for D {
@@ -76,7 +71,13 @@ pub(crate) async fn follow_decision(
     decision: &Decision,
 ) -> Result<(), LedgerError> {
     if let Some(to) = decision.rewound_to {
-        return rewind(sql, &decision.pipeline, to).await;
+        return rewind::to_epoch(sql, decision, to).await;
+    }
+    if !decision.seeks.is_empty() {
+        return rewind::to_records(sql, decision).await;
+    }
+    if decision.snapshot {
+        prune::prune(sql, &decision.pipeline).await?;
     }
     let mut refused = Vec::new();
     for handle in decision.prepared() {
@@ -88,6 +89,7 @@ pub(crate) async fn follow_decision(
             refused.extend(letter.refusals.iter().map(|refusal| Refused {
                 split: letter.split.clone(),
                 record: letter.record,
+                source_record: letter.source_record,
                 sink: refusal.sink.clone(),
                 reason: refusal.reason.clone(),
                 is_behind_steps,
@@ -118,8 +120,16 @@ pub(crate) async fn close(
     (letter, name): (&str, &str),
     hash: &str,
 ) -> Result<bool, LedgerError> {
+    let is_listed = letter != name;
     let [pipeline, sink, letter, name, hash] =
         [pipeline.as_str(), sink.as_str(), letter, name, hash].map(Value::Text);
+    // Another command may have closed a listed letter since the caller has read the list, and a
+    // checkpoint may have pruned both its row and its note.
+    let row = "UPDATE dead_letter SET state = state WHERE pipeline = $1 AND letter = $2 AND sink \
+               IN ($3, '')";
+    if is_listed && sql.run(row, &[pipeline, name, sink]).await? == 0 {
+        return Ok(false);
+    }
     if sql
         .run(
             "INSERT INTO replay_letter VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING",
@@ -188,7 +198,9 @@ async fn list<S: Sql>(
                 name(one.split.as_str(), one.record),
                 sink,
                 u8::from(one.is_behind_steps),
-                short_reason(&one.reason)
+                short_reason(&one.reason),
+                one.source_record
+                    .map_or(json!(UNKNOWN_RECORD), |record| json!(record))
             ])
         };
         let rows = serde_json::Value::from_iter(some.iter().map(row)).to_string();
@@ -203,17 +215,11 @@ async fn list<S: Sql>(
     Ok(())
 }
 
-async fn rewind(sql: &mut impl Sql, pipeline: &PipelineId, to: Epoch) -> Result<(), LedgerError> {
-    let mark = "UPDATE dead_letter SET state = CASE WHEN is_repeat = 1 AND $2 > 0 THEN \
-                'maybe-rewound' ELSE 'rewound' END
-        WHERE pipeline = $1 AND epoch > $2 AND state IN ('open', 'maybe-rewound')";
-    sql.run(mark, &[pipeline.into(), Value::Number(signed(to.0)?)])
-        .await?;
-    let older = match to {
-        Epoch::GENESIS => "DELETE FROM unlisted_letters WHERE pipeline = $1",
-        _ => "UPDATE unlisted_letters SET was_rewound = 1 WHERE pipeline = $1",
-    };
-    sql.run(older, &[pipeline.into()]).await.map(drop)
+/// The inverse of [`name`].
+pub(super) fn split_and_record(name: &str) -> Result<(&str, u64), LedgerError> {
+    name.rsplit_once(' ')
+        .and_then(|(split, record)| Some((split, record.parse().ok()?)))
+        .ok_or_else(|| LedgerError::corrupt(format!("a dead letter has the name {name:?}")))
 }
 
 async fn book(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Book, LedgerError> {
@@ -284,6 +290,11 @@ async fn book(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Book, LedgerE
         } else {
             Unlisted::MaybeRewound
         };
+    }
+    let pruned = "SELECT * FROM pruned_letters WHERE pipeline = $1";
+    for row in sql.rows(pruned, &[pipeline.into()]).await? {
+        let range = row.unsigned("first_record")?..=row.unsigned("last_record")?;
+        book.pruned.insert(row.text("split")?.to_owned(), range);
     }
     Ok(book)
 }

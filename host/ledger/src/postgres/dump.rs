@@ -21,7 +21,7 @@ const MIGRATIONS_TABLE: &str = "CREATE TABLE _sqlx_migrations (version BIGINT PR
                                 DEFAULT now(), success BOOLEAN NOT NULL, checksum BYTEA NOT NULL, \
                                 execution_time BIGINT NOT NULL);";
 /// Each table comes after those that it refers to. No host holds the lease of a copy.
-const TABLES: [&str; 20] = [
+const TABLES: [&str; 22] = [
     "_sqlx_migrations",
     "ledger",
     "pipeline",
@@ -42,6 +42,8 @@ const TABLES: [&str; 20] = [
     "unlisted_letters",
     "finished_split",
     "configurations",
+    "pause",
+    "pruned_letters",
 ];
 const SEQUENCES: &str =
     "SELECT setval(pg_get_serial_sequence('replacement', 'number'), max(number)) FROM replacement;";

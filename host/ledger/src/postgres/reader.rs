@@ -12,7 +12,7 @@ use super::url::PostgresUrl;
 use crate::letters::stored::count_open;
 use crate::rows::{self, Extent};
 use crate::times::{self, Times};
-use crate::{Holder, LedgerError, LedgerReader, PipelineSummary, write};
+use crate::{Holder, LedgerError, LedgerReader, Pauses, PipelineSummary, pause, write};
 
 /// A ledger opened for reading only. Its connection cannot write, and the server may be a standby.
 #[derive(Debug)]
@@ -100,6 +100,12 @@ impl LedgerReader for PostgresReader {
         let counts = count_open(session.conn()).await?;
         session.rollback().await?;
         Ok(counts)
+    }
+
+    async fn pauses(&self) -> Result<Pauses, LedgerError> {
+        let mut session = self.slot.begin_reading().await?;
+        let pauses = pause::stored::all_if_migrated(session.conn()).await;
+        session.end_with(pauses).await
     }
 
     async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError> {

@@ -14,7 +14,7 @@ use super::session::{SQLITE_CANTOPEN, SQLITE_NOTADB, before_commit, options, res
 use crate::letters::stored::count_open;
 use crate::rows::{self, Extent};
 use crate::times::{self, Times};
-use crate::{Holder, LedgerError, LedgerReader, PipelineSummary, write};
+use crate::{Holder, LedgerError, LedgerReader, Pauses, PipelineSummary, pause, write};
 
 /// Most tries of a read that is interrupted by hosts starting or stopping.
 const READ_TRIES: u32 = 10;
@@ -102,6 +102,10 @@ impl LedgerReader for SqliteReader {
         read(&self.path, &OpenLetters).await
     }
 
+    async fn pauses(&self) -> Result<Pauses, LedgerError> {
+        read(&self.path, &PausesQuery).await
+    }
+
     async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError> {
         read(&self.path, &Pipelines).await
     }
@@ -184,6 +188,15 @@ impl Question for OpenLetters {
     type Answer = BTreeMap<PipelineId, u64>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Self::Answer, LedgerError> {
         count_open(conn).await
+    }
+}
+
+struct PausesQuery;
+
+impl Question for PausesQuery {
+    type Answer = Pauses;
+    async fn ask(&self, conn: &mut SqliteConnection) -> Result<Pauses, LedgerError> {
+        pause::stored::all_if_migrated(conn).await
     }
 }
 

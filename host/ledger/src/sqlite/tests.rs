@@ -70,6 +70,7 @@ async fn draft(ledger: &SqliteLedger, to: u8) -> Decision {
         handles: vec![],
         once: Vec::new(),
         rewound_to: None,
+        seeks: Default::default(),
         finished: Vec::new(),
         state: None,
     }

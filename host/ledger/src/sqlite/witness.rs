@@ -6,16 +6,21 @@
 //! or to a new ledger with the same file name. It still applies after the file is renamed or the
 //! folder is moved. Without a witness, only the targets can reveal an older copy.
 
-use std::fs::{self, File};
+use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use weir_protocol::{Epoch, Hash, LedgerId, PipelineId};
 
 use crate::reached::{Marks, ProgressMark};
+
+/// How often, and at which interval, a process tries to lock the file.
+const LOCK_TRIES: u32 = 20;
+const LOCK_PAUSE: Duration = Duration::from_millis(1);
 
 #[derive(Clone, Debug)]
 pub(super) struct Witness {
@@ -73,17 +78,20 @@ impl Witness {
     /// write this file. Warns if a pipeline with decisions had no mark.
     fn replace(&self, pipeline: PipelineId, mark: ProgressMark) -> io::Result<()> {
         let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut marks = self.read();
-        let was_missing = marks.insert(pipeline.clone(), mark).is_none();
-        let marks = serde_json::to_string(&marks)?;
-        let text = format!("{marks}\n{}\n", Hash::of(marks.as_bytes()));
-        // Write in place, because a new file would cost more than the decision itself. Leftovers of
-        // a longer text come after the hash, and are ignored.
+        // Write in place, because a new file would cost more than the decision itself.
         let file = File::options()
             .write(true)
             .create(true)
             .truncate(false)
             .open(&self.path)?;
+        if !lock_briefly(&file) {
+            return Ok(());
+        }
+        let mut marks = self.read();
+        let was_missing = marks.insert(pipeline.clone(), mark).is_none();
+        let marks = serde_json::to_string(&marks)?;
+        let text = format!("{marks}\n{}\n", Hash::of(marks.as_bytes()));
+        // Leftovers of a longer text come after the hash, and are ignored.
         file.write_all_at(text.as_bytes(), 0)?;
         file.set_len(text.len() as u64)?;
         if was_missing && mark.head.epoch > Epoch::GENESIS {
@@ -99,4 +107,17 @@ impl Witness {
         }
         Ok(())
     }
+}
+
+/// Keeps other processes from reading a half-written file. Returns false if another process keeps
+/// the lock, perhaps because it is frozen. A mark that is left out only makes the witness lag.
+fn lock_briefly(file: &File) -> bool {
+    for _ in 0..LOCK_TRIES {
+        match file.try_lock() {
+            Err(TryLockError::WouldBlock) => std::thread::sleep(LOCK_PAUSE),
+            // Some file systems have no locks.
+            Ok(()) | Err(TryLockError::Error(_)) => return true,
+        }
+    }
+    false
 }

@@ -101,6 +101,61 @@ suite! {
         assert_eq!(case.open().await.configurations().await.unwrap().unwrap(), b"new");
     }
 
+    async fn a_paused_pipeline_is_changed_only_by_the_holder_of_its_lease(case: Case) {
+        let mut host = case.start().await;
+        let (running, command) = (holder("host"), holder("command"));
+        host.ledger.take_lease(&running, None).await.unwrap();
+        let of_command = case.open().await.for_paused(&pipeline());
+        let is_not_paused = |answer| matches!(answer, Err(LedgerError::NotPaused { .. }));
+        assert!(is_not_paused(of_command.take_lease(&command, None).await));
+
+        // Until the host has released the pipeline, it completes checkpoints, and no command can act.
+        case.open().await.pause(&pipeline()).await.unwrap();
+        assert!(is_not_paused(of_command.take_lease(&command, None).await));
+        let last = host.decide(&[]).await;
+        host.confirm(&last).await;
+        let of_host = host.ledger.clone().for_paused(&pipeline());
+        assert_eq!(of_host.take_lease(&running, None).await.unwrap(), LeaseAnswer::Taken);
+        assert_ne!(of_command.take_lease(&command, None).await.unwrap(), LeaseAnswer::Taken);
+        of_host.release_lease(&running).await.unwrap();
+
+        assert_eq!(of_command.take_lease(&command, None).await.unwrap(), LeaseAnswer::Taken);
+        let by_host = Host::start_after(host.ledger.clone(), host.generation).await;
+        assert!(matches!(by_host.err(), Some(LedgerError::Paused { .. })));
+        let by_former_holder = Host::start_after(of_host, host.generation).await;
+        assert!(matches!(by_former_holder.err(), Some(LedgerError::LeaseLost { .. })));
+        assert!(!host.ledger.resume(&pipeline()).await.unwrap());
+        Host::start(of_command.clone()).await.run(1).await;
+        of_command.release_lease(&command).await.unwrap();
+        assert!(host.ledger.resume(&pipeline()).await.unwrap());
+        assert_eq!(case.start().await.state.head().epoch, Epoch(2));
+    }
+
+    async fn a_silent_command_loses_the_lease_of_a_paused_pipeline_and_writes_nothing_more(case: Case) {
+        let ledger = case.start().await.ledger;
+        let (first, second) = (holder("first"), holder("second"));
+        ledger.take_lease(&first, None).await.unwrap();
+        ledger.pause(&pipeline()).await.unwrap();
+        let of_first = ledger.for_paused(&pipeline());
+        of_first.take_lease(&first, None).await.unwrap();
+        let mut silent = Host::start(of_first.clone()).await;
+
+        // Each write counts as a heartbeat.
+        let of_second = case.open().await.for_paused(&pipeline());
+        let seen = of_second.take_lease(&second, None).await.unwrap();
+        silent.run(1).await;
+        let seen = of_second.take_lease(&second, Some(&seen)).await.unwrap();
+        assert_ne!(seen, LeaseAnswer::Taken);
+        assert_eq!(of_second.take_lease(&second, Some(&seen)).await.unwrap(), LeaseAnswer::Taken);
+
+        let refused = of_first.decide(&silent.draft(), &[]).await;
+        assert!(matches!(refused, Err(LedgerError::LeaseLost { .. })), "{refused:?}");
+        assert!(!of_first.resume(&pipeline()).await.unwrap());
+        assert!(of_second.resume(&pipeline()).await.unwrap());
+        let refused = of_first.decide(&silent.draft(), &[]).await;
+        assert!(matches!(refused, Err(LedgerError::LeaseLost { .. })), "{refused:?}");
+    }
+
     async fn a_decision_is_found_again_with_its_positions_and_its_permits(case: Case) {
         let mut host = case.start().await;
         let decided = host.decide(&[]).await;

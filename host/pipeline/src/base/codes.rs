@@ -23,6 +23,10 @@ weir_protocol::codes! {
     PIPELINE_MOVED = "pipeline-moved", User, Never, "The pipeline has moved to a Flink cluster.";
     MOVE_NOT_POSSIBLE = "move-not-possible", User, Never, "The state of the ledger or the cluster does not allow the move to or from Flink.";
     LEASE_HELD = "lease-held", User, Never, "Another host holds the ledger's lease.";
+    PAUSE_INCOMPLETE = "pause-incomplete", User, Later, "A host still runs the paused pipeline, or the pipeline has pending commits or aborts.",
+        "The pause stays in force, and the host keeps trying. Fix the target or the host that the message names, and run `weir pause` again to wait for the result.";
+    PIPELINE_BUSY = "pipeline-busy", User, Later, "Another process is working on the paused pipeline.",
+        "Wait until the other command has ended, and repeat yours. A command that waits for your confirmation counts as working.";
     PREPARED_WRONG = "prepared-wrong", Plugin, Never, "A prepared transaction does not match the records that Weir sent.";
     DECISION_TOO_LARGE = "decision-too-large", User, Never, "A checkpoint would be too large, because it lists too many splits or offset ranges.";
     CONFIG_EXPIRY_BUDGET = "config-expiry-budget", User, Never, "A target expires prepared transactions too soon for this pipeline.";

@@ -139,6 +139,25 @@ impl Lease {
     }
 }
 
+/// Releases a lease. A failure only makes the next holder wait.
+pub async fn release(ledger: &dyn Ledger, holder: &Holder) {
+    if let Err(error) = ledger.release_lease(holder).await {
+        tracing::warn!(
+            %error,
+            "cannot release {}; the next holder detects that this process has ended",
+            name(ledger)
+        );
+    }
+}
+
+/// What the log calls the lease that `ledger` grants.
+fn name(ledger: &dyn Ledger) -> String {
+    match ledger.paused_pipeline() {
+        Some(id) => format!("the lease of the paused pipeline {id}"),
+        None => "the ledger's lease".to_owned(),
+    }
+}
+
 /// Publishes the lease's state, and marks the lease as lost when dropped.
 struct Renewal(Arc<Observed<LeaseState>>);
 

@@ -447,9 +447,10 @@ impl Stop {
             codes::LEASE_HELD,
             Then::EndHost,
             format!(
-                "another host holds {ledger}: {other}. Only one process at a time can run or \
-                 change a ledger's pipelines. Stop that host first, and then repeat this command. \
-                 To start a standby host instead, use `weir run` without --no-wait"
+                "another host holds {ledger}: {other}. Only one host at a time can run a ledger's \
+                 pipelines. To change one pipeline, run `weir pause PIPELINE` or stop that host, \
+                 and then repeat this command. To start a standby host instead, use `weir run` \
+                 without --no-wait"
             ),
         )
     }
@@ -466,7 +467,9 @@ impl Stop {
     /// The stop for a failed ledger call.
     pub fn from_ledger(error: LedgerError) -> Self {
         let then = match error {
-            LedgerError::Unavailable { .. } => Then::Restart,
+            LedgerError::Unavailable { .. }
+            | LedgerError::Paused { .. }
+            | LedgerError::NotPaused { .. } => Then::Restart,
             LedgerError::Corrupt { .. } | LedgerError::Older { .. } => Then::EndPipeline,
             LedgerError::Fenced { .. }
             | LedgerError::LeaseLost { .. }

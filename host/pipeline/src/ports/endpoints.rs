@@ -41,6 +41,9 @@ pub trait Endpoints: Send + Sync {
     /// The source, with nothing opened yet.
     fn source(&self) -> Result<Box<dyn Source>, SourceError>;
 
+    /// Drops what the source keeps from one generation to the next, such as its open files.
+    fn forget_source_state(&self) {}
+
     /// The input format, as far as it is known without reading.
     fn input(&self) -> Input;
 

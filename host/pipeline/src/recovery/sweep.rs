@@ -47,6 +47,10 @@ const GIVEN_UP: &str =
 /// cancelled.
 const CUT_OFF_SETTLE: Duration = Duration::from_secs(5);
 
+/// How long a process remembers when one of its generations ended. By then, that generation is as
+/// quiet as those of earlier processes.
+const REMEMBERED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
+
 /// The most concurrent aborts in the sweep of one generation. After repeated crashes, a host has
 /// many aborts to make before it can continue.
 const ABORTS_AT_ONCE: usize = 8;
@@ -77,7 +81,22 @@ impl QuietTimes {
     /// Records that a generation of this process has ended now. `cut_off` says whether it cancelled
     /// a running call.
     pub(crate) fn add(&mut self, generation: Generation, cut_off: bool) {
-        self.ours.insert(generation, (clock::now(), cut_off));
+        let now = clock::now();
+        self.ours
+            .retain(|_, (ended, _)| now.duration_since(*ended) < REMEMBERED_FOR);
+        self.ours.insert(generation, (now, cut_off));
+    }
+
+    /// Records that another process may have sent requests until now, as a command can while a
+    /// pipeline is paused.
+    pub(crate) fn note_other_process(&mut self) {
+        self.earlier_processes = self.earlier_processes.max(clock::now());
+    }
+
+    /// The times for another pipeline, whose generations in this process may have ended just now,
+    /// in the middle of a call.
+    pub(crate) fn for_other_pipeline(&self) -> Self {
+        Self::since(clock::now() + CUT_OFF_SETTLE, self.predecessor)
     }
 
     /// Whether a generation that needs a sweep may belong to a silent host that is still alive. The

@@ -1,6 +1,7 @@
 //! A host is one `weir run` process. It takes the ledger's lease, runs its pipelines concurrently,
 //! and ends when all have ended or a shutdown is requested.
 
+mod paused;
 mod queues;
 mod running;
 mod standby;
@@ -16,7 +17,7 @@ use weir_protocol::PipelineId;
 
 use crate::base::checkpoint::Checkpoints;
 use crate::base::clock::{self, BootClock};
-use crate::base::lease::{Claim, Taken, Wait};
+use crate::base::lease::{self, Claim, Predecessor, Taken, Wait};
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::Stop;
 pub use crate::ports::endpoints::Pipeline;
@@ -24,6 +25,7 @@ use crate::recovery::configurations::NewerConfiguration;
 use crate::recovery::missing;
 use crate::recovery::restored;
 use crate::recovery::sweep::QuietTimes;
+use crate::running::pause::HeldPipeline;
 use crate::status::progress::{Progress, Publisher};
 use crate::status::{host_status, letters};
 
@@ -84,12 +86,7 @@ impl Host {
     /// Runs the pipelines until they end or a stop is requested. After an error, this host must
     /// make no more decisions.
     pub async fn run(self, shutdown: Shutdown) -> Result<Outcome, Stop> {
-        let claim = Claim {
-            ledger: self.ledger.clone(),
-            holder: self.holder.clone(),
-            clock: self.boot_clock.clone(),
-            wait: self.wait,
-        };
+        let claim = self.claim();
         let mut has_stood_by = false;
         let taken = tokio::select! {
             biased;
@@ -123,16 +120,38 @@ impl Host {
                 .run(&shutdown, has_stood_by)
                 .await;
         drop(reporters);
-        if outcome.is_ok()
-            && let Err(error) = self.ledger.release_lease(&self.holder).await
-        {
-            tracing::warn!(
-                %error,
-                "cannot release the ledger's lease; the next start detects that this process has \
-                 ended"
-            );
+        if outcome.is_ok() {
+            lease::release(&*self.ledger, &self.holder).await;
         }
         outcome
+    }
+
+    /// Runs a paused pipeline or its replay queues for a command, until they end or a stop is
+    /// requested. The host's `ledger` must be that of `held`.
+    pub async fn run_paused(
+        self,
+        held: &HeldPipeline,
+        shutdown: Shutdown,
+    ) -> Result<Outcome, Stop> {
+        // If an earlier holder was silent, the manifests say so by now.
+        let quiet_times = QuietTimes::since(clock::now(), Predecessor::Gone);
+        RunningPipelines::new(&self, held.lease.clone(), quiet_times, None, Vec::new())
+            .run(&shutdown, false)
+            .await
+    }
+
+    fn claim(&self) -> Claim {
+        Claim {
+            ledger: self.ledger.clone(),
+            holder: self.holder.clone(),
+            clock: self.boot_clock.clone(),
+            wait: self.wait,
+        }
+    }
+
+    /// Whether this is the ledger's active host, and not a command that runs a paused pipeline.
+    fn is_active_host(&self) -> bool {
+        self.ledger.paused_pipeline().is_none()
     }
 
     fn runs(&self, pipeline: &PipelineId) -> bool {

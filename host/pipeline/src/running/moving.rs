@@ -20,10 +20,8 @@ use crate::running::rewind::decide;
 pub fn require_settled(facts: &PipelineFacts) -> Result<(), Stop> {
     let state = PipelineState::from_facts(facts)?;
     let pipeline = &facts.pipeline;
-    let run = format!(
-        "Run `weir run --pipeline {pipeline}` until `weir status` shows no pending commits or \
-         aborts, and stop it with SIGTERM"
-    );
+    let run =
+        format!("Run `weir pause {pipeline}`, which waits until no commit or abort is pending");
     let message = if state.window().is_some_and(|window| window.windows > 0) {
         format!(
             "pipeline {pipeline} has open windows. Restore the `window` step in the \

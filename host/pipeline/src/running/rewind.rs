@@ -1,12 +1,15 @@
-//! Rewinds a stopped pipeline to an older epoch.
+//! Rewinds a pipeline that does not run, to an older epoch or to other positions.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use weir_ledger::{Decided, Ledger, LedgerError};
-use weir_protocol::decide::{CannotRewind, Rewind, rewind};
+use weir_protocol::decide::{CannotRewind, Rewind, rewind, seek};
 use weir_protocol::invariants::{Event, Monitor};
-use weir_protocol::{Decision, Epoch, PipelineFacts, PipelineId, PipelineState};
+use weir_protocol::{
+    Decision, Epoch, PipelineFacts, PipelineId, PipelineState, Positions, Seek, SplitId,
+};
 
 use crate::base::lease::Lease;
 use crate::base::stop::Stop;
@@ -40,15 +43,47 @@ pub async fn set_back(
     history: &PipelineFacts,
     to: Epoch,
 ) -> Result<Rewind, RewindError> {
-    // Check first, so that a refused rewind does not raise the generation.
-    rewind(history, to).map_err(RewindError::Cannot)?;
+    let planned = rewind(history, to).map_err(RewindError::Cannot)?;
+    let decision = record(ledger, lease, history, planned.decision).await?;
+    if to == Epoch::GENESIS {
+        skip_replays(ledger, &history.pipeline)
+            .await
+            .map_err(Stop::from_ledger)?;
+    }
+    Ok(Rewind {
+        decision,
+        ..planned
+    })
+}
+
+/// Like [`set_back`], but gives some splits new `positions`. `seeks` says how far each of them
+/// moves. Returns the epoch that records the change.
+pub async fn set_positions(
+    ledger: &Arc<dyn Ledger>,
+    lease: &Lease,
+    facts: &PipelineFacts,
+    positions: &Positions,
+    seeks: &BTreeMap<SplitId, Seek>,
+) -> Result<Epoch, RewindError> {
+    let planned = seek(facts, positions, seeks).map_err(RewindError::Cannot)?;
+    Ok(record(ledger, lease, facts, planned).await?.epoch)
+}
+
+/// Raises a generation, makes the `planned` decision in it, and steps down. Returns the decision
+/// that it has made.
+async fn record(
+    ledger: &Arc<dyn Ledger>,
+    lease: &Lease,
+    history: &PipelineFacts,
+    planned: Decision,
+) -> Result<Decision, Stop> {
     let raised = ledger
         .raise_generation(&history.pipeline, history.generation, &history.manifest)
         .await
         .map_err(Stop::from_ledger)?;
     let now = raised.get();
     if now.head != history.head {
-        return Err(Stop::fenced(history.head.epoch.next(), now.generation).into());
+        return Err(Stop::fenced(history.head.epoch.next(), now.generation));
     }
     let history = PipelineFacts {
         generation: now.generation,
@@ -56,8 +91,11 @@ pub async fn set_back(
         undecided_may_exist: true,
         ..history.clone()
     };
-    let found = rewind(&history, to).map_err(RewindError::Cannot)?;
-    if to == Epoch::GENESIS {
+    let decision = Decision {
+        generation: now.generation,
+        ..planned
+    };
+    if decision.rewound_to == Some(Epoch::GENESIS) {
         filled::forget(ledger.as_ref(), &history)
             .await
             .map_err(Stop::from_ledger)?;
@@ -67,17 +105,17 @@ pub async fn set_back(
         .map_err(Stop::from_ledger)?;
     let mut monitor = Monitor::from_facts(&history);
     monitor
-        .observe(&Event::DecisionSent(&found.decision))
+        .observe(&Event::DecisionSent(&decision))
         .map_err(Stop::from)?;
     decide(
         ledger,
         lease,
         "the ledger has recorded the rewind of the pipeline",
-        &found.decision,
+        &decision,
     )
     .await?;
     monitor
-        .observe(&Event::DecisionMade(&found.decision))
+        .observe(&Event::DecisionMade(&decision))
         .map_err(Stop::from)?;
     if let Err(error) = ledger
         .step_down(&history.pipeline, history.generation)
@@ -91,12 +129,7 @@ pub async fn set_back(
              start checks again"
         );
     }
-    if to == Epoch::GENESIS {
-        skip_replays(ledger, &history.pipeline)
-            .await
-            .map_err(Stop::from_ledger)?;
-    }
-    Ok(found)
+    Ok(decision)
 }
 
 /// Lets a pipeline begin like a new one. Unlike a rewind to the beginning, it forgets the files

@@ -12,7 +12,7 @@ use weir_records::source::Source;
 use weir_records::{Cause, Input};
 use weir_steps::Inputs;
 
-use crate::base::checkpoint::CheckpointRequests;
+use crate::base::checkpoint::{CheckpointRequests, Checkpoints};
 use crate::base::clock::{self, Backoff};
 use crate::base::epoch_limit::AdaptiveEpochLimit;
 use crate::base::lease::Lease;
@@ -54,6 +54,32 @@ pub(crate) struct Supervisor {
 }
 
 impl Supervisor {
+    /// Creates the supervisor of a pipeline that takes no requests for checkpoints.
+    pub(crate) fn new(
+        pipeline: Pipeline,
+        (ledger, lease): (Arc<dyn Ledger>, Lease),
+        publisher: Publisher,
+        quiet_times: QuietTimes,
+        shutdown: Shutdown,
+    ) -> Self {
+        let id = publisher.pipeline().clone();
+        Self {
+            requests: Checkpoints::default().receiver(&id),
+            id,
+            pipeline,
+            ledger,
+            lease,
+            shutdown,
+            publisher,
+            quiet_times,
+            unused_for: None,
+            timers_done: false,
+            awaited: Arc::default(),
+            epoch_limit: Arc::default(),
+            rotation: RotationRetries::new(clock::now()),
+        }
+    }
+
     /// Runs the pipeline to its end. A later supervisor of the same pipeline needs the returned
     /// [`QuietTimes`].
     pub(crate) async fn run(mut self) -> (PipelineId, QuietTimes, Result<GenerationEnd, Stop>) {

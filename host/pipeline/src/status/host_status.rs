@@ -120,7 +120,8 @@ impl PipelineStatus {
     /// a busy pipeline is idle many times a second.
     fn of(host: &Progress, id: &PipelineId, progress: &PipelineProgress, now: Instant) -> Self {
         use PipelineState::{
-            BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping,
+            BackingOff, Done, Idle, Paused, Recovering, Running, Stalled, Starting, Stopped,
+            Stopping,
         };
         let of_part = progress.failing_sends.values().next().cloned();
         let of_timer = || {
@@ -146,7 +147,8 @@ impl PipelineStatus {
                 (Running, of_part.or_else(of_timer).or_else(refuses_most))
             }
             Stopping => (Stopping, of_part),
-            Done => (Done, None),
+            Paused if progress.has_incomplete_pause() => (Paused, progress.note.clone()),
+            state @ (Paused | Done) => (state, None),
             state @ (Stalled | BackingOff | Stopped) => (state, progress.note.clone()),
         };
         Self {

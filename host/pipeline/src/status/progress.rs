@@ -49,6 +49,9 @@ pub struct Progress {
     /// Why the last reload was refused, until a reload succeeds.
     #[serde(skip)]
     pub refused_reload: Option<String>,
+    /// Whether this standby does not take over, because its configuration has been replaced.
+    #[serde(skip)]
+    pub is_outdated: bool,
     /// The time of day in milliseconds since 1970 UTC, if the code that builds the host keeps it up
     /// to date. It lets `weir status` tell a current host status from an outdated one.
     #[serde(skip)]
@@ -226,6 +229,11 @@ impl PipelineProgress {
         ))
     }
 
+    /// Whether the pipeline is paused, and still has pending commits or aborts.
+    pub fn has_incomplete_pause(&self) -> bool {
+        self.state == PipelineState::Paused && (self.unconfirmed > 0 || self.sweeps > 0)
+    }
+
     /// The age of the oldest transaction that is open at a target, decided or not. In Kafka it
     /// holds back every reader of committed records.
     pub fn oldest_open(&self, now: Instant) -> Option<Duration> {
@@ -254,6 +262,8 @@ pub enum PipelineState {
     BackingOff,
     /// The pipeline is finishing its epoch, because it was asked to stop.
     Stopping,
+    /// An operator has paused the pipeline. It may still have pending commits and aborts.
+    Paused,
     /// The pipeline has ended without an error.
     Done,
     /// The pipeline has ended with an error.
@@ -270,6 +280,7 @@ impl PipelineState {
         Self::Stalled,
         Self::BackingOff,
         Self::Stopping,
+        Self::Paused,
         Self::Done,
         Self::Stopped,
     ];
@@ -285,7 +296,7 @@ impl PipelineState {
             | Self::Stalled
             | Self::BackingOff
             | Self::Stopping => true,
-            Self::Done | Self::Stopped => false,
+            Self::Paused | Self::Done | Self::Stopped => false,
         }
     }
 
@@ -299,6 +310,7 @@ impl PipelineState {
             Self::Stalled => "stalled",
             Self::BackingOff => "backing-off",
             Self::Stopping => "stopping",
+            Self::Paused => "paused",
             Self::Done => "done",
             Self::Stopped => "stopped",
         }
@@ -315,6 +327,7 @@ impl fmt::Display for PipelineState {
             Self::Stalled => "waiting for a target",
             Self::BackingOff => "waiting to restart",
             Self::Stopping => "stopping",
+            Self::Paused => "paused",
             Self::Done => "done",
             Self::Stopped => "stopped",
         })
@@ -326,6 +339,8 @@ impl fmt::Display for PipelineState {
 pub struct Publisher {
     all: watch::Sender<Progress>,
     id: PipelineId,
+    /// Whether the state stays [`PipelineState::Paused`], whatever a generation publishes.
+    is_paused: bool,
     /// Transactions already reported as lost, newest last. A restarted sweep finds them again.
     lost: Arc<Mutex<VecDeque<Label>>>,
     /// Warnings that were already logged.
@@ -353,9 +368,18 @@ impl Publisher {
         Self {
             all,
             id,
+            is_paused: false,
             lost: Arc::default(),
             logged_warnings: Arc::default(),
             letters: Arc::default(),
+        }
+    }
+
+    /// Creates the publisher for a paused pipeline, whose generations only commit and abort.
+    pub(crate) fn of_paused(all: watch::Sender<Progress>, id: PipelineId) -> Self {
+        Self {
+            is_paused: true,
+            ..Self::new(all, id)
         }
     }
 
@@ -418,8 +442,13 @@ impl Publisher {
 
     /// Changes the progress and notifies its receivers.
     pub fn update(&self, change: impl FnOnce(&mut PipelineProgress)) {
-        self.all
-            .send_modify(|progress| change(progress.pipelines.entry(self.id.clone()).or_default()));
+        self.all.send_modify(|all| {
+            let progress = all.pipelines.entry(self.id.clone()).or_default();
+            change(progress);
+            if self.is_paused {
+                progress.state = PipelineState::Paused;
+            }
+        });
     }
 
     /// The newest decided epoch, or 0 if there is none.

@@ -82,6 +82,8 @@ pub(crate) struct RefusedRecord {
     envelope: Envelope,
     /// See [`Batch::header`].
     header: Option<weir_records::schema::Header>,
+    /// See [`DeadLetter::source_record`].
+    source_record: Option<u64>,
     /// How far the record had come when it was refused. A record of a batch has passed the steps,
     /// unless the code that refuses it says otherwise.
     pub(crate) stage: Stage,
@@ -93,6 +95,7 @@ impl RefusedRecord {
             bytes,
             is_cut,
             header: None,
+            source_record: None,
             stage: Stage::AfterSteps,
             envelope: if size_of_envelope(&envelope) > MAX_ENVELOPE_BYTES {
                 Envelope::default()
@@ -106,6 +109,7 @@ impl RefusedRecord {
         Self {
             stage,
             header: bad.header.clone(),
+            source_record: bad.source_record,
             ..Self::new(Some(bad.bytes.clone()), bad.is_cut, bad.envelope.clone())
         }
     }
@@ -118,12 +122,16 @@ impl RefusedRecord {
             .as_ref()
             .map(Envelope::from)
             .unwrap_or_default();
+        let source_record = batch.source_record(index);
         if batch
             .absent
             .as_deref()
             .is_some_and(|absent| absent.contains(&index))
         {
-            return Some(Self::new(None, false, envelope));
+            return Some(Self {
+                source_record,
+                ..Self::new(None, false, envelope)
+            });
         }
         let ends = batch.ends.as_ref()?;
         let start = index
@@ -138,6 +146,7 @@ impl RefusedRecord {
         };
         Some(Self {
             header: batch.header.clone(),
+            source_record,
             ..Self::new(Some(Bytes::copy_from_slice(record)), false, envelope)
         })
     }
@@ -272,6 +281,7 @@ impl EpochLetters {
                     split: split.clone(),
                     record: *record,
                     refusals: refusals.clone(),
+                    source_record: value.source_record,
                     has_envelope: value.has_envelope(),
                 },
                 value,
@@ -467,6 +477,7 @@ mod tests {
             );
             let value = RefusedRecord::of(&batch.finish(split(), 7), 0).unwrap();
             let letter = DeadLetter {
+                source_record: None,
                 has_details: false,
                 split: split(),
                 record: 7,
@@ -635,6 +646,7 @@ mod tests {
                     split: split(),
                     record,
                     refusals: vec![],
+                    source_record: None,
                     has_envelope: false,
                 };
                 made.extend(batcher.add("p", &letter, &value(b"x"))?);

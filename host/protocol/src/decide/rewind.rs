@@ -1,12 +1,12 @@
-//! Rewinds a pipeline to an older epoch, when an operator wants to re-read its records.
+//! Rewinds a pipeline to an older epoch or to other positions, when an operator wants to re-read its records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
 
 use crate::error::ProtocolError;
-use crate::facts::{Decision, PipelineFacts, Positions, PreparedHandle};
-use crate::ids::{Epoch, Label, SinkId};
+use crate::facts::{Decision, PipelineFacts, Positions, PreparedHandle, Seek};
+use crate::ids::{Epoch, Label, SinkId, SplitId};
 use crate::state::PipelineState;
 
 /// A decision that rewinds a pipeline, and its consequences.
@@ -39,6 +39,9 @@ pub enum CannotRewind {
     /// The pipeline is already at that epoch.
     #[error("epoch {0} is the newest: there is nothing to read again")]
     Newest(Epoch),
+    /// A window's state includes every record up to the positions, so it fits no other positions.
+    #[error("it has a window, whose state Weir can restore only for an epoch")]
+    HasWindow,
     /// The facts contradict themselves.
     #[error(transparent)]
     Protocol(#[from] ProtocolError),
@@ -58,14 +61,7 @@ pub fn rewindable(history: &PipelineFacts) -> BTreeSet<Epoch> {
 /// confirmed. Debts of earlier generations are unaffected, because labels include the generation,
 /// and re-read records get new labels.
 pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind> {
-    let state = PipelineState::from_facts(history)?;
-    let unconfirmed: Vec<Label> = state
-        .unconfirmed()
-        .map(|handle| handle.transaction.label.clone())
-        .collect();
-    if !unconfirmed.is_empty() {
-        return Err(CannotRewind::Unconfirmed(unconfirmed));
-    }
+    let state = all_confirmed(history)?;
     let head = state.head();
     if to == head.epoch {
         return Err(CannotRewind::Newest(to));
@@ -86,6 +82,7 @@ pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind
         positions,
         handles: Vec::new(),
         rewound_to: Some(to),
+        seeks: BTreeMap::new(),
         finished: Vec::new(),
         state: history
             .decisions
@@ -99,6 +96,50 @@ pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind
         doubled,
         counted,
     })
+}
+
+/// Builds the decision that gives some splits new `positions`. `seeks` says how far each of them
+/// moves. Like [`rewind`], it needs every decided handle to be confirmed.
+pub fn seek(
+    facts: &PipelineFacts,
+    positions: &Positions,
+    seeks: &BTreeMap<SplitId, Seek>,
+) -> Result<Decision, CannotRewind> {
+    let state = all_confirmed(facts)?;
+    if facts.manifest.window.is_some() || state.window().is_some_and(|open| open.windows > 0) {
+        return Err(CannotRewind::HasWindow);
+    }
+    let mut all = state.positions().clone();
+    all.extend(positions.clone());
+    Ok(Decision {
+        pipeline: facts.pipeline.clone(),
+        generation: facts.generation,
+        epoch: facts.head.epoch.next(),
+        base: facts.head.epoch,
+        base_hash: facts.head.hash,
+        snapshot: true,
+        positions: all,
+        handles: Vec::new(),
+        rewound_to: None,
+        seeks: seeks.clone(),
+        finished: Vec::new(),
+        state: None,
+        once: Vec::new(),
+    })
+}
+
+/// The pipeline's state, unless a transaction has a pending commit.
+fn all_confirmed(facts: &PipelineFacts) -> Result<PipelineState, CannotRewind> {
+    let state = PipelineState::from_facts(facts)?;
+    let unconfirmed: Vec<Label> = state
+        .unconfirmed()
+        .map(|handle| handle.transaction.label.clone())
+        .collect();
+    if unconfirmed.is_empty() {
+        Ok(state)
+    } else {
+        Err(CannotRewind::Unconfirmed(unconfirmed))
+    }
 }
 
 /// The positions after each kept decision that has a snapshot before it, without a gap between
@@ -135,7 +176,7 @@ fn given_since(history: &PipelineFacts, to: Epoch) -> (BTreeMap<SinkId, u64>, bo
         .iter()
         .filter(|decision| decision.epoch > to)
     {
-        counted &= decision.base == expected && decision.rewound_to.is_none();
+        counted &= decision.base == expected && !decision.is_rewind();
         expected = decision.epoch;
         for handle in decision.prepared() {
             let records = given.entry(handle.transaction.sink.clone()).or_default();

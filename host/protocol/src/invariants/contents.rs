@@ -78,7 +78,7 @@ impl Contents {
             return self.next_record.clear();
         }
         // After a rewind, records are read again.
-        if decision.rewound_to.is_some() {
+        if decision.is_rewind() {
             self.next_record.clear();
         }
         let Ok(lanes) = by_lane(decision) else { return };

@@ -24,6 +24,7 @@ fn letter(record: u64, by: &[Option<&str>]) -> DeadLetter {
         split: split("s"),
         record,
         refusals: by.iter().map(|by| refusal(*by)).collect(),
+        source_record: None,
         has_envelope: false,
     }
 }

@@ -249,6 +249,7 @@ fn eo_10_dead_letters_and_abandoned_records_leave_the_account() {
                 sink: None,
                 reason: "no time".to_owned(),
             }],
+            source_record: None,
             has_envelope: false,
         };
         let transaction = labels()

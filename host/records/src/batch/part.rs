@@ -62,6 +62,11 @@ impl Batch {
                 ),
                 None => None,
             },
+            source_records: self
+                .source_records
+                .as_ref()
+                .and_then(|all| all.get(range.start as usize..range.end as usize))
+                .map(Arc::from),
             headers: match &self.headers {
                 Some(headers) => Some(headers.part(&range)?),
                 None => None,

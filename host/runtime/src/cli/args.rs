@@ -3,13 +3,14 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Parser, Subcommand};
+use clap::{ArgGroup, Args, Parser, Subcommand};
 use serde::{Deserialize, Serialize};
 use weir_engine::{Compiler, Natives};
 use weir_protocol::{Label, PipelineId, ProtocolError};
 
 use super::flink::args::FlinkCommand;
 use super::init::source::SourceArg;
+use super::rewind::offsets::{self, OffsetArg};
 use crate::error::Exit;
 use crate::telemetry::{LOG_VARIABLE, LogFormat, LogOptions};
 
@@ -84,6 +85,18 @@ pub(super) enum Command {
     /// Show the state of each pipeline, and the host that runs it
     #[command(after_help = "Example: weir status")]
     Status(StatusArgs),
+    /// Show the offset and the lag of each Kafka partition that a pipeline reads
+    #[command(after_help = "Example: weir offsets orders")]
+    Offsets(super::offsets::OffsetsArgs),
+    /// Pause one pipeline, and wait until its transactions are committed or aborted
+    #[command(
+        after_help = "The host keeps running its other pipelines. The ledger keeps the pause, so \
+                      it survives restarts and takeovers.\n\nExample: weir pause orders"
+    )]
+    Pause(super::pause::PauseArgs),
+    /// Start a paused pipeline again
+    #[command(after_help = "Example: weir resume orders")]
+    Resume(super::pause::ResumeArgs),
     /// List the transactions that a pipeline still has to commit or abort
     #[command(after_help = "Example: weir transactions orders")]
     Transactions(TransactionsArgs),
@@ -97,11 +110,11 @@ pub(super) enum Command {
     /// List a pipeline's unresolved dead letters, grouped by the reason for the rejection
     #[command(after_help = "Example: weir letters orders")]
     Letters(super::replay::LettersArgs),
-    /// Make a pipeline read its source from the beginning again; stop the host first
+    /// Make a paused pipeline read its source from the beginning again
     #[command(
-        after_help = "Stop the whole host (`weir run`), even if it also runs other pipelines. \
-                      Weir deletes nothing in the targets, so remove the old records there to \
-                      avoid duplicates.\n\nExample: weir reset orders"
+        after_help = "First run `weir pause`, or stop the host. Weir deletes nothing in the \
+                      targets, so remove the old records there to avoid duplicates.\n\nExample: \
+                      weir reset orders"
     )]
     Reset(super::reset::ResetArgs),
     /// Send dead letters and the records in `set_aside` to their sinks again, each once
@@ -117,18 +130,18 @@ pub(super) enum Command {
                       starts.\n\nExample: weir rekey orders KEY"
     )]
     Rekey(RekeyArgs),
-    /// Close a pipeline's open windows and write their rows; stop the host first
+    /// Close a paused pipeline's open windows and write their rows
     #[command(
-        after_help = "Stop the whole host (`weir run`), even if it also runs other \
-                      pipelines.\n\nExample: weir close orders"
+        after_help = "First run `weir pause`, or stop the host.\n\nExample: weir close orders"
     )]
     Close(CloseArgs),
-    /// Rewind a pipeline to an earlier epoch to write records again; stop the host first
+    /// Move a paused pipeline to an earlier epoch, or to a time or offsets in Kafka
     #[command(
-        after_help = "Stop the whole host (`weir run`), even if it also runs other pipelines. The \
-                      next run reads all records after that epoch again. Weir deletes nothing in \
-                      the targets, so remove those records there to avoid duplicates.\n\nExample: \
-                      weir rewind orders --to 41"
+        after_help = "First run `weir pause`, or stop the host. The command shows which records \
+                      the pipeline will read again or skip, and asks for confirmation. Weir \
+                      deletes nothing in the targets, so remove the records that it reads again \
+                      to avoid duplicates.\n\nExample: weir rewind orders --to-time \
+                      2026-03-01T08:00:00Z"
     )]
     Rewind(RewindArgs),
     /// Back up the ledger and the state of the windows, even while a host is running
@@ -495,6 +508,7 @@ pub(super) enum FoundAs {
 }
 
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("place").required(true).args(["to", "to_time", "to_offset"]))]
 pub(super) struct RewindArgs {
     /// The name of the pipeline
     pub(super) pipeline: PipelineId,
@@ -503,10 +517,20 @@ pub(super) struct RewindArgs {
     /// Resume reading after this epoch, or from the beginning with 0. `weir epochs` lists the
     /// available epochs
     #[arg(long, value_name = "EPOCH")]
-    pub(super) to: u64,
+    pub(super) to: Option<u64>,
+    /// For Kafka: resume each partition at its first record from this time on. The time is in UTC,
+    /// such as 2026-03-01T08:00:00Z
+    #[arg(long, value_name = "TIME", value_parser = offsets::time)]
+    pub(super) to_time: Option<i64>,
+    /// For Kafka: resume a partition at this offset, as in orders/0=1200; may be given several
+    /// times. `earliest` and `latest` can replace the offset, or the whole value for all partitions
+    #[arg(long, value_name = "TOPIC/PARTITION=OFFSET", value_delimiter = ',', value_parser = OffsetArg::parse)]
+    pub(super) to_offset: Vec<OffsetArg>,
     /// Do not ask for confirmation
     #[arg(long)]
     pub(super) yes: bool,
+    #[command(flatten)]
+    pub(super) engine: EngineArgs,
 }
 
 #[derive(Debug, Args)]

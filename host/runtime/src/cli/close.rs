@@ -1,4 +1,4 @@
-//! `weir close PIPELINE` closes the open windows of a stopped pipeline, and writes their rows.
+//! `weir close PIPELINE` closes the open windows of a paused or stopped pipeline, and writes their rows.
 
 use serde::Serialize;
 use serde_json::json;
@@ -7,10 +7,11 @@ use weir_service::supervisor::Outcome;
 use weir_service::units::counted;
 use weir_steps::window::format_time;
 
+use super::access::{PipelineAccess, with_pipeline};
 use super::args::CloseArgs;
 use super::ledger::{history, open_read_only, window_state};
 use super::load::{load, selected};
-use super::one_shot::{OneShotRun, run_alone};
+use super::one_shot::{OneShotRun, run_together};
 use super::output::Output;
 use super::{Failure, run};
 use crate::error::{Exit, code};
@@ -36,18 +37,22 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     };
     window.close_only = true;
     let facts = async || history(open_read_only(&config.ledger).await?.as_ref(), id).await;
-    let before = facts().await?;
-
+    let run = async |access: &PipelineAccess| {
+        let before = facts().await?;
+        let run = run_together(access, &config, &plugins, vec![id.clone()]).await?;
+        Ok((before, run, facts().await?))
+    };
+    let (before, run, after) = with_pipeline(&config.ledger, id, run).await?;
     let OneShotRun {
         outcome,
         progress,
         was_interrupted,
-    } = run_alone(&config, &plugins, id).await?;
+    } = run;
     if !matches!(outcome, Outcome::Done) {
         run::print_summary(&outcome, &progress, output);
         return Ok(run::exit(&outcome));
     }
-    let closed = CloseSummary::between(&before, &facts().await?)?;
+    let closed = CloseSummary::between(&before, &after)?;
     if output.json {
         output.data(&json!(closed).to_string());
     } else {

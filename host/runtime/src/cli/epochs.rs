@@ -181,6 +181,7 @@ fn row<'a>(decision: &'a Decision, states: &CommitStates<'a>, has_window: bool) 
     let all = decision.prepared().count();
     let state = match (decision.rewound_to, done, all) {
         (Some(to), _, _) => format!("rewound to epoch {to}"),
+        _ if decision.is_rewind() => "moved to other offsets".to_owned(),
         _ if !decision.once.is_empty() => "committed at most once".to_owned(),
         (None, _, 0) => "nothing to commit".to_owned(),
         (None, done, all) if done == all => "committed".to_owned(),

@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use weir_config::LedgerConfig;
 use weir_ledger::{Ledger, LedgerError, LedgerReader};
-use weir_pipeline::lease::Lease;
+use weir_pipeline::queue;
 use weir_pipeline::stop::Stop;
 use weir_protocol::window::WindowState;
 use weir_protocol::{PipelineFacts, PipelineId, PipelineState};
 use weir_service::ledger;
-use weir_service::supervisor;
 
 use super::Failure;
 use crate::error::{Exit, code};
@@ -30,24 +29,6 @@ pub(super) async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, Failu
         .await
         .map_err(ledger_failure)?
         .ok_or_else(|| missing(config))
-}
-
-/// Takes the ledger's lease, runs `work`, and releases the lease. Fails if a host holds it.
-pub(super) async fn with_lease<T>(
-    ledger: Arc<dyn Ledger>,
-    config: &LedgerConfig,
-    work: impl AsyncFnOnce(&Arc<dyn Ledger>, &Lease) -> Result<T, Failure>,
-) -> Result<T, Failure> {
-    let (lease, holder) = supervisor::take_lease_alone(&ledger, config).await?;
-    let done = work(&ledger, &lease).await;
-    drop(lease);
-    if let Err(error) = ledger.release_lease(&holder).await {
-        tracing::warn!(
-            %error,
-            "cannot release the ledger's lease; the next start detects that this process has ended"
-        );
-    }
-    done
 }
 
 pub(super) fn missing(config: &LedgerConfig) -> Failure {
@@ -73,6 +54,30 @@ pub(super) async fn history(
         "the ledger",
         known.iter().map(|summary| summary.pipeline.as_str()),
     ))
+}
+
+/// Reads the facts of the pipeline `id`, followed by those of the queue pipelines that
+/// `weir replay` has created for it.
+pub(super) async fn with_queues(
+    reader: &dyn LedgerReader,
+    id: &PipelineId,
+) -> Result<Vec<PipelineFacts>, Failure> {
+    let mut all = vec![history(reader, id).await?];
+    for summary in reader
+        .pipelines()
+        .await
+        .map_err(ledger_failure)?
+        .iter()
+        .filter(|other| queue::is_of(other.pipeline.as_str(), id.as_str()))
+    {
+        let facts = history(reader, &summary.pipeline).await?;
+        // Long pipeline names can share the prefix that names a queue, so check the queue's source
+        // too.
+        if facts.manifest.source == queue::identity(id) {
+            all.push(facts);
+        }
+    }
+    Ok(all)
 }
 
 /// The window state of the pipeline's newest decision, or an empty state if it has none.

@@ -1,5 +1,7 @@
 //! Runs pipelines as one step of a command, such as `weir close` or `weir dev`. The run has no
-//! admin server and no reload, and fails if a host holds the ledger's lease.
+//! admin server and no reload, and needs a paused pipeline or a ledger without a host.
+
+use std::path::Path;
 
 use tokio::sync::{Notify, watch};
 use weir_config::Config;
@@ -9,9 +11,12 @@ use weir_pipeline::progress::Progress;
 use weir_pipeline::shutdown;
 use weir_protocol::PipelineId;
 use weir_service::endpoints::{Plugins, pipelines};
-use weir_service::supervisor::{self, Outcome, RunOptions};
+use weir_service::supervisor::{Outcome, RunOptions};
 
 use super::Failure;
+use super::access::PipelineAccess;
+use super::args::EngineArgs;
+use super::load::{load, selected};
 use super::run::no_signals;
 use crate::signals::{self, Hangups};
 
@@ -23,17 +28,32 @@ pub(super) struct OneShotRun {
     pub(super) was_interrupted: bool,
 }
 
-/// Runs the pipeline `id` until it ends, or a signal stops it.
-pub(super) async fn run_alone(
-    config: &Config,
-    plugins: &Plugins,
+/// Runs the pipeline `id` and its replay queues only to commit and abort their pending transactions.
+/// Returns their errors, each after a colon.
+pub(super) async fn settle(
+    access: &PipelineAccess,
+    file: &Path,
+    engine: &EngineArgs,
     id: &PipelineId,
-) -> Result<OneShotRun, Failure> {
-    run_together(config, plugins, vec![id.clone()]).await
+) -> Result<String, Failure> {
+    let (mut config, plugins) = load(file, engine).await?;
+    selected(&config, std::slice::from_ref(id))?;
+    for pipeline in config.pipelines.values_mut() {
+        pipeline.settings.settles_only = true;
+    }
+    let run = run_together(access, &config, &plugins, vec![id.clone()]).await?;
+    let Outcome::Stopped { pipelines } = run.outcome else {
+        return Ok(String::new());
+    };
+    let errors = pipelines
+        .iter()
+        .map(|(_, stop)| format!(": {}", stop.message));
+    Ok(errors.collect())
 }
 
 /// Runs the pipelines in `only` until they end, or a signal stops them.
 pub(super) async fn run_together(
+    access: &PipelineAccess,
     config: &Config,
     plugins: &Plugins,
     only: Vec<PipelineId>,
@@ -50,7 +70,6 @@ pub(super) async fn run_together(
     };
     let (stopper, shutdown) = shutdown::channel();
     let ignored_reload = Notify::new();
-    let period = config.lease.period;
     let hangups = Hangups::listen().map_err(no_signals)?;
     // `biased` polls the signal branch first, so its handlers are installed before the ledger
     // opens.
@@ -59,7 +78,7 @@ pub(super) async fn run_together(
         error = signals::handle(hangups, &stopper, &ignored_reload) => {
             return Err(no_signals(error));
         }
-        outcome = supervisor::run(&config.ledger, period, options, shutdown.clone()) => outcome?,
+        outcome = access.run(config, options, shutdown.clone()) => outcome?,
     };
     let progress = watched.borrow().clone();
     Ok(OneShotRun {

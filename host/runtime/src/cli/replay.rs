@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
 use serde::Serialize;
-use weir_config::{Config, PipelineConfig};
+use weir_config::{Config, Draft, PipelineConfig, ProcessVariables};
 use weir_ledger::letters::Discard;
 use weir_ledger::queues::{Queue, Queues, Taken};
 use weir_protocol::{PipelineId, SinkId};
@@ -37,6 +37,7 @@ use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::units::counted;
 
 use super::Failure;
+use super::access::{PipelineAccess, with_pipeline};
 use super::args::{ConfigArgs, EngineArgs};
 use super::confirm::confirm;
 use super::ledger::{ledger_failure, open, open_read_only};
@@ -132,6 +133,7 @@ impl ReplayContext {
     /// not store their values.
     async fn of(
         args: &LettersArgs,
+        access: Option<&PipelineAccess>,
         accepted: &[ReplayRisk],
         needs_files: bool,
     ) -> Result<Self, Failure> {
@@ -141,7 +143,11 @@ impl ReplayContext {
             .remove(id)
             .ok_or_else(|| incomplete("the pipeline is missing"))?;
         refuse_foreign_ledger(&config).await?;
-        let store = open(&config.ledger).await?.queues().ok_or_else(|| {
+        let ledger = match access {
+            Some(access) => access.ledger().await?,
+            None => open(&config.ledger).await?,
+        };
+        let store = ledger.queues().ok_or_else(|| {
             incomplete("this ledger does not support the queues that `weir replay` needs")
         })?;
         let paths = if args.paths.is_empty() {
@@ -180,9 +186,24 @@ impl ReplayContext {
 /// Runs `weir replay`: queues the records of the open dead letters, waits for their delivery, and
 /// reports the result. With `--discard`, gives the dead letters up instead.
 pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Failure> {
-    let found = ReplayContext::of(&args.letters, &args.accept, !args.discard).await?;
+    let ledger = Draft::read(&args.letters.config.config, &ProcessVariables)?.ledger()?;
+    if args.dry {
+        return replay_with(&args, &PipelineAccess::without_pause(&ledger), output).await;
+    }
+    with_pipeline(&ledger, &args.letters.pipeline, async |access| {
+        replay_with(&args, access, output).await
+    })
+    .await
+}
+
+async fn replay_with(
+    args: &ReplayArgs,
+    access: &PipelineAccess,
+    output: Output,
+) -> Result<Exit, Failure> {
+    let found = ReplayContext::of(&args.letters, Some(access), &args.accept, !args.discard).await?;
     if args.discard {
-        return discard(&args, &found, output).await;
+        return discard(args, &found, output).await;
     }
     let ReplayContext {
         config,
@@ -191,7 +212,7 @@ pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Fai
         letters,
         mut left_out,
     } = found;
-    let plan = ReplayPlan::of(&endpoints, &store, &args, &letters.open, &mut left_out).await?;
+    let plan = ReplayPlan::of(&endpoints, &store, args, &letters.open, &mut left_out).await?;
     let mut counts = BTreeMap::<SinkId, ReplayCounts>::new();
     for (sink, closed) in &letters.closed {
         counts.entry(sink.clone()).or_default().replayed_before = *closed;
@@ -214,13 +235,13 @@ pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Fai
             .filter(|new| before.iter().all(|old| old.id != new.id))
             .collect();
         before.extend(new_queues);
-        deliver::drain_queues(&config, &endpoints.plugins, &*store, &endpoints.id).await?;
+        deliver::drain_queues(access, &config, &endpoints.plugins, &*store, &endpoints.id).await?;
         for queue in &before {
             counts.entry(queue.sink.clone()).or_default().refused_again +=
                 deliver::refused_again(&config, &endpoints.config, queue).await?;
         }
     }
-    report(&args, &endpoints, &counts, &letters, &left_out, output)
+    report(args, &endpoints, &counts, &letters, &left_out, output)
 }
 
 /// The folders to which the pipeline writes dead letters: the folder of its `dead_letter` sink, and

@@ -6,24 +6,22 @@ use std::sync::Arc;
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
-use weir_config::{Draft, LedgerConfig, ProcessVariables};
-use weir_ledger::{Ledger, LedgerReader, Times};
+use weir_config::{Draft, ProcessVariables};
+use weir_ledger::{Ledger, Times};
 use weir_pipeline::deferred::is_deferred;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::owed::Owed;
-use weir_pipeline::queue;
 use weir_pipeline::rewind::start_over;
 use weir_pipeline::stop::Stop;
 use weir_protocol::{Answer, Epoch, PipelineFacts, PipelineId, PreparedHandle, Resolution, SinkId};
-use weir_service::supervisor::Outcome;
 use weir_service::units::counted;
 
 use super::Failure;
+use super::access::{PipelineAccess, with_pipeline};
 use super::args::{ConfigArgs, EngineArgs};
 use super::confirm::confirm;
-use super::ledger::{history, ledger_failure, open, open_read_only, with_lease};
-use super::load::{load, selected};
-use super::one_shot::run_alone;
+use super::ledger::{history, ledger_failure, open_read_only, with_queues};
+use super::one_shot::settle;
 use super::output::Output;
 use super::rewind::{not_done, stopped};
 use crate::error::{Exit, code};
@@ -54,9 +52,20 @@ struct DeliveredRecords {
 
 pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
-    let reader = open_read_only(&config).await?;
+    history(&*open_read_only(&config).await?, &args.pipeline).await?;
+    with_pipeline(&config, &args.pipeline, async |access| {
+        reset_with(&args, access, output).await
+    })
+    .await
+}
+
+async fn reset_with(
+    args: &ResetArgs,
+    access: &PipelineAccess,
+    output: Output,
+) -> Result<Exit, Failure> {
+    let reader = open_read_only(&access.config).await?;
     let id = &args.pipeline;
-    history(&*reader, id).await?;
     let agree = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
         let all = with_queues(&*reader, id).await?;
         if all.iter().any(|facts| facts.manifest.past.moved) {
@@ -72,10 +81,9 @@ pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failu
         )?;
         Ok((delivered_records, give_up_parts(&**ledger, &all).await?))
     };
-    let (delivered_records, owes_commits) =
-        with_lease(open(&config).await?, &config, agree).await?;
+    let (delivered_records, owes_commits) = access.with_lease(agree).await?;
     if owes_commits {
-        commit_first(&args, &config).await?;
+        commit_first(args, access).await?;
     }
     let begin = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
         let facts = history(&*reader, id).await?;
@@ -83,40 +91,17 @@ pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failu
             .await
             .map_err(|why| not_done(&facts, why))
     };
-    with_lease(open(&config).await?, &config, begin).await?;
+    access.with_lease(begin).await?;
     if output.json {
         output.data(&json!({ "pipeline": id, "targets": delivered_records }).to_string());
     } else {
         output.tell(&format!(
-            "{id}: the next run reads the source from the beginning.{}",
+            "{id}: the pipeline reads its source from the beginning {}.{}",
+            access.next_start(id),
             describe(&delivered_records)
         ));
     }
     Ok(Exit::Done)
-}
-
-/// Reads the facts of the pipeline `id`, followed by those of the queue pipelines that
-/// `weir replay` has created for it.
-async fn with_queues(
-    reader: &dyn LedgerReader,
-    id: &PipelineId,
-) -> Result<Vec<PipelineFacts>, Failure> {
-    let mut all = vec![history(reader, id).await?];
-    for summary in reader
-        .pipelines()
-        .await
-        .map_err(ledger_failure)?
-        .iter()
-        .filter(|other| queue::is_of(other.pipeline.as_str(), id.as_str()))
-    {
-        let facts = history(reader, &summary.pipeline).await?;
-        // Long pipeline names can share the prefix that names a queue, so check the queue's source
-        // too.
-        if facts.manifest.source == queue::identity(id) {
-            all.push(facts);
-        }
-    }
-    Ok(all)
 }
 
 /// Counts the records that each target has received since the pipeline last started from the
@@ -218,21 +203,10 @@ async fn give_up_parts(ledger: &dyn Ledger, all: &[PipelineFacts]) -> Result<boo
 
 /// Runs the pipeline only to commit its decided transactions, and fails if one remains. After a
 /// reset, it would stay prepared at its target, and keep its locks.
-async fn commit_first(args: &ResetArgs, ledger: &LedgerConfig) -> Result<(), Failure> {
-    let (mut config, plugins) = load(&args.config.config, &args.engine).await?;
+async fn commit_first(args: &ResetArgs, access: &PipelineAccess) -> Result<(), Failure> {
     let id = &args.pipeline;
-    selected(&config, std::slice::from_ref(id))?;
-    for pipeline in config.pipelines.values_mut() {
-        pipeline.settings.settles_only = true;
-    }
-    let errors = match run_alone(&config, &plugins, id).await?.outcome {
-        Outcome::Stopped { pipelines } => pipelines
-            .iter()
-            .map(|(_, stop)| format!(": {}", stop.message))
-            .collect(),
-        _ => String::new(),
-    };
-    let facts = history(&*open_read_only(ledger).await?, id).await?;
+    let errors = settle(access, &args.config.config, &args.engine, id).await?;
+    let facts = history(&*open_read_only(&access.config).await?, id).await?;
     let Some(owed) = Owed::of(&facts, &Times::default())
         .map_err(ledger_failure)?
         .transactions

@@ -21,9 +21,10 @@ use weir_protocol::{Answer, Label, PipelineFacts, PipelineId, ProtocolError, Res
 use weir_service::units::grouped;
 
 use super::Failure;
+use super::access::{PipelineAccess, with_pipeline};
 use super::args::{FoundAs, RekeyArgs, ResolveArgs, part_key};
 use super::confirm::confirm;
-use super::ledger::{history, ledger_failure, open, open_read_only, with_lease};
+use super::ledger::{history, ledger_failure, open_read_only};
 use super::output::Output;
 use crate::error::{Exit, code};
 
@@ -31,14 +32,25 @@ use crate::error::{Exit, code};
 /// was committed or lost. For the label `ids`, see [`resolve_ids`].
 pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
-    let reader = open_read_only(&config).await?;
+    with_pipeline(&config, &args.pipeline, async |access| {
+        resolve_with(&args, access, output).await
+    })
+    .await
+}
+
+async fn resolve_with(
+    args: &ResolveArgs,
+    access: &PipelineAccess,
+    output: Output,
+) -> Result<Exit, Failure> {
+    let reader = open_read_only(&access.config).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
     if args.label.as_str() == ids::SUBJECT {
-        return resolve_ids(&args, &config, &facts, output).await;
+        return resolve_ids(args, access, &facts, output).await;
     }
     let owed = Owed::of(&facts, &Times::default()).map_err(ledger_failure)?;
     if part_key(args.label.as_str()).is_ok() && facts.manifest.sinks.iter().any(is_deferred) {
-        return resolve_part(&args, &config, output).await;
+        return resolve_part(args, access, output).await;
     }
     let found = owed
         .transactions
@@ -61,7 +73,8 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
         label: args.label.clone(),
         answer,
     };
-    open(&config)
+    access
+        .ledger()
         .await?
         .resolve(&args.pipeline, &resolution)
         .await
@@ -80,7 +93,9 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
             args.label
         ));
     }
-    if let Some(holder) = reader.holder().await.map_err(ledger_failure)? {
+    if let Some(holder) = reader.holder().await.map_err(ledger_failure)?
+        && !access.is_paused()
+    {
         // A pipeline that retries a deferred sink's part does not stop by itself, so the operator
         // must not wait for that.
         let and_stopped = if sends_parts {
@@ -90,7 +105,7 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
         };
         output.tell(&format!(
             "{holder} holds the ledger's lease. If that host is running{and_stopped}, restart the \
-             host"
+             host, or pause and resume the pipeline"
         ));
     }
     Ok(Exit::Done)
@@ -100,7 +115,7 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
 /// it will write next.
 async fn resolve_ids(
     args: &ResolveArgs,
-    config: &LedgerConfig,
+    access: &PipelineAccess,
     facts: &PipelineFacts,
     output: Output,
 ) -> Result<Exit, Failure> {
@@ -121,16 +136,17 @@ async fn resolve_ids(
         ),
         args.yes,
     )?;
-    let ledger = open(config).await?;
-    let had_notes = if is_stopped(config, &args.pipeline).await? {
-        ids::forget(&*ledger, facts).await.map_err(ledger_failure)?
+    let had_notes = if is_stopped(&access.config, &args.pipeline).await? {
+        ids::forget(&*access.ledger().await?, facts)
+            .await
+            .map_err(ledger_failure)?
     } else {
         // A running generation needs its note about undecided records. Taking the lease ensures
         // that no host runs the pipeline.
         let forget = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
             ids::forget(&**ledger, facts).await.map_err(ledger_failure)
         };
-        with_lease(ledger, config, forget).await?
+        access.with_lease(forget).await?
     };
     if output.json {
         output.data(&json!({ "pipeline": args.pipeline, "resolved": had_notes }).to_string());
@@ -163,7 +179,7 @@ async fn is_stopped(config: &LedgerConfig, pipeline: &PipelineId) -> Result<bool
 /// part's idempotency key.
 async fn resolve_part(
     args: &ResolveArgs,
-    config: &LedgerConfig,
+    access: &PipelineAccess,
     output: Output,
 ) -> Result<Exit, Failure> {
     let key = args.label.as_str();
@@ -184,7 +200,7 @@ async fn resolve_part(
         ),
     };
     confirm(&text, args.yes)?;
-    write_part_note(config, &args.pipeline, fact, key, output).await
+    write_part_note(access, &args.pipeline, fact, key, output).await
 }
 
 /// Runs `weir rekey`: records that the target holds nothing under a part's idempotency key and will
@@ -206,22 +222,26 @@ pub(super) async fn rekey(
         ),
         yes,
     )?;
-    write_part_note(&config, &pipeline, PartFact::Rekeyed, &key, output).await
+    with_pipeline(&config, &pipeline, async |access| {
+        write_part_note(access, &pipeline, PartFact::Rekeyed, &key, output).await
+    })
+    .await
 }
 
 /// Writes `fact` about the part with this `key` to the ledger, and tells the operator.
 async fn write_part_note(
-    config: &LedgerConfig,
+    access: &PipelineAccess,
     pipeline: &PipelineId,
     fact: PartFact,
     key: &str,
     output: Output,
 ) -> Result<Exit, Failure> {
-    let facts = history(open_read_only(config).await?.as_ref(), pipeline).await?;
+    let facts = history(open_read_only(&access.config).await?.as_ref(), pipeline).await?;
     // The new note replaces any earlier answer that the part was found or is missing.
     let older =
         [PartFact::Found, PartFact::Missing].map(|answer| answer.note(key, facts.head.epoch));
-    open(config)
+    access
+        .ledger()
         .await?
         .write_notes(
             pipeline,
@@ -236,7 +256,7 @@ async fn write_part_note(
     } else {
         output.tell(&format!(
             "{key}: recorded. It takes effect when the pipeline starts next, so restart a running \
-             host"
+             host, or pause and resume the pipeline"
         ));
     }
     Ok(Exit::Done)

@@ -1,4 +1,7 @@
-//! `weir rewind PIPELINE --to EPOCH` makes a pipeline re-read from an older epoch.
+//! `weir rewind PIPELINE --to EPOCH` makes a pipeline re-read from an older epoch. `offsets` handles
+//! the flags that name a time or Kafka offsets instead.
+
+pub(super) mod offsets;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -6,73 +9,85 @@ use std::sync::Arc;
 
 use serde_json::json;
 use weir_config::{Draft, ProcessVariables};
-use weir_ledger::{Ledger, LedgerReader};
+use weir_ledger::Ledger;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::rewind::{RewindError, set_back};
 use weir_pipeline::stop::Stop;
 use weir_protocol::decide::{CannotRewind, Rewind, rewind, rewindable};
-use weir_protocol::{Epoch, PipelineFacts};
+use weir_protocol::{Epoch, PipelineFacts, PipelineId};
 use weir_service::state_store::StateStores;
 use weir_service::units::grouped;
 
 use super::Failure;
+use super::access::{PipelineAccess, with_pipeline};
 use super::args::RewindArgs;
 use super::confirm::confirm;
-use super::ledger::{history, open, open_read_only, with_lease};
+use super::ledger::{history, open_read_only};
 use super::output::Output;
 use crate::error::{Exit, code};
 
 pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let config = draft.clone().ledger()?;
-    let reader = open_read_only(&config).await?;
-    history(reader.as_ref(), &args.pipeline).await?;
-    let ledger = open(&config).await?;
-    // Hold the lease during the prompt, so that the plan cannot change before the user confirms it.
-    let done = with_lease(ledger, &config, async |ledger, lease| {
-        plan_and_set_back(&args, draft, reader.as_ref(), ledger, lease).await
+    history(&*open_read_only(&config).await?, &args.pipeline).await?;
+    with_pipeline(&config, &args.pipeline, async |access| match args.to {
+        Some(to) => to_epoch(&args, Epoch(to), draft, access, output).await,
+        None => offsets::rewind(&args, access, output).await,
     })
     .await?;
+    Ok(Exit::Done)
+}
+
+/// Checks that the rewind is possible, asks for confirmation, and writes it to the ledger.
+async fn to_epoch(
+    args: &RewindArgs,
+    to: Epoch,
+    draft: Draft,
+    access: &PipelineAccess,
+    output: Output,
+) -> Result<(), Failure> {
+    let id = &args.pipeline;
+    // Hold the lease during the prompt, so that the plan cannot change before the user confirms it.
+    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
+        let facts = facts_to_rewind(access, id).await?;
+        let planned = rewind(&facts, to).map_err(|why| cannot(&facts, &why))?;
+        require_state(draft, &facts, to).await?;
+        confirm(&consequences(&facts, to, &planned), args.yes)?;
+        set_back(ledger, lease, &facts, to)
+            .await
+            .map_err(|why| not_done(&facts, why))
+    };
+    let done = access.with_lease(work).await?;
+    let epoch = done.decision.epoch;
     if output.json {
         let data = json!({
-            "pipeline": args.pipeline,
-            "epoch": done.decision.epoch,
-            "rewound_to": args.to,
+            "pipeline": id,
+            "epoch": epoch,
+            "rewound_to": to,
             "doubled": done.doubled,
             "counted": done.counted,
         });
         output.data(&data.to_string());
     } else {
-        let epoch = done.decision.epoch;
-        let to = args.to;
         output.tell(&format!(
-            "{}: rewound to epoch {to}, which the ledger records as epoch {epoch}; the next run \
-             resumes from there",
-            args.pipeline
+            "{id}: rewound to epoch {to}, which the ledger records as epoch {epoch}; the pipeline \
+             continues there {}",
+            access.next_start(id)
         ));
     }
-    Ok(Exit::Done)
+    Ok(())
 }
 
-/// Checks that the rewind is possible, asks for confirmation, and writes it to the ledger.
-async fn plan_and_set_back(
-    args: &RewindArgs,
-    draft: Draft,
-    reader: &dyn LedgerReader,
-    ledger: &Arc<dyn Ledger>,
-    lease: &Lease,
-) -> Result<Rewind, Failure> {
-    let to = Epoch(args.to);
-    let facts = history(reader, &args.pipeline).await?;
+/// Reads a pipeline's history. Fails if the pipeline has moved to Flink.
+async fn facts_to_rewind(
+    access: &PipelineAccess,
+    id: &PipelineId,
+) -> Result<PipelineFacts, Failure> {
+    let facts = history(&*open_read_only(&access.config).await?, id).await?;
     if facts.manifest.past.moved {
-        return Err(stopped(Stop::moved(&args.pipeline)));
+        return Err(stopped(Stop::moved(id)));
     }
-    let planned = rewind(&facts, to).map_err(|why| cannot(&facts, &why))?;
-    require_state(draft, &facts, to).await?;
-    confirm(&consequences(&facts, to, &planned), args.yes)?;
-    set_back(ledger, lease, &facts, to)
-        .await
-        .map_err(|why| not_done(&facts, why))
+    Ok(facts)
 }
 
 pub(super) fn not_done(facts: &PipelineFacts, why: RewindError) -> Failure {
@@ -105,12 +120,10 @@ async fn require_state(draft: Draft, facts: &PipelineFacts, to: Epoch) -> Result
         &facts.pipeline,
     );
     let refuse = |problem: String| {
-        let message = format!("pipeline {} cannot be rewound: {problem}", facts.pipeline);
-        Failure::Coded {
-            code: code::REWIND_NOT_POSSIBLE,
-            message,
-            exit: Exit::NotPossible,
-        }
+        not_possible(format!(
+            "pipeline {} cannot be rewound: {problem}",
+            facts.pipeline
+        ))
     };
     let unreadable =
         |error: io::Error| refuse(format!("cannot read {}: {error}", store.describe()));
@@ -182,17 +195,28 @@ fn cannot(facts: &PipelineFacts, why: &CannotRewind) -> Failure {
                 .map(|label| format!("\n  - {label}"))
                 .collect();
             format!(
-                "; run the pipeline until they are committed, then stop it and try again. To \
-                 start over, run `weir reset`:{}",
+                "; run `weir pause {}`, which waits for those commits, and try again. To start \
+                 over, run `weir reset`:{}",
+                facts.pipeline,
                 labels.concat()
             )
         }
-        CannotRewind::NotKept { .. } | CannotRewind::Newest(_) => {
+        CannotRewind::NotKept { .. } if facts.manifest.source == "kafka" => format!(
+            "; the possible epochs are {}. To go further back, use `--to-time`",
+            ranges(&rewindable(facts))
+        ),
+        CannotRewind::NotKept { .. } | CannotRewind::Newest(_) | CannotRewind::HasWindow => {
             format!("; the possible epochs are {}", ranges(&rewindable(facts)))
         }
         CannotRewind::Protocol(_) => String::new(),
     };
-    let message = format!("pipeline {} cannot be rewound: {why}{help}", facts.pipeline);
+    not_possible(format!(
+        "pipeline {} cannot be rewound: {why}{help}",
+        facts.pipeline
+    ))
+}
+
+fn not_possible(message: String) -> Failure {
     Failure::Coded {
         code: code::REWIND_NOT_POSSIBLE,
         message,

@@ -13,9 +13,10 @@ use weir_protocol::{Label, PipelineId, Transaction};
 use weir_service::units::grouped;
 
 use super::Failure;
+use super::access::{PipelineAccess, with_pipeline};
 use super::args::{ConfigArgs, label};
 use super::confirm::confirm;
-use super::ledger::{history, ledger_failure, open, open_read_only};
+use super::ledger::{history, ledger_failure, open_read_only};
 use super::output::Output;
 use super::resolve::not_open;
 use crate::error::Exit;
@@ -40,19 +41,28 @@ pub(super) struct RewriteArgs {
 
 /// Runs `weir rewrite`: checks that each transaction may be aborted, and after a confirmation
 /// records the requests in the ledger. The host repeats the check before it acts.
-pub(super) async fn rewrite(
+pub(super) async fn rewrite(args: RewriteArgs, output: Output) -> Result<Exit, Failure> {
+    let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
+    let id = args.pipeline.clone();
+    with_pipeline(&config, &id, async |access| {
+        request_rewrite(args, access, output).await
+    })
+    .await
+}
+
+async fn request_rewrite(
     RewriteArgs {
         pipeline,
         labels,
         records: requested_records,
-        config,
         yes,
+        ..
     }: RewriteArgs,
+    access: &PipelineAccess,
     output: Output,
 ) -> Result<Exit, Failure> {
-    let config = Draft::read(&config.config, &ProcessVariables)?.ledger()?;
-    let facts = history(open_read_only(&config).await?.as_ref(), &pipeline).await?;
-    let ledger = open(&config).await?;
+    let facts = history(open_read_only(&access.config).await?.as_ref(), &pipeline).await?;
+    let ledger = access.ledger().await?;
     let times = ledger.times(&pipeline).await.map_err(ledger_failure)?;
     let owed = Owed::of(&facts, &times).map_err(ledger_failure)?;
     let notes = ledger.notes(&pipeline).await.map_err(ledger_failure)?;

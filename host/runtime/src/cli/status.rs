@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use weir_config::{Draft, ProcessVariables};
-use weir_ledger::{Holder, LedgerReader, Times};
+use weir_ledger::{Holder, LedgerReader, Pause, Times};
 use weir_pipeline::host_status::{HostStatus, PipelineStatus};
 use weir_pipeline::owed::Owed;
 use weir_pipeline::window::WindowProgress;
@@ -198,6 +198,7 @@ async fn pipelines(
         ));
     }
     let mut pipelines = Vec::new();
+    let mut pauses = reader.pauses().await.map_err(ledger_failure)?;
     let letters = reader.open_letters().await.map_err(ledger_failure)?;
     for summary in known
         .iter()
@@ -231,6 +232,7 @@ async fn pipelines(
             owed,
             configured,
             open_letters,
+            pause: pauses.remove(&summary.pipeline),
             live_status: None,
             is_state_unknown: false,
         });
@@ -246,6 +248,7 @@ struct PipelineReport {
     /// Whether the configuration file still has this pipeline.
     configured: bool,
     open_letters: u64,
+    pause: Option<Pause>,
     /// The progress of the pipeline's window, as of the newest decision.
     decided_window: Option<WindowProgress>,
     /// The pipeline's status as the running host reports it, if a host runs it.
@@ -258,6 +261,8 @@ impl PipelineReport {
     /// The pipeline's state in a table. `not_running` is the text if no host runs the pipeline.
     fn state(&self, not_running: &str) -> String {
         match &self.live_status {
+            _ if self.pause.as_ref().is_some_and(|pause| pause.is_released) => "paused".to_owned(),
+            _ if self.pause.is_some() => "pausing".to_owned(),
             Some(live_status) => live_status.shown_state(),
             None if self.is_state_unknown => "unknown".to_owned(),
             None => not_running.to_owned(),
@@ -375,6 +380,19 @@ impl PipelineReport {
                 self.owed.transactions.len()
             ));
         }
+        if let Some(pause) = &self.pause {
+            let is_complete = self.owed.transactions.is_empty() && self.owed.sweeps.is_empty();
+            remarks.push(match &pause.holder {
+                Some(holder) if !pause.is_held_by_host => {
+                    format!("{id}: paused; {holder} is running a command on it")
+                }
+                _ if is_complete => format!("{id}: paused; `weir resume {id}` starts it again"),
+                _ => format!(
+                    "{id}: paused, with pending commits or aborts; `weir transactions {id}` lists \
+                     them"
+                ),
+            });
+        }
         if self.facts.manifest.past.moved {
             remarks.push(format!(
                 "{id}: moved to Flink; the ledger does not track the progress of the Flink job"
@@ -456,6 +474,9 @@ impl PipelineReport {
                 if live_status.reload_refused {
                     fields.insert("reload_refused".to_owned(), true.into());
                 }
+            }
+            if self.pause.is_some() {
+                fields.insert("paused".to_owned(), true.into());
             }
             if self.open_letters > 0 {
                 fields.insert("open_letters".to_owned(), self.open_letters.into());

@@ -84,6 +84,7 @@ pub(super) fn decision(
         handles: handles.to_vec(),
         once: Vec::new(),
         rewound_to: None,
+        seeks: Default::default(),
         finished: Vec::new(),
         state: None,
     }

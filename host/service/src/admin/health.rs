@@ -8,7 +8,7 @@ use weir_pipeline::progress::{Blocked, NOTICE_AFTER, PipelineProgress, PipelineS
 use weir_protocol::PipelineId;
 use weir_records::source::BlockCause;
 
-use crate::units::time;
+use crate::units::{counted, time};
 
 /// A condition that `/health` reports. Tolerable conditions leave the host healthy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -49,6 +49,8 @@ pub(super) enum ReasonKind {
     /// A target has refused decided records for a short time, as while a password is rotated. The
     /// host counts as healthy.
     Refused,
+    /// This standby does not take over, because its configuration has been replaced.
+    StandbyOutdated,
     /// This host runs nothing: another one holds the ledger's lease.
     StandingBy,
     /// The ledger has not responded for a short time, as in a failover. The host counts as healthy.
@@ -63,6 +65,9 @@ pub(super) enum ReasonKind {
     /// A split's records wait for a broker or a producer. That is often temporary, so the host
     /// counts as healthy.
     SplitBlocked,
+    /// A paused pipeline has pending commits or aborts. The host counts as healthy until one of
+    /// them is near its expiry.
+    PauseIncomplete,
 }
 
 impl ReasonKind {
@@ -76,6 +81,7 @@ impl ReasonKind {
                 | Self::ReloadRefused
                 | Self::Stalled
                 | Self::SplitBlocked
+                | Self::PauseIncomplete
         )
     }
 }
@@ -125,6 +131,11 @@ pub(super) fn host_reasons(progress: &Progress, now: Instant) -> Vec<HealthReaso
         );
         add(kind, with_cause(what, progress.ledger.error()));
     }
+    if progress.is_outdated {
+        let message = "this standby does not take over, because the active host has replaced its \
+                       configuration";
+        add(ReasonKind::StandbyOutdated, message.to_owned());
+    }
     if let Some(holder) = &progress.standing_by {
         let message = format!("this host stands by: {holder} holds the ledger's lease");
         add(ReasonKind::StandingBy, message);
@@ -158,6 +169,19 @@ pub(super) fn pipeline_reasons(
             pipeline.note.clone().unwrap_or_default(),
         );
     }
+    if pipeline.has_incomplete_pause() {
+        let what = match pipeline.unconfirmed {
+            0 => "the pipeline is paused, but has pending aborts".to_owned(),
+            commits => format!(
+                "the pipeline is paused, but has {}",
+                counted(commits.into(), "pending commit")
+            ),
+        };
+        add(
+            ReasonKind::PauseIncomplete,
+            with_cause(what, pipeline.note.as_deref()),
+        );
+    }
     if let Some(prepared) = pipeline.prepared
         && prepared.near_expiry(now)
     {
@@ -169,7 +193,9 @@ pub(super) fn pipeline_reasons(
         );
         add(ReasonKind::ExpiryNear, message);
     }
-    if let Some(message) = pipeline.mostly_refused(id) {
+    if let Some(message) = pipeline.mostly_refused(id)
+        && pipeline.state != PipelineState::Paused
+    {
         add(ReasonKind::MostlyRefused, message);
     }
     for (since, error) in pipeline.refusals.values() {

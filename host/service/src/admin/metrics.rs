@@ -71,6 +71,11 @@ fn host(registry: &mut Registry, progress: &Progress, started_ms: i64, now: Inst
         progress.standing_by.is_some().into(),
     );
     add(
+        "standby_outdated",
+        "1 while this standby does not take over, because its configuration has been replaced",
+        progress.is_outdated.into(),
+    );
+    add(
         "reload_refused",
         "1 from a refused reload until a reload succeeds",
         progress.refused_reload.is_some().into(),

@@ -34,6 +34,12 @@ weir_protocol::codes! {
     BAD_START = "kafka-bad-start", User, Never,
         "The consumer group or the offsets in `start` do not match the source's topics.",
         "Correct `start`, and check that `brokers` points to the cluster that the offsets come from.";
+    BAD_END = "kafka-bad-end", User, Never,
+        "The topics have not reached the source's `end`, or its offsets do not match their partitions.",
+        "Correct `end`, or start the pipeline when the topics have reached it. Give an offset for every partition.";
+    BAD_OFFSET = "kafka-bad-offset", User, Never,
+        "`weir rewind` cannot move a partition to the requested offset.",
+        "Run `weir offsets PIPELINE` to list the partitions, and choose an offset that Kafka still has.";
     EARLIER_RUN = "kafka-earlier-run", User, Never,
         "A pipeline is new to its ledger, but its consumer group has offsets that Weir has committed.",
         "If the ledger was lost or the pipeline was renamed, restore the ledger or the name. Otherwise set `start`: `{ group: NAME }` continues at the group's offsets, and `earliest` reads all records again. If another pipeline uses the group, choose another `group`.";

@@ -1,6 +1,7 @@
 //! The keys of a Kafka source, and their checks. This is only data.
 
 pub(super) mod changes;
+pub(super) mod end;
 pub(super) mod metadata;
 pub(super) mod own_output;
 pub(super) mod registry;
@@ -17,13 +18,14 @@ use weir_records::source::SourceError;
 use weir_records::{Format, Input};
 
 use self::changes::{ByteSpelling, Changes, KeyFormat, Names, Unchanged};
+use self::end::End;
 use self::metadata::MetadataConfig;
 use self::own_output::Output;
 use self::registry::RegistryConfig;
 use self::start::{Origin, Start};
 use super::codes;
 use crate::kind::Contradiction;
-use crate::values::Time;
+use crate::values::{Count, Time};
 
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(3600);
 
@@ -49,10 +51,22 @@ pub struct KafkaSourceConfig {
     #[serde(default, skip_serializing)]
     #[schemars(with = "Start", extend("default" = "earliest"))]
     pub(super) start: Option<Start>,
+    /// Where the pipeline ends, as in a backfill: a time in UTC such as `2026-03-02T00:00:00Z`, or
+    /// `{ offsets: … }`. Each partition ends before its first record from that time on, or before
+    /// the given offset. `end` implies `follow: false`.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "End")]
+    pub(super) end: Option<End>,
     /// Whether to keep running and wait for new records. With `false`, the pipeline ends when it
     /// reaches the offsets that were the latest when it started.
-    #[serde(default = "yes")]
-    pub(super) follow: bool,
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "bool", extend("default" = true))]
+    follow: Option<bool>,
+    /// The maximum number of records per second, across all partitions. By default the rate is
+    /// unlimited.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "Count")]
+    pub(super) rate: Option<Count>,
     /// The format of the record values. `opaque`: any bytes, passed on unchanged. `lines`: plain
     /// text. `json`: one JSON value. `csv`: one comma-separated row. `registry`: Avro, Protobuf or
     /// JSON Schema, with the id of a schema in a schema registry. `connect-json`: Kafka Connect's
@@ -221,10 +235,6 @@ pub(super) enum ValueFormat {
     ConnectJson,
 }
 
-fn yes() -> bool {
-    true
-}
-
 fn seconds<const N: u64>() -> Time {
     Time(Duration::from_secs(N))
 }
@@ -267,6 +277,11 @@ impl KafkaSourceConfig {
                 .is_some_and(|pattern| pattern.is_match(topic))
     }
 
+    /// Whether the source waits for new records.
+    pub(super) fn is_following(&self) -> bool {
+        self.follow.unwrap_or(self.end.is_none())
+    }
+
     /// Where the pipeline's first run begins.
     pub(super) fn origin(&self) -> Result<Origin<'_>, Box<Contradiction>> {
         match &self.start {
@@ -284,7 +299,7 @@ impl KafkaSourceConfig {
 
     /// Debezium creates a table's topic with its first row. With `start: latest`, a restart could skip that row.
     pub fn awaits_topics(&self) -> bool {
-        self.follow
+        self.is_following()
             && self.changes.is_some()
             && !matches!(
                 self.origin(),
@@ -371,6 +386,7 @@ impl KafkaSourceConfig {
         self.check_changes()?;
         self.check_new_fields()?;
         let start = self.origin()?;
+        self.check_end(&start)?;
         refuse(
             self.topics.is_empty() == self.pattern()?.is_none(),
             "topics",

@@ -79,7 +79,7 @@ impl Decoder {
     /// The version of the record at `place`, if the source counts versions.
     pub(super) fn version(&self, record: &Record<'_>, place: &KafkaPosition) -> Option<i64> {
         self.has_versions
-            .then(|| next_version(place.version, record.timestamp))
+            .then(|| next_version(place.previous_version(), record.timestamp))
     }
 
     /// A decoded value no longer has the schema that this header names.

@@ -5,13 +5,13 @@ use std::path::Path;
 
 use weir_kafka::{Partition, TopicId};
 use weir_protocol::{Position, Positions, SplitId};
-use weir_records::source::{Source as _, SourceError};
+use weir_records::source::SourceError;
 
+use super::KafkaSource;
 use super::brokers::Brokers;
 use super::config::KafkaSourceConfig;
 use super::partitions::losses;
-use super::position::{KafkaPosition, UNKNOWN_EPOCH, entry_for_place, foreign};
-use super::{KafkaSource, Schemas};
+use super::position::{KafkaPosition, UNKNOWN_EPOCH, entry_for_place};
 
 /// Where a source would go on.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ impl Handover {
     pub fn starts(&self) -> impl Iterator<Item = (&Partition, i64, Option<i64>)> {
         self.places
             .values()
-            .map(|place| (&place.partition, place.offset, place.version))
+            .map(|place| (&place.partition, place.offset, place.highest_version()))
     }
 
     /// The positions at which that client has ended, each with the number of its next record. The
@@ -79,24 +79,9 @@ impl KafkaSourceConfig {
         (decided, scan_state): (&Positions, Option<&[u8]>),
         needs_records: impl Fn(&SplitId) -> bool,
     ) -> Result<Handover, SourceError> {
-        let mut source = KafkaSource::new(self, folder, Schemas::default())?;
-        source.recall(decided, scan_state);
-        source.prepare().await?;
-        source.discover(decided).await?;
-        // The tasks would report to the group.
-        source.tasks.abort_all();
+        let source = KafkaSource::discovered(self, folder, decided, scan_state).await?;
         let shared = &*source.shared;
-        let mut places: BTreeMap<_, _> = shared
-            .state()
-            .splits()
-            .map(|(split, place, _)| (split.clone(), place.clone()))
-            .collect();
-        if places.len() < shared.state().watched.len() {
-            return Err(shared
-                .state()
-                .first_trouble()
-                .unwrap_or_else(|| foreign("without a leader")));
-        }
+        let mut places = source.all_places()?;
         if places.keys().any(&needs_records) {
             for (split, mut place, loss) in losses::at_decided_places(shared)
                 .await?
@@ -124,11 +109,7 @@ impl KafkaSourceConfig {
                 .all(|place| place.number() == place.offset.unsigned_abs()),
             places,
             live_ids,
-            beginnings: source
-                .beginnings()
-                .into_iter()
-                .filter(|(split, _)| !decided.contains_key(split))
-                .collect(),
+            beginnings: source.undecided_beginnings(decided),
         })
     }
 

@@ -1,9 +1,10 @@
 //! Which partitions there are, and how far each is read. No module here knows a record.
 //!
-//! `state` holds that, and `refresh` keeps it up to date, with `topics`, `start` and
+//! `state` holds that, and `refresh` keeps it up to date, with `topics`, `start`, `end` and
 //! `open_transaction`. `marks` are facts about topics in the ledger. `losses` handles `abandon`,
 //! and `group` consumer groups.
 
+mod end;
 pub(super) mod group;
 pub(super) mod losses;
 mod marks;

@@ -31,6 +31,10 @@ pub(crate) struct KafkaPosition {
     /// The version of the last record, if `metadata` asks for versions. A replay counts on from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) version: Option<i64>,
+    /// For each rewind that the partition has not caught up with: the offset from which it went
+    /// back, and the last version before that offset.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    rewound_from: Vec<(i64, i64)>,
     /// Whether the last record was converted by the second edition of the decoder's rules.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) second_rules: bool,
@@ -46,6 +50,7 @@ impl KafkaPosition {
             shift: 0,
             refused: None,
             version: None,
+            rewound_from: Vec::new(),
             second_rules: false,
         }
     }
@@ -82,6 +87,51 @@ impl KafkaPosition {
         self.skipped += number - self.number();
         (self.offset, self.epoch, self.shift) =
             (offset, UNKNOWN_EPOCH, number - offset.unsigned_abs());
+    }
+
+    /// The position at another offset that an operator has chosen. Each record keeps its number.
+    ///
+    /// The version before an earlier offset is unknown, so the count starts again, and a change that
+    /// is read again gets at most its first version. At the old offset, the old count continues, so
+    /// that a new change gets a higher version than all that the targets hold.
+    pub(super) fn seek(&self, offset: i64) -> Self {
+        let mut rewound_from = self.rewound_from.clone();
+        let mut version = self.previous_version();
+        if offset < self.offset {
+            rewound_from.retain(|(from, _)| *from > self.offset);
+            rewound_from.extend(version.take().map(|last| (self.offset, last)));
+        }
+        Self {
+            shift: self.shift,
+            version,
+            rewound_from,
+            ..Self::at(self.partition.clone(), offset)
+        }
+    }
+
+    /// The version that the next record's version must exceed.
+    #[inline]
+    pub(super) fn previous_version(&self) -> Option<i64> {
+        let reached = self
+            .rewound_from
+            .iter()
+            .filter(|(from, _)| *from <= self.offset);
+        reached.map(|(_, last)| *last).max().max(self.version)
+    }
+
+    /// The highest version that any record of the partition has had.
+    pub(super) fn highest_version(&self) -> Option<i64> {
+        let earlier = self.rewound_from.iter().map(|(_, last)| *last);
+        earlier.max().max(self.version)
+    }
+
+    /// Notes the version of the record at this position.
+    #[inline]
+    pub(super) fn set_version(&mut self, version: Option<i64>) {
+        self.version = version;
+        if !self.rewound_from.is_empty() {
+            self.rewound_from.retain(|(from, _)| *from > self.offset);
+        }
     }
 
     pub(super) fn encode(&self) -> Position {

@@ -289,6 +289,7 @@ impl RowReader {
             row
         };
         Undecodable {
+            source_record: None,
             split: self.split.clone(),
             record,
             bytes: Bytes::copy_from_slice(kept),

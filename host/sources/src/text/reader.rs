@@ -423,6 +423,7 @@ impl FileReader {
         self.publish_position();
         let header = self.settings.own_header();
         Undecodable {
+            source_record: None,
             split: self.tracker.split().clone(),
             record,
             bytes,

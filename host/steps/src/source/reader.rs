@@ -145,13 +145,26 @@ impl SteppedReader {
             },
         });
         let record = input.number(left.front()?.0);
-        let (read, count) = output::cut(entries.clone(), (&input.split, self.next), limits, || {
-            format!("record {record} of {}", self.place)
-        });
+        let (mut read, count) =
+            output::cut(entries.clone(), (&input.split, self.next), limits, || {
+                format!("record {record} of {}", self.place)
+            });
         if matches!(read, Read::Undecodable(_))
             && let Some(refused) = entries.next()
         {
             self.refusal_stage = refused.refusal_stage();
+        }
+        // A rewind to an offset must know from which record each dead letter came.
+        if input.metadata(0).is_some() {
+            match &mut read {
+                Read::Batch(batch) => {
+                    let origins = left.iter().take(count);
+                    batch.source_records =
+                        Some(origins.map(|(origin, _)| input.number(*origin)).collect());
+                }
+                Read::Undecodable(bad) => bad.source_record = Some(record),
+                Read::Skipped | Read::Idle | Read::End => {}
+            }
         }
         let read = read.with_schema(input.schema.as_ref());
         self.next += count as u64;
@@ -208,6 +221,7 @@ impl SplitReader for SteppedReader {
                     self.next += 1;
                     return Ok(Read::Undecodable(Undecodable {
                         record: self.next - 1,
+                        source_record: Some(bad.record),
                         ..bad
                     }));
                 }

@@ -110,6 +110,7 @@ impl SplitReader for Log {
         Ok(match *first {
             GAP => Read::Skipped,
             BAD => Read::Undecodable(Undecodable {
+                source_record: None,
                 header: None,
                 split: split(),
                 record,

@@ -24,7 +24,9 @@ fn every_seed_keeps_every_promise_and_comes_to_its_end() {
             Kind::SpoolHarmed,
             Kind::JointCommit,
             Kind::Rewritten,
-            Kind::PieceReplaced
+            Kind::PieceReplaced,
+            Kind::RewoundInPause,
+            Kind::Resumed
         ]
         .iter()
         .all(|kind| !never.contains(kind)),

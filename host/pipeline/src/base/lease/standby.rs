@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use weir_ledger::{Holder, LeaseAnswer, Ledger, LedgerError};
 
-use super::{Lease, period};
+use super::{Lease, name, period};
 use crate::base::clock::{self, BootClock};
 use crate::base::shutdown::Shutdown;
 
@@ -100,7 +100,7 @@ pub async fn take(
             }
             PollResult::Held(other) if claim.wait == Wait::No => return Ok(Taken::Held(other)),
             PollResult::Held(other) if logged_holder.as_ref() != Some(&other) => {
-                tracing::info!("standing by: {other} holds the ledger's lease");
+                tracing::info!("standing by: {other} holds {}", name(&*claim.ledger));
                 show(Some(other.to_string()));
                 logged_holder = Some(other);
             }

@@ -4,17 +4,22 @@
 //! restart of the host. Two rules keep that safe. The new supervisor starts only after the old one
 //! has ended. And it inherits the old one's [`QuietTimes`], so that its sweep still waits for late
 //! requests.
+//!
+//! A pause works like such a change. It replaces the supervisor with a [`PausedPipeline`], and the
+//! end of the pause replaces that with a new supervisor.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::{RwLock, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use weir_ledger::Pauses;
 use weir_protocol::PipelineId;
 
+use super::paused::{PauseWatcher, PausedPipeline};
 use super::queues::QueueWatcher;
 use super::{Host, Outcome, Pipeline, Pipelines};
 use crate::base::lease::Lease;
@@ -26,7 +31,7 @@ use crate::recovery::sweep::QuietTimes;
 use crate::running::driver::GenerationEnd;
 use crate::running::supervisor::Supervisor;
 use crate::running::supervisor::rotation::{RotationRetries, START_PHASE};
-use crate::status::progress::{Contact, PipelineState, Progress, Publisher};
+use crate::status::progress::{Contact, Progress, Publisher};
 
 pub(super) struct RunningPipelines<'a> {
     host: &'a Host,
@@ -40,12 +45,23 @@ pub(super) struct RunningPipelines<'a> {
     started: Instant,
     configured: Pipelines,
     states: BTreeMap<PipelineId, SupervisorState>,
-    tasks: JoinSet<(PipelineId, QuietTimes, Result<GenerationEnd, Stop>)>,
+    tasks: JoinSet<TaskEnd>,
+    pause_watcher: PauseWatcher,
+    /// The pauses that this host follows now.
+    pauses: Pauses,
+    /// The pipelines whose task is a [`PausedPipeline`].
+    paused_tasks: BTreeSet<PipelineId>,
+    /// The tasks that release paused pipelines which this host does not run. They end with the host.
+    releases: JoinSet<TaskEnd>,
+    /// See [`PausedPipeline::supervisors`].
+    supervisors: BTreeMap<PipelineId, Arc<RwLock<()>>>,
 }
+
+type TaskEnd = (PipelineId, QuietTimes, Result<GenerationEnd, Stop>);
 
 enum SupervisorState {
     Running(Stopper),
-    /// A reload has changed or removed the pipeline, and it finishes its epoch.
+    /// The pipeline was changed, removed, paused or resumed, and its task finishes its work.
     Draining(Stopper),
     Ended(Result<GenerationEnd, Stop>),
 }
@@ -72,6 +88,11 @@ impl<'a> RunningPipelines<'a> {
             configured: Pipelines::new(),
             states,
             tasks: JoinSet::new(),
+            pause_watcher: PauseWatcher::idle(),
+            pauses: Pauses::new(),
+            paused_tasks: BTreeSet::new(),
+            releases: JoinSet::new(),
+            supervisors: BTreeMap::new(),
         }
     }
 
@@ -117,7 +138,19 @@ impl<'a> RunningPipelines<'a> {
     async fn supervise(&mut self, shutdown: &Shutdown, has_stood_by: bool) -> Result<(), Stop> {
         let mut pipelines = self.host.pipelines.clone();
         let mut queues = QueueWatcher::start(self.host.ledger.clone().queues()).await;
+        if self.host.is_active_host() {
+            let ledger = self.host.ledger.clone();
+            let Some(watcher) = PauseWatcher::start(ledger, &self.lease, shutdown).await? else {
+                return Ok(());
+            };
+            self.pauses = watcher.pauses.see(Pauses::clone);
+            self.pause_watcher = watcher;
+        }
         self.adopt(&mut pipelines, shutdown).await?;
+        let newest_pauses = self.pause_watcher.pauses.clone();
+        for id in self.unreleased(&Pauses::new()) {
+            self.release(id);
+        }
         // A reload during standby may have removed pipelines.
         for id in self
             .host
@@ -155,6 +188,10 @@ impl<'a> RunningPipelines<'a> {
                         self.forget(&id).await;
                     }
                 }
+                pauses = newest_pauses.wait_for(|newest| (*newest != self.pauses).then(|| newest.clone())), if !finishing => {
+                    self.follow_pauses(pauses, &mut queues);
+                }
+                Some(_) = self.releases.join_next() => {}
                 due = queues.due(), if !finishing => {
                     for source in due {
                         self.replay(source, &mut queues);
@@ -219,10 +256,11 @@ impl<'a> RunningPipelines<'a> {
         shutdown: &Shutdown,
     ) -> Result<Vec<PipelineId>, Stop> {
         let pipelines = newest.borrow_and_update().clone();
-        let is_recorded = self
-            .host
-            .record_configuration(&pipelines, &self.lease, shutdown)
-            .await?;
+        let is_recorded = !self.host.is_active_host()
+            || self
+                .host
+                .record_configuration(&pipelines, &self.lease, shutdown)
+                .await?;
         Ok(if is_recorded {
             self.configure(pipelines)
         } else {
@@ -271,20 +309,104 @@ impl<'a> RunningPipelines<'a> {
                     Err(_) | Ok(GenerationEnd::Outstanding)
                 ))
             ) {
-                self.start(id, pipeline);
+                self.start(id, pipeline, None);
             }
         }
         removed
+    }
+
+    /// Drains the pipelines that were paused or resumed, so that their other task can start.
+    fn follow_pauses(&mut self, pauses: Pauses, queues: &mut QueueWatcher) {
+        let before = std::mem::replace(&mut self.pauses, pauses);
+        let has_changed =
+            |id: &&PipelineId| before.contains_key(*id) != self.pauses.contains_key(*id);
+        let changed = before.keys().chain(self.pauses.keys()).filter(has_changed);
+        for id in Vec::from_iter(changed.cloned()) {
+            let of_pipeline = queues
+                .started
+                .extract_if(.., |_, queue| queue.pipeline == id);
+            for (queue, _) in of_pipeline {
+                self.interrupt(&queue);
+            }
+            if before.contains_key(&id) {
+                tracing::info!(pipeline = %id, "the pipeline's pause has ended");
+                // During the pause, a command may have run the pipeline or its replay queues.
+                self.first_quiet_times.note_other_process();
+                self.quiet_times
+                    .values_mut()
+                    .for_each(QuietTimes::note_other_process);
+            }
+            let Some(pipeline) = self.configured.get(&id).cloned() else {
+                continue;
+            };
+            self.interrupt(&id);
+            match self.states.remove(&id) {
+                Some(SupervisorState::Running(stopper) | SupervisorState::Draining(stopper)) => {
+                    self.states.insert(id, SupervisorState::Draining(stopper));
+                }
+                Some(SupervisorState::Ended(result)) => self.start(id, pipeline, result.err()),
+                None => self.start(id, pipeline, None),
+            }
+        }
+        for id in self.unreleased(&before) {
+            self.release(id);
+        }
+    }
+
+    /// The paused pipelines that this host does not run and must release, except for those that it
+    /// already had to release with the pauses `before`.
+    fn unreleased(&self, before: &Pauses) -> Vec<PipelineId> {
+        let waits = |pauses: &Pauses, id: &PipelineId| {
+            pauses.get(id).is_some_and(|pause| !pause.is_released)
+        };
+        let is_new = |id: &&PipelineId| {
+            waits(&self.pauses, id) && !waits(before, id) && !self.configured.contains_key(*id)
+        };
+        self.pauses.keys().filter(is_new).cloned().collect()
+    }
+
+    fn release(&mut self, id: PipelineId) {
+        let (_, never) = shutdown::channel();
+        let quiet_times = self.first_quiet_times.clone();
+        let paused = self.paused(id, None, quiet_times, never);
+        self.releases.spawn(paused.run());
+    }
+
+    fn paused(
+        &mut self,
+        id: PipelineId,
+        pipeline: Option<Pipeline>,
+        quiet_times: QuietTimes,
+        shutdown: Shutdown,
+    ) -> PausedPipeline {
+        PausedPipeline {
+            supervisors: self.supervisors.entry(id.clone()).or_default().clone(),
+            id,
+            pipeline,
+            claim: self.host.claim(),
+            lease: self.lease.clone(),
+            pauses: self.pause_watcher.pauses.clone(),
+            shutdown,
+            progress: self.host.progress.clone(),
+            quiet_times,
+            needs_operator: false,
+            members: BTreeMap::new(),
+        }
+    }
+
+    /// Asks a running task to finish, because another one will continue its work.
+    fn interrupt(&self, id: &PipelineId) {
+        if let Some(SupervisorState::Running(stopper)) = self.states.get(id) {
+            stopper.announce_successor();
+            stopper.finish();
+        }
     }
 
     /// Stops the running replay pipelines at a reload, so that they start again under the new
     /// configuration.
     fn interrupt_replays(&self, queues: &mut QueueWatcher) {
         for id in std::mem::take(&mut queues.started).keys() {
-            if let Some(SupervisorState::Running(stopper)) = self.states.get(id) {
-                stopper.announce_successor();
-                stopper.finish();
-            }
+            self.interrupt(id);
         }
     }
 
@@ -292,6 +414,8 @@ impl<'a> RunningPipelines<'a> {
         let QueueSource { queue, store } = source.clone();
         let of = self.host.pipelines.borrow().get(&queue.pipeline).cloned();
         let may_start = (self.host.runs(&queue.pipeline) || self.host.runs(&queue.id))
+            && !self.pauses.contains_key(&queue.pipeline)
+            && !self.paused_tasks.contains(&queue.pipeline)
             && matches!(
                 self.states.get(&queue.id),
                 None | Some(SupervisorState::Ended(_))
@@ -315,7 +439,9 @@ impl<'a> RunningPipelines<'a> {
         let supervisor = self.supervisor(queue.id, pipeline);
         let lease = self.lease.clone();
         let checkpoints = self.host.checkpoints.clone();
+        let supervisors = self.supervisors.entry(queue.pipeline).or_default().clone();
         self.tasks.spawn(async move {
+            let _running = supervisors.read().await;
             let (id, quiet_times, mut result) = supervisor.run().await;
             checkpoints.remove(&id);
             if matches!(result, Ok(GenerationEnd::EndOfInput)) {
@@ -333,9 +459,28 @@ impl<'a> RunningPipelines<'a> {
         });
     }
 
-    fn start(&mut self, id: PipelineId, pipeline: Pipeline) {
-        let supervisor = self.supervisor(id, pipeline);
-        self.tasks.spawn(supervisor.run());
+    /// Starts the task of a pipeline. `stopped_by` is the error with which its last task has ended.
+    fn start(&mut self, id: PipelineId, pipeline: Pipeline, stopped_by: Option<Stop>) {
+        if !self.pauses.contains_key(&id) {
+            let supervisors = self.supervisors.entry(id.clone()).or_default().clone();
+            let supervisor = self.supervisor(id, pipeline);
+            self.tasks.spawn(async move {
+                let _running = supervisors.read().await;
+                supervisor.run().await
+            });
+            return;
+        }
+        let (stopper, shutdown) = shutdown::channel();
+        self.states
+            .insert(id.clone(), SupervisorState::Running(stopper));
+        self.paused_tasks.insert(id.clone());
+        let quiet_times = self.quiet_times.remove(&id);
+        let quiet_times = quiet_times.unwrap_or_else(|| self.first_quiet_times.clone());
+        let paused = PausedPipeline {
+            needs_operator: stopped_by.is_some_and(|stop| stop.leaves_targets_alone()),
+            ..self.paused(id, Some(pipeline), quiet_times, shutdown)
+        };
+        self.tasks.spawn(paused.run());
     }
 
     fn supervisor(&mut self, id: PipelineId, pipeline: Pipeline) -> Supervisor {
@@ -346,24 +491,13 @@ impl<'a> RunningPipelines<'a> {
         publisher.update(|progress| progress.start(pipeline.settings.checkpoint.interval));
         let quiet_times = self.quiet_times.remove(&id);
         let may_be_restored = quiet_times.is_none() && !self.host.ledger.is_vouched_for(&id);
+        let quiet_times = quiet_times.unwrap_or_else(|| self.first_quiet_times.clone());
+        let ledger = (self.host.ledger.clone(), self.lease.clone());
         Supervisor {
-            awaited: Default::default(),
-            epoch_limit: Default::default(),
             rotation: RotationRetries::new(self.started),
-            publisher,
             requests: self.host.checkpoints.receiver(&id),
-            unused_for: if may_be_restored {
-                self.unused_for
-            } else {
-                None
-            },
-            quiet_times: quiet_times.unwrap_or_else(|| self.first_quiet_times.clone()),
-            id,
-            pipeline,
-            ledger: self.host.ledger.clone(),
-            lease: self.lease.clone(),
-            shutdown,
-            timers_done: false,
+            unused_for: self.unused_for.filter(|_| may_be_restored),
+            ..Supervisor::new(pipeline, ledger, publisher, quiet_times, shutdown)
         }
     }
 
@@ -375,10 +509,16 @@ impl<'a> RunningPipelines<'a> {
     ) -> Result<(), Stop> {
         let drained =
             matches!(self.states.remove(&id), Some(SupervisorState::Draining(_))) && !finishing;
+        let is_for_pause = self.paused_tasks.remove(&id) || self.pauses.contains_key(&id);
+        // A reload may have removed the pipeline before its task could release it.
+        let is_unreleased = self.pauses.get(&id).is_some_and(|pause| !pause.is_released);
+        if drained && is_unreleased && !self.configured.contains_key(&id) {
+            self.release(id.clone());
+        }
         match (result, self.configured.get(&id)) {
             (Err(stop), _) if stop.then == Then::EndHost => return Err(stop),
             (result, Some(pipeline)) if drained => {
-                if matches!(result, Err(_) | Ok(GenerationEnd::Outstanding)) {
+                if !is_for_pause && matches!(result, Err(_) | Ok(GenerationEnd::Outstanding)) {
                     tracing::warn!(
                         pipeline = %id,
                         "the changed pipeline could not finish its pending commits and aborts; \
@@ -386,7 +526,7 @@ impl<'a> RunningPipelines<'a> {
                          you restore that sink in the configuration"
                     );
                 }
-                self.start(id, pipeline.clone());
+                self.start(id, pipeline.clone(), result.err());
             }
             (result @ (Err(_) | Ok(GenerationEnd::Outstanding)), None) if drained => {
                 tracing::warn!(

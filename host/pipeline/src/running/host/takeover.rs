@@ -54,10 +54,8 @@ impl Host {
                     drop(lease);
                     // A release would tell the next host that no call of the silent host can still
                     // arrive at a target. So in that case, the lease is left to expire.
-                    if !has_replaced_silent_host
-                        && let Err(error) = self.ledger.release_lease(&self.holder).await
-                    {
-                        tracing::debug!(%error, "cannot release the ledger's lease");
+                    if !has_replaced_silent_host {
+                        lease::release(&*self.ledger, &self.holder).await;
                     }
                 }
                 Taken::Stopped if !shutdown.asked() => {}
@@ -208,7 +206,11 @@ impl TakeoverGuard<'_> {
         self.host
             .newer_configuration
             .send_if_modified(|published| std::mem::replace(published, newer) != newer);
-        newer.is_some_and(|newer| newer.blocks_takeover)
+        let is_blocked = newer.is_some_and(|newer| newer.blocks_takeover);
+        self.host.progress.send_if_modified(|progress| {
+            std::mem::replace(&mut progress.is_outdated, is_blocked) != is_blocked
+        });
+        is_blocked
     }
 
     fn warn_of_unrelated_holder(&mut self, history: &ConfigurationHistory) {

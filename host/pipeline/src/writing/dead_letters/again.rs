@@ -108,6 +108,7 @@ mod tests {
         let batch = || Reread::Batch(BatchBuilder::default().finish(split.clone(), 0));
         let refused = |stage| {
             let bad = Undecodable {
+                source_record: None,
                 split: split.clone(),
                 record: 0,
                 bytes: "x".into(),

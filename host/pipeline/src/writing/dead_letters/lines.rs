@@ -148,6 +148,7 @@ pub(crate) fn lines_of(
             split: batch.split.clone(),
             record: batch.first,
             refusals,
+            source_record: None,
             has_envelope: true,
         };
         for index in 0..batch.count {

@@ -40,6 +40,7 @@ impl Letter {
                 split: batch.split.clone(),
                 record,
                 refusals,
+                source_record: value.source_record,
                 has_envelope: value.has_envelope(),
             },
             value,

@@ -89,6 +89,7 @@ impl AdapterState {
         let refusal = |batch: &Batch, index| Refused {
             split: batch.split.clone(),
             record: batch.number(index),
+            source_record: None,
             sink: sink.clone(),
             reason: reason.clone(),
             is_behind_steps: self.has_steps,

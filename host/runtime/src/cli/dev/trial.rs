@@ -11,6 +11,7 @@ use weir_sources::SourceConfig;
 
 use super::scratch::ScratchFolder;
 use super::{DevArgs, not_possible};
+use crate::cli::access::PipelineAccess;
 use crate::cli::args::EngineArgs;
 use crate::cli::load::{LoadedConfig, load_draft_with, selected};
 use crate::cli::one_shot::run_together;
@@ -46,7 +47,8 @@ pub(super) async fn run(
     }
     let ids = chosen.into_keys().cloned().collect();
     scratch.redirect(&mut config)?;
-    let ran = run_together(&config, &plugins, ids).await?;
+    let access = PipelineAccess::without_pause(&config.ledger);
+    let ran = run_together(&access, &config, &plugins, ids).await?;
     let outcome = run::unless_all_refused(ran.outcome, &ran.progress);
     run::print_summary(&outcome, &ran.progress, output);
     for (file, bytes) in visible_files(&scratch.output()).iter().take(SHOWN_FILES) {

@@ -12,16 +12,15 @@ use crate::cli::args::{ConfigArgs, EngineArgs, FileArgs};
 pub(in crate::cli) enum FlinkCommand {
     /// Run a pipeline as a job on a Flink cluster, starting at the offsets in the ledger
     #[command(
-        after_help = "Before you first submit a pipeline that has already run, stop the whole \
-                      host (`weir run`).\n\nExample: weir flink submit weir.yaml --parallelism 8 \
+        after_help = "Before you first submit a pipeline that has already run, run `weir pause` or \
+                      stop the host.\n\nExample: weir flink submit weir.yaml --parallelism 8 \
                       --checkpoints s3://bucket/orders"
     )]
     Submit(Box<SubmitArgs>),
     /// Move a pipeline back from Flink, so that `weir run` continues where the job ended
     #[command(
-        after_help = "Stop the whole host (`weir run`) first, even if it runs only other \
-                      pipelines.\n\nExample: weir flink revert orders --savepoint \
-                      s3://bucket/savepoint-1a2b3c"
+        after_help = "First run `weir pause`, or stop the host.\n\nExample: weir flink revert \
+                      orders --savepoint s3://bucket/savepoint-1a2b3c"
     )]
     Revert(Box<RevertArgs>),
 }

@@ -17,15 +17,28 @@ use super::client::{self, FlinkClient};
 use super::job::FlinkJob;
 use super::{cannot_move, not_possible};
 use crate::cli::Failure;
+use crate::cli::access::{PipelineAccess, with_pipeline};
 use crate::cli::confirm::confirm;
-use crate::cli::ledger::{self, history, with_lease};
+use crate::cli::ledger::{self, history};
 use crate::cli::output::Output;
 use crate::error::Exit;
 
 pub(super) async fn revert(args: &RevertArgs, output: Output) -> Result<Exit, Failure> {
-    let id = &args.pipeline;
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
-    let facts = read_facts(&config, id).await?;
+    with_pipeline(&config, &args.pipeline, async |access| {
+        revert_with(args, access, output).await
+    })
+    .await
+}
+
+async fn revert_with(
+    args: &RevertArgs,
+    access: &PipelineAccess,
+    output: Output,
+) -> Result<Exit, Failure> {
+    let id = &args.pipeline;
+    let config = &access.config;
+    let facts = read_facts(config, id).await?;
     if !facts.manifest.past.moved {
         return Err(cannot_move(format!("pipeline {id} has not moved to Flink")));
     }
@@ -56,18 +69,22 @@ pub(super) async fn revert(args: &RevertArgs, output: Output) -> Result<Exit, Fa
         ),
         args.yes,
     )?;
-    let ledger = ledger::open(&config).await?;
-    let epoch = with_lease(ledger, &config, async |ledger, lease| {
-        let positions = if inspects_job {
-            settle(args, &facts).await?
-        } else {
-            Positions::new()
-        };
-        record_return(ledger, lease, &config, id, facts.clone(), positions).await
-    })
-    .await?;
+    let epoch = access
+        .with_lease(async |ledger, lease| {
+            let positions = if inspects_job {
+                settle(args, &facts).await?
+            } else {
+                Positions::new()
+            };
+            record_return(ledger, lease, config, id, facts.clone(), positions).await
+        })
+        .await?;
     match output.json {
         true => output.data(&json!({ "pipeline": id, "epoch": epoch }).to_string()),
+        false if access.is_paused() => output.tell(&format!(
+            "{id}: the host runs this pipeline again {}",
+            access.next_start(id)
+        )),
         false => output.tell(&format!("{id}: `weir run` can run this pipeline again")),
     }
     Ok(Exit::Done)

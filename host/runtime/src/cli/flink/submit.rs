@@ -18,7 +18,8 @@ use super::client::{self, FlinkClient};
 use super::job::{FlinkJob, Properties, StoredPipeline};
 use super::{cannot_move, not_possible};
 use crate::cli::Failure;
-use crate::cli::ledger::{self, ledger_failure, with_lease};
+use crate::cli::access::{PipelineAccess, with_pipeline};
+use crate::cli::ledger::ledger_failure;
 use crate::cli::output::Output;
 use crate::error::{Exit, code};
 
@@ -72,8 +73,19 @@ async fn record_move(
     args: &SubmitArgs,
     client: Option<&FlinkClient>,
 ) -> Result<Properties, Failure> {
+    with_pipeline(&job.ledger, job.id(), async |access| {
+        record_move_with(job, args, client, access).await
+    })
+    .await
+}
+
+async fn record_move_with(
+    job: &FlinkJob,
+    args: &SubmitArgs,
+    client: Option<&FlinkClient>,
+    access: &PipelineAccess,
+) -> Result<Properties, Failure> {
     let stored = job.stored().await?;
-    let config = &job.ledger;
     let known = stored.facts.as_ref();
     let has_moved = known.is_some_and(|facts| facts.manifest.past.moved);
     check_repeat(job.id(), args, has_moved)?;
@@ -92,18 +104,15 @@ async fn record_move(
     };
     if known.is_some() && !has_moved {
         // The lease comes first, so that a running host is named as the reason.
-        return with_lease(
-            ledger::open(config).await?,
-            config,
-            async |ledger, lease| {
+        return access
+            .with_lease(async |ledger, lease| {
                 let (beginnings, description) =
                     prepare(job, args, client, &stored, &earlier).await?;
                 record(ledger, lease, beginnings)
                     .await
                     .map(|()| description)
-            },
-        )
-        .await;
+            })
+            .await;
     }
     // A repeated submit usually changes nothing in the ledger. The lease is taken only if it does,
     // so that a host can keep running the ledger's other pipelines.
@@ -119,13 +128,13 @@ async fn record_move(
         .as_deref()
         .is_some_and(has_new_folder);
     if !has_moved || has_new_positions || has_new_destination {
-        let ledger = weir_service::ledger::open(config)
+        // A pipeline that has never run may have no ledger yet.
+        weir_service::ledger::open(&job.ledger)
             .await
             .map_err(ledger_failure)?;
-        with_lease(ledger, config, async |ledger, lease| {
-            record(ledger, lease, beginnings).await
-        })
-        .await?;
+        access
+            .with_lease(async |ledger, lease| record(ledger, lease, beginnings).await)
+            .await?;
     }
     Ok(description)
 }

@@ -1,6 +1,6 @@
 //! Waits until the records in a pipeline's replay queues have reached their sinks. A running host
-//! delivers them. If no host holds the ledger's lease, this process takes the lease and delivers
-//! them itself.
+//! delivers them. If the pipeline is paused, or no host holds the ledger's lease, this process
+//! delivers them itself.
 
 use std::time::Duration;
 
@@ -18,9 +18,10 @@ use weir_pipeline::shutdown::{self, Shutdown};
 use weir_protocol::PipelineId;
 use weir_service::clock;
 use weir_service::endpoints::{Plugins, pipelines};
-use weir_service::supervisor::{self, Outcome, RunOptions};
+use weir_service::supervisor::{Outcome, RunOptions};
 
 use super::{Failure, LeftOut, incomplete, letters, queues_of};
+use crate::cli::access::PipelineAccess;
 use crate::cli::ledger::{ledger_failure, open_read_only};
 use crate::cli::run::no_signals;
 use crate::signals::{self, Hangups};
@@ -40,6 +41,7 @@ const RECORDS_KEPT: &str =
 /// Returns when all replay queues of `pipeline` are empty. Fails on a signal, or if the delivery
 /// cannot finish; the records then stay in the ledger.
 pub(super) async fn drain_queues(
+    access: &PipelineAccess,
     config: &Config,
     plugins: &Plugins,
     store: &dyn Queues,
@@ -69,7 +71,8 @@ pub(super) async fn drain_queues(
                 return Err(incomplete(format!(
                     "a signal stopped the command. {RECORDS_KEPT}"
                 )));
-            } else if !deliver_in_process(config, plugins, queues, shutdown.clone()).await? {
+            } else if !deliver_in_process(access, config, plugins, queues, shutdown.clone()).await?
+            {
                 heartbeat.check(config).await?;
                 polls += 1;
                 if polls % POLLS_PER_HOST_CHECK == 0 {
@@ -94,6 +97,7 @@ pub(super) async fn drain_queues(
 /// Takes the lease, and runs the pipelines that deliver `queues` in this process. Returns false,
 /// without delivering, if a host holds the lease.
 async fn deliver_in_process(
+    access: &PipelineAccess,
     config: &Config,
     plugins: &Plugins,
     queues: &[Queue],
@@ -110,7 +114,7 @@ async fn deliver_in_process(
         wait: Wait::No,
         newer_configuration: Default::default(),
     };
-    match supervisor::run(&config.ledger, config.lease.period, options, shutdown).await {
+    match access.run(config, options, shutdown).await {
         Err(error) if error.code == LEASE_HELD => Ok(false),
         Err(error) => Err(error.into()),
         Ok(Outcome::Stopped { pipelines }) => {
@@ -166,8 +170,17 @@ impl ObservedHeartbeat {
 /// Fails if the host status shows that the holder of the lease does not run one of `queues`, or has
 /// stopped delivering it. Otherwise logs what the command is waiting for.
 async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
-    let statuses = open_read_only(&config.ledger)
-        .await?
+    let reader = open_read_only(&config.ledger).await?;
+    let pauses = reader.pauses().await.map_err(ledger_failure)?;
+    if queues
+        .iter()
+        .any(|queue| pauses.contains_key(&queue.pipeline))
+    {
+        return Err(incomplete(format!(
+            "the pipeline has just been paused. {RECORDS_KEPT}"
+        )));
+    }
+    let statuses = reader
         .host_status()
         .await
         .map_err(ledger_failure)?

@@ -38,7 +38,7 @@ pub(in crate::cli) async fn list(args: LettersArgs, output: Output) -> Result<Ex
         letters,
         left_out,
         ..
-    } = ReplayContext::of(&args, &[], false).await?;
+    } = ReplayContext::of(&args, None, &[], false).await?;
     let id = &endpoints.id;
     let count = letters.count();
     let uncertain = letters

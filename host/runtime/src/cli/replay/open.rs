@@ -107,8 +107,18 @@ impl OpenLetters {
             if !open.matches(filter) || !found.keep_waiting_sinks(&mut open, &book) {
                 continue;
             }
+            let is_pruned = listed.is_none() && book.is_pruned(&refusal.split, refusal.record);
+            // A Flink job may have written other dead letters in a pruned range.
+            if is_pruned && book.unlisted == Unlisted::None {
+                for sink in open.sinks {
+                    *found.closed.entry(sink).or_default() += 1;
+                }
+                continue;
+            }
             let again = if accepted.contains(&ReplayRisk::ReadAgain) {
                 Reread::No
+            } else if is_pruned {
+                Reread::Maybe
             } else {
                 let state = listed.map(|listed| listed.state);
                 open.will_be_reread(state, book.unlisted, &mut reread).await

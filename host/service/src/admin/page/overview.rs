@@ -33,7 +33,7 @@ impl PipelineRow<'_> {
     fn problem(&self) -> Option<String> {
         let message = match self.health.reasons.first() {
             Some(worst) => &worst.message,
-            None if self.health.severity == Severity::Fine => return None,
+            None if self.health.severity >= Severity::Paused => return None,
             None => self.pipeline.note.as_ref()?,
         };
         hide(message).lines().next().map(str::to_owned)
@@ -53,10 +53,15 @@ impl StatusPage<'_> {
         }
         rows.sort_by_key(|row| row.health.severity);
         let all = rows.len();
-        let troubled = rows.partition_point(|row| row.health.severity != Severity::Fine);
+        let troubled = rows.partition_point(|row| row.health.severity < Severity::Paused);
+        let not_fine = rows.partition_point(|row| row.health.severity < Severity::Fine);
         let (severity, summary) = match rows.first().map(|worst| worst.health.severity) {
             None => (Severity::Troubled, "Waiting for the ledger".to_owned()),
             Some(Severity::Fine) => (Severity::Fine, format!("Healthy pipelines: {all} of {all}")),
+            Some(Severity::Paused) => (
+                Severity::Paused,
+                format!("Paused pipelines: {not_fine} of {all}"),
+            ),
             Some(worst) => (
                 worst,
                 format!("Pipelines with problems: {troubled} of {all}"),

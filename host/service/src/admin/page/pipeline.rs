@@ -1,7 +1,7 @@
 //! The page of one pipeline: its problems, figures, sinks, partitions and recent history.
 
 use maud::{Markup, html};
-use weir_pipeline::progress::{PastError, PipelineProgress, Waiting};
+use weir_pipeline::progress::{PastError, PipelineProgress, PipelineState, Waiting};
 use weir_protocol::PipelineId;
 use weir_records::source::PartitionLag;
 
@@ -32,6 +32,12 @@ impl StatusPage<'_> {
             section .(health.severity.class()) {
                 div .heading { h2 { (id) } p .state { (health.state) } }
                 p .soft { "From " code { (pipeline.source) } }
+                @if pipeline.state == PipelineState::Paused {
+                    p {
+                        "The pipeline reads nothing until you run " code { "weir resume " (id) } "."
+                        @if pipeline.source.starts_with("kafka") { " " code { "weir offsets " (id) } " shows its lag." }
+                    }
+                }
                 (self.figures(id, pipeline))
                 (self.charts(id))
             }

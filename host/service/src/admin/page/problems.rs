@@ -21,6 +21,7 @@ const RECENT: Duration = Duration::from_secs(60);
 pub(super) enum Severity {
     Failed,
     Troubled,
+    Paused,
     Fine,
 }
 
@@ -39,6 +40,7 @@ impl Severity {
         match self {
             Self::Failed => "failed",
             Self::Troubled => "troubled",
+            Self::Paused => "paused",
             Self::Fine => "fine",
         }
     }
@@ -62,6 +64,7 @@ impl Assessment {
             .is_some_and(|(_, when)| now - when < RECENT);
         let severity = match reasons.first() {
             Some(worst) => Severity::of(worst.reason),
+            None if pipeline.state == PipelineState::Paused => Severity::Paused,
             None if has_recent_error || pipeline.state == PipelineState::BackingOff => {
                 Severity::Troubled
             }
@@ -106,6 +109,8 @@ pub(super) fn title(kind: ReasonKind) -> &'static str {
     match kind {
         ReasonKind::LedgerSilent | ReasonKind::LedgerUnreachable => "The ledger is unavailable",
         ReasonKind::StandingBy => "Standing by",
+        ReasonKind::StandbyOutdated => "This standby cannot take over",
+        ReasonKind::PauseIncomplete => "The pause is not complete",
         ReasonKind::ReloadRefused => "The last reload was refused",
         ReasonKind::PipelineStopped => "The pipeline has stopped",
         ReasonKind::ExpiryNear => "A transaction may soon expire",
@@ -128,12 +133,19 @@ fn next_step(kind: ReasonKind, pipeline: &str) -> String {
         ReasonKind::StandingBy => {
             "Run `weir status` to see the pipelines of the active host.".to_owned()
         }
+        ReasonKind::StandbyOutdated => {
+            "Give this host the configuration and the plugins of the active host.".to_owned()
+        }
+        ReasonKind::PauseIncomplete => format!(
+            "Weir keeps trying. `weir transactions {pipeline}` lists the pending commits and aborts."
+        ),
         ReasonKind::ReloadRefused => "Fix the configuration, test it with `weir check --connect`, \
                                       and reload again."
             .to_owned(),
-        ReasonKind::PipelineStopped => {
-            "Follow the advice of the last error. Then reload or restart the host.".to_owned()
-        }
+        ReasonKind::PipelineStopped => format!(
+            "Follow the advice of the last error. Then reload the host, or run `weir pause \
+             {pipeline}` and `weir resume {pipeline}`."
+        ),
         ReasonKind::MostlyRefused => {
             format!("Fix the cause, and then run `weir replay {pipeline}`.")
         }

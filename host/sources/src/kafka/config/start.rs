@@ -35,13 +35,17 @@ pub(crate) struct StartAt {
     /// `{ orders: { 0: 1200, 1: 1187 } }`.
     #[serde(default, skip_serializing)]
     #[schemars(with = "BTreeMap<String, BTreeMap<String, u64>>")]
-    offsets: Option<BTreeMap<String, BTreeMap<String, i64>>>,
+    offsets: Option<WrittenOffsets>,
 }
+
+/// Offsets by topic and partition, as a configuration has them.
+pub(crate) type WrittenOffsets = BTreeMap<String, BTreeMap<String, i64>>;
 
 /// Offsets by topic and partition.
 pub(crate) type ByName = BTreeMap<(String, i32), i64>;
 
 /// A checked [`Start`].
+#[derive(Debug)]
 pub(crate) enum Origin<'a> {
     Moment(Moment),
     Group(&'a str),
@@ -50,20 +54,10 @@ pub(crate) enum Origin<'a> {
 
 impl Start {
     pub(crate) fn origin(&self) -> Result<Origin<'_>, Box<Contradiction>> {
-        let millis = |time| {
-            i64::try_from(
-                humantime::parse_rfc3339_weak(time)
-                    .ok()?
-                    .duration_since(UNIX_EPOCH)
-                    .ok()?
-                    .as_millis(),
-            )
-            .ok()
-        };
         let origin = match self {
             Self::Moment(word) if word == "earliest" => Some(Origin::Moment(Moment::Earliest)),
             Self::Moment(word) if word == "latest" => Some(Origin::Moment(Moment::Latest)),
-            Self::Moment(time) => millis(time).map(|time| Origin::Moment(Moment::Time(time))),
+            Self::Moment(time) => parse_time(time).map(|time| Origin::Moment(Moment::Time(time))),
             Self::Handover(StartAt {
                 group: Some(group),
                 offsets: None,
@@ -71,29 +65,29 @@ impl Start {
             Self::Handover(StartAt {
                 group: None,
                 offsets: Some(topics),
-            }) => {
-                let all = topics.iter().flat_map(|(topic, offsets)| {
-                    offsets
-                        .iter()
-                        .map(move |(index, offset)| (topic, index, offset))
-                });
-                let all = all.map(|(topic, index, offset)| {
-                    Some((
-                        (
-                            topic.clone(),
-                            index.parse().ok().filter(|index| *index >= 0)?,
-                        ),
-                        *offset,
-                    ))
-                });
-                all.collect::<Option<ByName>>()
-                    .filter(|all| !all.is_empty())
-                    .map(Origin::Offsets)
-            }
+            }) => by_name(topics).map(Origin::Offsets),
             Self::Handover(_) => None,
         };
         let help = "write `earliest`, `latest`, a time in UTC such as `2026-03-01T00:00:00Z`, `{ \
                     group: NAME }`, or `{ offsets: { TOPIC: { 0: OFFSET } } }`";
         origin.ok_or_else(|| wrong("start", "`start` is not valid", help))
     }
+}
+
+/// Parses a time in UTC, such as `2026-03-01T00:00:00Z`, into milliseconds since 1970.
+pub fn parse_time(text: &str) -> Option<i64> {
+    let time = humantime::parse_rfc3339_weak(text).ok()?;
+    i64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()
+}
+
+/// Returns `None` if there is no offset, or if a partition is not a number.
+pub(super) fn by_name(topics: &WrittenOffsets) -> Option<ByName> {
+    let mut all = ByName::new();
+    for (topic, offsets) in topics {
+        for (index, offset) in offsets {
+            let index = index.parse().ok().filter(|index| *index >= 0)?;
+            all.insert((topic.clone(), index), *offset);
+        }
+    }
+    Some(all).filter(|all| !all.is_empty())
 }

@@ -12,7 +12,7 @@ use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
 use super::state::{Ends, HELD_AFTER, PartitionState, State, Trouble};
-use super::{Shared, losses, open_transaction, start, topics};
+use super::{Shared, end, losses, open_transaction, start, topics};
 use crate::kafka::brokers::Client;
 use crate::kafka::codes::coded;
 use crate::kafka::position::{KafkaPosition, foreign};
@@ -56,6 +56,7 @@ pub(crate) async fn first_refresh(shared: &Shared, is_first_run: bool) -> Result
             || config.topics.contains(&partition.topic) && !known.contains(&partition.topic)
     });
     start::begin(shared, &new, is_first_run).await?;
+    start::warn_if_ignored(shared, is_first_run || !new.is_empty());
     let started = tokio::time::Instant::now();
     loop {
         refresh_ends(
@@ -80,7 +81,7 @@ pub(crate) async fn first_refresh(shared: &Shared, is_first_run: bool) -> Result
         // A bounded run needs every end. The partitions of a new topic get a moment for their
         // elections.
         if waiting == 0
-            || config.follow
+            || config.is_following()
                 && waiting < all
                 && (are_placed || started.elapsed() >= LEADER_PATIENCE.min(config.timeout.0))
         {
@@ -91,7 +92,8 @@ pub(crate) async fn first_refresh(shared: &Shared, is_first_run: bool) -> Result
         }
         tokio::time::sleep(REFRESH_EVERY).await;
     }
-    if !config.follow {
+    if !config.is_following() {
+        end::apply(shared).await?;
         name_holders(shared, Duration::ZERO).await;
     }
     if shared.state().watched.is_empty() && config.pattern.is_some() {
@@ -292,7 +294,7 @@ async fn refresh_ends(
                 Trouble::note(&mut watch.outage, coded(error))
             }
             // The rights on a topic may be deleted with it. The list of topics tells.
-            Some(Err(error)) if !error.is_denial() || !shared.config.follow => {
+            Some(Err(error)) if !error.is_denial() || !shared.config.is_following() => {
                 return Err(coded(error));
             }
             Some(Err(_)) | None => {

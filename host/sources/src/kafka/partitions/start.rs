@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use weir_kafka::{Moment, Partition};
-use weir_protocol::SplitId;
+use weir_protocol::{Hash, SplitId};
 use weir_records::source::SourceError;
 
 use super::{Shared, group};
@@ -86,6 +86,20 @@ pub(crate) async fn begin(
         }
     }
     Ok(())
+}
+
+/// Warns once if `start` differs from that of the last run, although it has not been applied.
+pub(super) fn warn_if_ignored(shared: &Shared, is_applied: bool) {
+    let written = format!("{:?}", shared.config.origin().ok());
+    let digest = format!("{:.16}", Hash::of(written.as_bytes()).to_string());
+    let before = shared.state().memory.start.replace(digest.clone());
+    if !is_applied && shared.config.start.is_some() && before.is_some_and(|old| old != digest) {
+        tracing::warn!(
+            "`start` has changed, but it applies only to a pipeline's first run. To read from \
+             another place, pause the pipeline, and run `weir rewind` with `--to-time` or \
+             `--to-offset`"
+        );
+    }
 }
 
 async fn of_group(

@@ -51,6 +51,9 @@ pub(crate) struct Memory {
     /// Whether an operator has reset the pipeline before its first checkpoint.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) was_reset: bool,
+    /// A hash of the last run's `start`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) start: Option<String>,
 }
 
 /// What this generation knows about one partition: its ends, and why it may be unreadable.
@@ -418,6 +421,7 @@ impl State {
             ends,
             handover: self.memory.handover.clone(),
             was_reset: self.memory.was_reset,
+            start: self.memory.start.clone(),
         })
         .0
         .to_vec()

@@ -107,7 +107,7 @@ pub(crate) async fn topics(shared: &Shared) -> Result<Vec<(Topic, TopicId)>, Sou
             &format!("the user may not read topic {}", forbidden.name),
         ));
     }
-    if topics.is_empty() && !config.follow {
+    if topics.is_empty() && !config.is_following() {
         return Err(stop(codes::NO_TOPIC, "no topic matches `pattern`"));
     }
     let mut state = shared.state();

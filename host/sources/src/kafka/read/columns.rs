@@ -221,7 +221,7 @@ impl<'a> Columns<'a> {
             }
         };
         if !matches!(added, Added::No | Added::Halted(_)) {
-            place.version = version;
+            place.set_version(version);
             place.second_rules = self
                 .converter
                 .as_ref()
@@ -308,6 +308,7 @@ impl<'a> Columns<'a> {
             .map(|(name, value)| (copy(name), value.map(copy)))
             .collect();
         Added::Undecodable(Box::new(Undecodable {
+            source_record: None,
             header: None,
             split: self.split.clone(),
             record: place.number(),

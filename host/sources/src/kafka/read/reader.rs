@@ -137,6 +137,44 @@ impl KafkaReader {
         )
     }
 
+    /// Waits until the source's `rate` allows some records, and reads at most that many.
+    async fn read_at_pace(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
+        let readers = self.readers.clone();
+        let Some(pace) = &readers.pace else {
+            return self.read_now(limits).await;
+        };
+        let limits = BatchLimits {
+            records: pace.due(limits.records.into()).await as u32,
+            ..*limits
+        };
+        let read = self.read_now(&limits).await?;
+        match &read {
+            Read::Batch(batch) => pace.took(batch.count.into()),
+            Read::Undecodable(_) => pace.took(1),
+            Read::Skipped | Read::Idle | Read::End => {}
+        }
+        Ok(read)
+    }
+
+    async fn read_now(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
+        let read = match self.read_fetched(limits) {
+            Ok(Some(read)) => return Ok(read),
+            Ok(None) => {
+                self.cursor = Cursor::default();
+                Box::pin(self.read_on(limits)).await
+            }
+            Err(obstacle) => Box::pin(self.after_obstacle(obstacle, limits)).await,
+        };
+        match read {
+            // The other partitions go on, and the state shows this one.
+            Err(error) if error.retry && self.end().is_none() => {
+                self.watch(|watch| Trouble::note(&mut watch.failed_fetch, error));
+                Ok(Read::Idle)
+            }
+            read => read,
+        }
+    }
+
     /// Fetches once, and reads from that.
     async fn read_on(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let nothing = if self.end().is_some() {
@@ -354,22 +392,11 @@ impl KafkaReader {
 #[async_trait]
 impl SplitReader for KafkaReader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
-        let read = match self.read_fetched(limits) {
-            Ok(Some(read)) => return Ok(read),
-            Ok(None) => {
-                self.cursor = Cursor::default();
-                Box::pin(self.read_on(limits)).await
-            }
-            Err(obstacle) => Box::pin(self.after_obstacle(obstacle, limits)).await,
-        };
-        match read {
-            // The other partitions go on, and the state shows this one.
-            Err(error) if error.retry && self.end().is_none() => {
-                self.watch(|watch| Trouble::note(&mut watch.failed_fetch, error));
-                Ok(Read::Idle)
-            }
-            read => read,
+        // A repair is not slowed down, because later commits wait for it.
+        if self.readers.pace.is_none() || matches!(self.purpose, Purpose::Replay { .. }) {
+            return self.read_now(limits).await;
         }
+        Box::pin(self.read_at_pace(limits)).await
     }
 
     fn position(&self) -> Position {

@@ -10,7 +10,7 @@ const GATHER_SECONDS: f64 = 0.02;
 
 /// Lets records through at a rate, over all splits of a source.
 #[derive(Debug)]
-pub(super) struct Pace {
+pub(crate) struct Pace {
     /// Records per second. `None`: unlimited.
     rate: Option<f64>,
     state: Mutex<Option<State>>,
@@ -25,7 +25,7 @@ struct State {
 
 impl Pace {
     /// `rate` is in records per second.
-    pub(super) fn new(rate: Option<u64>) -> Self {
+    pub(crate) fn new(rate: Option<u64>) -> Self {
         Self {
             rate: rate.map(|rate| rate.max(1) as f64),
             state: Mutex::new(None),
@@ -34,7 +34,7 @@ impl Pace {
 
     /// Waits until records are allowed, and returns their number, from 1 to `most`. Waits at most
     /// one second, unless other readers use the allowance.
-    pub(super) async fn due(&self, most: u64) -> u64 {
+    pub(crate) async fn due(&self, most: u64) -> u64 {
         let Some(rate) = self.rate else { return most };
         let wanted = (rate * GATHER_SECONDS).max(1.0).min(most as f64);
         loop {
@@ -47,7 +47,7 @@ impl Pace {
     }
 
     /// Subtracts emitted records from the allowance.
-    pub(super) fn took(&self, records: u64) {
+    pub(crate) fn took(&self, records: u64) {
         if let Some(state) = self
             .state
             .lock()

@@ -1,0 +1,229 @@
+//! `weir pause PIPELINE` and `weir resume PIPELINE` stop and start one pipeline, while the host runs
+//! the others.
+
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::json;
+use weir_config::{Draft, LedgerConfig, ProcessVariables};
+use weir_ledger::{Holder, LedgerReader, Times};
+use weir_pipeline::codes::PAUSE_INCOMPLETE;
+use weir_pipeline::host_status::HostStatus;
+use weir_pipeline::owed::Owed;
+use weir_pipeline::stop::Stop;
+use weir_protocol::PipelineId;
+use weir_service::clock;
+use weir_service::supervisor::{self, RunError};
+use weir_service::units::{grouped, time};
+
+use super::Failure;
+use super::access::{with_notice, with_pipeline};
+use super::args::{ConfigArgs, EngineArgs};
+use super::ledger::{ledger_failure, open, open_read_only, unknown_pipeline, with_queues};
+use super::one_shot::settle;
+use super::output::Output;
+use crate::error::Exit;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Args)]
+pub(super) struct PauseArgs {
+    /// The name of the pipeline
+    pipeline: PipelineId,
+    /// How long to wait until the pause is complete, such as `30s`; the pause stays in force after
+    /// a timeout
+    #[arg(long, value_name = "TIME", default_value = "2m")]
+    timeout: humantime::Duration,
+    #[command(flatten)]
+    config: ConfigArgs,
+    #[command(flatten)]
+    engine: EngineArgs,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct ResumeArgs {
+    /// The name of the pipeline
+    pipeline: PipelineId,
+    #[command(flatten)]
+    config: ConfigArgs,
+}
+
+/// Records the pause, and waits until the pipeline's transactions are committed or aborted.
+pub(super) async fn pause(args: PauseArgs, output: Output) -> Result<Exit, Failure> {
+    let id = &args.pipeline;
+    let (config, reader) = open_for(&args.config, id).await?;
+    let ledger = open(&config).await?;
+    ledger.pause(id).await.map_err(ledger_failure)?;
+    let is_complete = with_notice(id, wait_for_host(&args, &*reader)).await?;
+    if !is_complete {
+        complete_without_host(&args, &config, &*reader).await?;
+    }
+    if output.json {
+        output.data(&json!({ "pipeline": id, "paused": true }).to_string());
+    } else {
+        output.tell(&format!(
+            "{id}: paused, with no pending commits or aborts; `weir resume {id}` starts it again"
+        ));
+    }
+    Ok(Exit::Done)
+}
+
+pub(super) async fn resume(args: ResumeArgs, output: Output) -> Result<Exit, Failure> {
+    let id = &args.pipeline;
+    let (config, reader) = open_for(&args.config, id).await?;
+    let was_paused = reader
+        .pauses()
+        .await
+        .map_err(ledger_failure)?
+        .contains_key(id);
+    if was_paused {
+        let claim = supervisor::command_claim(&open(&config).await?)?;
+        let resumed = with_notice(id, weir_pipeline::pause::resume(&claim, id)).await;
+        resumed.map_err(RunError::from)?;
+    }
+    if output.json {
+        let data = json!({ "pipeline": id, "paused": false, "was_paused": was_paused });
+        output.data(&data.to_string());
+        return Ok(Exit::Done);
+    }
+    let result = match living_host(&*reader).await? {
+        _ if !was_paused => "was not paused, so nothing has changed",
+        Some(_) => "resumed; `weir status` shows its progress",
+        None => "resumed; no host is running, so the next `weir run` starts it",
+    };
+    output.tell(&format!("{id}: {result}"));
+    Ok(Exit::Done)
+}
+
+/// Opens the ledger for reading. Fails unless the configuration or the ledger has the pipeline, so
+/// that a misspelled name does not look like a success.
+async fn open_for(
+    args: &ConfigArgs,
+    id: &PipelineId,
+) -> Result<(LedgerConfig, Box<dyn LedgerReader>), Failure> {
+    let draft = Draft::read(&args.config, &ProcessVariables)?;
+    let mut names = draft.pipeline_names();
+    let config = draft.ledger()?;
+    let reader = open_read_only(&config).await?;
+    let paused = reader.pauses().await.map_err(ledger_failure)?;
+    names.extend(paused.keys().map(PipelineId::to_string));
+    // A replay queue has no pause of its own. The pause of its pipeline covers it.
+    let facts = reader.peek(id).await.map_err(ledger_failure)?;
+    let is_stored = facts.is_some()
+        && !names
+            .iter()
+            .any(|name| weir_pipeline::queue::is_of(id.as_str(), name));
+    if !is_stored && !names.iter().any(|name| name == id.as_str()) {
+        let known = names.iter().map(String::as_str);
+        return Err(unknown_pipeline(id, "the configuration", known));
+    }
+    Ok((config, reader))
+}
+
+/// The holder of the ledger's lease, unless that process has provably ended.
+async fn living_host(reader: &dyn LedgerReader) -> Result<Option<Holder>, Failure> {
+    let holder = reader.holder().await.map_err(ledger_failure)?;
+    let here = Holder::this_process().ok();
+    Ok(holder.filter(|holder| here.is_none_or(|here| !holder.is_gone(&here))))
+}
+
+/// Waits until the host has completed the pause. Returns `false` if no host is running.
+async fn wait_for_host(args: &PauseArgs, reader: &dyn LedgerReader) -> Result<bool, Failure> {
+    let id = &args.pipeline;
+    let deadline = clock::now() + *args.timeout;
+    loop {
+        let Some(pause) = reader.pauses().await.map_err(ledger_failure)?.remove(id) else {
+            return Err(ledger_failure(weir_ledger::LedgerError::NotPaused {
+                pipeline: id.clone(),
+            }));
+        };
+        let Some(host) = living_host(reader).await? else {
+            return Ok(false);
+        };
+        let pending = pending(reader, id).await?;
+        if pause.is_released && pending.is_empty() {
+            return Ok(true);
+        }
+        if clock::now() >= deadline {
+            return Err(match pause.is_released {
+                true => incomplete(id, &pending, &last_error(reader, id).await?),
+                false => RunError::from(Stop::not_released(id, &host)).into(),
+            });
+        }
+        clock::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Does a host's part of the pause in this process.
+async fn complete_without_host(
+    args: &PauseArgs,
+    config: &LedgerConfig,
+    reader: &dyn LedgerReader,
+) -> Result<(), Failure> {
+    let id = &args.pipeline;
+    with_pipeline(config, id, async |access| {
+        if pending(reader, id).await?.is_empty() {
+            return Ok(());
+        }
+        let errors = settle(access, &args.config.config, &args.engine, id).await?;
+        match pending(reader, id).await? {
+            none if none.is_empty() => Ok(()),
+            pending => Err(incomplete(id, &pending, &errors)),
+        }
+    })
+    .await
+}
+
+/// Describes the pending commits and aborts of a pipeline and its replay queues.
+async fn pending(reader: &dyn LedgerReader, id: &PipelineId) -> Result<Vec<String>, Failure> {
+    let mut lines = Vec::new();
+    if reader.peek(id).await.map_err(ledger_failure)?.is_none() {
+        return Ok(lines);
+    }
+    for facts in with_queues(reader, id).await? {
+        let times: Times = reader
+            .times(&facts.pipeline)
+            .await
+            .map_err(ledger_failure)?;
+        let owed = Owed::of(&facts, &times).map_err(ledger_failure)?;
+        for commit in &owed.transactions {
+            let expiry = commit.left_ms.map_or_else(String::new, |left| {
+                let left = time(Duration::from_millis(left));
+                format!(", which its target may forget in {left}")
+            });
+            lines.push(format!(
+                "the commit of epoch {} in sink {}, with {} records{expiry}",
+                commit.epoch,
+                commit.sink,
+                grouped(commit.records)
+            ));
+        }
+        for sweep in owed.sweeps.iter().chain(&owed.under_way) {
+            lines.push(format!(
+                "the abort of any transactions that generation {} has left",
+                sweep.generation
+            ));
+        }
+    }
+    Ok(lines)
+}
+
+/// The error that the host reports for a pipeline, after a colon. It is empty if there is none.
+async fn last_error(reader: &dyn LedgerReader, id: &PipelineId) -> Result<String, Failure> {
+    let stored = reader.host_status().await.map_err(ledger_failure)?;
+    let status = HostStatus::read(&stored.unwrap_or_default());
+    let note = status.get(id).and_then(|status| status.note.as_ref());
+    Ok(note.map(|note| format!(": {note}")).unwrap_or_default())
+}
+
+fn incomplete(id: &PipelineId, pending: &[String], error: &str) -> Failure {
+    let lines = String::from_iter(pending.iter().map(|line| format!("\n  - {line}")));
+    Failure::Coded {
+        code: PAUSE_INCOMPLETE,
+        message: format!(
+            "pipeline {id} reads nothing now, but its pause is not complete{error}\n  These are \
+             pending:{lines}\n  Fix the cause, and run `weir pause {id}` again"
+        ),
+        exit: Exit::NotPossible,
+    }
+}
