@@ -112,6 +112,31 @@ tests:
         expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
         exp_samples: []
 
+  - name: a pause warns only after 12 hours
+    interval: 1m
+    input_series:
+      - series: 'weir_pipeline_state{job="weir", instance="a", pipeline="p", state="paused"}'
+        values: 1x730
+    promql_expr_test:
+      - eval_time: 11h
+        expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 12h
+        expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="WeirPipelinePaused", severity="warning"}', value: 1 }
+
+  - name: a standby that cannot take over warns after five minutes
+    interval: 1m
+    input_series:
+      - series: 'weir_standby_outdated{job="weir", instance="b"}'
+        values: 1x8
+    promql_expr_test:
+      - eval_time: 6m
+        expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="WeirStandbyOutdated", severity="warning"}', value: 1 }
+
   - name: a large lag alone fires nothing
     interval: 1m
     input_series:

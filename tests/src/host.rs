@@ -249,24 +249,72 @@ impl CommandEnd {
 
 /// Runs a command other than `run` on a config, and waits for its end.
 pub async fn weir(config: &Path, arguments: &[&str]) -> CommandEnd {
-    let mut command = Command::new(crate::paths::binary("weir"));
-    command
-        .args(arguments)
-        .arg("--config")
-        .arg(config)
-        .env("NO_COLOR", "1")
-        .env("WEIR_LOG", "warn")
-        .stdin(Stdio::null())
-        .kill_on_drop(true);
-    let output = tokio::time::timeout(PATIENCE, command.output()).await;
-    let output = output
-        .unwrap_or_else(|_| panic!("{arguments:?} did not end within {PATIENCE:?}"))
-        .unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    CommandEnd {
-        code: output.status.code(),
-        stdout: text(output.stdout),
-        stderr: text(output.stderr),
+    RunningCommand::start(config, arguments).wait().await
+}
+
+/// Runs a command other than `run` until it ends itself at a fault point.
+pub async fn crash_command(config: &Path, arguments: &[&str], point: &str) {
+    let environment = [("WEIR_CRASH_AT", point)];
+    let command = RunningCommand::spawn("weir-faults", config, arguments, &environment);
+    let end = command.wait().await;
+    assert_eq!(end.code, None, "it did not get to {point}: {end:?}");
+}
+
+/// A command other than `run`. Killed when dropped.
+#[derive(Debug)]
+pub struct RunningCommand {
+    child: Child,
+    arguments: String,
+}
+
+impl RunningCommand {
+    /// Starts a command on a config.
+    pub fn start(config: &Path, arguments: &[&str]) -> Self {
+        Self::spawn("weir", config, arguments, &[])
+    }
+
+    fn spawn(
+        binary: &str,
+        config: &Path,
+        arguments: &[&str],
+        environment: &[(&str, &str)],
+    ) -> Self {
+        let child = Command::new(crate::paths::binary(binary))
+            .args(arguments)
+            .arg("--config")
+            .arg(config)
+            .env("NO_COLOR", "1")
+            .env("WEIR_LOG", "warn")
+            .envs(environment.iter().copied())
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+        Self {
+            child,
+            arguments: arguments.join(" "),
+        }
+    }
+
+    /// The process id.
+    pub fn pid(&self) -> u32 {
+        self.child.id().expect("the command has not ended")
+    }
+
+    /// Waits for its end.
+    pub async fn wait(self) -> CommandEnd {
+        let output = tokio::time::timeout(PATIENCE, self.child.wait_with_output()).await;
+        let output = output
+            .unwrap_or_else(|_| panic!("`{}` did not end within {PATIENCE:?}", self.arguments))
+            .unwrap();
+        let text = |bytes| String::from_utf8(bytes).unwrap();
+        CommandEnd {
+            code: output.status.code(),
+            stdout: text(output.stdout),
+            stderr: text(output.stderr),
+        }
     }
 }
 

@@ -24,7 +24,7 @@ pub(crate) enum Database {
 
 impl Database {
     /// The URL of a ledger that does not exist yet.
-    fn url(self) -> String {
+    pub(crate) fn url(self) -> String {
         match self {
             Database::Sqlite => SQLITE.to_owned(),
             Database::Postgres => postgres::url_of_new_schema(),

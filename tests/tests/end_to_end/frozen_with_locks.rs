@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use weir_tests::host::{Host, eventually};
 use weir_tests::other_program::Lock;
 use weir_tests::postgres::Session;
+use weir_tests::project::Project;
 use weir_tests::sqlite_locks;
 
 use crate::end_to_end::fixture::{Database, Orders};
@@ -85,7 +86,7 @@ async fn stalls_the_takeover(take: fn(&Path) -> Lock) {
     freeze_without_locks(&first, &orders).await;
     let lock = take(&orders.project.join("weir.db"));
     assert!(
-        is_locked(&orders),
+        is_locked(&orders.project, &orders.ledger),
         "`freeze_without_locks` would miss this lock"
     );
 
@@ -184,9 +185,14 @@ async fn freeze_with_row_of(table: &str, host: &Host, orders: &Orders) -> Instan
 /// Freezes a host that holds no lock in the ledger, so that another one can take over when the
 /// lease has run out, and no later.
 pub(crate) async fn freeze_without_locks(host: &Host, orders: &Orders) {
+    freeze_without_locks_in(host, &orders.project, &orders.ledger).await;
+}
+
+/// The same for any project, with the URL of its ledger.
+pub(crate) async fn freeze_without_locks_in(host: &Host, project: &Project, ledger: &str) {
     eventually("the host is frozen without a lock", async || {
         host.freeze().await;
-        let locked = is_locked(orders);
+        let locked = is_locked(project, ledger);
         if locked {
             host.wake();
             tokio::time::sleep(Duration::from_millis(3)).await;
@@ -197,15 +203,15 @@ pub(crate) async fn freeze_without_locks(host: &Host, orders: &Orders) {
 }
 
 /// Whether any process may hold a lock of the ledger. That includes a standby host.
-fn is_locked(orders: &Orders) -> bool {
-    match orders.ledger.rsplit_once("schema=") {
-        None => sqlite_locks::any(&orders.project.join("weir.db")),
+fn is_locked(project: &Project, ledger: &str) -> bool {
+    match ledger.rsplit_once("schema=") {
+        None => sqlite_locks::any(&project.join("weir.db")),
         Some((_, schema)) => {
             let open = format!(
                 "SELECT 1 FROM pg_stat_activity WHERE application_name = 'weir {schema}' AND \
                  xact_start IS NOT NULL"
             );
-            !Session::new(&orders.ledger).run(&open).is_empty()
+            !Session::new(ledger).run(&open).is_empty()
         }
     }
 }

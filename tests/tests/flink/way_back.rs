@@ -2,6 +2,7 @@
 
 use weir_tests::changes::round_trip;
 use weir_tests::flink::commands::outcome;
+use weir_tests::host::{Host, weir};
 use weir_tests::paths;
 
 use super::rig::{Rig, refused};
@@ -19,6 +20,29 @@ async fn a_pipeline_comes_back_only_at_the_last_savepoint_of_an_ended_job() {
     refused(rig.revert(&["--savepoint", &older]), "flink-older-state");
     rig.revert(&["--savepoint", &last]).unwrap();
     rig.on_a_host("").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_paused_pipeline_goes_to_flink_and_back_while_its_host_runs() {
+    let rig = Rig::new(&["a"]);
+    let config = rig.project.join("weir.yaml");
+    let mut host = Host::start(&config, &[]);
+    rig.feed();
+    rig.has_each_once();
+    refused(rig.submit(&[]), "`weir pause PIPELINE`");
+    let succeeds = async |command: &str| {
+        let end = weir(&config, &[command, &rig.name]).await;
+        assert_eq!(end.code, Some(0), "{end:?}");
+    };
+    succeeds("pause").await;
+
+    let job = rig.deliver(&[]);
+    let savepoint = rig.stop(&job);
+    rig.revert(&["--savepoint", &savepoint]).unwrap();
+    succeeds("resume").await;
+    rig.feed();
+    rig.has_each_once();
+    assert!(!host.has_ended());
 }
 
 mod flink_long {

@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 mod answers;
+mod backfill;
 mod examples;
 mod fields;
 mod joining;
@@ -10,6 +11,7 @@ pub(crate) mod oauth;
 mod production;
 mod proxy;
 mod reading;
+mod rewind;
 mod steps;
 mod target;
 mod verdicts;

@@ -109,6 +109,12 @@ impl<'a> Watched<'a> {
         message.unwrap()
     }
 
+    /// Runs a command on the host's configuration, and asserts its exit code.
+    pub(super) async fn command(&self, arguments: &[&str], code: i32) {
+        let end = weir(&self.config, arguments).await;
+        assert_eq!(end.code, Some(code), "{end:?}");
+    }
+
     /// Waits until `weir status` prints all these texts.
     pub(super) async fn status_says(&self, texts: &[&str]) {
         eventually(&format!("weir status says {texts:?}"), async || {

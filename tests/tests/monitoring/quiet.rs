@@ -23,7 +23,7 @@ fn transactional_topic(kafka: &Kafka) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn idle_pipelines_a_long_catch_up_and_a_standby_fire_no_alert() {
+async fn idle_pipelines_a_pause_a_long_catch_up_and_a_standby_fire_no_alert() {
     let kafka = Kafka::shared();
     let project = Project::default();
     project.write("half.jsonl", "{\"id\":1}\n{\"id");
@@ -59,15 +59,24 @@ async fn idle_pipelines_a_long_catch_up_and_a_standby_fire_no_alert() {
     let keys = "checkpoint: { interval: 500ms, records: 20 }";
     pipelines += &pipeline("orders", &source, &slow.sink("max_records: 5"), keys);
 
+    let paused_topic = kafka.topic(1);
+    let source = kafka.source(&format!("topics: [{paused_topic}], format: json"));
+    let sink = FOLDER.replace("orders", "paused");
+    pipelines += &pipeline("paused", &source, &sink, QUICK);
+
     let weir = Watched::start(&project, "", &pipelines).await;
     eventually("the catch-up has begun", async || slow.count() > 0).await;
+    weir.command(&["pause", "paused"], 0).await;
+    kafka.write(&paused_topic, records(0..100).map(Record::of));
     let standby = Watched::another(&project, "standby").await;
     let prometheus = Prometheus::scraping(&[&weir.admin, &standby.admin]).await;
     tokio::time::sleep(TEN_MINUTES).await;
 
     let ever_fired = r#"max_over_time(ALERTS{alertstate="firing"}[1h])"#;
     assert_eq!(prometheus.alerts(ever_fired).await, BTreeSet::new());
-    assert_eq!(prometheus.query("weir_stalled_seconds").await.len(), 7);
+    assert_eq!(prometheus.query("weir_stalled_seconds").await.len(), 8);
+    let paused = r#"weir_pipeline_state{pipeline="paused", state="paused"} == 1"#;
+    assert_eq!(prometheus.query(paused).await.len(), 1);
     assert!(weir.metric("weir_source_lag_records") > Some(0.0));
     assert_eq!(weir.status_of("/health"), 200, "{}", weir.host.read_log());
 }

@@ -1,7 +1,9 @@
 //! A target that is down or locked, and a full spool disk.
 
+use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
 use weir_tests::host::{eventually, says};
 use weir_tests::kafka::{Kafka, Record};
+use weir_tests::pipeline::doris;
 use weir_tests::postgres::{Server, Session};
 use weir_tests::project::Project;
 
@@ -69,6 +71,41 @@ async fn a_target_that_is_locked_or_down_fires_an_alert_and_the_lag_never_freeze
     server.recover();
     has_rows("200").await;
     prometheus.fires(&[]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pause_with_a_pending_commit_fires_the_alert_for_its_expiry() {
+    let project = Project::default();
+    let emulator = Emulator::start(&project.folder("doris")).await;
+    emulator
+        .create_table("shop", "orders", ORDERS_COLUMNS)
+        .await;
+    emulator.fail_commits(true).await;
+    let sink = doris(&emulator, "shop", "orders").join(", ");
+    let sink = sink.replace("settle: 1 }", "settle: 1, prepared_lifetime: 30 }");
+    let orders = pipeline("orders", "generate: { rate: 100 }", &sink, QUICK);
+    let weir = Watched::start(&project, "", &orders).await;
+    eventually("a commit is pending", async || {
+        weir.metric("weir_unconfirmed_transactions") > Some(0.0)
+    })
+    .await;
+    weir.command(&["pause", "orders", "--timeout", "1s"], 8)
+        .await;
+    says(
+        &weir.has_reason("pause-incomplete").await,
+        &["pending commit"],
+    );
+    let prometheus = Prometheus::scraping(&[&weir.admin]).await;
+    eventually("the alert for the expiry fires", async || {
+        let firing = prometheus.alerts(r#"ALERTS{alertstate="firing"}"#).await;
+        firing.contains("WeirExpiryNear orders")
+    })
+    .await;
+
+    emulator.fail_commits(false).await;
+    weir.command(&["pause", "orders"], 0).await;
+    prometheus.fires(&[]).await;
+    assert_eq!(emulator.unfinished().await, 0);
 }
 
 mod on_own_disks {
