@@ -23,6 +23,9 @@ const READS: &[(&str, &str)] = &[
     ("notes", "reads"),
     ("configurations", "reads"),
     ("finished", "reads"),
+    ("pauses", "reads"),
+    ("for_paused", "only makes another handle"),
+    ("paused_pipeline", "is known since the handle was made"),
     (
         "withdraw",
         "has the points of `write_notes`, and is crashed by the tests of `weir rewrite`",
@@ -151,7 +154,10 @@ fn every_write_of_the_ledger_is_a_step() -> Result<(), String> {
     let steps = LedgerStep::ALL
         .iter()
         .filter(|step| **step != NOT_A_METHOD)
-        .map(|step| snake(&format!("{step:?}")));
+        .flat_map(|step| match step {
+            LedgerStep::WritePause => vec!["pause".to_owned(), "resume".to_owned()],
+            _ => vec![snake(&format!("{step:?}"))],
+        });
     let reads = READS.iter().map(|(name, _)| (*name).to_owned());
     same(
         "methods of the ledger",

@@ -93,8 +93,10 @@ async fn a_pause_and_a_resume_start_a_stopped_pipeline_again() {
     job.write("in/a", orders(1..=4));
     let _host = Host::start(&job.config, &[]);
     shows(&job, &orders(1..=4)).await;
+    job.weir(&["pause", "p"], 0).await;
     std::fs::remove_dir_all(job.project.join("out")).unwrap();
     job.write("in/b", orders(5..=9));
+    job.weir(&["resume", "p"], 0).await;
     eventually("the pipeline has stopped", async || {
         let status = job.weir(&["status", "--json"], 0).await.json();
         status["pipelines"]["p"]["state"] == "stopped"

@@ -59,6 +59,7 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
         "Time left: <b>59m",
         "<dt>Dead letters</dt><dd>1<",
         "weir explain plugin-unavailable",
+        "repeated for",
         r#"<td class="number">pending</td>"#,
         "Newest dead letters",
         "<code>weir letters orders</code>",
