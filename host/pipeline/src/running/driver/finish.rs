@@ -57,7 +57,9 @@ impl Driver<'_> {
             } else {
                 GenerationEnd::Outstanding
             }),
-            Ok(_) if !is_done || owes_sweeps => return Ok(None),
+            // The abort of a transaction that an operator has resolved as lost can outlast the commit
+            // of its replacement, and no later generation repeats it.
+            Ok(_) if !is_done || owes_sweeps || self.commits.are_running() => return Ok(None),
             outcome => outcome.clone(),
         };
         self.decisions.write_confirmations().await?;
