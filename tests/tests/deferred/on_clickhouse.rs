@@ -42,7 +42,8 @@ async fn a_very_old_server_is_refused_with_the_version_that_the_sink_needs() {
         false => Reply::status(200, ""),
     });
     let sink = format!(
-        "plugin: clickhouse, config: {{ url: 'http://{}', table: t }}",
+        "plugin: clickhouse, config: {{ url: 'http://{0}', table: t }}, grant: {{ http: \
+         ['{0}'] }}",
         server.address
     );
     let config = project.quick_config("generate: { records: 1 }", &sink, "");
