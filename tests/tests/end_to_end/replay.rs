@@ -351,7 +351,7 @@ mod on_postgres {
             }
             says(
                 &replay(&project, &[], 8).await,
-                &["sink b refused 1 record again"],
+                &["sink b rejected 1 record again"],
             );
             db.sql("alter table b drop constraint c");
             for _ in 0..2 {
