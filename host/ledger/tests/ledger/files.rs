@@ -980,3 +980,34 @@ async fn a_start_waits_for_a_reader_that_keeps_the_log_from_being_moved() {
         .await
         .unwrap();
 }
+
+#[tokio::test]
+async fn the_dead_letters_of_version_0_5_0_keep_their_states_through_the_migration() {
+    let (_folder, path) = folder();
+    drop(start(&path).await);
+    let options = SqliteConnectOptions::new().filename(&path);
+    let mut connection = options.connect().await.unwrap();
+    let back_to_0_5_0 = "PRAGMA user_version = 7; DELETE FROM _sqlx_migrations WHERE version > 7;
+        DROP TABLE configurations; DROP TABLE pause; DROP TABLE pruned_letters;
+        DROP INDEX closed_letter;
+        ALTER TABLE dead_letter DROP COLUMN source_record;
+        ALTER TABLE dead_letter DROP COLUMN rewinds;
+        ALTER TABLE dead_letter DROP COLUMN rewound_at;
+        INSERT INTO dead_letter VALUES ('orders', 'a.jsonl 3', 'files', 1, 0, 0, 'bad', 'open'),
+            ('orders', 'a.jsonl 4', 'files', 1, 0, 0, '', 'closed');";
+    sqlx::raw_sql(back_to_0_5_0)
+        .execute(&mut connection)
+        .await
+        .unwrap();
+    connection.close().await.unwrap();
+
+    let mut host = start(&path).await;
+    let store = host.ledger.clone().queues().unwrap();
+    assert_eq!(store.book(&pipeline()).await.unwrap().listed.len(), 2);
+    // This reaches a snapshot after the first epoch is deleted, which prunes the closed row.
+    host.run(130).await;
+    let book = store.book(&pipeline()).await.unwrap();
+    let open_letter = ("a.jsonl 3".to_owned(), Some(sink()));
+    assert!(book.listed.keys().eq([&open_letter]), "{book:?}");
+    assert!(book.is_pruned("a.jsonl", 4));
+}
