@@ -18,6 +18,8 @@ pub struct Call<T> {
     pub(crate) operation: Operation,
     /// `None` for the bucket itself.
     name: Option<String>,
+    /// Whether the store itself has listed the name, so that the rules for new keys do not apply.
+    is_listed: bool,
     query: Vec<(&'static str, String)>,
     headers: Vec<(&'static str, String)>,
     body: Bytes,
@@ -87,6 +89,7 @@ impl<T> Call<T> {
         Self {
             operation,
             name,
+            is_listed: false,
             query: Vec::new(),
             headers: Vec::new(),
             body: Bytes::new(),
@@ -117,6 +120,13 @@ impl<T> Call<T> {
         self
     }
 
+    pub(crate) fn of_listed_name(self) -> Self {
+        Self {
+            is_listed: true,
+            ..self
+        }
+    }
+
     pub(crate) fn with_query(mut self, name: &'static str, value: &str) -> Self {
         self.query.push((name, value.to_owned()));
         self
@@ -136,7 +146,10 @@ impl<T> Call<T> {
 
     /// The request without its signature. A `prefix` in the query starts at the bucket's path.
     pub(crate) fn request(&self, bucket: &Bucket) -> Result<Request, Error> {
-        let mut path = bucket.locate(self.name.as_deref())?;
+        let mut path = match self.name.as_deref() {
+            Some(name) if self.is_listed => bucket.locate_key(&format!("{}{name}", bucket.path())),
+            name => bucket.locate(name)?,
+        };
         if !self.query.is_empty() {
             let start = |name: &str| if name == "prefix" { bucket.path() } else { "" };
             let query: Vec<_> = self

@@ -454,10 +454,15 @@ impl Bucket {
         &self.path
     }
 
+    /// The path of a request for the object with this key.
+    pub(crate) fn locate_key(&self, key: &str) -> String {
+        format!("{}/{}", self.root, encode_path(key))
+    }
+
     /// The path of a request for an object, or for the bucket itself.
     pub(crate) fn locate(&self, name: Option<&str>) -> Result<String, Error> {
         Ok(match name {
-            Some(name) => format!("{}/{}", self.root, encode_path(&self.key(name)?)),
+            Some(name) => self.locate_key(&self.key(name)?),
             None if self.root.is_empty() => "/".to_owned(),
             None => self.root.clone(),
         })

@@ -66,7 +66,11 @@ impl Call<Piece> {
         let bytes = format!("bytes={}-{}", range.start, range.end.saturating_sub(1));
         let call = Self::new(GET, Some(name), read)
             .with_header("if-match", &format!("\"{tag}\""))
-            .with_header("range", &bytes);
+            .with_header("range", &bytes)
+            // Without this, some stores decompress an object with `Content-Encoding: gzip`, and
+            // ignore the range.
+            .with_header("accept-encoding", "gzip")
+            .of_listed_name();
         call.expecting(|refusal| match refusal.status {
             412 | 416 => Some(Piece::Replaced),
             _ if refusal.is("NoSuchKey") => Some(Piece::Missing),

@@ -13,9 +13,11 @@ use crate::{Bytes, Method, Request, Server};
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 /// In place of the body's hash. `Content-MD5` is signed, and protects the body.
 pub(crate) const UNSIGNED: &str = "UNSIGNED-PAYLOAD";
+/// Headers that may change on the way. Google Cloud Storage rewrites `accept-encoding`.
+const UNSIGNED_HEADERS: [&str; 2] = ["content-length", "accept-encoding"];
 
-/// Adds the signature, which covers all headers but the length. The query is in canonical order
-/// already.
+/// Adds the signature, which covers all headers but [`UNSIGNED_HEADERS`]. The query is in canonical
+/// order already.
 pub(crate) fn sign(
     request: &mut Request,
     payload: &str,
@@ -134,7 +136,7 @@ fn canonical(request: &Request, payload: &str, service: &str) -> (String, String
     let signed = request
         .headers
         .iter()
-        .filter(|(name, _)| name != "content-length");
+        .filter(|(name, _)| !UNSIGNED_HEADERS.contains(&name.as_str()));
     let mut headers: Vec<_> = signed
         .map(|(name, value)| {
             (

@@ -216,3 +216,19 @@ fn a_completion_repeats_the_listed_etags() {
         .is_err()
     );
 }
+
+#[test]
+fn a_read_takes_any_listed_key_and_accepts_gzip_outside_the_signature() {
+    let read = request(json!({}), Call::get_range("a//b", "tag", 0..9));
+    assert!(read.path.ends_with("/weir/a//b"), "{}", read.path);
+    let header = |wanted| {
+        &read
+            .headers
+            .iter()
+            .find(|(name, _)| name == wanted)
+            .unwrap()
+            .1
+    };
+    assert_eq!(header("accept-encoding"), "gzip");
+    assert!(header("authorization").contains("SignedHeaders=host;if-match;range;"));
+}
