@@ -108,6 +108,13 @@ pub trait Source: Send + Sync {
         self.prepare().await.map(Some)
     }
 
+    /// Restores the input format from a stored scan state, after `try_prepare` has failed. Returns
+    /// whether it is worth another try. That lets a CSV source start when none of its files is
+    /// left.
+    fn recall_input(&mut self, _scan_state: &[u8]) -> bool {
+        false
+    }
+
     /// Lists, in reading order, every split that may have unread records, including those listed
     /// before. Called at start and after each [`Source::changed`]. It is an error if a partly read
     /// split has disappeared.

@@ -18,16 +18,19 @@ weir_protocol::codes! {
         "Raise `max_record_bytes`, up to `32MiB`, or correct the file.";
     BAD_UTF8 = "source-bad-utf8", User, Never,
         "A JSON line or a CSV header is not valid UTF-8.",
-        "Convert the file to UTF-8 with `iconv -f ENCODING -t UTF-8 FILE`, where ENCODING is the file's actual encoding, such as WINDOWS-1252, GB18030, SHIFT_JIS or BIG5. Find out the encoding first: with the wrong one, `iconv` can succeed and produce wrong characters. If the encoding does not matter, read the file with `format: lines`.";
+        "Set the source's `encoding` to the file's encoding, such as `gb18030`, `big5`, `shift_jis`, `euc-kr` or `windows-1252`. `weir init` detects it, and shows a decoded line. If only this record is damaged, correct it.";
+    BAD_ENCODING = "source-bad-encoding", User, Never,
+        "A file or a record is not in the encoding that `encoding` names.",
+        "Set `encoding` to the file's actual encoding, and read files in other encodings with a separate pipeline. If only this record is damaged, correct it.";
     WRONG_KIND = "source-wrong-kind", User, Never,
-        "A file's contents do not match its name or `format`.",
-        "Convert or rename the file, or skip it with `exclude`.";
+        "A file's contents do not match `format`, or are of a kind that Weir does not read.",
+        "Convert the file, or skip it with `exclude`. In a ZIP archive, select the members to read with `members`.";
     BAD_JSON = "source-bad-json", User, Never,
         "With `validate: true`, a line is not exactly one JSON value. Or the file contains a JSON list with invalid syntax.",
         "Correct the JSON. For JSON lines, you can instead set `validate: false`, which leaves the check to the sink.";
     CSV_FIELDS = "source-csv-fields", User, Never,
         "A CSV row has too few or too many fields.",
-        "Correct the row or the header, or set `separator` to the character between the fields.";
+        "Correct the row or the header, or set `separator` to the character between the fields. If the line is a footer, such as a total, skip it with `footer`.";
     CSV_QUOTE = "source-csv-quote", User, Never,
         "A quoted CSV field is never closed, or continues after its closing quote.",
         "Close the quote. Inside a quoted field, write each quote twice. If quotes are ordinary text in the file, write `quote: none`.";
@@ -36,7 +39,7 @@ weir_protocol::codes! {
         "Write each backslash of a value twice. If backslashes are ordinary text in the file, write `escape: none`.";
     CSV_HEADER = "source-csv-header", User, Never,
         "A CSV header is unusable, or differs from the first file's header.",
-        "Give every file the same header, with a unique name for each column, or list the column names under `columns`. Read files with other columns in a separate pipeline.";
+        "Give every file the same header, with a unique name for each column, or list the column names under `columns`. Read files with other columns in a separate pipeline. In a ZIP archive, select the members to read with `members`.";
     TRUNCATED = "source-truncated", User, Never,
         "A file was truncated or overwritten before Weir had delivered all of it.",
         "Put a copy of the old contents in the same folder, under a rotated name such as `app.log.1`. Or, to accept the loss of the unread data, add the split id from the message to `abandon`. To prevent this error, rotate files by renaming them.";
@@ -50,8 +53,8 @@ weir_protocol::codes! {
         "A compressed file is incomplete or damaged.",
         "Replace the file with a complete copy.";
     REPLACED = "source-replaced", User, Never,
-        "An object or a Parquet file was replaced with different contents after Weir had delivered records from it.",
-        "Restore the earlier contents. Or set `replaced: read` to deliver all records of the new contents; the sinks then also keep the earlier records. Or set `replaced: ignore` to skip the new contents.";
+        "A file or an object was replaced with different contents after Weir had delivered records from it.",
+        "Restore the earlier contents. Or set `replaced: read` to deliver all records of the new contents; the sinks then also keep the earlier records. Or set `replaced: ignore` to skip the new contents. To load the new contents instead of the earlier records, empty the target and run `weir reset`, or let the sink upsert by a key and set `replaced: read`.";
     OBJECT_GONE = "source-object-gone", User, Never,
         "An object or a Parquet file disappeared before Weir had delivered all of its records.",
         "Restore the object or file under its old name. Or, to accept the loss of its unread records, add that name to `abandon`.";
@@ -63,7 +66,7 @@ weir_protocol::codes! {
     STORE_REFUSED = "source-store-refused", User, Never,
         "The object store rejects a request to list a bucket or to read an object.";
     TABLE_FOLDER = "source-table-folder", User, Never,
-        "The files belong to an Iceberg, Delta or Hudi table. Reading them directly would also deliver deleted and outdated rows.",
+        "The files belong to an Iceberg, Delta or Hudi table, or to the output of a Spark streaming job. Reading them directly would also deliver rows that are deleted, outdated or not committed.",
         "Export the table with a query engine that supports its format, and read that export. If the pattern matches the table by accident, skip the table with `exclude`.";
     BAD_PARQUET = "source-bad-parquet", User, Never,
         "A Parquet file is damaged, exceeds a limit, or uses a feature that Weir does not read.",

@@ -34,8 +34,8 @@ use crate::kind::{Contradiction, SourceKind, SourceState};
 use crate::objects::folder::FolderStore;
 use crate::objects::source::ObjectSource;
 use crate::tasks::blocking;
-use crate::text::blocks::Compression;
-use crate::text::header;
+use crate::text::contents::{Compression, Contents};
+use crate::text::header::{self, FirstRow};
 use crate::text::settings::{HeaderPolicy, ReadSettings};
 use crate::values::Size;
 use scan::decided::{DecidedPositions, update};
@@ -57,6 +57,8 @@ pub struct FileSource {
     /// The decided positions that the last discovery received.
     decided: Arc<DecidedPositions>,
     watch: Option<FileWatch>,
+    /// The first CSV row of an earlier run, which is used if no file has one.
+    recalled: Option<FirstRow>,
 }
 
 impl FileSource {
@@ -78,20 +80,25 @@ impl FileSource {
             scanner,
             decided: Arc::default(),
             watch: None,
+            recalled: None,
         })
     }
 
     /// Returns the first row of the first file that has one, and the column names for the sinks.
-    async fn first_header(&self) -> Result<Option<(Vec<String>, Vec<String>)>, SourceError> {
+    async fn first_header(&self) -> Result<Option<FirstRow>, SourceError> {
         let settings = self.settings.clone();
         let scanner = self.scanner.clone();
         blocking(move || {
             let config = &settings.config;
             for path in scanner.paths()?.into_iter().filter(|path| path.is_file()) {
-                let file = disk::open(&path).map_err(|error| errors::unreadable(&path, &error));
-                match file.and_then(|file| {
-                    header::read(&file, &path, Compression::of(&path), config, config.follow)
-                }) {
+                let contents = disk::open(&path).and_then(|file| {
+                    let compression = Compression::of_file(&file, &path)?;
+                    Contents::of_file(file.into(), compression)
+                });
+                match contents
+                    .map_err(|error| errors::failed(&path, &error))
+                    .and_then(|contents| header::first(&contents, &path, config, config.follow))
+                {
                     Ok(Some(header)) => {
                         if let Some(warning) = header::warning(&header.names, config)
                             && scanner.first_time(warning.clone())
@@ -145,7 +152,14 @@ impl Source for FileSource {
     }
 
     fn scan_state(&self) -> Option<Vec<u8>> {
-        self.scanner.scan_state(&self.decided)
+        self.scanner
+            .scan_state(&self.decided, header::to_remember(&self.settings))
+    }
+
+    fn recall_input(&mut self, scan_state: &[u8]) -> bool {
+        self.recalled = Scanner::first_row_in(scan_state)
+            .and_then(|row| header::recalled(row, &self.settings.config));
+        self.recalled.is_some()
     }
 
     fn unread_bytes(&self) -> Option<u64> {
@@ -173,10 +187,15 @@ impl Source for FileSource {
         let mut columns = Vec::new();
         if self.settings.config.is_csv() {
             let first_row;
-            (first_row, columns) = match self.first_header().await? {
+            (first_row, columns) = match self.first_header().await?.or_else(|| self.recalled.take())
+            {
                 Some(found) => found,
                 None if follow => return Ok(None),
-                None => header::without_rows(&self.settings.config, &self.scanner.shown())?,
+                None => header::without_rows(
+                    &self.settings.config,
+                    &self.scanner.shown(),
+                    codes::NO_FILES.remedy,
+                )?,
             };
             Arc::make_mut(&mut self.settings).header = first_row.into();
         }
@@ -264,15 +283,27 @@ impl SourceKind for FileSourceConfig {
     }
 
     fn rewrites_values(&self) -> bool {
-        self.null.is_some() || self.separator.is_some() || matches!(self.format, FileFormat::Tsv)
+        self.null.is_some()
+            || self.encoding.is_some()
+            || self.separator.is_some()
+            || matches!(self.format, FileFormat::Tsv)
     }
 
     fn decode_again(&self, value: &[u8], fields: usize, is_decoded: bool) -> Option<Vec<u8>> {
         let mut cutter = match is_decoded && self.is_csv() {
             true => Cutter::csv(Dialect::new(b',', self.null.as_deref()), fields),
-            false => self.cutter(fields),
+            false => Self {
+                encoding: None,
+                ..self.clone()
+            }
+            .cutter(fields),
         };
-        let line = [value, b"\n"].concat();
+        // A dead letter has the file's own bytes only if they were invalid in its encoding.
+        let text = match str::from_utf8(value) {
+            Err(_) if self.encoding.is_some() => self.encoding().decode_record(value)?,
+            _ => value.to_vec(),
+        };
+        let line = [&text, b"\n".as_slice()].concat();
         let limits = CutLimits {
             bytes: MAX_RECORD_BYTES,
             records: 2,

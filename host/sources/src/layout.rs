@@ -5,22 +5,18 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use weir_formats::cut::{
-    BYTE_ORDER_MARK, Dialect, Encoding, HeaderFound, Problem, ProblemKind, begins_list,
-    find_header, list_in_document,
+    Dialect, HeaderFound, Problem, ProblemKind, begins_joined, begins_list, find_header,
+    list_in_document,
 };
 use weir_formats::{Number, csv, json, time};
 use weir_records::source::SourceError;
 
 use crate::codes;
-use crate::common::config::Separator;
-use crate::common::errors::{failed, stop};
+use crate::common::config::{FileSourceConfig, Separator};
 use crate::objects::fields::folders;
-use crate::store::{ObjectStore, StoredObject};
-use crate::text::blocks::Fetched;
-use crate::text::{header, sniff};
+use crate::sample::{FileSample, SAMPLE_BYTES};
+use crate::store::ObjectStore;
 
-/// The number of bytes at the start of a file that are examined.
-const BEGINNING_BYTES: usize = 256 * 1024;
 /// The maximum number of rows that are examined.
 const ROWS: usize = 100;
 
@@ -29,7 +25,7 @@ const ROWS: usize = 100;
 pub enum Layout {
     /// One JSON value on each line.
     JsonLines,
-    /// A JSON list, or JSON objects that span several lines.
+    /// A JSON list, or JSON objects that span several lines or have nothing between them.
     JsonList,
     /// A JSON list inside an enclosing document.
     JsonDocument {
@@ -73,41 +69,39 @@ pub struct FirstFile {
     pub layout: Layout,
     /// The names in partition folders of the file's path, such as `dt` for `dt=2026-01-01`.
     pub folders: Vec<String>,
+    /// The beginning of the file, with its encoding and the members of its archive.
+    pub sample: FileSample,
 }
 
 impl FirstFile {
     /// Examines the first file of a store that is not empty. This call blocks.
-    pub(crate) fn in_store(store: Arc<dyn ObjectStore>) -> Result<Self, SourceError> {
-        for stored in store.list()?.into_iter().map(|entry| StoredObject {
-            store: store.clone(),
-            entry,
-        }) {
-            let bytes = beginning(&stored)?;
-            let text = Encoding::of(&bytes).unwrap_or_default().to_utf8(&bytes);
-            let layout = match sniff::no_text(&bytes) {
-                _ if bytes.starts_with(b"PAR1") => Some(Layout::Parquet),
-                Some(kind) => return Err(header::wrong_kind(stored.name(), kind)),
-                None => Layout::of_text(
-                    text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&text),
-                    bytes.len() < BEGINNING_BYTES,
-                ),
+    pub(crate) fn in_store(
+        store: &Arc<dyn ObjectStore>,
+        config: &FileSourceConfig,
+    ) -> Result<Self, SourceError> {
+        let found = FileSample::find_in_store(store, config, |sample| {
+            let layout = if sample.is_parquet {
+                Layout::Parquet
+            } else {
+                Layout::of_text(&sample.text, sample.is_whole)?
             };
-            if let Some(layout) = layout {
-                return Ok(Self {
-                    layout,
-                    folders: folders(&stored.name().to_string_lossy())
-                        .map(|(name, _)| name)
-                        .collect(),
-                });
-            }
-        }
-        Err(stop(
-            codes::NO_FILES,
-            format!(
-                "no file that matches {} has a row that Weir can read",
-                store.pattern()
-            ),
-        ))
+            let folders = folders(&sample.name).map(|(name, _)| name).collect();
+            Some(Self {
+                layout,
+                folders,
+                sample,
+            })
+        })?;
+        found.ok_or_else(|| {
+            SourceError::stop(
+                codes::NO_FILES,
+                format!(
+                    "no file that matches {} has a row that Weir can read. {}",
+                    store.pattern(),
+                    store.no_match_advice()
+                ),
+            )
+        })
     }
 }
 
@@ -120,6 +114,7 @@ impl Layout {
         }
         match text.trim_ascii_start().first()? {
             _ if begins_list(text) == Some(true) => Some(Self::JsonList),
+            _ if begins_joined(text) == Some(true) => Some(Self::JsonList),
             b'{' => Some(Self::JsonLines),
             _ if has_mostly_objects(text) => Some(Self::JsonLines),
             _ => Table::of(text, is_whole).map(Self::Csv),
@@ -140,25 +135,6 @@ fn has_mostly_objects(text: &[u8]) -> bool {
         .iter()
         .filter(|line| json::members(line).is_ok_and(|mut members| members.next().is_some()));
     2 * objects.count() >= lines.len()
-}
-
-fn beginning(stored: &StoredObject) -> Result<Vec<u8>, SourceError> {
-    let io = |error| failed(stored.name(), &error);
-    let mut blocks = stored.beginning()?;
-    while blocks.buffer.window().len() < BEGINNING_BYTES {
-        match blocks.fetch().map_err(io)? {
-            Fetched::More { .. } => {}
-            Fetched::Nothing { .. } | Fetched::Replaced { .. } => break,
-            Fetched::Broken(error) => return Err(io(error)),
-        }
-    }
-    Ok(blocks
-        .buffer
-        .window()
-        .iter()
-        .take(BEGINNING_BYTES)
-        .copied()
-        .collect())
 }
 
 struct SampleRow {
@@ -246,34 +222,30 @@ fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<SampleRow> {
     let mut rest = text;
     let mut lines_before = 0;
     while rows.len() < ROWS && !rest.is_empty() {
-        let (fields, length) = match find_header(
-            rest,
-            is_whole,
-            Dialect::new(separator, None),
-            BEGINNING_BYTES,
-        ) {
-            Ok(HeaderFound::Header(row)) => (row.names, row.length),
-            Ok(HeaderFound::Empty | HeaderFound::Open)
-            | Err(Problem {
-                kind: ProblemKind::OtherSeparator { .. },
-                ..
-            }) => break,
-            // A stray quote is no evidence against the separator, so divide this line without
-            // quoting.
-            Err(_) => {
-                let line = rest
-                    .split_inclusive(|byte| *byte == line_end)
-                    .next()
-                    .unwrap_or(rest);
-                let fields = csv::without_line_end(line).split(|byte| *byte == separator);
-                (
-                    fields
-                        .map(|field| String::from_utf8_lossy(field).into_owned())
-                        .collect(),
-                    line.len(),
-                )
-            }
-        };
+        let (fields, length) =
+            match find_header(rest, is_whole, Dialect::new(separator, None), SAMPLE_BYTES) {
+                Ok(HeaderFound::Header(row)) => (row.names, row.length),
+                Ok(HeaderFound::Empty | HeaderFound::Open)
+                | Err(Problem {
+                    kind: ProblemKind::OtherSeparator { .. },
+                    ..
+                }) => break,
+                // A stray quote is no evidence against the separator, so divide this line without
+                // quoting.
+                Err(_) => {
+                    let line = rest
+                        .split_inclusive(|byte| *byte == line_end)
+                        .next()
+                        .unwrap_or(rest);
+                    let fields = csv::without_line_end(line).split(|byte| *byte == separator);
+                    (
+                        fields
+                            .map(|field| String::from_utf8_lossy(field).into_owned())
+                            .collect(),
+                        line.len(),
+                    )
+                }
+            };
         let (row, below) = rest.split_at(length.min(rest.len()));
         rows.push(SampleRow {
             lines_before,

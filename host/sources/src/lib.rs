@@ -14,19 +14,22 @@
 //! | `file` | `open` | opens a split of a local text file at its position |
 //! | | `scan` | decides which file on disk belongs to which split, through rotations and edits |
 //! | `layout` | | guesses a file's format, separator and header, for `weir init` alone |
+//! | `sample` | | reads and decodes the beginning of a file, for `weir init` alone |
 //! | `objects` | `source` | is the source for buckets, for Parquet files and for files with `metadata` |
 //! | | `catalog` | decides which objects must be read |
 //! | | `reader`, `fields`, `context` | read one split, and add the fields of `metadata` |
 //! | | `position` | defines the id and the position of an object's split |
-//! | | `bucket`, `folder`, `tables` | list and fetch objects, and refuse the folders of table formats |
+//! | | `bucket`, `folder` | list and fetch objects |
+//! | | `commits`, `tables` | obey or refuse the commit logs in a folder |
 //! | | `config` | holds the keys of the `s3` source |
 //! | `parquet` | `reader`, `rows`, `columns`, `plan` | turn the rows of a Parquet file into JSON lines |
 //! | | `footer`, `pages`, `thrift`, `errors` | fetch a file's parts, within limits |
 //! | `store` | | defines what buckets and folders have in common |
 //! | `text` | `reader`, `resume` | cut the bytes of one split into batches |
-//! | | `explain`, `header`, `sniff` | handle CSV headers, and describe bad input |
+//! | | `explain`, `header`, `sniff`, `encodings` | handle CSV headers, and describe bad input |
 //! | | `progress`, `settings` | connect a reader to its source |
-//! | | `marks`, `checksum`, `blocks`, `buffer` | read, decompress and hash bytes |
+//! | | `marks`, `checksum`, `blocks`, `buffer` | read and hash bytes |
+//! | | `contents`, `archive` | decompress a file or an object |
 //! | `common` | `selection`, `pattern` | list the paths that `path` and `exclude` select |
 //! | | `losses`, `position`, `identity` | define the id and the position of a file's split |
 //! | | `contradictions`, `config` | check and hold the keys that files and buckets share |
@@ -51,6 +54,7 @@ pub mod layout;
 mod objects;
 mod pace;
 mod parquet;
+pub mod sample;
 mod source_config;
 mod store;
 mod tasks;

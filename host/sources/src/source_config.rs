@@ -14,6 +14,7 @@ use crate::kind::SourceKind;
 use crate::layout::FirstFile;
 use crate::objects::config::S3SourceConfig;
 use crate::objects::folder::FolderStore;
+use crate::sample::FileSample;
 use crate::store::ObjectStore;
 
 /// Defines `SourceConfig` from entries of the form `"key" Variant(Config) "Description.";`.
@@ -99,15 +100,40 @@ impl SourceConfig {
     }
 }
 
+impl SourceConfig {
+    /// The store of a `file` or `s3` source, and the keys that both share.
+    fn store(
+        &self,
+        folder: &Path,
+    ) -> Result<(Arc<dyn ObjectStore>, &FileSourceConfig), SourceError> {
+        match self {
+            Self::S3(bucket) => Ok((Arc::new(bucket.store(folder)?), &bucket.files)),
+            Self::File(files) => Ok((Arc::new(FolderStore::new(files, folder)?), files)),
+            _ => Err(stop(codes::NO_FILES, "the source has no files".to_owned())),
+        }
+    }
+}
+
 impl FirstFile {
-    /// Examines the first file of a `file` or `s3` source that is not empty. Only the keys that
-    /// select the files are used. A relative path starts at `folder`. This call blocks.
+    /// Examines the first file of a `file` or `s3` source that is not empty. Only `encoding` and
+    /// the keys that select files and members are used. A relative path starts at `folder`. This
+    /// call blocks.
     pub fn of(source: &SourceConfig, folder: &Path) -> Result<Self, SourceError> {
-        let store: Arc<dyn ObjectStore> = match source {
-            SourceConfig::S3(bucket) => Arc::new(bucket.store(folder)?),
-            SourceConfig::File(files) => Arc::new(FolderStore::new(files, folder)?),
-            _ => return Err(stop(codes::NO_FILES, "the source has no files".to_owned())),
-        };
-        Self::in_store(store)
+        let (store, files) = source.store(folder)?;
+        Self::in_store(&store, files)
+    }
+}
+
+impl FileSample {
+    /// Samples the files of a `file` or `s3` source in name order, and each selected member of a
+    /// ZIP archive, until `judge` returns something. It uses the same keys as [`FirstFile::of`].
+    /// This call blocks.
+    pub fn find<T>(
+        source: &SourceConfig,
+        folder: &Path,
+        judge: impl FnMut(Self) -> Option<T>,
+    ) -> Result<Option<T>, SourceError> {
+        let (store, files) = source.store(folder)?;
+        Self::find_in_store(&store, files, judge)
     }
 }

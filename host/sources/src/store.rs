@@ -3,14 +3,16 @@
 use std::io;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
-use bytes::{Buf as _, Bytes};
+use bytes::Bytes;
+use rawzip::ReaderAt;
 use weir_records::source::SourceError;
 
 use crate::codes;
 use crate::common::errors::{failed, stop};
-use crate::text::blocks::{BlockReader, Compression};
+use crate::tasks::lock;
+use crate::text::contents::{Compression, Contents, SNIFFED_BYTES};
 
 /// The most bytes that one request for text fetches.
 const READ_BYTES: u64 = 8 * 1024 * 1024;
@@ -36,6 +38,11 @@ pub(crate) trait ObjectStore: Send + Sync {
 
     /// The source's pattern, formatted for messages.
     fn pattern(&self) -> String;
+
+    /// What to do if the pattern matches nothing.
+    fn no_match_advice(&self) -> String {
+        codes::NO_FILES.remedy.to_owned()
+    }
 
     /// Lists all objects that the source selects, sorted by name. It fails rather than return a
     /// partial list.
@@ -95,51 +102,52 @@ impl StoredObject {
         }
     }
 
-    /// Opens the object as text, at `offset` in its decompressed bytes.
-    pub(crate) fn text_from(&self, offset: u64) -> Result<BlockReader, SourceError> {
-        self.text(offset, READ_BYTES)
+    /// Opens the object's decompressed contents, for a caller that reads them from their start.
+    pub(crate) fn contents(&self) -> Result<Contents, SourceError> {
+        self.open(READ_BYTES)
     }
 
-    /// Opens the object as text at its first byte, with small requests, for a caller that needs
-    /// only the beginning.
-    pub(crate) fn beginning(&self) -> Result<BlockReader, SourceError> {
-        self.text(0, PEEK_BYTES)
+    /// Opens the object's decompressed contents, for a caller that needs little of their start.
+    pub(crate) fn peek(&self) -> Result<Contents, SourceError> {
+        self.open(PEEK_BYTES)
     }
 
-    fn text(&self, offset: u64, request_bytes: u64) -> Result<BlockReader, SourceError> {
-        let compression = Compression::of(self.name());
-        let next = if compression == Compression::None {
-            offset
+    fn open(&self, first_request_bytes: u64) -> Result<Contents, SourceError> {
+        let first = self.read(0..first_request_bytes)?;
+        // An object is complete once it is listed, so an empty one is not an incomplete archive.
+        let compression = if first.is_empty() {
+            Compression::None
         } else {
-            0
+            Compression::detect(first.get(..SNIFFED_BYTES).unwrap_or(&first), self.name())
         };
-        let stream = ObjectStream {
+        let bytes = ObjectBytes {
             stored: self.clone(),
-            next,
-            request_bytes,
-            held: Bytes::new(),
+            held: Mutex::new((0, first)),
         };
-        BlockReader::of_stream(stream, compression, offset - next)
+        Contents::new(Arc::new(bytes), self.entry.size, compression)
             .map_err(|error| failed(self.name(), &error))
     }
 }
 
-struct ObjectStream {
+/// Reads an object in large requests.
+struct ObjectBytes {
     stored: StoredObject,
-    next: u64,
-    request_bytes: u64,
-    held: Bytes,
+    /// The offset and the bytes of the latest request.
+    held: Mutex<(u64, Bytes)>,
 }
 
-impl io::Read for ObjectStream {
-    fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
-        if self.held.is_empty() {
-            self.held = self
-                .stored
-                .read(self.next..self.next + self.request_bytes)
-                .map_err(io::Error::other)?;
-            self.next += self.held.len() as u64;
+impl ReaderAt for ObjectBytes {
+    fn read_at(&self, space: &mut [u8], offset: u64) -> io::Result<usize> {
+        if offset >= self.stored.entry.size {
+            return Ok(0);
         }
-        (&mut self.held).reader().read(space)
+        let mut held = lock(&self.held);
+        if !(held.0..held.0 + held.1.len() as u64).contains(&offset) {
+            let bytes = self.stored.read(offset..offset + READ_BYTES);
+            *held = (offset, bytes.map_err(io::Error::other)?);
+        }
+        let (start, bytes) = &*held;
+        let mut rest = bytes.get((offset - start) as usize..).unwrap_or_default();
+        io::Read::read(&mut rest, space)
     }
 }

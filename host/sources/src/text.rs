@@ -1,13 +1,17 @@
 //! Turns the bytes of one split of a text file or a text object into batches.
 //!
-//! `reader` reads `blocks` of the file into a `buffer`, lets [`weir_formats::cut`] find the
-//! records, and keeps the position, its `marks` and its `checksum` up to date. `resume` prepares a
-//! reader that starts in the middle of a file. `header` handles the first row of a CSV file.
-//! `sniff` and `explain` say what is wrong with bad input.
+//! `contents` decompresses a file or an object, and `archive` unpacks ZIP archives for it. `reader`
+//! reads `blocks` of the contents into a `buffer`, lets [`weir_formats::cut`] decode them and find
+//! the records, and keeps the position, its `marks` and its `checksum` up to date. `resume`
+//! prepares a reader that starts in the middle of a file. `header` handles the first row of a CSV
+//! file. `sniff`, `encodings` and `explain` say what is wrong with bad input.
 
+mod archive;
 pub(crate) mod blocks;
 mod buffer;
 pub(crate) mod checksum;
+pub(crate) mod contents;
+pub(crate) mod encodings;
 mod explain;
 pub(crate) mod header;
 pub(crate) mod marks;

@@ -15,6 +15,7 @@ mod dead_letters;
 mod delivery;
 mod delivery_letters;
 mod doris_warnings;
+mod exports;
 mod first_minute;
 mod fixture;
 mod frozen_with_locks;

@@ -2,20 +2,24 @@
 //! it consumed.
 //!
 //! Each format has a module: `lines`, `json`, `list` and `csv`. `document` finds a list in an
-//! object, `utf16` decodes UTF-16, `dialect` describes CSV variants, and `bad` locates undecodable
-//! records.
+//! object, `dialect` describes CSV variants, and `bad` locates undecodable records. `encoding`
+//! converts text to UTF-8, with the help of `utf16` and `transcoded`.
 
 mod bad;
 mod csv;
 mod dialect;
 mod document;
+mod encoding;
 mod json;
 mod lines;
 mod list;
+mod transcoded;
 mod utf16;
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod window_tests;
 
 use std::ops::Range;
 
@@ -23,10 +27,11 @@ pub use bad::{Bad, Ending};
 pub use csv::{Header, HeaderFound, find_header};
 pub use dialect::{Dialect, Quoting};
 pub use document::list_in_document;
-pub use list::begins_list;
-pub use utf16::Encoding;
+pub use encoding::Encoding;
+pub use list::{begins_joined, begins_list};
 
 use csv::CsvCutter;
+use encoding::Converted;
 use utf16::Decoded;
 
 /// How much one cut may take.
@@ -107,12 +112,14 @@ pub struct Problem {
 pub enum ProblemKind {
     /// The record is longer than `limit` bytes.
     TooLong { limit: usize },
-    /// The byte there is not UTF-8.
+    /// The byte there is not UTF-8. With a named encoding: the record there has invalid bytes.
     NotUtf8,
     /// The line that begins there is not one JSON value.
     NotJson { why: String },
     /// A JSON list, or an object over several lines, is damaged there.
     BadList { why: String },
+    /// The document that begins there has no list at `path`.
+    NoList { path: String },
     /// The row and the header have different numbers of fields.
     Fields { found: usize, expected: usize },
     /// A quote in the row is never closed, or is closed too late. Without quotes: a backslash
@@ -173,14 +180,20 @@ impl Cutter {
     /// Cuts CSV rows of `fields` fields.
     pub fn csv(dialect: Dialect, fields: usize) -> Self {
         Self {
+            encoding: dialect.encoding,
             format: Format::Csv(Box::new(CsvCutter::new(fields, dialect))),
-            ..Self::lines()
         }
     }
 
-    /// Sets the detected encoding. The `lines` format ignores it, because lines are raw bytes.
+    /// The encoding of the bytes that it cuts.
+    pub fn encoding(&self) -> Encoding {
+        self.encoding
+    }
+
+    /// Sets the encoding. The `lines` format takes only a named one, because its lines are raw
+    /// bytes otherwise.
     pub fn set_encoding(&mut self, encoding: Encoding) {
-        if !matches!(self.format, Format::Lines) {
+        if !matches!(self.format, Format::Lines) || matches!(encoding, Encoding::Named(_)) {
             self.encoding = encoding;
         }
     }
@@ -216,19 +229,14 @@ impl Cutter {
 
     /// Cuts whole records off the front, as many as the limits allow.
     pub fn cut(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
-        let Encoding::Utf16 { big_endian } = self.encoding else {
+        let Some(decoded) = self
+            .encoding
+            .convert(window.bytes, window.first, window.last)
+        else {
             return self.format.cut(window, limits);
         };
-        let decoded = Decoded::new(window.bytes, big_endian, window.first, window.last);
-        let text = decoded.text.as_bytes();
-        let cut = self.format.cut(
-            Window {
-                bytes: text,
-                first: false,
-                ..window
-            },
-            limits,
-        );
+        let text = decoded.text();
+        let cut = self.format.cut_converted(&decoded, window, limits);
         let cut = cut.map_err(|problem| Problem {
             at: decoded.outside(problem.at),
             ..problem
@@ -255,9 +263,9 @@ impl Cutter {
     /// Checks whether the window starts with the line end of a record that was taken without one at
     /// the end of the file. `grows`: more bytes may arrive.
     pub fn late_end(&self, window: &[u8], grows: bool) -> LateEnd {
-        let (text, width) = match self.encoding {
-            Encoding::Utf8 => (window.get(..2).unwrap_or(window).to_vec(), 1),
-            Encoding::Utf16 { big_endian } => (
+        let (text, width) = match self.encoding.utf16_order() {
+            None => (window.get(..2).unwrap_or(window).to_vec(), 1),
+            Some(big_endian) => (
                 Decoded::new(window.get(..4).unwrap_or(window), big_endian, false, false)
                     .text
                     .into_bytes(),
@@ -279,9 +287,9 @@ impl Cutter {
     /// there.
     pub fn rest_of_line(&self, window: &[u8], last: bool) -> (usize, bool) {
         let line_end = self.format.line_end();
-        let end = match self.encoding {
-            Encoding::Utf8 => memchr::memchr(line_end, window).map(|end| end + 1),
-            Encoding::Utf16 { big_endian } => {
+        let end = match self.encoding.utf16_order() {
+            None => memchr::memchr(line_end, window).map(|end| end + 1),
+            Some(big_endian) => {
                 let unit = if big_endian {
                     [0, line_end]
                 } else {
@@ -295,7 +303,7 @@ impl Cutter {
                     .map(|at| 2 * at + 2)
             }
         };
-        let whole_units = if self.encoding == Encoding::Utf8 || last {
+        let whole_units = if self.encoding.utf16_order().is_none() || last {
             window.len()
         } else {
             window.len() & !1
@@ -320,6 +328,47 @@ impl Format {
             Self::List { path } => list::cut(window, path, limits),
             Self::Csv(csv) => csv.cut(window, limits),
         }
+    }
+
+    /// Cuts the converted text of a window, up to the first record with invalid bytes. All offsets
+    /// in the result refer to that text.
+    fn cut_converted(
+        &mut self,
+        converted: &Converted<'_>,
+        window: Window<'_>,
+        limits: &CutLimits,
+    ) -> Result<Cut, Problem> {
+        let whole = Window {
+            bytes: converted.text(),
+            first: false,
+            ..window
+        };
+        let Some(invalid) = converted.first_invalid() else {
+            return self.cut(whole, limits);
+        };
+        let valid = Window {
+            bytes: whole.bytes.get(..invalid).unwrap_or_default(),
+            last: false,
+            ..whole
+        };
+        let before = self.cut(valid, limits)?;
+        if before.taken > 0 || before.count > 0 {
+            return Ok(before);
+        }
+        let next = self.cut(
+            whole,
+            &CutLimits {
+                records: 1,
+                ..*limits
+            },
+        )?;
+        if next.taken <= invalid {
+            return Ok(next);
+        }
+        Err(Problem {
+            at: 0,
+            kind: ProblemKind::NotUtf8,
+        })
     }
 }
 

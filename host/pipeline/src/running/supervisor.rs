@@ -259,7 +259,12 @@ impl Supervisor {
     async fn ask_source(&mut self, source: &mut dyn Source) -> Result<Option<Input>, Stop> {
         let shutdown = self.shutdown.clone();
         let lease = self.lease.clone();
-        let mut asking = std::pin::pin!(prepare(source, self.publisher.clone()));
+        let mut asking = std::pin::pin!(prepare(
+            source,
+            self.publisher.clone(),
+            self.ledger.clone(),
+            self.id.clone()
+        ));
         let mut patience = Backoff::new(SOURCE_PATIENCE, LONGEST_SOURCE_PATIENCE);
         loop {
             // A lost lease ends the host. The source's answer comes next, so that no error is
@@ -441,11 +446,23 @@ impl Supervisor {
 }
 
 /// Asks the source for its format. A followed CSV source knows it only from its first file, and the
-/// wait for that file is no stall.
-async fn prepare(source: &mut dyn Source, publisher: Publisher) -> Result<Input, Stop> {
+/// wait for that file is no stall. A source that fails may find its format in its last scan state.
+async fn prepare(
+    source: &mut dyn Source,
+    publisher: Publisher,
+    ledger: Arc<dyn Ledger>,
+    pipeline: PipelineId,
+) -> Result<Input, Stop> {
     let failed = |error| publisher.source_failed(error);
     loop {
-        if let Some(input) = source.try_prepare().await.map_err(failed)? {
+        let mut prepared = source.try_prepare().await;
+        if prepared.as_ref().is_err_and(|error| !error.retry)
+            && let Ok(Some(scan_state)) = ledger.scan_state(&pipeline).await
+            && source.recall_input(&scan_state)
+        {
+            prepared = source.try_prepare().await;
+        }
+        if let Some(input) = prepared.map_err(failed)? {
             publisher.update(PipelineProgress::has_work);
             return Ok(input);
         }

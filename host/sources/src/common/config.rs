@@ -6,9 +6,10 @@ mod separator;
 use std::borrow::Cow;
 use std::time::Duration;
 
+use glob::Pattern;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
-use weir_formats::cut::{Cutter, Dialect, Quoting};
+use weir_formats::cut::{Cutter, Dialect, Encoding, Quoting};
 use weir_protocol::SplitId;
 use weir_records::Format;
 use weir_records::source::MAX_RECORD_BYTES;
@@ -31,12 +32,24 @@ pub struct FileSourceConfig {
     #[serde(default, skip_serializing_if = "Patterns::is_empty")]
     #[schemars(extend("examples" = ["*.gz"]))]
     pub(crate) exclude: Patterns,
+    /// For ZIP archives: the members to read, as one pattern or a list of patterns. A pattern
+    /// without a `/` matches the member's name in any folder of the archive. By default, Weir reads
+    /// all members except hidden ones.
+    #[serde(default, skip_serializing_if = "Patterns::is_empty")]
+    #[schemars(extend("examples" = ["*.csv"]))]
+    pub(crate) members: Patterns,
     /// The record format. `lines`: each line is a record, and may contain any bytes. `json`: each
     /// line is one JSON value. `csv`: each row is a record, with RFC 4180 quoting; by default, the
     /// first row of each file is the header. `tsv`: like `csv`, but separated by tabs. `parquet`:
     /// each row becomes a JSON record that keeps its column types.
     #[serde(default)]
     pub(crate) format: FileFormat,
+    /// The character encoding of the files, such as `gb18030`, `big5`, `shift_jis`, `euc-kr` or
+    /// `windows-1252`. Weir converts the text to UTF-8, and treats a record with invalid bytes as
+    /// an error. By default, Weir converts only UTF-16, and passes other bytes on unchanged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String", length(min = 1), extend("examples" = ["gb18030", "windows-1252"]))]
+    pub(crate) encoding: Option<String>,
     /// Whether to keep running at the end of the files, and wait for appended data and new files.
     /// With `false`, Weir reads each file up to the size that it had at the start, and then the
     /// pipeline ends.
@@ -54,9 +67,9 @@ pub struct FileSourceConfig {
     pub(crate) validate: bool,
     /// Whether Weir detects the layout of each file from its first bytes. For `format: csv` without
     /// `separator`, Weir detects the separator from the header. For `format: json`, if the file
-    /// contains a JSON list, each item becomes a record. By default, detection is on if the
-    /// pipeline has no steps and all its sinks write to ClickHouse, Iceberg, MySQL, PostgreSQL or
-    /// Parquet.
+    /// contains a JSON list, or objects with nothing between them, each becomes a record. By
+    /// default, detection is on if the pipeline has no steps and all its sinks write to ClickHouse,
+    /// Iceberg, MySQL, PostgreSQL or Parquet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "bool")]
     pub(crate) detect: Option<bool>,
@@ -66,8 +79,8 @@ pub struct FileSourceConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String", length(min = 1), extend("examples" = ["features", "data.rows"]))]
     pub(crate) items: Option<String>,
-    /// For `format: csv`: the field separator, one of `","`, `";"`, `"|"` or `tab`. Sinks always
-    /// receive comma-separated rows.
+    /// For `format: csv`: the field separator, one of `","`, `";"`, `"|"`, `tab` or `space`. Sinks
+    /// always receive comma-separated rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Separator", extend("default" = ","))]
     pub(crate) separator: Option<Separator>,
@@ -86,6 +99,12 @@ pub struct FileSourceConfig {
     /// title above the header.
     #[serde(default)]
     pub(crate) skip_lines: u32,
+    /// For `format: csv`: the lines below the table, such as a total, as one pattern or a list of
+    /// patterns. `*` matches any text. Weir skips a line only if it matches a pattern and is not a
+    /// valid row.
+    #[serde(default, skip_serializing_if = "Patterns::is_empty")]
+    #[schemars(extend("examples" = ["Total*", "(* rows)"], "x-weir-write" = "write a pattern for the line, such as `\"Total*\"`, or a list of patterns"))]
+    pub(crate) footer: Patterns,
     /// For `format: csv`: whether the first row of each file contains the column names. With
     /// `false`, the first row is an ordinary record.
     #[serde(default = "yes")]
@@ -135,12 +154,14 @@ pub struct FileSourceConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Metadata")]
     pub(crate) metadata: Option<Metadata>,
-    /// For Parquet files, objects in a bucket, and files with `metadata`: what Weir does if a file
-    /// is replaced with different contents after Weir has delivered records from it. `stop`: the
-    /// pipeline stops with an error. `read`: Weir delivers all records of the new contents.
-    /// `ignore`: Weir skips the new contents.
+    /// What Weir does if a file or an object comes again under its name with different contents,
+    /// after Weir has delivered records from it. `stop`: the pipeline stops with an error. `read`:
+    /// Weir delivers all records of the new contents. `ignore`: Weir skips the new contents. The
+    /// default is `stop` for objects in a bucket, Parquet files and files with `metadata`. For
+    /// other files, Weir reads the new contents by default, and logs a warning. This option does
+    /// not apply to text files with `follow: true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Replaced", extend("default" = "stop"))]
+    #[schemars(with = "Replaced")]
     pub(crate) replaced: Option<Replaced>,
     /// The ids of splits (files, or byte ranges of files) whose unread data you accept as lost. If
     /// a file disappears or changes before Weir has delivered all of it, the pipeline stops, and
@@ -228,8 +249,15 @@ impl Identity {
 }
 
 impl Patterns {
-    fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Whether one of the patterns matches all of `text`. Wildcards also match a `/`.
+    fn match_text(&self, text: &str) -> bool {
+        self.0
+            .iter()
+            .any(|pattern| Pattern::new(pattern).is_ok_and(|pattern| pattern.matches(text)))
     }
 }
 
@@ -334,7 +362,9 @@ impl FileSourceConfig {
         Self {
             path: Patterns::from(path.into()),
             exclude: Patterns::default(),
+            members: Patterns::default(),
             format,
+            encoding: None,
             follow: false,
             ordered: false,
             validate: false,
@@ -344,6 +374,7 @@ impl FileSourceConfig {
             quote: None,
             escape: None,
             skip_lines: 0,
+            footer: Patterns::default(),
             header: true,
             columns: Vec::new(),
             plain_names: false,
@@ -376,7 +407,8 @@ impl FileSourceConfig {
         self.format == FileFormat::Parquet || self.metadata.is_some()
     }
 
-    /// Whether the separator is detected from each file's header. It is not if `columns` has exactly one name, because the file then has only one column.
+    /// Whether the separator is detected from each file's header. It is not if `columns` has
+    /// exactly one name, because the file then has only one column.
     pub(crate) fn detects_separator(&self) -> bool {
         self.detect == Some(true)
             && self.format == FileFormat::Csv
@@ -408,6 +440,37 @@ impl FileSourceConfig {
         matches!(self.format, FileFormat::Csv | FileFormat::Tsv)
     }
 
+    /// The encoding that the key `encoding` names, or else UTF-8.
+    pub(crate) fn encoding(&self) -> Encoding {
+        self.encoding
+            .as_deref()
+            .and_then(Encoding::named)
+            .unwrap_or_default()
+    }
+
+    /// Whether `members` selects the member of a ZIP archive with this name.
+    pub(crate) fn takes_member(&self, name: &str) -> bool {
+        if self.members.is_empty() {
+            return !is_hidden_member(name);
+        }
+        let file_name = name.rsplit('/').next().unwrap_or(name);
+        !is_hidden_member(name)
+            && (self.members.match_text(name) || self.members.match_text(file_name))
+    }
+
+    /// Whether `footer` matches a line, which is given in the file's `encoding`.
+    pub(crate) fn is_footer(&self, line: &[u8], encoding: Encoding) -> bool {
+        if self.footer.is_empty() {
+            return false;
+        }
+        let text = encoding.to_utf8(line);
+        // A stray quote may have joined a matching line with valid rows.
+        !text.contains(&b'\n')
+            && self
+                .footer
+                .match_text(String::from_utf8_lossy(&text).trim())
+    }
+
     /// The configured part of the CSV dialect.
     pub(crate) fn dialect(&self) -> Dialect {
         let usual = if self.format == FileFormat::Tsv {
@@ -426,17 +489,21 @@ impl FileSourceConfig {
             skip_lines: self.skip_lines,
             header: self.header,
             multiline: self.multiline,
+            encoding: self.encoding(),
             ..dialect
         }
     }
 
-    /// Creates the cutter that finds the records of this format. `fields` is the number of fields in a CSV row.
+    /// Creates the cutter that finds the records of this format. `fields` is the number of fields
+    /// in a CSV row.
     pub(crate) fn cutter(&self, fields: usize) -> Cutter {
-        match self.format {
+        let mut cutter = match self.format {
             FileFormat::Lines => Cutter::lines(),
             FileFormat::Json | FileFormat::Parquet => Cutter::json(self.validate),
             FileFormat::Csv | FileFormat::Tsv => Cutter::csv(self.dialect(), fields),
-        }
+        };
+        cutter.set_encoding(self.encoding());
+        cutter
     }
 
     pub(crate) fn abandons(&self, split: &SplitId) -> bool {
@@ -448,6 +515,12 @@ impl FileSourceConfig {
     pub(crate) fn poll(&self) -> Duration {
         self.poll.0.max(MIN_POLL)
     }
+}
+
+/// Whether a member of a ZIP archive is a hidden file, such as those that macOS adds.
+pub(crate) fn is_hidden_member(name: &str) -> bool {
+    name.split('/')
+        .any(|part| part == "__MACOSX" || (part.starts_with('.') && !matches!(part, "." | "..")))
 }
 
 fn yes() -> bool {

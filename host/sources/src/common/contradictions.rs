@@ -1,5 +1,8 @@
 //! Finds keys of a file source or an `s3` source that contradict each other.
 
+use glob::Pattern;
+use weir_formats::cut::Encoding;
+
 use super::config::{FileFormat, FileSourceConfig, Identity, Metadata, Quote, Separator};
 use crate::kind::Contradiction;
 
@@ -18,12 +21,58 @@ pub(crate) fn contradiction_at(
 }
 
 impl FileSourceConfig {
+    /// Checks the keys that say how bytes become text.
+    fn wrong_key_for_text(&self) -> Option<Contradiction> {
+        let text_keys = [
+            ("encoding", self.encoding.is_some()),
+            ("members", !self.members.is_empty()),
+        ];
+        if self.format == FileFormat::Parquet
+            && let Some((key, _)) = text_keys.into_iter().find(|(_, is_set)| *is_set)
+        {
+            return contradiction_at(
+                key,
+                format!("`{key}` does not apply to Parquet files"),
+                "remove it",
+            );
+        }
+        if let Some(name) = &self.encoding
+            && Encoding::named(name).is_none()
+        {
+            return contradiction_at(
+                "encoding",
+                format!("`{name}` is not an encoding that Weir reads"),
+                "write a name such as `gb18030`, `big5`, `shift_jis`, `euc-kr`, `windows-1252` or \
+                 `utf-8`",
+            );
+        }
+        for (key, patterns) in [("members", &self.members), ("footer", &self.footer)] {
+            if let Some(pattern) = patterns
+                .0
+                .iter()
+                .find(|pattern| Pattern::new(pattern).is_err())
+            {
+                return contradiction_at(
+                    key,
+                    format!("`{pattern}` is not a valid pattern"),
+                    "`*` matches any text; write `[*]` for an asterisk, and `[[]` for an opening \
+                     bracket",
+                );
+            }
+        }
+        None
+    }
+
     /// Finds the first contradiction among the keys that files and buckets share.
     pub(crate) fn wrong_key(&self) -> Option<Contradiction> {
+        if let Some(found) = self.wrong_key_for_text() {
+            return Some(found);
+        }
         let csv_keys = [
             ("separator", self.separator.is_some()),
             ("quote", self.quote.is_some()),
             ("skip_lines", self.skip_lines > 0),
+            ("footer", !self.footer.is_empty()),
             ("header", !self.header),
             ("columns", !self.columns.is_empty()),
             ("plain_names", self.plain_names),
@@ -120,10 +169,12 @@ impl FileSourceConfig {
 
     pub(crate) fn wrong_key_for_files(&self) -> Option<Contradiction> {
         if !self.reads_objects() {
-            return self.replaced.and(contradiction_at(
+            return self.replaced.filter(|_| self.follow).and(contradiction_at(
                 "replaced",
-                "`replaced` applies only to Parquet files, or together with `metadata`".to_owned(),
-                "remove it",
+                "`replaced` cannot be used with `follow` for text files, because rotation gives a \
+                 followed log new contents"
+                    .to_owned(),
+                "remove `follow` or `replaced`",
             ));
         }
         if self.follow && self.format != FileFormat::Parquet {

@@ -1,7 +1,7 @@
 //! The errors that scans and readers report when they cannot open, read or decompress a file.
 
-use std::io;
 use std::path::Path;
+use std::{fmt, io};
 
 use weir_protocol::Code;
 use weir_records::source::SourceError;
@@ -12,6 +12,31 @@ use crate::codes;
 /// description.
 pub(crate) fn stop(code: Code, what: String) -> SourceError {
     SourceError::stop(code, format!("{what}. {}", code.remedy))
+}
+
+/// The error for a file whose type does not match the configured format.
+pub(crate) fn wrong_kind(path: &Path, what: &str) -> SourceError {
+    stop(
+        codes::WRONG_KIND,
+        format!("{} cannot be read as it is: {what}", path.display()),
+    )
+}
+
+/// Why Weir does not read an intact archive, and what to do about it.
+#[derive(Debug)]
+struct Unsupported(String);
+
+impl fmt::Display for Unsupported {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Unsupported {}
+
+/// An I/O error that [`failed`] reports as a file of the wrong kind.
+pub(crate) fn unsupported(what: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, Unsupported(what.into()))
 }
 
 pub(crate) fn unreadable(path: &Path, error: &io::Error) -> SourceError {
@@ -27,7 +52,7 @@ pub(crate) fn unreadable(path: &Path, error: &io::Error) -> SourceError {
 
 /// The object store's error inside an I/O error, if there is one. A store wraps its errors so that
 /// they pass through a decompressor.
-fn of_store(error: &io::Error) -> Option<&SourceError> {
+pub(crate) fn of_store(error: &io::Error) -> Option<&SourceError> {
     error.get_ref()?.downcast_ref()
 }
 
@@ -38,7 +63,12 @@ pub(crate) fn is_of_store(error: &io::Error) -> bool {
 /// The error for a failed read of a file that may be compressed. It tells corrupt data from an I/O
 /// failure.
 pub(crate) fn failed(path: &Path, error: &io::Error) -> SourceError {
-    if is_broken(error) && !is_of_store(error) {
+    if error
+        .get_ref()
+        .is_some_and(|inner| inner.is::<Unsupported>())
+    {
+        wrong_kind(path, &error.to_string())
+    } else if is_broken(error) && !is_of_store(error) {
         broken(path, error)
     } else {
         unreadable(path, error)

@@ -72,7 +72,9 @@ impl FilePattern {
     /// Whether the pattern matches only compressed files.
     pub(crate) fn wants_compressed(&self) -> bool {
         let text = self.text.to_ascii_lowercase();
-        text.ends_with(".gz") || text.ends_with(".zst")
+        [".gz", ".zst", ".zip"]
+            .iter()
+            .any(|ending| text.ends_with(ending))
     }
 
     /// Whether the pattern matches the path. Does no I/O.

@@ -1,6 +1,7 @@
 //! The paths that `path` and `exclude` select.
 
 use std::path::Path;
+use std::sync::Once;
 
 use glob::Pattern;
 use weir_records::source::SourceError;
@@ -12,9 +13,26 @@ use crate::codes;
 
 /// The name endings of files that Hadoop is still writing, and of its placeholders for folders.
 const MARKER_ENDINGS: [&str; 2] = ["._COPYING_", "_$folder$"];
+/// The beginnings of the names that Hadoop, Spark, Databricks and Weir give to files without
+/// records.
+const KNOWN_MARKERS: [&str; 12] = [
+    "_SUCCESS",
+    "_temporary",
+    "_started_",
+    "_committed_",
+    "_metadata",
+    "_common_metadata",
+    "_spark_metadata",
+    "_delta_log",
+    "_logs",
+    "_symlink_format_manifest",
+    "_$folder$",
+    "_weir",
+];
 
 #[derive(Debug)]
 pub(crate) struct FileSelection {
+    has_warned: Once,
     pub(crate) patterns: Vec<FilePattern>,
     pub(crate) excluded: Vec<FilePattern>,
 }
@@ -52,7 +70,11 @@ impl FileSelection {
         let excluded = excluded
             .map(|pattern| absolute(pattern, if anywhere(&pattern) { "/**" } else { &base }))
             .collect::<Result<_, _>>()?;
-        Ok(Self { patterns, excluded })
+        Ok(Self {
+            has_warned: Once::new(),
+            patterns,
+            excluded,
+        })
     }
 
     pub(crate) fn list(&self) -> PatternMatches {
@@ -86,6 +108,35 @@ impl FileSelection {
             .iter()
             .any(|pattern| pattern.names(path) && is_data(pattern))
             && !self.excludes(path)
+    }
+
+    /// Like `takes`, for a path in a listing. Warns once if a name that may well hold records is
+    /// skipped only because it begins with `_`.
+    pub(crate) fn takes_listed(&self, path: &Path) -> bool {
+        if self.takes(path) {
+            return true;
+        }
+        let is_explained = path.iter().map(|name| name.to_string_lossy()).any(|name| {
+            let is_marker = name.starts_with('.')
+                || KNOWN_MARKERS.iter().any(|start| name.starts_with(start))
+                || MARKER_ENDINGS.iter().any(|end| name.ends_with(end));
+            is_marker
+                && !self
+                    .patterns
+                    .iter()
+                    .any(|pattern| pattern.spells_out(&name))
+        });
+        if !is_explained
+            && self.patterns.iter().any(|pattern| pattern.names(path))
+            && !self.excludes(path)
+        {
+            self.has_warned.call_once(|| {
+                tracing::warn!(first = %path.display(), "files and folders whose names begin \
+                    with `_` are skipped. To read them, use a pattern that has the `_`, such as \
+                    `_*`. To turn off this warning, list them under `exclude`");
+            });
+        }
+        false
     }
 
     /// Whether a pattern goes into folders of any depth.

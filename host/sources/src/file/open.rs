@@ -1,26 +1,24 @@
 //! Opens a split's file at the read position.
 
-use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 
-use weir_formats::cut::Cutter;
 use weir_records::source::{SourceError, SplitReader};
 
 use super::scan::tracker::{SplitFile, SplitLocation, Tracker};
 use crate::codes;
-use crate::common::config::FileFormat;
 use crate::common::errors::{self, stop, unreadable};
 use crate::common::identity::{
     MAX_HEAD_BYTES, MAX_TAIL_BYTES, SplitName, read_at_most, short_hash,
 };
 use crate::common::position::{FilePosition, ReadCursor};
-use crate::text::blocks::{BlockReader, Compression};
+use crate::text::blocks::BlockReader;
+use crate::text::checksum;
+use crate::text::contents::Compression;
 use crate::text::marks::MarkHashes;
 use crate::text::reader::{FileReader, OpenFile};
-use crate::text::resume::resume;
+use crate::text::resume::PartLayout;
 use crate::text::settings::ReadSettings;
-use crate::text::{checksum, header};
 
 /// Opens a split at `from`, or at its beginning for `None`. This call blocks.
 pub(crate) fn open(
@@ -28,24 +26,17 @@ pub(crate) fn open(
     tracker: Tracker,
     from: Option<FilePosition>,
 ) -> Result<Box<dyn SplitReader>, SourceError> {
-    let PositionedSplit {
-        settings,
-        cutter,
-        position,
-        file,
-    } = tracker.retry_during_rotation(|| seek(&settings, &tracker, from.clone()))?;
+    let PositionedSplit { position, file } =
+        tracker.retry_during_rotation(|| seek(&settings, &tracker, from.clone()))?;
     Ok(Box::new(FileReader::new(
         settings,
         Box::new(tracker),
-        cutter,
         position,
         file,
     )))
 }
 
 struct PositionedSplit {
-    settings: Arc<ReadSettings>,
-    cutter: Cutter,
     position: FilePosition,
     file: Option<OpenFile>,
 }
@@ -66,8 +57,6 @@ fn seek(
         } => (file, size, farthest),
         SplitLocation::Ended(position) => {
             return Ok(PositionedSplit {
-                settings: settings.clone(),
-                cutter: config.cutter(settings.header.len()),
                 position: *position,
                 file: None,
             });
@@ -76,10 +65,8 @@ fn seek(
     let name = &tracker.name;
     let beginning = beginning(&located, name, farthest.as_deref());
     let from = from.filter(|from| from.cursor.offset > beginning.cursor.offset);
-    let wants_header = config.is_csv()
-        && from.is_none()
-        && name.range.from == 0
-        && beginning.range.already_read_to == 0;
+    let is_at_start =
+        from.is_none() && name.range.from == 0 && beginning.range.already_read_to == 0;
     let end = if located.compression != Compression::None {
         None
     } else if config.follow {
@@ -107,37 +94,29 @@ fn seek(
     } else {
         MarkHashes::read(&file, position.range.leading_nuls, position.cursor.offset).map_err(io)?
     };
-    // The header and the head are read before the position is verified, so that the check also
-    // proves that they come from the right contents.
-    let header = if config.is_csv() && !wants_header {
-        header::read(&file, &path, compression, config, false)
-    } else {
-        Ok(None)
-    };
-    let head = if config.format == FileFormat::Json && position.cursor.offset > 0 {
-        Some(head(&file, compression).map_err(io)?)
-    } else {
-        None
-    };
-
     let ahead = if config.follow && lacks_tail_hash(&position) {
         Some(read_at_most(&file, position.cursor.offset, MAX_HEAD_BYTES).map_err(io)?)
     } else {
         None
     };
-    let mut blocks = BlockReader::open(file, compression, end).map_err(io)?;
-    verify_and_seek(&mut blocks, &path, &position, name, ahead)?;
-
-    let mut settings = settings.clone();
-    let cutter = resume(&mut settings, header?, head, &path)?;
-    Ok(PositionedSplit {
+    let mut blocks =
+        BlockReader::open(file, compression, end).map_err(|error| errors::failed(&path, &error))?;
+    // The layout is read before the position is verified, so that the check also proves that it
+    // comes from the right contents.
+    let layout = PartLayout::at(
         settings,
-        cutter,
+        &blocks.contents,
+        position.cursor.offset,
+        is_at_start,
+        &path,
+    );
+    verify_and_seek(&mut blocks, &path, &position, name, ahead)?;
+    Ok(PositionedSplit {
         position,
         file: Some(OpenFile {
             blocks,
             marks,
-            wants_header,
+            layout: layout?,
         }),
     })
 }
@@ -147,7 +126,7 @@ fn seek(
 fn size_on_disk(located: &SplitFile, name: &SplitName) -> u64 {
     match located.compression {
         Compression::None => name.range.clamp(located.stamp.size),
-        Compression::Gzip | Compression::Zstd => located.stamp.size,
+        Compression::Gzip | Compression::Zstd | Compression::Zip => located.stamp.size,
     }
 }
 
@@ -268,11 +247,4 @@ fn verify_and_seek(
     blocks.ahead = ahead.unwrap_or_default();
     blocks.ahead.truncate(MAX_TAIL_BYTES);
     Ok(())
-}
-
-fn head(file: &File, compression: Compression) -> std::io::Result<Vec<u8>> {
-    match compression {
-        Compression::None => read_at_most(file, 0, MAX_HEAD_BYTES),
-        _ => BlockReader::open(file.try_clone()?, compression, None)?.head(),
-    }
 }

@@ -8,6 +8,7 @@
 //! | `tracker` | finds a split's file for its reader, and records the reader's progress |
 //! | `discover` | runs one scan, and lists the splits to read |
 //! | `forget` | finds the splits whose positions the ledger no longer needs |
+//! | `replacements` | handles a file that comes again under a known name |
 //! | `corrections`, `relocate` | continue a half-read file after a user has edited it |
 //! | `known_files` | continues, awaits or reports each known file |
 //! | `held_files` | keeps followed files open, in case they are unlinked |
@@ -16,6 +17,7 @@
 //! | `reconciler`, `lookup` | hold the state that those steps share |
 //! | `recheck` | postpones the files that were rotated during the scan |
 //! | `matching`, `candidates`, `compare` | pair the found files with the known ones |
+//! | `finished` | confirms the match of a finished file by its checksums |
 //! | `known`, `found` | describe the known files, and collect the found ones |
 //! | `scanner` | holds what the scans and the readers of one generation share |
 //! | `history`, `state` | remember files across generations, and in the ledger |
@@ -32,6 +34,7 @@ mod copies;
 mod corrections;
 pub(super) mod decided;
 mod discover;
+mod finished;
 mod forget;
 mod found;
 mod held_files;
@@ -48,6 +51,7 @@ mod rank;
 mod recheck;
 pub(super) mod reconciler;
 mod relocate;
+mod replacements;
 mod restores;
 pub(super) mod scanner;
 mod state;

@@ -6,9 +6,12 @@
     reason = "tests"
 )]
 
+mod archives;
 mod bad_input;
 mod compressed;
 mod corrected;
+mod encodings;
+mod exports;
 mod follow;
 mod histories;
 mod identity;
@@ -17,11 +20,13 @@ mod layouts;
 mod life;
 mod many;
 mod names;
+mod objects;
 mod order;
 pub(super) mod races;
 mod ranges;
 mod reading;
 mod real_folders;
+mod redelivered;
 mod restores;
 mod undecodable;
 
@@ -84,6 +89,43 @@ impl Folder {
             state,
             limits: LIMITS,
             known: Positions::new(),
+        }
+    }
+
+    /// A folder whose source has these keys.
+    fn with_keys(mut keys: serde_json::Value) -> Self {
+        keys.as_object_mut()
+            .unwrap()
+            .entry("path")
+            .or_insert("in*".into());
+        let mut folder = Self::new(FileFormat::Lines);
+        folder.config = serde_json::from_value(keys).unwrap();
+        assert!(folder.config.wrong_key().is_none());
+        folder
+    }
+
+    /// Reads everything with a new process for each read, as if the host were killed after each
+    /// decision. A bad record is returned as its error code.
+    async fn read_with_restarts(&mut self) -> Result<Vec<String>, SourceError> {
+        let mut all = Vec::new();
+        let mut ended = std::collections::BTreeSet::new();
+        loop {
+            let mut run = self.start().await?;
+            let splits = run.source.discover(&self.known).await?;
+            self.known.extend(run.source.corrections(&self.known));
+            let Some(split) = splits.into_iter().find(|split| !ended.contains(split)) else {
+                return Ok(all);
+            };
+            let mut reader = run.source.open(&split, self.known.get(&split)).await?;
+            let mut records = Records::new();
+            match reader.read(&self.limits).await? {
+                Read::Batch(batch) => collect(&batch, &mut records),
+                Read::Undecodable(bad) => all.push(bad.error.code.text.to_owned()),
+                Read::Skipped | Read::Idle | Read::End => drop(ended.insert(split.clone())),
+            }
+            all.extend(texts(&records));
+            self.known.insert(split, reader.position());
+            self.forget(&run);
         }
     }
 

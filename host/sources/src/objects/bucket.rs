@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use bytes::Bytes;
@@ -10,6 +10,7 @@ use weir_http::S3Transport;
 use weir_records::source::SourceError;
 use weir_s3::{Call, Client, ErrorKind, Listed, Piece};
 
+use super::commits::JobCommits;
 use super::config::S3SourceConfig;
 use super::tables;
 use crate::codes;
@@ -29,6 +30,7 @@ pub(super) struct BucketStore {
     /// The tables whose folders contain the pattern's prefix. A listing of the prefix does not show
     /// their logs.
     outer_tables: OnceLock<TableFormats>,
+    commits: JobCommits,
 }
 
 /// The table format, such as Delta, for the folder of each table.
@@ -52,6 +54,7 @@ impl BucketStore {
             pattern,
             selection,
             outer_tables: OnceLock::new(),
+            commits: JobCommits::default(),
         }
     }
 
@@ -61,12 +64,6 @@ impl BucketStore {
             .split(['*', '?', '['])
             .next()
             .unwrap_or_default()
-    }
-
-    /// Whether the source reads the object with this key. A key that ends with a slash stands for a
-    /// folder, and is never read.
-    fn takes(&self, key: &str) -> bool {
-        !key.ends_with('/') && self.selection.takes(Path::new(&format!("/{key}")))
     }
 
     fn entry(&self, Listed { name, etag, size }: Listed) -> ObjectEntry {
@@ -97,12 +94,18 @@ impl BucketStore {
             .chain(folders)
             .flat_map(|folder| tables::LOGS.map(|log| (folder, log)))
         {
-            match self.first_page(&format!("{folder}{log}/")) {
-                Ok(page) => {
-                    for object in &page {
-                        note_table(&object.name, &mut found);
-                    }
+            let log = format!("{folder}{log}/");
+            let listed = self.client.each_page(&log, |token| {
+                let page = self
+                    .client
+                    .run(&self.transport, Call::list_details(&log, token))?;
+                for object in &page.objects {
+                    note_table(&object.name, &mut found);
                 }
+                Ok(page.next.filter(|_| !found.contains_key(folder)))
+            });
+            match listed {
+                Ok(()) => {}
                 Err(error) if error.kind == ErrorKind::Refused => {}
                 Err(error) => return Err(failed(error)),
             }
@@ -120,6 +123,17 @@ impl ObjectStore for BucketStore {
         format!("{}{}", self.root, self.pattern)
     }
 
+    fn no_match_advice(&self) -> String {
+        if self.prefix() == self.pattern {
+            format!(
+                "If that is a folder, end `url` with a slash: `{}/`",
+                self.pattern()
+            )
+        } else {
+            "Check `url`, or set `follow: true` to wait for objects.".to_owned()
+        }
+    }
+
     fn list(&self) -> Result<Vec<ObjectEntry>, SourceError> {
         let mut entries = Vec::new();
         let mut tables = TableFormats::new();
@@ -129,7 +143,7 @@ impl ObjectStore for BucketStore {
                 .run(&self.transport, Call::list_details(self.prefix(), token))?;
             for object in page.objects {
                 note_table(&object.name, &mut tables);
-                if self.takes(&object.name) {
+                if as_path(&object.name).is_some_and(|path| self.selection.takes_listed(&path)) {
                     entries.push(self.entry(object));
                 }
             }
@@ -151,12 +165,17 @@ impl ObjectStore for BucketStore {
                 return Err(tables::refusal(&entry.name, &table, format));
             }
         }
+        let left_out = self
+            .commits
+            .uncommitted(self, entries.iter().map(|entry| &*entry.name))?;
+        entries.retain(|entry| !left_out.contains(&entry.name));
         Ok(entries)
     }
 
     fn selects(&self, name: &str) -> bool {
         name.strip_prefix(&self.root)
-            .is_some_and(|key| self.takes(key))
+            .and_then(as_path)
+            .is_some_and(|path| self.selection.takes(&path))
     }
 
     fn find(&self, name: &str) -> Result<Option<ObjectEntry>, SourceError> {
@@ -189,7 +208,16 @@ impl ObjectStore for BucketStore {
         // A proxy can present a truncated download as complete, so retry a short response once.
         match get().and_then(|piece| if is_short(&piece) { get() } else { Ok(piece) })? {
             Piece::Found(object) if object.etag.trim_matches('"') != tag => {
-                Err(store::changed(name))
+                // A retry helps only if the object was replaced.
+                if self.find(name)?.is_none_or(|listed| listed.tag != *tag) {
+                    return Err(store::changed(name));
+                }
+                Err(failed(weir_s3::Error::refused(format!(
+                    "the store lists {name} with the ETag {tag}, but returns it with the ETag {}, \
+                     so Weir cannot tell which contents it reads. Set `endpoint` to the store \
+                     itself, rather than to a proxy or a CDN that changes responses",
+                    object.etag
+                ))))
             }
             Piece::Found(object) if object.body.len() as u64 == length => Ok(object.body.into()),
             Piece::Found(object) => {
@@ -210,6 +238,12 @@ impl ObjectStore for BucketStore {
             Piece::Archived => Err(stop(codes::ARCHIVED, format!("{name} is archived"))),
         }
     }
+}
+
+/// A key as the absolute path that the patterns match. A key that ends with a slash stands for a
+/// folder, and is never read.
+fn as_path(key: &str) -> Option<PathBuf> {
+    (!key.ends_with('/')).then(|| format!("/{key}").into())
 }
 
 fn note_table(key: &str, tables: &mut TableFormats) {

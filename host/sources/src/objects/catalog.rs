@@ -4,13 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use serde::{Deserialize, Serialize};
 use weir_protocol::{Positions, SplitId};
 use weir_records::source::SourceError;
 
 use super::context::ReaderContext;
 use super::position::{ObjectPosition, ObjectSplit, PositionSummary, hash};
 use crate::codes;
-use crate::common::config::{FileSourceConfig, Replaced};
+use crate::common::config::{FileFormat, FileSourceConfig, Replaced};
 use crate::common::errors::stop;
 use crate::store::{ObjectEntry, gone};
 use crate::tasks::blocking;
@@ -19,6 +20,35 @@ use crate::tasks::blocking;
 const MAX_STORED_NAMES: usize = 10_000;
 /// Weir warns about a Parquet file without a footer after it has been unchanged for this long.
 const WRITER_SILENCE: Duration = Duration::from_secs(60);
+
+/// What the ledger stores about a source's objects in addition to positions, as JSON.
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum ObjectScanState {
+    /// The names of the unfinished objects.
+    Names(Vec<String>),
+    /// The same for CSV, with the first row of the first object.
+    Csv {
+        names: Vec<String>,
+        first_row: Vec<String>,
+    },
+}
+
+/// The first CSV row that a stored scan state remembers.
+pub(super) fn first_row_in(scan_state: &[u8]) -> Option<Vec<String>> {
+    match serde_json::from_slice(scan_state).ok()? {
+        ObjectScanState::Names(_) => None,
+        ObjectScanState::Csv { first_row, .. } => Some(first_row),
+    }
+}
+
+/// Which content of an object is read, and from which record on.
+#[derive(Clone, Copy)]
+struct Edition {
+    number: u32,
+    /// The number of records that earlier editions have delivered. See [`ObjectSplit::after`].
+    after: u64,
+}
 
 /// An object that this generation has listed, and that is not finished.
 struct UnfinishedObject {
@@ -42,6 +72,8 @@ pub(super) struct ObjectCatalog {
     /// once a listing has been compared with them.
     seen_earlier: Option<Vec<String>>,
     unread_bytes: u64,
+    /// The name of one object that has a decided position.
+    example: Option<String>,
 }
 
 impl ObjectCatalog {
@@ -55,6 +87,7 @@ impl ObjectCatalog {
             awaiting_footer: BTreeMap::new(),
             seen_earlier: Some(Vec::new()),
             unread_bytes: 0,
+            example: None,
         }
     }
 
@@ -83,6 +116,7 @@ impl ObjectCatalog {
                 continue;
             }
             let position = ObjectPosition::decode(split, position)?;
+            self.example.get_or_insert_with(|| position.object.clone());
             if self
                 .renewed
                 .get(&object_split)
@@ -99,26 +133,34 @@ impl ObjectCatalog {
 
     pub(super) fn recall(&mut self, scan_state: Option<&[u8]>) {
         self.seen_earlier = Some(
-            scan_state
-                .and_then(|bytes| serde_json::from_slice(bytes).ok())
-                .unwrap_or_default(),
+            match scan_state.and_then(|bytes| serde_json::from_slice(bytes).ok()) {
+                Some(ObjectScanState::Names(names) | ObjectScanState::Csv { names, .. }) => names,
+                None => Vec::new(),
+            },
         );
     }
 
     /// Encodes the names of the unfinished objects as the scan state. Returns `None` before the
     /// first comparison, so that the ledger keeps the earlier state until all its names are
     /// accounted for.
-    pub(super) fn scan_state(&self) -> Option<Vec<u8>> {
+    pub(super) fn scan_state(&self, first_row: &[String]) -> Option<Vec<u8>> {
         if !self.has_compared() {
             return None;
         }
         let names = Vec::from_iter(
             self.unfinished
                 .values()
-                .map(|object| &object.entry.name)
+                .map(|object| object.entry.name.clone())
                 .take(MAX_STORED_NAMES),
         );
-        serde_json::to_vec(&names).ok()
+        let scan_state = match first_row {
+            [] => ObjectScanState::Names(names),
+            _ => ObjectScanState::Csv {
+                names,
+                first_row: first_row.to_vec(),
+            },
+        };
+        serde_json::to_vec(&scan_state).ok()
     }
 
     pub(super) fn unread_bytes(&self) -> u64 {
@@ -189,6 +231,7 @@ impl ObjectCatalog {
     ) -> Result<Vec<SplitId>, SourceError> {
         if !self.has_compared() {
             self.refuse_vanished(&listing, known, context)?;
+            self.warn_of_move(&listing, context);
         }
         let mut splits = Vec::new();
         for entry in listing {
@@ -199,7 +242,12 @@ impl ObjectCatalog {
                 self.unfinished.insert(
                     name,
                     UnfinishedObject {
-                        object_splits: ObjectSplit::all(&entry, edition, &self.config).collect(),
+                        object_splits: ObjectSplit::all(&entry, edition.number, &self.config)
+                            .map(|object_split| ObjectSplit {
+                                after: edition.after,
+                                ..object_split
+                            })
+                            .collect(),
                         entry,
                     },
                 );
@@ -221,6 +269,22 @@ impl ObjectCatalog {
         self.seen_earlier = None;
         self.count_unread();
         Ok(splits)
+    }
+
+    /// Warns if the source now selects other names than before, and knows none of them. After a
+    /// move to another bucket, it would deliver all records again.
+    fn warn_of_move(&self, listing: &[ObjectEntry], context: &ReaderContext) {
+        let is_new = |entry: &ObjectEntry| self.newest(hash(&entry.name)).is_empty();
+        if let Some(earlier) = &self.example
+            && let Some(first) = listing.first()
+            && !context.store.selects(earlier)
+            && listing.iter().all(is_new)
+        {
+            tracing::warn!(%earlier, now = %first.name, "this pipeline has read objects from \
+                another place before. Weir knows objects by their full names, so it reads all of \
+                these as new ones. If they are copies, their records are delivered twice; skip \
+                them with `exclude`");
+        }
     }
 
     /// The splits and positions of the last content that was read under the name with this hash.
@@ -303,14 +367,19 @@ impl ObjectCatalog {
         entry: &ObjectEntry,
         name: u128,
         context: &ReaderContext,
-    ) -> Result<Option<u32>, SourceError> {
+    ) -> Result<Option<Edition>, SourceError> {
         let summaries = self.newest(name);
         let tag = hash(&entry.tag);
         let is_current =
             |summary: &PositionSummary| summary.tag == tag as u64 && summary.size == entry.size;
-        let edition = summaries
-            .first()
-            .map_or(0, |(object_split, _)| object_split.edition);
+        let edition = Edition {
+            number: summaries
+                .first()
+                .map_or(0, |(object_split, _)| object_split.edition),
+            after: summaries
+                .first()
+                .map_or(0, |(object_split, _)| object_split.after),
+        };
         let replaced = self.config.replaced.unwrap_or_default();
         if !summaries.is_empty() && summaries.iter().all(|(_, summary)| is_current(summary)) {
             return Ok((!is_finished(&summaries)).then_some(edition));
@@ -333,7 +402,7 @@ impl ObjectCatalog {
             }
             false => summaries.iter().all(|(object_split, _)| {
                 usize::from(object_split.count)
-                    == ObjectSplit::all(entry, edition, &self.config).len()
+                    == ObjectSplit::all(entry, edition.number, &self.config).len()
             }),
         };
         let outdated = Vec::from_iter(
@@ -354,7 +423,52 @@ impl ObjectCatalog {
             }
             return Ok((!is_finished(&summaries)).then_some(edition));
         }
-        let records: u64 = summaries.iter().map(|(_, summary)| summary.record).sum();
+        self.next_edition(entry, edition, &summaries, context).await
+    }
+
+    /// Decides what to do with a content that differs from the `last` edition, whose positions are
+    /// in `summaries`. Returns `None` if the content is skipped.
+    async fn next_edition(
+        &mut self,
+        entry: &ObjectEntry,
+        last: Edition,
+        summaries: &[(ObjectSplit, PositionSummary)],
+        context: &ReaderContext,
+    ) -> Result<Option<Edition>, SourceError> {
+        let replaced = self.config.replaced.unwrap_or_default();
+        let number = last.number + 1;
+        let records = last.after
+            + summaries
+                .iter()
+                .map(|(_, summary)| summary.record)
+                .sum::<u64>();
+        let may_have_grown = records > 0
+            && is_finished(summaries)
+            && replaced != Replaced::Ignore
+            && self.config.format != FileFormat::Parquet;
+        if may_have_grown {
+            let unfinished = Vec::from_iter(summaries.iter().map(|(object_split, summary)| {
+                (
+                    *object_split,
+                    PositionSummary {
+                        done: false,
+                        ..*summary
+                    },
+                )
+            }));
+            if context
+                .find_in_new_content(entry, &unfinished)
+                .await?
+                .is_some()
+            {
+                tracing::info!(object = %entry.name, "the object was replaced, and begins with the \
+                    {records} records that Weir has delivered; reading continues after them");
+                return Ok(Some(Edition {
+                    number,
+                    after: records,
+                }));
+            }
+        }
         let what = format!(
             "{} was replaced after Weir had delivered records of it ({records})",
             entry.name
@@ -362,13 +476,13 @@ impl ObjectCatalog {
         match replaced {
             Replaced::Stop if records > 0 => Err(stop(codes::REPLACED, what)),
             Replaced::Ignore if records > 0 => {
-                self.ignored.insert((name, tag));
+                self.ignored.insert((hash(&entry.name), hash(&entry.tag)));
                 tracing::warn!("{what}; the new content is ignored, as configured in `replaced`");
                 Ok(None)
             }
             _ => {
                 tracing::info!("{what}; it is read as a new object");
-                Ok(Some(edition + 1))
+                Ok(Some(Edition { number, after: 0 }))
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Local files as an [`ObjectStore`]. A file's tag consists of its inode and its modification time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::Metadata;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use weir_records::source::SourceError;
 
+use super::commits::JobCommits;
 use super::tables;
 use crate::codes;
 use crate::common::config::FileSourceConfig;
@@ -25,6 +26,7 @@ pub(crate) struct FolderStore {
     patterns: String,
     selection: FileSelection,
     follows: bool,
+    commits: JobCommits,
 }
 
 impl FolderStore {
@@ -35,6 +37,7 @@ impl FolderStore {
             patterns: config.path.to_string(),
             selection: FileSelection::new(config, folder)?,
             follows: config.follow,
+            commits: JobCommits::default(),
         })
     }
 
@@ -46,28 +49,6 @@ impl FolderStore {
                 &io::Error::new(ErrorKind::InvalidInput, "its name is not UTF-8"),
             )
         })
-    }
-
-    /// Fails if `file` lies inside the folder of a table format. `seen` holds the folders that were
-    /// already checked.
-    fn refuse_table<'a>(file: &'a Path, seen: &mut BTreeSet<&'a Path>) -> Result<(), SourceError> {
-        for folder in file
-            .ancestors()
-            .skip(1)
-            .take_while(|folder| seen.insert(folder))
-        {
-            let logs = tables::LOGS
-                .iter()
-                .filter_map(|(_, log, _)| disk::entries(&folder.join(log)).ok())
-                .flatten()
-                .flatten();
-            for path in logs.map(|entry| entry.path()) {
-                if let Some((table, format)) = tables::of_log_file(&path.to_string_lossy()) {
-                    return Err(tables::refusal(&file.to_string_lossy(), table, format));
-                }
-            }
-        }
-        Ok(())
     }
 }
 
@@ -87,15 +68,21 @@ impl ObjectStore for FolderStore {
         }
         let mut entries = Vec::new();
         let mut seen = BTreeSet::new();
+        let mut by_inode: BTreeMap<(u64, u64), Vec<(&Path, String)>> = BTreeMap::new();
         for path in listed
             .paths
             .keys()
-            .filter(|path| self.selection.takes(path))
+            .filter(|path| self.selection.takes_listed(path))
         {
             match disk::metadata(path) {
                 Ok(found) if found.is_file() => {
-                    Self::refuse_table(path, &mut seen)?;
-                    entries.push(entry(self.name(path)?, &found));
+                    tables::refuse_local(path, &tables::LOGS, &mut seen)?;
+                    let name = self.name(path)?;
+                    by_inode
+                        .entry((found.dev(), found.ino()))
+                        .or_default()
+                        .push((path, name.clone()));
+                    entries.push(entry(name, &found));
                 }
                 Ok(found) if found.is_dir() && self.selection.is_recursive() => {}
                 Ok(_) => {
@@ -112,6 +99,18 @@ impl ObjectStore for FolderStore {
                 Err(error) => return Err(unreadable(path, &error)),
             }
         }
+        let mut left_out = self
+            .commits
+            .uncommitted(self, entries.iter().map(|entry| &*entry.name))?;
+        // A file with several paths keeps the one with the fewest symbolic links, because a link
+        // such as `latest` leads to another file tomorrow.
+        for mut paths in by_inode.into_values().filter(|paths| paths.len() > 1) {
+            paths.sort_by_cached_key(|(path, _)| {
+                path.ancestors().filter(|part| part.is_symlink()).count()
+            });
+            left_out.extend(paths.into_iter().skip(1).map(|(_, name)| name));
+        }
+        entries.retain(|entry| !left_out.contains(&entry.name));
         Ok(entries)
     }
 

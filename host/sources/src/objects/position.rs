@@ -18,7 +18,7 @@ use crate::store::ObjectEntry;
 const PART_BYTES: u64 = 8 * 1024 * 1024;
 const MAX_PARTS: u64 = 16;
 
-/// The parsed id of one split of an object, such as `object:HASH:0@2/5`.
+/// The parsed id of one split of an object, such as `object:HASH:0@2/5` or `object:HASH:1+500`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ObjectSplit {
     /// The hash of the object's name.
@@ -27,6 +27,9 @@ pub(super) struct ObjectSplit {
     pub(super) edition: u32,
     pub(super) number: u16,
     pub(super) count: u16,
+    /// The number of records at the start of a grown object that earlier editions have delivered.
+    /// The split skips them, and numbers the records after them from 0.
+    pub(super) after: u64,
 }
 
 pub(super) fn hash(text: &str) -> u128 {
@@ -54,6 +57,7 @@ impl ObjectSplit {
             edition,
             number,
             count,
+            after: 0,
         })
     }
 
@@ -64,11 +68,13 @@ impl ObjectSplit {
             edition: 0,
             number: 0,
             count: 0,
+            after: 0,
         }..=Self {
             name,
             edition: u32::MAX,
             number: u16::MAX,
             count: u16::MAX,
+            after: u64::MAX,
         }
     }
 
@@ -76,6 +82,7 @@ impl ObjectSplit {
         let parse = || {
             let (name, rest) = split.as_str().strip_prefix("object:")?.split_once(':')?;
             let (edition, share) = rest.split_once('@').unwrap_or((rest, "0/1"));
+            let (edition, after) = edition.split_once('+').unwrap_or((edition, "0"));
             let (number, count) = share.split_once('/')?;
             let name = u128::from_str_radix(name, 16).ok()?;
             let edition = edition.parse().ok()?;
@@ -84,6 +91,7 @@ impl ObjectSplit {
                 edition,
                 number: number.parse().ok()?,
                 count: count.parse().ok().filter(|count| *count > 0)?,
+                after: after.parse().ok()?,
             })
         };
         parse().ok_or_else(|| foreign(split))
@@ -95,9 +103,12 @@ impl ObjectSplit {
             edition,
             number,
             count,
+            after,
         } = self;
         let share = if count > 1 {
             format!("@{number}/{count}")
+        } else if after > 0 {
+            format!("+{after}")
         } else {
             String::new()
         };
@@ -127,8 +138,8 @@ pub(super) struct ObjectPosition {
     pub(super) size: u64,
     /// The number of the next record.
     pub(super) record: u64,
-    /// The CRC-32 of all records before this position. It recognises the same content under another
-    /// tag.
+    /// The CRC-32 of all records before this position, including those that the split skips. It
+    /// recognises the same content under another tag.
     pub(super) sum: u32,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) done: bool,

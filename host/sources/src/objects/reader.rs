@@ -16,15 +16,18 @@ use super::fields::PathFields;
 use super::position::{ObjectPosition, ObjectSplit, PositionSummary};
 use crate::codes;
 use crate::common::config::FileFormat;
+use crate::common::errors::failed;
 use crate::parquet::reader::ParquetReader;
 use crate::store::{ObjectEntry, StoredObject};
 use crate::tasks::{blocking, lock};
+use crate::text::blocks::BlockReader;
+use crate::text::checksum;
+use crate::text::contents::Compression;
+use crate::text::header::{self, FirstRow};
+use crate::text::marks::MarkHashes;
 use crate::text::progress::ReadProgress;
-use crate::text::reader::FileReader;
-use crate::text::{checksum, header};
-
-/// The fields of the first CSV row, and the column names for the sinks.
-pub(super) type FirstRow = (Vec<String>, Vec<String>);
+use crate::text::reader::{FileReader, OpenFile};
+use crate::text::resume::PartLayout;
 
 impl ReaderContext {
     /// The first row of the first object that has one. This call blocks.
@@ -38,8 +41,8 @@ impl ReaderContext {
             entry: entry.clone(),
         }) {
             match stored
-                .beginning()
-                .and_then(|blocks| header::of(blocks, stored.name(), config, false))
+                .peek()
+                .and_then(|contents| header::first(&contents, stored.name(), config, false))
             {
                 Ok(Some(found)) => {
                     if let Some(warning) = header::warning(&found.names, config) {
@@ -60,15 +63,42 @@ impl ReaderContext {
         Ok(None)
     }
 
+    /// Opens a split at `position`. At the beginning of a grown object's split, this reads past the
+    /// records that were delivered before.
     pub(super) async fn open(
+        &self,
+        object_split: ObjectSplit,
+        mut position: ObjectPosition,
+    ) -> Result<ObjectReader, SourceError> {
+        if object_split.after > 0 && position.text.is_none() && !position.done {
+            let mut reader = self.open_at(object_split, position).await?;
+            reader.advance_to(object_split.after).await?;
+            position = ObjectPosition {
+                record: 0,
+                ..reader.position
+            };
+        }
+        self.open_at(object_split, position).await
+    }
+
+    async fn open_at(
         &self,
         object_split: ObjectSplit,
         position: ObjectPosition,
     ) -> Result<ObjectReader, SourceError> {
+        let is_parquet = self.settings.config.format == FileFormat::Parquet;
+        let is_binary =
+            is_parquet || Compression::by_name(position.object.as_ref()) != Compression::None;
+        if position.size == 0 && is_binary {
+            self.warn_once(format!(
+                "{} has no bytes, so Weir reads no records from it",
+                position.object
+            ));
+        }
         let context = self.clone();
         let split = object_split.id()?;
         let from = position.clone();
-        let records = if position.done {
+        let records = if position.done || position.size == 0 {
             None
         } else {
             Some(blocking(move || context.records(object_split, split, &from)).await?)
@@ -107,14 +137,31 @@ impl ReaderContext {
             split,
             warned: self.warned.clone(),
         });
-        let blocks = stored.text_from(position.cursor.offset)?;
-        Ok(RecordReader::Text(Box::new(FileReader::of_stream(
+        let offset = position.cursor.offset;
+        let contents = if offset == 0 {
+            stored.contents()?
+        } else {
+            stored.peek()?
+        };
+        let layout = PartLayout::at(
+            &self.settings,
+            &contents,
+            offset,
+            offset == 0,
+            stored.name(),
+        )?;
+        let file = OpenFile {
+            blocks: BlockReader::at(&contents, offset)
+                .map_err(|error| failed(stored.name(), &error))?,
+            marks: MarkHashes::default(),
+            layout,
+        };
+        Ok(RecordReader::Text(Box::new(FileReader::new(
             self.settings.clone(),
             warnings,
             position,
-            blocks,
-            || stored.beginning(),
-        )?)))
+            Some(file),
+        ))))
     }
 
     /// Reads the new content `entry` up to each of the decided positions, and returns the matching
@@ -129,19 +176,10 @@ impl ReaderContext {
             let mut reader = self
                 .open(*object_split, ObjectPosition::default().within(entry))
                 .await?;
-            while !reader.position.done
-                && reader.position.record < summary.record + u64::from(summary.done)
-            {
-                let records = (summary.record - reader.position.record)
-                    .clamp(1, MAX_BATCH_RECORDS.into()) as u32;
-                reader
-                    .read_plain(&BatchLimits {
-                        bytes: MAX_BATCH_BYTES,
-                        record_bytes: MAX_RECORD_BYTES,
-                        records,
-                        ends: false,
-                    })
-                    .await?;
+            reader.advance_to(summary.record).await?;
+            if summary.done {
+                // A finished split must have no further record.
+                reader.advance_to(summary.record + 1).await?;
             }
             if (reader.position.record, reader.position.sum) != (summary.record, summary.sum) {
                 return Ok(None);
@@ -180,6 +218,21 @@ pub(super) struct ObjectReader {
 }
 
 impl ObjectReader {
+    /// Discards the records before the one with the number `record`, or all if there are fewer.
+    async fn advance_to(&mut self, record: u64) -> Result<(), SourceError> {
+        while !self.position.done && self.position.record < record {
+            let records = (record - self.position.record).min(MAX_BATCH_RECORDS.into()) as u32;
+            self.read_plain(&BatchLimits {
+                bytes: MAX_BATCH_BYTES,
+                record_bytes: MAX_RECORD_BYTES,
+                records,
+                ends: false,
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
     /// Reads the next batch and advances the position, without adding the fields of `metadata`.
     async fn read_plain(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let read = match &mut self.records {

@@ -13,21 +13,19 @@ use weir_records::schema::Wanted;
 use weir_records::source::{Source, SourceError, SplitOrder, SplitReader};
 use weir_records::{Format, Input};
 
-use super::catalog::ObjectCatalog;
+use super::catalog::{ObjectCatalog, first_row_in};
 use super::config::S3SourceConfig;
 use super::context::ReaderContext;
 use super::fields;
 use super::position::{ObjectPosition, ObjectSplit};
-use super::reader::FirstRow;
 use crate::codes;
 use crate::common::config::FileSourceConfig;
 use crate::common::contradictions::contradiction_at;
-use crate::common::errors::stop;
 use crate::common::selection::FileSelection;
 use crate::kind::{Contradiction, SourceKind, SourceState};
 use crate::store::{self, ObjectEntry, ObjectStore};
 use crate::tasks::{blocking, interrupted, lock};
-use crate::text::header;
+use crate::text::header::{self, FirstRow};
 use crate::text::settings::{HeaderPolicy, ReadSettings};
 
 /// How long a listing may be overdue before the number of unread bytes counts as unknown.
@@ -44,6 +42,8 @@ pub(crate) struct ObjectSource {
     /// The task that waits for the poll interval and then lists the objects. It outlives a
     /// cancelled call of `changed`, because a listing can take minutes.
     poll: tokio::sync::Mutex<Option<PollTask>>,
+    /// The first CSV row of an earlier run, which is used if no object can be read for it.
+    recalled: Option<FirstRow>,
 }
 
 type PollTask = JoinHandle<Result<Vec<ObjectEntry>, SourceError>>;
@@ -70,6 +70,7 @@ impl ObjectSource {
             listing: Mutex::default(),
             listed_at: Instant::now(),
             poll: Default::default(),
+            recalled: None,
         }
     }
 
@@ -142,7 +143,14 @@ impl Source for ObjectSource {
     }
 
     fn scan_state(&self) -> Option<Vec<u8>> {
-        self.catalog().scan_state()
+        self.catalog()
+            .scan_state(&header::to_remember(&self.context.settings))
+    }
+
+    fn recall_input(&mut self, scan_state: &[u8]) -> bool {
+        self.recalled = first_row_in(scan_state)
+            .and_then(|row| header::recalled(row, &self.context.settings.config));
+        self.recalled.is_some()
     }
 
     fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {
@@ -199,10 +207,25 @@ impl Source for ObjectSource {
                 columns: Vec::new(),
             }));
         }
-        let (first_row, columns) = match self.first_header().await? {
+        let found = match self.first_header().await {
+            // If such an object was not delivered, its reader reports the error.
+            Err(error)
+                if self.recalled.is_some()
+                    && [codes::ARCHIVED, codes::OBJECT_GONE].contains(&error.code) =>
+            {
+                None
+            }
+            found => found?,
+        };
+        let (first_row, columns) = match found.or_else(|| self.recalled.take()) {
             Some(found) => found,
             None if self.bounded() => {
-                header::without_rows(&self.context.settings.config, &self.context.store.pattern())?
+                let store = &self.context.store;
+                header::without_rows(
+                    &self.context.settings.config,
+                    &store.pattern(),
+                    &store.no_match_advice(),
+                )?
             }
             None => return Ok(None),
         };
@@ -230,7 +253,11 @@ impl Source for ObjectSource {
         if listing.is_empty() && catalog.is_new() {
             let what = format!("no file matches {}", context.store.pattern());
             if !catalog.config.follow {
-                return Err(stop(codes::NO_FILES, what));
+                let advice = context.store.no_match_advice();
+                return Err(SourceError::stop(
+                    codes::NO_FILES,
+                    format!("{what}. {advice}"),
+                ));
             }
             context.warn_once(format!("{what} yet; waiting for files"));
         }

@@ -2,51 +2,18 @@
 //! `fetch_cached`.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read, Seek as _};
+use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
-
-use flate2::read::MultiGzDecoder;
+use std::sync::Arc;
 
 use super::buffer::{BLOCK_BYTES, ReadBuffer};
-use crate::common::errors::is_of_store;
+use super::contents::{Compression, Contents};
 use crate::common::identity::{
-    MAX_HEAD_BYTES, MAX_TAIL_BYTES, read_at_most, read_cached_at, read_full_at, short_hash,
+    MAX_TAIL_BYTES, read_at_most, read_cached_at, read_full_at, short_hash,
 };
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Compression {
-    None,
-    Gzip,
-    Zstd,
-}
-
-impl Compression {
-    /// Detects the compression from the file extension.
-    pub(crate) fn of(path: &Path) -> Self {
-        let is = |ending| {
-            path.extension()
-                .is_some_and(|extension| extension.eq_ignore_ascii_case(ending))
-        };
-        match () {
-            () if is("gz") => Self::Gzip,
-            () if is("zst") => Self::Zstd,
-            () => Self::None,
-        }
-    }
-
-    /// Detects the compression from the file's first bytes.
-    pub(crate) fn by_content(first: &[u8]) -> Self {
-        match first {
-            [0x1f, 0x8b, ..] => Self::Gzip,
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Zstd,
-            _ => Self::None,
-        }
-    }
-}
-
 enum BlockInput {
-    Plain(File),
+    Plain(Arc<File>),
     /// A decompressor or a download, which can only be read in order.
     Stream(Box<dyn Read + Send + Sync>),
 }
@@ -54,6 +21,9 @@ enum BlockInput {
 /// An open file and its buffer of unconsumed bytes.
 pub(crate) struct BlockReader {
     input: BlockInput,
+    pub(crate) contents: Contents,
+    /// The end of the member of a ZIP archive at which a fetch reports the end of the file.
+    pub(super) member_end: Option<u64>,
     pub(crate) buffer: ReadBuffer,
     /// The size of one read, in bytes.
     pub(super) block_bytes: usize,
@@ -83,44 +53,39 @@ pub(crate) enum Fetched {
 }
 
 impl BlockReader {
-    /// Opens a file at its beginning. Cloned handles of a compressed file share one cursor, so only
-    /// the newest reader of such a file may be used.
-    pub(crate) fn open(
-        mut file: File,
-        compression: Compression,
-        end: Option<u64>,
-    ) -> io::Result<Self> {
-        if compression == Compression::None {
-            return Ok(Self::new(BlockInput::Plain(file), end));
-        }
-        file.rewind()?;
+    /// Opens a file at its beginning.
+    pub(crate) fn open(file: File, compression: Compression, end: Option<u64>) -> io::Result<Self> {
+        let file = Arc::new(file);
+        let contents = Contents::of_file(file.clone(), compression)?;
+        let input = match compression {
+            Compression::None => BlockInput::Plain(file),
+            _ => BlockInput::Stream(contents.stream(0)?),
+        };
+        Ok(Self::new(input, contents, end))
+    }
+
+    /// Opens contents as a stream that begins at `offset`.
+    pub(crate) fn at(contents: &Contents, offset: u64) -> io::Result<Self> {
+        let input = BlockInput::Stream(contents.stream(offset)?);
         Ok(Self {
-            end,
-            ..Self::of_stream(file, compression, 0)?
+            next: offset,
+            ..Self::new(input, contents.clone(), None)
         })
     }
 
-    /// Opens a stream, and skips the first `skipped` bytes of its decompressed data.
-    pub(crate) fn of_stream(
-        stream: impl Read + Send + Sync + 'static,
-        compression: Compression,
-        skipped: u64,
-    ) -> io::Result<Self> {
-        let mut stream: Box<dyn Read + Send + Sync> = match compression {
-            Compression::None => Box::new(stream),
-            Compression::Gzip => Box::new(MultiGzDecoder::new(BufReader::with_capacity(
-                128 * 1024,
-                stream,
-            ))),
-            Compression::Zstd => Box::new(zstd::stream::read::Decoder::new(stream)?),
-        };
-        skip(&mut stream, skipped, 0)?;
-        Ok(Self::new(BlockInput::Stream(stream), None))
+    /// Opens the part that begins at `start`, as if it were the whole file.
+    pub(crate) fn of_part(contents: &Contents, start: u64) -> io::Result<Self> {
+        Ok(Self {
+            member_end: contents.member_at(start).map(|member| member.end),
+            ..Self::at(contents, start)?
+        })
     }
 
-    fn new(input: BlockInput, end: Option<u64>) -> Self {
+    fn new(input: BlockInput, contents: Contents, end: Option<u64>) -> Self {
         Self {
             input,
+            contents,
+            member_end: None,
             buffer: ReadBuffer::default(),
             block_bytes: BLOCK_BYTES,
             next: 0,
@@ -130,17 +95,12 @@ impl BlockReader {
         }
     }
 
-    /// Returns up to [`MAX_HEAD_BYTES`] bytes from the start of the decompressed data.
-    pub(crate) fn head(mut self) -> io::Result<Vec<u8>> {
+    /// Like `fetch`, for a caller that does not follow the file. Returns false at the end.
+    pub(crate) fn fetch_more(&mut self) -> io::Result<bool> {
         match self.fetch()? {
-            Fetched::Broken(error) if is_of_store(&error) => Err(error),
-            _ => Ok(self
-                .buffer
-                .window()
-                .iter()
-                .take(MAX_HEAD_BYTES)
-                .copied()
-                .collect()),
+            Fetched::More { .. } => Ok(true),
+            Fetched::Nothing { .. } | Fetched::Replaced { .. } => Ok(false),
+            Fetched::Broken(error) => Err(error),
         }
     }
 
@@ -229,11 +189,14 @@ impl BlockReader {
 
     fn room(&self) -> usize {
         let held = self.buffer.window().len();
-        if held < self.block_bytes {
+        let room = if held < self.block_bytes {
             self.block_bytes - held
         } else {
             held
-        }
+        };
+        self.member_end.map_or(room, |end| {
+            end.saturating_sub(self.next).min(room as u64) as usize
+        })
     }
 
     fn fetch_plain(&mut self, room: usize, read_at: ReadAt) -> io::Result<Fetched> {

@@ -5,8 +5,9 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 
-use super::blocks::{BlockReader, Compression, Fetched};
+use super::blocks::BlockReader;
 use super::buffer::BLOCK_BYTES;
+use super::contents::{Compression, Contents};
 use crate::common::identity::read_at_most;
 
 /// Extends the checksum `sum` with `bytes`. The checksum of no bytes is 0.
@@ -16,8 +17,7 @@ pub(crate) fn add(sum: u32, bytes: &[u8]) -> u32 {
     hasher.finalize()
 }
 
-/// Computes the checksum of a range of a file. Returns `None` if the file ends too early. In a
-/// compressed file, the range must begin at 0.
+/// Computes the checksum of a range of a file. Returns `None` if the file ends too early.
 pub(crate) fn of(
     file: &File,
     compression: Compression,
@@ -25,7 +25,10 @@ pub(crate) fn of(
 ) -> io::Result<Option<u32>> {
     let mut blocks = match compression {
         Compression::None => None,
-        _ => Some(BlockReader::open(file.try_clone()?, compression, None)?),
+        _ => {
+            let contents = Contents::of_file(file.try_clone()?.into(), compression)?;
+            Some(BlockReader::at(&contents, range.start)?)
+        }
     };
     let mut sum = 0;
     let mut next = range.start;
@@ -45,9 +48,7 @@ pub(crate) fn of(
 }
 
 fn decompress(blocks: &mut BlockReader, most: usize) -> io::Result<Vec<u8>> {
-    if let Fetched::Broken(error) = blocks.fetch()? {
-        return Err(error);
-    }
+    blocks.fetch_more()?;
     let window = blocks.buffer.window();
     let bytes = window.get(..most).unwrap_or(window).to_vec();
     blocks.buffer.skip(bytes.len());

@@ -5,8 +5,8 @@ use std::io;
 use weir_formats::cut::{Problem, ProblemKind, Quoting};
 use weir_records::source::SourceError;
 
+use super::header;
 use super::settings::ReadSettings;
-use super::{header, sniff};
 use crate::codes;
 use crate::common::config::Quote;
 use crate::common::errors::stop;
@@ -44,15 +44,26 @@ pub(super) fn problem(
                 ),
             )
         }
-        ProblemKind::NotUtf8 => match sniff::no_text(window) {
-            Some(kind) if position.cursor.offset == 0 => {
-                return header::wrong_kind(position.path(), kind);
-            }
-            _ => (
+        ProblemKind::NotUtf8 => match &config.encoding {
+            Some(name) => (
+                codes::BAD_ENCODING,
+                format!("this record has bytes that are not valid in {name}"),
+            ),
+            None => (
                 codes::BAD_UTF8,
                 "this byte is not UTF-8, which `format: json` requires".to_owned(),
             ),
         },
+        ProblemKind::NoList { path } => {
+            let message = format!(
+                "{}, {}, byte {byte}: the document has no list `{path}`. If the file holds other \
+                 data, such as a digest of CloudTrail, skip it with `exclude`. Otherwise correct \
+                 `items`",
+                position.path,
+                position.show_line(line)
+            );
+            return SourceError::stop(codes::BAD_JSON, message);
+        }
         ProblemKind::NotJson { why } => (
             codes::BAD_JSON,
             format!("the line is not one JSON value: {why}"),

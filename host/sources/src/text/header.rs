@@ -1,7 +1,6 @@
 //! Reads CSV headers, and compares each with that of the first file.
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -9,54 +8,68 @@ use weir_formats::cut::{Dialect, Header, HeaderFound, Problem, ProblemKind, find
 use weir_formats::names::{Matcher, plain};
 use weir_records::source::SourceError;
 
-use super::blocks::{BlockReader, Compression, Fetched};
+use super::blocks::BlockReader;
+use super::contents::Contents;
+use super::encodings::{self, Utf8Evidence};
 use super::settings::{HeaderPolicy, ReadSettings};
 use super::sniff;
 use crate::codes;
 use crate::common::config::{FileSourceConfig, Separator};
-use crate::common::errors::{failed, stop, unreadable};
+use crate::common::errors::{failed, stop};
 
 /// Maximum number of header characters in a message.
 const SHOWN: usize = 200;
 
-/// Reads the first row of a CSV file. Returns `None` if the file has no rows, or if it `grows` and
-/// the row is still incomplete.
-pub(crate) fn read(
-    file: &File,
+/// The fields of the first CSV row, and the column names for the sinks.
+pub(crate) type FirstRow = (Vec<String>, Vec<String>);
+
+/// Reads the first row of a CSV file, or of the first member of an archive that has one. Returns
+/// `None` if there are no rows, or if the file `grows` and the row is still incomplete.
+pub(crate) fn first(
+    contents: &Contents,
     path: &Path,
-    compression: Compression,
     config: &FileSourceConfig,
     grows: bool,
 ) -> Result<Option<Header>, SourceError> {
-    let io = |error| unreadable(path, &error);
-    of(
-        BlockReader::open(file.try_clone().map_err(io)?, compression, None).map_err(io)?,
-        path,
-        config,
-        grows,
-    )
+    for start in contents
+        .selected_parts(config)
+        .map_err(|error| failed(path, &error))?
+    {
+        let grows = grows && !contents.is_archive();
+        if let Some(header) = of_part(contents, start, path, config, grows)? {
+            return Ok(Some(header));
+        }
+    }
+    Ok(None)
 }
 
-/// Reads the first CSV row from `blocks`, which must be at their first byte. Returns `None` if
-/// there is no complete row.
-pub(crate) fn of(
-    mut blocks: BlockReader,
+/// Reads the first row of the part at `start`, and as much of the next row as its dialect depends
+/// on. Returns `None` if there is no complete row.
+pub(super) fn of_part(
+    contents: &Contents,
+    start: u64,
     path: &Path,
     config: &FileSourceConfig,
     grows: bool,
 ) -> Result<Option<Header>, SourceError> {
-    let io = |error| unreadable(path, &error);
+    let path = &contents.show_part(path, start);
+    let io = |error| failed(path, &error);
+    let mut blocks = BlockReader::of_part(contents, start).map_err(io)?;
     loop {
-        let ended = match blocks.fetch().map_err(io)? {
-            Fetched::More { .. } => false,
-            Fetched::Nothing { .. } | Fetched::Replaced { .. } => true,
-            Fetched::Broken(error) => return Err(failed(path, &error)),
-        };
-        match find(path, blocks.buffer.window(), ended && !grows, config)? {
-            HeaderFound::Header(header) => return Ok(Some(header)),
+        let ended = !blocks.fetch_more().map_err(io)?;
+        let window = blocks.buffer.window();
+        if let Some(legacy) = encodings::legacy(config.encoding())
+            && Utf8Evidence::in_bytes(window) == Utf8Evidence::For
+        {
+            encodings::refuse_utf8(contents, start, legacy, path)?;
+        }
+        match find(path, window, ended && !grows, config)? {
+            HeaderFound::Header(header) if ended || header.dialect.trailing_separator.is_some() => {
+                return Ok(Some(header));
+            }
             HeaderFound::Empty => return Ok(None),
             HeaderFound::Open if ended => return Ok(None),
-            HeaderFound::Open => {}
+            HeaderFound::Header(_) | HeaderFound::Open => {}
         }
     }
 }
@@ -102,13 +115,30 @@ pub(crate) fn columns(
     }
 }
 
+/// Returns the header of an earlier run with its column names, if it fits the configuration.
+pub(crate) fn recalled(names: Vec<String>, config: &FileSourceConfig) -> Option<FirstRow> {
+    let columns = columns(&names, config, Path::new("")).ok()?;
+    (!names.is_empty()).then_some((names, columns))
+}
+
+/// What the scan state stores of a source's first row. Without a header, that row is a record, so
+/// only its number of fields is kept.
+pub(crate) fn to_remember(settings: &ReadSettings) -> Vec<String> {
+    if settings.config.header {
+        settings.header.to_vec()
+    } else {
+        vec![String::new(); settings.header.len()]
+    }
+}
+
 /// Returns a substitute for the first row and the column names when no file has a row. An export
 /// without a header is empty if its query found nothing, and `columns` says all that the sinks
 /// need.
 pub(crate) fn without_rows(
     config: &FileSourceConfig,
     patterns: &str,
-) -> Result<(Vec<String>, Vec<String>), SourceError> {
+    advice: &str,
+) -> Result<FirstRow, SourceError> {
     let FileSourceConfig {
         header, columns, ..
     } = config;
@@ -117,9 +147,9 @@ pub(crate) fn without_rows(
         (false, true) => "a row, and `columns` is not set",
         (true, _) => "a header",
     };
-    Err(stop(
+    Err(SourceError::stop(
         codes::NO_FILES,
-        format!("no file that matches {patterns} has {missing}"),
+        format!("no file that matches {patterns} has {missing}. {advice}"),
     ))
 }
 
@@ -236,6 +266,7 @@ pub(super) fn find(
     last: bool,
     config: &FileSourceConfig,
 ) -> Result<HeaderFound, SourceError> {
+    sniff::require_text(first, config, path)?;
     let with = |separator| {
         find_header(
             first,
@@ -286,18 +317,25 @@ pub(super) fn find(
             None => {}
         }
     }
-    found.map_err(|problem| explain(path, first, &problem))
+    found.map_err(|problem| explain(path, first, &problem, config))
 }
 
 /// The error for a bad header. `first` holds the file's first bytes.
-fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceError {
-    if let (ProblemKind::NotUtf8 | ProblemKind::TooLong { .. }, Some(kind)) =
-        (&problem.kind, sniff::no_text(first))
-    {
-        return wrong_kind(path, kind);
-    }
+fn explain(path: &Path, first: &[u8], problem: &Problem, config: &FileSourceConfig) -> SourceError {
     let (code, what) = match &problem.kind {
-        ProblemKind::NotUtf8 => (codes::BAD_UTF8, "the header is not UTF-8".to_owned()),
+        ProblemKind::NotUtf8 => {
+            let (code, name) = match &config.encoding {
+                Some(name) => (codes::BAD_ENCODING, name.as_str()),
+                None => (codes::BAD_UTF8, "UTF-8"),
+            };
+            let hint = encodings::suggestion(first)
+                .filter(|_| config.encoding.is_none())
+                .map(|hint| format!(". {hint}"));
+            (
+                code,
+                format!("the header is not {name}{}", hint.unwrap_or_default()),
+            )
+        }
         ProblemKind::BadEscape => (
             codes::CSV_ESCAPE,
             "the header has a backslash that does not start a valid escape sequence".to_owned(),
@@ -320,9 +358,9 @@ fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceError {
                  different"
             ),
         ),
-        ProblemKind::NotJson { why } | ProblemKind::BadList { why } => {
-            (codes::CSV_HEADER, why.clone())
-        }
+        ProblemKind::NotJson { why }
+        | ProblemKind::BadList { why }
+        | ProblemKind::NoList { path: why } => (codes::CSV_HEADER, why.clone()),
         ProblemKind::Fields { found, expected } => (
             codes::CSV_HEADER,
             format!("the header has {found} fields, not {expected}"),
@@ -331,14 +369,6 @@ fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceError {
     stop(
         code,
         format!("{}, line 1, byte {}: {what}", path.display(), problem.at),
-    )
-}
-
-/// The error for a file whose type does not match its name or the configured format.
-pub(crate) fn wrong_kind(path: &Path, what: &str) -> SourceError {
-    stop(
-        codes::WRONG_KIND,
-        format!("{} cannot be read as it is: {what}", path.display()),
     )
 }
 

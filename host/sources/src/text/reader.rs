@@ -2,6 +2,7 @@
 
 mod checks;
 mod fetching;
+mod members;
 
 use std::sync::Arc;
 
@@ -22,12 +23,10 @@ use super::blocks::{BlockReader, Fetched, push_tail};
 use super::buffer::block_bytes;
 use super::marks::MarkHashes;
 use super::progress::ReadProgress;
-use super::resume::resume;
+use super::resume::PartLayout;
 use super::settings::ReadSettings;
-use super::{checksum, explain, header};
+use super::{checksum, encodings, explain, header};
 use crate::codes;
-use crate::common::config::FileFormat;
-use crate::common::errors;
 use crate::common::identity::short_hash;
 use crate::common::losses::unread;
 use crate::common::position::{FilePosition, ReadCursor};
@@ -35,6 +34,8 @@ use crate::common::position::{FilePosition, ReadCursor};
 /// Reads one file in order.
 pub(crate) struct FileReader {
     tracker: Box<dyn ReadProgress>,
+    source_settings: Arc<ReadSettings>,
+    /// The settings for this file or member, which may have a header of its own.
     settings: Arc<ReadSettings>,
     blocks: ReaderInput,
     cutter: Cutter,
@@ -54,14 +55,19 @@ pub(crate) struct FileReader {
     wants_header: bool,
     /// Why the last fetch returned no bytes, if it returned none.
     exhausted: Option<Exhausted>,
+    /// The offset at which the current member of a ZIP archive begins, and otherwise 0.
+    part_start: u64,
+    /// Whether the reader of a ZIP archive must find the next member before it cuts records.
+    is_between_members: bool,
+    /// The configured legacy encoding, as long as the file may still turn out to be UTF-8.
+    unconfirmed_encoding: Option<&'static encoding_rs::Encoding>,
 }
 
 /// A file that is ready to be read at a split's position.
 pub(crate) struct OpenFile {
     pub(crate) blocks: BlockReader,
     pub(crate) marks: MarkHashes,
-    /// Whether the next bytes are the header of a CSV file.
-    pub(crate) wants_header: bool,
+    pub(crate) layout: PartLayout,
 }
 
 /// Where a reader's open file is: at hand, or with a fetch that runs on a blocking thread.
@@ -72,10 +78,12 @@ enum ReaderInput {
     Closed,
 }
 
-/// What comes next in the buffered bytes: some records, or one undecodable record.
+/// What comes next in the buffered bytes: some records, one undecodable record, or a footer.
 enum NextItem {
     Records(Cut),
     Undecodable(Bad, SourceError),
+    /// A line that is no valid record, and that the key `footer` matches.
+    Footer(Bad),
 }
 
 /// Why a fetch returned no bytes.
@@ -93,7 +101,6 @@ impl FileReader {
     pub(crate) fn new(
         settings: Arc<ReadSettings>,
         tracker: Box<dyn ReadProgress>,
-        cutter: Cutter,
         position: FilePosition,
         file: Option<OpenFile>,
     ) -> Self {
@@ -101,66 +108,50 @@ impl FileReader {
             .as_ref()
             .map(|file| (file.blocks.recent().to_vec(), file.blocks.end))
             .unwrap_or_default();
-        let (blocks, marks, wants_header) = match file {
-            Some(file) => (
-                ReaderInput::Ready(Box::new(file.blocks)),
-                file.marks,
-                file.wants_header,
+        let offset = position.cursor.offset;
+        let (part_start, is_between_members) = file
+            .as_ref()
+            .map(|file| &file.blocks.contents)
+            .map(|contents| {
+                (
+                    contents.part_start(offset),
+                    contents.is_between_members(offset, &settings.config),
+                )
+            })
+            .unwrap_or_default();
+        let (blocks, marks, layout) = match file {
+            Some(OpenFile {
+                mut blocks,
+                marks,
+                layout,
+            }) => {
+                blocks.member_end = blocks.contents.member_at(offset).map(|member| member.end);
+                (ReaderInput::Ready(Box::new(blocks)), marks, layout)
+            }
+            None => (
+                ReaderInput::Closed,
+                MarkHashes::default(),
+                PartLayout::unknown(&settings),
             ),
-            None => (ReaderInput::Closed, MarkHashes::default(), false),
         };
-        let grows = settings.config.follow && !position.evidence.compressed;
         Self {
             tracker,
-            settings,
+            grows: settings.config.follow && !position.evidence.compressed,
+            unconfirmed_encoding: encodings::legacy(settings.config.encoding()),
+            source_settings: settings,
+            settings: layout.settings,
             blocks,
-            cutter,
+            cutter: layout.cutter,
             position,
             tail,
             marks,
-            grows,
             is_complete: false,
             bound,
-            wants_header,
+            wants_header: layout.wants_header,
             exhausted: None,
+            part_start,
+            is_between_members,
         }
-    }
-
-    /// Creates a reader for a stream, such as an object in a bucket. `blocks` must be at
-    /// `position`. If that is not the first byte, `beginning` opens the stream again to read its
-    /// header. This call blocks.
-    pub(crate) fn of_stream(
-        mut settings: Arc<ReadSettings>,
-        tracker: Box<dyn ReadProgress>,
-        position: FilePosition,
-        blocks: BlockReader,
-        beginning: impl Fn() -> Result<BlockReader, SourceError>,
-    ) -> Result<Self, SourceError> {
-        let config = &settings.config;
-        let has_begun = position.cursor.offset > 0;
-        let header = if has_begun && config.is_csv() {
-            header::of(beginning()?, position.path(), config, false)?
-        } else {
-            None
-        };
-        let head = (has_begun && config.format == FileFormat::Json).then(|| {
-            beginning()?
-                .head()
-                .map_err(|error| errors::failed(position.path(), &error))
-        });
-        let wants_header = !has_begun && config.is_csv();
-        let cutter = resume(&mut settings, header, head.transpose()?, position.path())?;
-        Ok(Self::new(
-            settings,
-            tracker,
-            cutter,
-            position,
-            Some(OpenFile {
-                blocks,
-                marks: MarkHashes::default(),
-                wants_header,
-            }),
-        ))
     }
 
     /// The offset after the records returned so far.
@@ -210,6 +201,9 @@ impl FileReader {
             {
                 self.fetch().await?;
             }
+            if self.unconfirmed_encoding.is_some() {
+                self.confirm_encoding().await?;
+            }
             if !self.skip_late_line_feed()? {
                 return self.nothing_left();
             }
@@ -219,6 +213,11 @@ impl FileReader {
                 match self.cut(&limits)? {
                     NextItem::Undecodable(bad, error) => {
                         return Ok(Read::Undecodable(self.hand_out_undecodable(&bad, error)));
+                    }
+                    NextItem::Footer(bad) => {
+                        starved = false;
+                        self.take_bad(&bad);
+                        self.publish_position();
                     }
                     NextItem::Records(cut) => {
                         starved = cut.taken == 0;
@@ -346,7 +345,7 @@ impl FileReader {
 
     /// Cuts records from the window, up to the first undecodable one.
     fn cut(&mut self, limits: &CutLimits) -> Result<NextItem, SourceError> {
-        let first = self.position.cursor.offset == 0;
+        let first = self.position.cursor.offset == self.part_start;
         let last = self.is_last();
         if first && !self.check_beginning(last)? {
             return Ok(NextItem::Records(Cut::default()));
@@ -360,8 +359,14 @@ impl FileReader {
             last,
             held: self.position.cursor.held_rows,
         };
-        let explained =
-            |problem| explain::problem(&problem, &self.position, window.bytes, &self.settings);
+        let explained = |reader: &Self, problem| {
+            explain::problem(
+                &problem,
+                &reader.shown_position(),
+                window.bytes,
+                &reader.settings,
+            )
+        };
         let problem = match self.cutter.cut(window, limits) {
             Ok(cut) => return Ok(NextItem::Records(cut)),
             // A record that exceeds the batch size is sent alone.
@@ -376,7 +381,7 @@ impl FileReader {
                     ..*limits
                 });
             }
-            Err(problem) if self.cutter.is_list() => return Err(explained(problem)),
+            Err(problem) if self.cutter.is_list() => return Err(explained(self, problem)),
             Err(problem) => problem,
         };
         let bad = self.cutter.bad_record(
@@ -387,6 +392,14 @@ impl FileReader {
                 .min(limits.bytes)
                 .min(MAX_UNDECODABLE_BYTES),
         );
+        let line = window.bytes.get(bad.content.clone()).unwrap_or_default();
+        let is_whole = !bad.is_cut && bad.ending != Ending::Later;
+        if bad.start == 0
+            && is_whole
+            && self.settings.config.is_footer(line, self.cutter.encoding())
+        {
+            return Ok(NextItem::Footer(bad));
+        }
         if bad.start == 0 && self.position.cursor.held_rows > 0 {
             return Ok(NextItem::Records(
                 self.cutter
@@ -394,7 +407,7 @@ impl FileReader {
             ));
         }
         if bad.start == 0 {
-            return Ok(NextItem::Undecodable(bad, explained(problem)));
+            return Ok(NextItem::Undecodable(bad, explained(self, problem)));
         }
         let before = Window {
             bytes: window.bytes.get(..bad.start).unwrap_or_default(),
@@ -403,23 +416,33 @@ impl FileReader {
         };
         match self.cutter.cut(before, limits) {
             Ok(cut) if cut.taken > 0 => Ok(NextItem::Records(cut)),
-            Ok(_) => Err(explained(problem)),
-            Err(other) => Err(explained(other)),
+            Ok(_) => Err(explained(self, problem)),
+            Err(other) => Err(explained(self, other)),
         }
     }
 
-    /// Takes an undecodable record. Copies its few bytes, so that they do not keep a large block
-    /// alive.
-    fn hand_out_undecodable(&mut self, bad: &Bad, error: SourceError) -> Undecodable {
+    /// Consumes a line or a row that is no valid record.
+    fn take_bad(&mut self, bad: &Bad) {
         let lines = memchr::memchr_iter(b'\n', self.window().get(..bad.end).unwrap_or_default())
             .count() as u64;
-        let bytes =
-            Bytes::copy_from_slice(self.window().get(bad.content.clone()).unwrap_or_default());
         self.take(bad.end, lines, Records::default());
-        let record = self.position.cursor.record;
-        self.position.cursor.record += 1;
         self.position.cursor.unterminated = bad.ending == Ending::File;
         self.position.cursor.in_oversized_record = bad.ending == Ending::Later;
+    }
+
+    /// Takes an undecodable record. Copies its few bytes, so that they do not keep a large block
+    /// alive. They are converted to UTF-8 if they are valid in the configured encoding.
+    fn hand_out_undecodable(&mut self, bad: &Bad, error: SourceError) -> Undecodable {
+        let raw = self.window().get(bad.content.clone()).unwrap_or_default();
+        let text = self
+            .cutter
+            .encoding()
+            .decode_record(raw)
+            .filter(|_| !bad.is_cut);
+        let bytes = text.map_or_else(|| Bytes::copy_from_slice(raw), Bytes::from);
+        self.take_bad(bad);
+        let record = self.position.cursor.record;
+        self.position.cursor.record += 1;
         self.publish_position();
         let header = self.settings.own_header();
         Undecodable {
@@ -555,7 +578,20 @@ impl FileReader {
         ))
     }
 
+    /// Ends the file, or the current member of an archive.
     fn end(&mut self) -> Read {
+        self.is_between_members = self
+            .ready_blocks()
+            .is_some_and(|blocks| blocks.contents.is_archive());
+        if self.is_between_members {
+            Read::End
+        } else {
+            self.close()
+        }
+    }
+
+    fn close(&mut self) -> Read {
+        self.is_between_members = false;
         self.position.cursor.decompressed_to_end = self.position.evidence.compressed;
         self.publish_position();
         self.blocks = ReaderInput::Closed;
@@ -579,14 +615,11 @@ impl FileReader {
             let ended = self.exhausted.is_some();
             let last = ended && !self.grows;
             self.blocks().await?;
-            match header::find(
-                self.position.path(),
-                self.window(),
-                last,
-                &self.settings.config,
-            )? {
+            self.confirm_encoding().await?;
+            let path = self.shown_position().path().to_owned();
+            match header::find(&path, self.window(), last, &self.settings.config)? {
                 HeaderFound::Header(found) => {
-                    self.settings = header::adopt(&found, &self.settings, self.position.path())?;
+                    self.settings = header::adopt(&found, &self.settings, &path)?;
                     self.cutter = self.settings.config.cutter(self.settings.header.len());
                     self.cutter.set_dialect(found.dialect);
                     self.take(found.length, found.lines, Records::default());
@@ -616,7 +649,7 @@ impl SplitReader for FileReader {
             longest,
             ends: limits.ends,
         };
-        self.read_next(limits).await
+        self.read_members(limits).await
     }
 
     fn position(&self) -> Position {

@@ -3,33 +3,99 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use weir_formats::cut::{Cutter, Encoding, Header};
+use weir_formats::cut::Cutter;
 use weir_records::source::SourceError;
 
+use super::blocks::BlockReader;
+use super::contents::Contents;
 use super::settings::ReadSettings;
 use super::{header, sniff};
+use crate::common::config::{FileFormat, FileSourceConfig};
+use crate::common::errors::{failed, is_of_store};
+use crate::common::identity::MAX_HEAD_BYTES;
 
-/// Creates the cutter for a file whose reading resumes in the middle. The CSV `header` gives the
-/// dialect, and may replace `settings`. For JSON, the first bytes in `head` give the encoding, and
-/// show whether the file is one list.
-pub(crate) fn resume(
-    settings: &mut Arc<ReadSettings>,
-    header: Option<Header>,
-    head: Option<Vec<u8>>,
-    path: &Path,
-) -> Result<Cutter, SourceError> {
-    if let Some(header) = &header {
-        *settings = header::adopt(header, settings, path)?;
-    }
-    let mut cutter = settings.config.cutter(settings.header.len());
-    if let Some(header) = header {
-        cutter.set_dialect(header.dialect);
-    }
-    if let Some(head) = head {
-        cutter.set_encoding(Encoding::of(&head).unwrap_or_default());
-        if sniff::is_list(&head, &settings.config) == Some(true) {
-            cutter.set_list(settings.config.items_path());
+/// How a reader cuts the part of the contents in which it begins.
+pub(crate) struct PartLayout {
+    pub(super) settings: Arc<ReadSettings>,
+    pub(super) cutter: Cutter,
+    /// Whether the next bytes are the header of a CSV file.
+    pub(super) wants_header: bool,
+}
+
+impl PartLayout {
+    /// The layout before anything is known about the part.
+    pub(super) fn unknown(settings: &Arc<ReadSettings>) -> Self {
+        Self {
+            settings: settings.clone(),
+            cutter: settings.config.cutter(settings.header.len()),
+            wants_header: settings.config.is_csv(),
         }
     }
-    Ok(cutter)
+
+    /// Finds the layout for a reader that begins at `offset`, from the beginning of that part. A
+    /// CSV header gives the dialect and the columns. The first bytes of JSON give the encoding, and
+    /// show whether it is one list. `is_at_start`: the reader itself reads the file's header. This
+    /// call blocks.
+    pub(crate) fn at(
+        settings: &Arc<ReadSettings>,
+        contents: &Contents,
+        offset: u64,
+        is_at_start: bool,
+        path: &Path,
+    ) -> Result<Self, SourceError> {
+        let config = &settings.config;
+        contents
+            .selected_parts(config)
+            .map_err(|error| failed(path, &error))?;
+        let mut layout = Self::unknown(settings);
+        if contents.is_between_members(offset, config) {
+            return Ok(layout);
+        }
+        let start = contents.part_start(offset);
+        if config.is_csv() && !is_at_start {
+            layout.wants_header = false;
+            if let Some(header) = header::of_part(contents, start, path, config, false)? {
+                layout.settings =
+                    header::adopt(&header, settings, &contents.show_part(path, start))?;
+                layout.cutter = config.cutter(layout.settings.header.len());
+                layout.cutter.set_dialect(header.dialect);
+            }
+        } else if config.format == FileFormat::Json && offset > 0 {
+            detect_json(&mut layout.cutter, contents, start, config)
+                .map_err(|error| failed(path, &error))?;
+        }
+        Ok(layout)
+    }
+}
+
+/// Tells the cutter the encoding of the JSON part at `start`, and whether it is one list.
+fn detect_json(
+    cutter: &mut Cutter,
+    contents: &Contents,
+    start: u64,
+    config: &FileSourceConfig,
+) -> std::io::Result<()> {
+    let mut blocks = BlockReader::of_part(contents, start)?;
+    blocks.block_bytes = MAX_HEAD_BYTES;
+    let is_list = loop {
+        let has_more = match blocks.fetch_more() {
+            Err(error) if is_of_store(&error) => return Err(error),
+            // The reader reports damage when it gets there.
+            fetched => fetched.unwrap_or(false),
+        };
+        match sniff::is_list(blocks.buffer.window(), config) {
+            None if has_more => {}
+            is_list => break is_list == Some(true),
+        }
+    };
+    cutter.set_encoding(
+        config
+            .encoding()
+            .or_detected(blocks.buffer.window())
+            .unwrap_or_default(),
+    );
+    if is_list {
+        cutter.set_list(config.items_path());
+    }
+    Ok(())
 }

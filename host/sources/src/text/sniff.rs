@@ -1,32 +1,44 @@
 //! Detects files of an unexpected type from their first bytes.
 
-use serde::de::IgnoredAny;
-use weir_formats::cut::{BYTE_ORDER_MARK, Encoding, begins_list};
+use std::path::Path;
 
+use serde::de::IgnoredAny;
+use weir_formats::cut::{BYTE_ORDER_MARK, Encoding, begins_joined, begins_list};
+use weir_records::source::SourceError;
+
+use super::archive::WORKBOOK;
+use super::contents::{SNIFFED_BYTES, has_control_bytes};
+use super::encodings;
 use crate::common::config::FileSourceConfig;
+use crate::common::errors::wrong_kind;
 use crate::common::identity::MAX_HEAD_BYTES;
 
-/// Magic bytes of binary formats, each with a description and a remedy.
-const NO_TEXT: [(&[u8], &str); 10] = [
+/// Magic bytes of binary formats, each with a description and a remedy. The first three appear only
+/// after a file has been decompressed once.
+const NO_TEXT: [(&[u8], &str); 14] = [
     (
         b"\x1f\x8b",
-        "it is a gzip file. Give it a name that ends in `.gz`, and Weir decompresses it",
+        "it is gzip data inside a compressed file. Decompress the outer layer",
     ),
     (
         b"\x28\xb5\x2f\xfd",
-        "it is a zstd file. Give it a name that ends in `.zst`, and Weir decompresses it",
+        "it is zstd data inside a compressed file. Decompress the outer layer",
+    ),
+    (
+        b"PK\x03\x04",
+        "it is a ZIP archive or an `.xlsx` workbook inside a compressed file. Unpack it, and save \
+         a workbook's sheet as CSV",
     ),
     (b"BZh", "it is a bzip2 file. Decompress it with `bunzip2`"),
     (b"\xfd7zXZ", "it is an xz file. Decompress it with `unxz`"),
     (
-        b"PK\x03\x04",
-        "it is a ZIP archive, or a spreadsheet such as `.xlsx`. Unpack it, or save the sheet as \
-         CSV",
+        b"\x04\x22\x4d\x18",
+        "it is an LZ4 file. Decompress it with `unlz4`",
     ),
-    (
-        b"\xd0\xcf\x11\xe0",
-        "it is a spreadsheet in an old format, such as `.xls`. Save the sheet as CSV",
-    ),
+    (b"7z\xbc\xaf", "it is a 7z archive. Unpack it with `7z x`"),
+    (b"Rar!\x1a", "it is a RAR archive. Unpack it"),
+    (b"\x82SNAPPY", "it is a Snappy file. Decompress it"),
+    (b"\xd0\xcf\x11\xe0", WORKBOOK),
     (b"PAR1", "it is a Parquet file. Write `format: parquet`"),
     (b"Obj\x01", "it is an Avro file. Convert it to JSON lines"),
     (
@@ -35,13 +47,45 @@ const NO_TEXT: [(&[u8], &str); 10] = [
     ),
     (b"%PDF-", "it is a PDF document"),
 ];
+/// Where a tar archive has its magic bytes, and those bytes.
+const TAR: (usize, &[u8]) = (257, b"ustar");
 
-/// Returns the description and remedy for a known binary format.
-pub(crate) fn no_text(first: &[u8]) -> Option<&'static str> {
-    let found = NO_TEXT
+/// Returns the description and remedy for a binary file.
+pub(crate) fn no_text(beginning: &[u8]) -> Option<&'static str> {
+    let first = beginning.get(..SNIFFED_BYTES).unwrap_or(beginning);
+    let is_invalid = str::from_utf8(first).is_err_and(|error| error.error_len().is_some());
+    // A column may well be called `PAR1`.
+    let is_binary = is_invalid || has_control_bytes(first) || first.starts_with(b"%PDF-");
+    if let Some((_, what)) = NO_TEXT
         .iter()
-        .find(|(beginning, _)| first.starts_with(beginning));
-    found.map(|(_, what)| *what)
+        .find(|(magic, _)| is_binary && first.starts_with(magic))
+    {
+        return Some(what);
+    }
+    let has_nul = first.contains(&0) && Encoding::of(first) == Some(Encoding::Utf8);
+    if has_nul
+        && beginning
+            .get(TAR.0..)
+            .is_some_and(|rest| rest.starts_with(TAR.1))
+    {
+        return Some("it is a tar archive. Unpack it with `tar xf`");
+    }
+    // NULs at the very beginning are the trace of a truncated log.
+    (has_nul && is_invalid && !first.starts_with(&[0; 8])).then_some("it is binary data, not text")
+}
+
+/// Fails if a file's first bytes show that it is no text, or not in the configured encoding.
+pub(super) fn require_text(
+    first: &[u8],
+    config: &FileSourceConfig,
+    path: &Path,
+) -> Result<(), SourceError> {
+    let encoding = config.encoding();
+    encodings::refuse_other_mark(first, encoding, path)?;
+    match no_text(first) {
+        Some(kind) if encoding.utf16_order().is_none() => Err(wrong_kind(path, kind)),
+        _ => Ok(()),
+    }
 }
 
 /// Returns a description and remedy if the file contains JSON, but not one value per line.
@@ -75,15 +119,21 @@ pub(crate) fn no_json_lines(beginning: &[u8]) -> Option<&'static str> {
     None
 }
 
-/// Whether the file is cut as a JSON list. `None`: more bytes are needed. Only its head counts, so
-/// that every reader gets the same answer.
+/// Whether the file is cut as a JSON list. `None`: more bytes are needed. Only its head and its
+/// first value count, so that every reader gets the same answer.
 pub(crate) fn is_list(beginning: &[u8], config: &FileSourceConfig) -> Option<bool> {
     if config.items.is_some() || !config.detects_lists() {
         return Some(config.items.is_some());
     }
-    let head = beginning.get(..MAX_HEAD_BYTES).unwrap_or(beginning);
-    begins_list(&Encoding::of(head)?.to_utf8(head))
-        .or((head.len() == MAX_HEAD_BYTES).then_some(false))
+    let encoding = config.encoding().or_detected(beginning)?;
+    let within = |most: usize, begins: fn(&[u8]) -> Option<bool>| {
+        let first = beginning.get(..most).unwrap_or(beginning);
+        begins(&encoding.to_utf8(first)).or((first.len() == most).then_some(false))
+    };
+    Some(
+        within(MAX_HEAD_BYTES, begins_list)?
+            || within(config.max_record().saturating_add(1), begins_joined)?,
+    )
 }
 
 /// Whether the only line so far begins a list of objects. The end of a long list may be unread.
@@ -122,7 +172,13 @@ mod tests {
                 "{word}"
             );
         }
-        for text in ["", "id,name\n", "PK,name\n1,a\n", "Object,name\n"] {
+        for text in [
+            "",
+            "id,name\n",
+            "PAR1,PAR2\n1,2\n",
+            "PK,name\n1,a\n",
+            "Object,name\n",
+        ] {
             assert_eq!(no_text(text.as_bytes()), None, "{text}");
         }
     }

@@ -192,13 +192,12 @@ async fn a_header_differs() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_is_of_the_wrong_kind() {
-    for advice in ["convert", "rename", "exclude"] {
+    for advice in ["convert", "exclude"] {
         let job = after_a_file().await;
-        job.write("in/b", packed(&orders(21..=30)));
+        job.write("in/b", b"\xfd7zXZ\0\0\x04\xe6\xd6");
         stops_with(&job, "source-wrong-kind").await;
         match advice {
             "convert" => job.replace("in/b", orders(21..=30)),
-            "rename" => fs::rename(job.project.join("in/b"), job.project.join("in/b.gz")).unwrap(),
             _ => job.edit("weir.yaml", "format: json", "exclude: b, format: json"),
         }
         job.delivers(&orders(1..=if advice == "exclude" { 20 } else { 30 }))
@@ -237,14 +236,17 @@ async fn the_pattern_matches_a_folder() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_csv_file_is_left() {
+async fn no_csv_file_matches() {
     let job = Job::new("file: { path: 'in/*', format: csv }", OUT, "");
-    job.write("in/a", String::from("id,note\n") + &rows(1..=5));
-    job.run(0).await;
-    fs::remove_file(job.project.join("in/a")).unwrap();
-    job.write("new/b", String::from("id,note\n") + &rows(6..=9));
+    job.write("new/a", String::from("id,note\n") + &rows(1..=5));
     stops_with(&job, "source-no-files").await;
     job.edit("weir.yaml", "'in/*'", "'new/*'");
+    job.delivers(&rows(1..=5)).await;
+    // A day without a file is no error once the pipeline knows its columns.
+    fs::remove_file(job.project.join("new/a")).unwrap();
+    job.delivers(&rows(1..=5)).await;
+    job.delivers(&rows(1..=5)).await;
+    job.write("new/b", String::from("id,note\n") + &rows(6..=9));
     job.delivers(&rows(1..=9)).await;
 }
 

@@ -199,7 +199,7 @@ async fn a_damaged_file_stops_until_it_is_written_again() {
     long_footer[whole.len() - 5] = 0x7f;
     for (bytes, words) in [
         (&whole[..whole.len() - 1], "cut off"),
-        (&[], "cut off"),
+        (&whole[..4], "cut off"),
         (&long_footer, "longer than the file"),
     ] {
         job.write("in/b", bytes);

@@ -4,8 +4,7 @@ use std::ops::Range;
 
 use memchr::{memchr, memrchr};
 
-use super::utf16::Decoded;
-use super::{BYTE_ORDER_MARK, Cutter, Encoding, Format, Problem, ProblemKind, Window};
+use super::{BYTE_ORDER_MARK, Cutter, Format, Problem, ProblemKind, Window};
 
 /// The location of an undecodable record in the window.
 #[derive(Debug, PartialEq, Eq)]
@@ -40,12 +39,14 @@ impl Cutter {
     /// long or has an unclosed quote ends at its first line feed, so that one stray quote does not
     /// swallow the following rows.
     pub fn bad_record(&mut self, window: Window<'_>, problem: &Problem, keep: usize) -> Bad {
-        let Encoding::Utf16 { big_endian } = self.encoding else {
+        let Some(decoded) = self
+            .encoding
+            .convert(window.bytes, window.first, window.last)
+        else {
             return self.format.bad_record(window, problem.at, problem, keep);
         };
-        let decoded = Decoded::new(window.bytes, big_endian, window.first, window.last);
         let inner = Window {
-            bytes: decoded.text.as_bytes(),
+            bytes: decoded.text(),
             first: false,
             ..window
         };
@@ -69,7 +70,10 @@ impl Format {
         let line_end = self.line_end();
         let length = match (&problem.kind, &mut *self) {
             (
-                ProblemKind::Fields { .. } | ProblemKind::MisplacedQuote | ProblemKind::BadEscape,
+                ProblemKind::Fields { .. }
+                | ProblemKind::MisplacedQuote
+                | ProblemKind::BadEscape
+                | ProblemKind::NotUtf8,
                 Self::Csv(csv),
             ) => csv.row_length(rest, window.last),
             (_, Self::Lines | Self::Json { .. } | Self::List { .. } | Self::Csv(_)) => {

@@ -2,12 +2,13 @@
 //! sinks. A quoted field may contain line feeds, so csv-core decides where a row ends. A carriage
 //! return before the final line feed is removed. Empty lines are skipped. So are separator-only
 //! rows after the last row with values, which spreadsheets often leave. `unquoted` has the rules
-//! for files without quoting, where those rows count.
+//! for files without quoting, where those rows count, and `trailing` those for an extra separator.
 
 mod header;
 mod regular;
 mod row;
 mod rows;
+mod trailing;
 mod unquoted;
 
 use std::ops::Range;
@@ -18,7 +19,7 @@ use super::{
     Cut, CutLimits, Dialect, Problem, ProblemKind, Records, Window, batch_buffer, line_feeds,
     too_long,
 };
-use row::push_row;
+use row::{has_padded_quote, push_row};
 use rows::{Row, Rows};
 
 /// Finds the ends of rows, and counts their fields.
@@ -61,6 +62,10 @@ impl CsvCutter {
 
     pub(super) fn cut(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
         let bytes = window.bytes;
+        if self.dialect.trailing_separator.is_none() {
+            self.dialect.trailing_separator =
+                trailing::in_first_row(bytes, window.last, self.fields, &self.dialect);
+        }
         let mut found = Taken::default();
         let mut held = window.held;
         let mut start = 0;
@@ -106,8 +111,7 @@ impl CsvCutter {
                         start += length;
                         continue;
                     }
-                    self.check_fields(fields, start)?;
-                    (length, row)
+                    (length, self.check_fields(row, fields, start)?)
                 }
                 Row::Open { quoted } if found.ends.is_empty() => {
                     return self.open_row(window, (start, held), quoted, limits);
@@ -128,12 +132,9 @@ impl CsvCutter {
                 }
                 continue;
             }
-            let is_plain = self.dialect.is_plain();
-            if !is_plain {
-                self.written.clear();
-                push_row(&mut self.written, row, &self.dialect)
-                    .map_err(|kind| Problem { at: start, kind })?;
-            }
+            let is_plain = !self
+                .normalize(row)
+                .map_err(|kind| Problem { at: start, kind })?;
             let size = if is_plain {
                 row.len()
             } else {
@@ -160,6 +161,22 @@ impl CsvCutter {
             start += length;
         }
         Ok(found.into_cut(bytes, start, held))
+    }
+
+    /// Writes a row to `written` in the form that the sinks take. Returns false if the row goes to
+    /// them unchanged.
+    fn normalize(&mut self, row: &[u8]) -> Result<bool, ProblemKind> {
+        let is_plain = self.dialect.is_plain();
+        if is_plain && !has_padded_quote(row, &self.dialect) {
+            return Ok(false);
+        }
+        self.written.clear();
+        match push_row(&mut self.written, row, &self.dialect) {
+            Ok(()) => Ok(true),
+            // The first step or sink that parses a plain row rejects its misplaced quote.
+            Err(_) if is_plain => Ok(false),
+            Err(kind) => Err(kind),
+        }
     }
 
     /// Takes regular rows from `start`, up to the limits, and returns their end.
@@ -289,9 +306,21 @@ impl CsvCutter {
         }
     }
 
-    fn check_fields(&self, found: usize, start: usize) -> Result<(), Problem> {
+    /// Checks the number of fields, and returns the row without a trailing separator.
+    fn check_fields<'a>(
+        &self,
+        row: &'a [u8],
+        found: usize,
+        start: usize,
+    ) -> Result<&'a [u8], Problem> {
         if found == self.fields {
-            return Ok(());
+            return Ok(row);
+        }
+        if found == self.fields + 1
+            && self.dialect.trailing_separator == Some(true)
+            && let Some(row) = trailing::strip(row, &self.dialect)
+        {
+            return Ok(row);
         }
         Err(Problem {
             at: start,

@@ -1,6 +1,6 @@
 //! The dialect of a CSV file, partly configured and partly detected from its first bytes.
 
-use super::utf16::Encoding;
+use super::Encoding;
 
 /// How a CSV file is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,8 +19,11 @@ pub struct Dialect {
     pub multiline: bool,
     /// Rows end in carriage returns alone, as the oldest Macintosh programs write them.
     pub returns: bool,
-    /// Detected from the first bytes.
+    /// Named by the user, or detected from the first bytes.
     pub encoding: Encoding,
+    /// Whether rows may end in one more separator than the header. The first row below the header
+    /// decides that for the whole file, and it is `None` until that row is complete.
+    pub trailing_separator: Option<bool>,
 }
 
 /// How a value can hold a separator or a line end.
@@ -48,6 +51,7 @@ impl Dialect {
             multiline: true,
             returns: false,
             encoding,
+            trailing_separator: Some(false),
         }
     }
 
@@ -58,6 +62,11 @@ impl Dialect {
     /// Whether rows can go to the sinks unchanged.
     pub(super) fn is_plain(&self) -> bool {
         self.separator == b',' && self.null.is_none() && !self.returns && self.has_quotes()
+    }
+
+    /// Whether a byte is padding: a space or a tab that is not the separator.
+    pub(super) fn is_blank(&self, byte: u8) -> bool {
+        matches!(byte, b' ' | b'\t') && byte != self.separator
     }
 
     pub(super) fn has_quotes(&self) -> bool {

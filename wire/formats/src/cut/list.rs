@@ -29,6 +29,25 @@ pub fn begins_list(text: &[u8]) -> Option<bool> {
     }
 }
 
+/// Whether a file's first line has an object that another one follows, as Amazon Data Firehose
+/// writes them. `None`: more bytes are needed.
+pub fn begins_joined(text: &[u8]) -> Option<bool> {
+    let text = text
+        .strip_prefix(BYTE_ORDER_MARK)
+        .unwrap_or(text)
+        .trim_ascii_start();
+    if *text.first()? != b'{' {
+        return Some(false);
+    }
+    let end = memchr::memchr(b'\n', text);
+    let line = text.get(..end.unwrap_or(text.len()))?;
+    let next = value(line).and_then(|first| {
+        let rest = line.get(first.len()..)?;
+        rest.iter().find(|byte| !matches!(byte, b' ' | b'\t'))
+    });
+    next.map(|next| *next == b'{').or(end.map(|_| false))
+}
+
 pub(super) fn cut(window: Window<'_>, path: &[String], limits: &CutLimits) -> Result<Cut, Problem> {
     let bytes = window.bytes;
     let mut taken = if window.first && bytes.starts_with(BYTE_ORDER_MARK) {
@@ -152,10 +171,12 @@ fn next_inside<'a>(
             }
             Err(Stuck::Open) => Ok(None),
             Err(Stuck::Damaged) => bad("the document around the list is not valid JSON".to_owned()),
-            Err(Stuck::NoList) => bad(format!(
-                "the document has no list `{}`; correct `items`",
-                path.join(".")
-            )),
+            Err(Stuck::NoList) => Err(Problem {
+                at: from,
+                kind: ProblemKind::NoList {
+                    path: path.join("."),
+                },
+            }),
         }
     };
     let start = match window.bytes.get(at) {
@@ -281,7 +302,10 @@ mod tests {
             r#"{"a":{"b":[{}]}}{"c":[]}"#,
         ] {
             assert!(
-                matches!(read_at(&path, text, 1), Err(ProblemKind::BadList { .. })),
+                matches!(
+                    read_at(&path, text, 1),
+                    Err(ProblemKind::BadList { .. } | ProblemKind::NoList { .. })
+                ),
                 "{text}"
             );
         }
@@ -308,6 +332,21 @@ mod tests {
             read(&format!("[{{\"a\":\"{}\"}}]", "x".repeat(50)), 7),
             Err(ProblemKind::TooLong { limit: 50 })
         );
+    }
+
+    #[test]
+    fn objects_with_nothing_between_them_are_told_from_lines() {
+        for (text, expected) in [
+            (r#"{"a":"}{"}{"#, Some(true)),
+            ("\u{feff}\n{} {}\n", Some(true)),
+            (r#"{"a":"}{"}"#, None),
+            ("{}\n{}", Some(false)),
+            ("{}\r{}", Some(false)),
+            ("{\"a\":\n", Some(false)),
+            ("[]{}", Some(false)),
+        ] {
+            assert_eq!(begins_joined(text.as_bytes()), expected, "{text}");
+        }
     }
 
     #[test]

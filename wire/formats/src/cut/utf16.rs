@@ -1,56 +1,6 @@
 //! Converts UTF-16 to UTF-8. Windows programs and spreadsheets save it as "Unicode text". Positions
 //! remain offsets in the file.
 
-use std::borrow::Cow;
-
-/// The encoding of a text file.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Encoding {
-    /// Passed on unchanged.
-    #[default]
-    Utf8,
-    /// Converted to UTF-8.
-    Utf16 {
-        /// The byte order.
-        big_endian: bool,
-    },
-}
-
-const LITTLE_ENDIAN: Encoding = Encoding::Utf16 { big_endian: false };
-const BIG_ENDIAN: Encoding = Encoding::Utf16 { big_endian: true };
-
-impl Encoding {
-    /// Detects the encoding from a byte order mark or two ASCII characters. `None`: more bytes are
-    /// needed.
-    pub fn of(first: &[u8]) -> Option<Self> {
-        match first {
-            [0xff, 0xfe, ..] => Some(LITTLE_ENDIAN),
-            [0xfe, 0xff, ..] => Some(BIG_ENDIAN),
-            [1..=0x7f, 0, 1..=0x7f, 0, ..] => Some(LITTLE_ENDIAN),
-            [0, 1..=0x7f, 0, 1..=0x7f, ..] => Some(BIG_ENDIAN),
-            [0xff | 0xfe]
-            | [0]
-            | [1..=0x7f, 0]
-            | [0, 1..=0x7f]
-            | [1..=0x7f, 0, 1..=0x7f]
-            | [0, 1..=0x7f, 0] => None,
-            _ => Some(Self::Utf8),
-        }
-    }
-
-    /// Converts the beginning of a file, up to its last complete character.
-    pub fn to_utf8(self, beginning: &[u8]) -> Cow<'_, [u8]> {
-        match self {
-            Self::Utf8 => Cow::Borrowed(beginning),
-            Self::Utf16 { big_endian } => Cow::Owned(
-                Decoded::new(beginning, big_endian, true, false)
-                    .text
-                    .into_bytes(),
-            ),
-        }
-    }
-}
-
 /// Decoded text with a mapping to file offsets. An unpaired surrogate or a trailing odd byte
 /// becomes U+FFFD, as on Windows.
 #[derive(Debug)]
@@ -128,24 +78,6 @@ mod tests {
 
     fn little(text: &str) -> Vec<u8> {
         text.encode_utf16().flat_map(u16::to_le_bytes).collect()
-    }
-
-    #[test]
-    fn an_encoding_is_told_by_the_first_bytes() {
-        for (first, encoding) in [
-            (b"\xff\xfei\0d\0".as_slice(), Some(LITTLE_ENDIAN)),
-            (b"\xfe\xff\0i", Some(BIG_ENDIAN)),
-            (b"i\0d\0", Some(LITTLE_ENDIAN)),
-            (b"\0i\0d", Some(BIG_ENDIAN)),
-            (b"i\0", None),
-            (b"\xff", None),
-            (b"id,a", Some(Encoding::Utf8)),
-            (b"\xef\xbb\xbfid", Some(Encoding::Utf8)),
-            (b"i", Some(Encoding::Utf8)),
-            (b"", Some(Encoding::Utf8)),
-        ] {
-            assert_eq!(Encoding::of(first), encoding, "{first:?}");
-        }
     }
 
     #[test]

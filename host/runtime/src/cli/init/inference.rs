@@ -63,8 +63,9 @@ impl Inference {
         folder: &Path,
         mut reading: Reading,
     ) -> Result<Self, SourceError> {
-        let FirstFile { layout, folders } =
-            FirstFile::of(&parse(json!({ kind: values(&keys) }))?, folder)?;
+        let FirstFile {
+            layout, folders, ..
+        } = FirstFile::of(&parse(json!({ kind: values(&keys) }))?, folder)?;
         reading.has_semicolons = matches!(layout, Layout::Csv(Table { separator: ';', .. }));
         keys.extend(keys_of(&layout));
         if !folders.is_empty() {

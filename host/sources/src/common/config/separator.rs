@@ -15,9 +15,12 @@ pub(crate) enum Separator {
     Tab,
     #[serde(rename = "|")]
     Pipe,
+    #[serde(rename = "space", alias = " ")]
+    Space,
 }
 
 impl Separator {
+    /// The separators that Weir detects. A space is not among them, because names contain spaces.
     pub(crate) const ALL: [Self; 4] = [Self::Comma, Self::Semicolon, Self::Tab, Self::Pipe];
 
     pub(crate) fn byte(self) -> u8 {
@@ -26,16 +29,18 @@ impl Separator {
             Self::Semicolon => b';',
             Self::Tab => b'\t',
             Self::Pipe => b'|',
+            Self::Space => b' ',
         }
     }
 
-    /// The YAML spelling. A tab is spelled out, because it is invisible.
+    /// The YAML spelling. A tab and a space are spelled out, because they are invisible.
     pub(crate) fn written(self) -> &'static str {
         match self {
             Self::Comma => "\",\"",
             Self::Semicolon => "\";\"",
             Self::Tab => "tab",
             Self::Pipe => "\"|\"",
+            Self::Space => "space",
         }
     }
 }
@@ -53,8 +58,8 @@ impl JsonSchema for Separator {
         json_schema!({
             "type": "string",
             "title": "a separator",
-            "x-weir-write": "write `\",\"`, `\";\"`, `\"|\"` or `tab`",
-            "pattern": r"^([,;|\t]|\\t|tab)$",
+            "x-weir-write": "write `\",\"`, `\";\"`, `\"|\"`, `tab` or `space`",
+            "pattern": r"^([,;|\t ]|\\t|tab|space)$",
         })
     }
 }

@@ -8,7 +8,8 @@ use std::io;
 use super::rank::HashMatches;
 use crate::common::identity::{FileId, Head, MAX_HEAD_BYTES, read_at_most, short_hash};
 use crate::common::position::{FilePosition, hashed_length};
-use crate::text::blocks::{BlockReader, Compression, Fetched, push_tail};
+use crate::text::blocks::{BlockReader, push_tail};
+use crate::text::contents::Compression;
 
 /// The size of one read in the search for the end of a file's leading NULs.
 const SEARCHED_BYTES: usize = 256 * 1024;
@@ -57,12 +58,7 @@ impl FileContents {
         let mut decoded = DecompressedSamples::default();
         let mut recent = Vec::new();
         let mut length = 0;
-        loop {
-            match blocks.fetch()? {
-                Fetched::More { .. } => {}
-                Fetched::Nothing { .. } | Fetched::Replaced { .. } => break,
-                Fetched::Broken(error) => return Err(error),
-            }
+        while blocks.fetch_more()? {
             let bytes = blocks.buffer.window();
             let nuls = if decoded.first.is_empty() {
                 bytes.iter().take_while(|byte| **byte == 0).count()

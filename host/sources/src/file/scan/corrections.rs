@@ -162,7 +162,8 @@ impl Reconciler<'_> {
             .and_then(|(found_index, _)| self.scan.found.get(found_index))
         {
             Some(found) => {
-                last.position.evidence.modified_nanos != Some(found.stamp.modified_nanos)
+                found.location == FileLocation::Beyond
+                    || last.position.evidence.modified_nanos != Some(found.stamp.modified_nanos)
                     || last.position.evidence.largest_size != found.stamp.size
             }
             None => !known_file.is_hidden,
@@ -203,23 +204,28 @@ impl Reconciler<'_> {
                 .get(*found_index)
                 .filter(|found| found.is_compressed() == position.evidence.compressed)
         };
-        match known_file.matched {
-            Some((found_index, _)) => found(&found_index)
+        let namesake = || {
+            let mut namesakes = self
+                .lookup
+                .names
+                .get(position.path().file_name()?)?
+                .iter()
+                .copied();
+            namesakes.find(|found_index| {
+                found(found_index).is_some_and(|found| found.owner.is_none() && has_its_name(found))
+            })
+        };
+        let Some((found_index, rank)) = known_file.matched else {
+            return namesake();
+        };
+        // In a copy of a project's folder, the pattern selects the copy of the file, although the
+        // original still exists.
+        let copy = (rank == MatchRank::Beyond).then(namesake).flatten();
+        copy.or_else(|| {
+            found(&found_index)
                 .is_some_and(|found| has_its_name(found) || self.lacks_decision(known_file))
-                .then_some(found_index),
-            None => {
-                let mut namesakes = self
-                    .lookup
-                    .names
-                    .get(position.path().file_name()?)?
-                    .iter()
-                    .copied();
-                namesakes.find(|found_index| {
-                    found(found_index)
-                        .is_some_and(|found| found.owner.is_none() && has_its_name(found))
-                })
-            }
-        }
+                .then_some(found_index)
+        })
     }
 
     /// Examines a file that may have been edited, and acts on the answer of [`decide`]. Returns
@@ -327,7 +333,7 @@ impl Reconciler<'_> {
         let scanner = self.scan.scanner;
         let (Some(known_file), Some(found)) = (
             self.scan.known.get_mut(known_index),
-            self.scan.found.get_mut(found_index),
+            self.scan.found.get(found_index),
         ) else {
             return;
         };
@@ -364,10 +370,7 @@ impl Reconciler<'_> {
                 .files
                 .insert(known_split.split.clone(), state);
         }
-        known_file.matched = Some((found_index, MatchRank::Itself));
-        known_file.was_cut = false;
-        found.owner = Some(known_index);
-        found.ambiguity = None;
+        self.rematch(known_index, found_index, MatchRank::Itself);
     }
 
     /// Matches the files that were written again with the same contents, so that they are not read

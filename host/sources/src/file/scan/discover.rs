@@ -7,6 +7,7 @@ use weir_records::source::SourceError;
 
 use super::cache::SplitListing;
 use super::decided::DecidedPositions;
+use super::finished::is_finished;
 use super::matching::Scan;
 use super::reconciler::{Discovery, Reconciler};
 use super::scanner::Scanner;
@@ -26,6 +27,9 @@ impl Scanner {
         if scan.listed.paths.is_empty() && scan.known.is_empty() {
             self.nothing_matches()?;
         }
+        for known_file in &mut scan.known {
+            known_file.is_finished = !self.config.follow && is_finished(known_file, decided);
+        }
         scan.match_all(&cache.stamps)?;
         let newest = scan
             .found
@@ -36,6 +40,7 @@ impl Scanner {
         let is_whole = scan.listed.problems.is_empty();
         let mut reconciler = Reconciler::new(scan, decided, &mut cache);
         reconciler.corrected_files()?;
+        reconciler.replaced_files()?;
         reconciler.known_files()?;
         reconciler.new_files()?;
         reconciler.hold_open();

@@ -19,7 +19,7 @@ use crate::common::disk;
 use crate::common::errors::{stop, unreadable};
 use crate::common::identity::{FileStamp, SplitName};
 use crate::common::pattern::PatternMatches;
-use crate::text::blocks::Compression;
+use crate::text::contents::Compression;
 
 /// The maximum length of a chain of symbolic links. Linux has the same limit.
 const MAX_LINKS: usize = 40;
@@ -35,6 +35,7 @@ pub(super) struct FoundFile {
     pub(super) location: FileLocation,
     /// The number of trailing path components that identify the file.
     pub(super) names: usize,
+    /// What the name suggests, until [`FoundFile::detect_compression`] has seen the first bytes.
     pub(super) compression: Compression,
     /// The index of the matching known file.
     pub(super) owner: Option<usize>,
@@ -51,11 +52,13 @@ pub(super) struct FoundFile {
     pub(super) is_postponed: bool,
     /// The file is compressed, and its uncompressed original still exists.
     pub(super) has_plain_twin: bool,
+    /// The file has replaced a delivered one, and `replaced: ignore` skips it.
+    pub(super) is_ignored: bool,
 }
 
 impl FoundFile {
     fn new(path: PathBuf, meta: &Metadata, location: FileLocation, names: usize) -> Self {
-        let compression = Compression::of(&path);
+        let compression = Compression::by_name(&path);
         let stamp = FileStamp::of(meta);
         let device = meta.dev();
 
@@ -74,6 +77,7 @@ impl FoundFile {
             is_unavailable: false,
             is_postponed: false,
             has_plain_twin: false,
+            is_ignored: false,
         }
     }
 
@@ -99,6 +103,25 @@ impl FoundFile {
             Ok((file, stamp))
         } else {
             Err(ErrorKind::NotFound.into())
+        }
+    }
+
+    /// Tells the compression from the first bytes. A scan does so only for a new file, and for one
+    /// whose name disagrees with its position, so that it need not open every file. A later step
+    /// reports a file that cannot be read.
+    pub(super) fn detect_compression(&mut self) {
+        let detected = match &self.contents {
+            Some(contents) => Compression::of_file(&contents.file, &self.path),
+            None => self
+                .reopen()
+                .and_then(|(file, _)| Compression::of_file(&file, &self.path)),
+        };
+        if let Ok(compression) = detected
+            && compression != self.compression
+        {
+            self.compression = compression;
+            self.contents = None;
+            self.closed_length = None;
         }
     }
 
@@ -157,10 +180,11 @@ impl FoundFile {
         self.compression != Compression::None
     }
 
-    /// The path that a compressed file had before it was compressed. Returns `None` for an
-    /// uncompressed file.
+    /// The path that a compressed file had before it was compressed. Returns `None` unless
+    /// compression has added an ending to its name.
     pub(super) fn plain_path(&self) -> Option<PathBuf> {
-        self.is_compressed().then(|| self.path.with_extension(""))
+        (self.is_compressed() && Compression::by_name(&self.path) != Compression::None)
+            .then(|| self.path.with_extension(""))
     }
 }
 

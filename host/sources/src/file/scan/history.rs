@@ -246,6 +246,8 @@ impl FileHistory {
         };
         let is_same = |position: &FilePosition| {
             position.evidence.modified_nanos == Some(stamp.modified_nanos)
+                && position.evidence.inode.unwrap_or(name.file.inode) == stamp.inode
+                && position.evidence.created_nanos == stamp.created_nanos
                 && position.path == path
                 && position.evidence.largest_size == size
                 && !position.evidence.is_gone

@@ -1,5 +1,6 @@
 //! A file that has at least one split, as one scan sees it.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use weir_protocol::SplitId;
@@ -20,6 +21,8 @@ pub(super) struct KnownFile {
     pub(super) was_cut: bool,
     /// The file's inode exists, but this scan cannot examine it.
     pub(super) is_hidden: bool,
+    /// A source without `follow` has delivered all the data that it has seen in the file.
+    pub(super) is_finished: bool,
 }
 
 /// One split of a known file: a byte range, or the whole file.
@@ -41,6 +44,15 @@ impl KnownFile {
         self.last()
             .and_then(|known_split| known_split.position.evidence.inode)
             .unwrap_or(self.id.inode)
+    }
+
+    pub(super) fn path(&self) -> Option<&Path> {
+        Some(self.last()?.position.path())
+    }
+
+    pub(super) fn is_compressed(&self) -> bool {
+        self.last()
+            .is_some_and(|known_split| known_split.position.evidence.compressed)
     }
 
     pub(super) fn is_gone(&self) -> bool {

@@ -12,6 +12,7 @@ use super::cache::LastMatches;
 use super::candidates::CandidateIndex;
 use super::compare::{compare_file, has_creation_times, unchanged_compressed};
 use super::contents::sampled_offsets;
+use super::finished;
 use super::found::{self, FoundFile, SearchCriteria, links, warn_unreadable};
 use super::known::{KnownFile, KnownSplit};
 use super::names::family;
@@ -20,9 +21,8 @@ use super::rank::{FileLocation, MatchRank, MatchVerdict, RankContext};
 use super::scanner::Scanner;
 use crate::codes;
 use crate::common::errors::{is_broken, stop, unreadable};
-use crate::common::identity::{FileId, read_at_most};
+use crate::common::identity::FileId;
 use crate::common::pattern::PatternMatches;
-use crate::text::blocks::Compression;
 
 /// Maximum number of files that a scan keeps open for its later steps.
 const MAX_OPEN_FILES: usize = 64;
@@ -82,6 +82,7 @@ impl<'a> Scan<'a> {
                     matched: None,
                     was_cut: false,
                     is_hidden: false,
+                    is_finished: false,
                 }
             };
             (
@@ -165,6 +166,9 @@ impl<'a> Scan<'a> {
                 .get_mut(known_index)
                 .filter(|known_file| known_file.matched.is_none())
             {
+                if known_file.is_compressed() != found.is_compressed() {
+                    found.detect_compression();
+                }
                 known_file.matched = Some((found_index, *rank));
                 found.owner = Some(known_index);
             }
@@ -468,20 +472,11 @@ impl<'a> Scan<'a> {
         let has_creation_times = *reliable_creation_times
             .entry(device)
             .or_insert_with(|| has_creation_times(&found.path));
-        if !found.is_compressed()
-            && known.iter().any(|(_, known_file)| {
-                known_file
-                    .last()
-                    .is_some_and(|known_split| known_split.position.evidence.compressed)
-            })
+        if known
+            .iter()
+            .any(|(_, known_file)| known_file.is_compressed() != found.is_compressed())
         {
-            // A compressed file may have been renamed and lost its extension, so check its first
-            // bytes.
-            let first = found
-                .reopen()
-                .and_then(|(file, _)| read_at_most(&file, 0, 4));
-            found.compression =
-                first.map_or(Compression::None, |first| Compression::by_content(&first));
+            found.detect_compression();
         }
         if let Some(known_index) = unchanged_compressed(found, &known) {
             return Ok(vec![(
@@ -524,7 +519,7 @@ impl<'a> Scan<'a> {
         };
         let seen = found.facts(contents.length);
         let mut verdicts = Vec::new();
-        for (known_index, known_file) in known {
+        for &(known_index, known_file) in &known {
             let leads_to: Vec<PathBuf> = known_file
                 .last()
                 .map(|known_split| links(known_split.position.path()).skip(1).collect())
@@ -539,6 +534,9 @@ impl<'a> Scan<'a> {
             };
 
             let verdict = compare_file(known_file, &seen, contents, &context)
+                .and_then(|verdict| {
+                    finished::confirm(verdict, known_file, &known, found, &self.scanner.config)
+                })
                 .map_err(|error| unreadable(&found.path, &error))?;
             verdicts.push((known_index, verdict));
         }

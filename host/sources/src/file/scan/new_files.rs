@@ -33,7 +33,7 @@ impl Reconciler<'_> {
                 .scan
                 .found
                 .get(found_index)
-                .filter(|found| found.owner.is_none())
+                .filter(|found| found.owner.is_none() && !found.is_ignored)
             else {
                 continue;
             };
@@ -133,6 +133,12 @@ impl Reconciler<'_> {
             || self.withheld_inodes.contains(&found.stamp.inode)
         {
             return Ok(FileTreatment::Later);
+        }
+        let Some(found) = self.scan.found.get_mut(found_index) else {
+            return Ok(FileTreatment::Later);
+        };
+        if found.stamp.size > 0 && !(was_passed && found.is_compressed()) {
+            found.detect_compression();
         }
         if found.is_compressed() {
             let is_wanted = || {

@@ -18,7 +18,7 @@ use crate::common::identity::{
     ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, read_at_most, short_hash,
 };
 use crate::common::position::{FilePosition, SplitRange, hashed_length};
-use crate::text::blocks::Compression;
+use crate::text::contents::Compression;
 
 /// A file is not divided if it is smaller than the total size of all files, divided by this many
 /// files for each lane. With that many files, the lanes finish at about the same time anyway, and
@@ -93,6 +93,7 @@ impl Reconciler<'_> {
             matched: Some((found_index, MatchRank::Itself)),
             was_cut: false,
             is_hidden: false,
+            is_finished: false,
         });
         if let Some(found) = self.scan.found.get_mut(found_index) {
             found.owner = Some(known_index);

@@ -8,8 +8,6 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use weir_formats::cut::Encoding;
-
 use crate::common::config::{FileFormat, FileSourceConfig};
 use crate::common::identity::{ByteRange, FileStamp, read_at_most, short_hash};
 use crate::common::position::{FilePosition, hashed_length};
@@ -22,7 +20,11 @@ const SEARCHED_BYTES: usize = 64 * 1024;
 /// Whether each line feed ends a record in a file that begins with these bytes. In UTF-16, a line
 /// feed is two bytes, and each of them also occurs in other characters.
 pub(super) fn has_lines(first: &[u8], config: &FileSourceConfig) -> bool {
-    (config.format == FileFormat::Lines || Encoding::of(first) == Some(Encoding::Utf8))
+    let encoding = match config.format {
+        FileFormat::Lines => Some(config.encoding()),
+        _ => config.encoding().or_detected(first),
+    };
+    encoding.is_some_and(|encoding| encoding.utf16_order().is_none())
         && sniff::is_list(first, config) != Some(true)
 }
 

@@ -108,6 +108,24 @@ impl<'a> Reconciler<'a> {
         }
     }
 
+    /// Gives a known file another found file, and releases the one that it had.
+    pub(super) fn rematch(&mut self, known_index: usize, found_index: usize, rank: MatchRank) {
+        let Some(known_file) = self.scan.known.get_mut(known_index) else {
+            return;
+        };
+        let earlier = known_file.matched.replace((found_index, rank));
+        known_file.was_cut = false;
+        if let Some(released) =
+            earlier.and_then(|(earlier_index, _)| self.scan.found.get_mut(earlier_index))
+        {
+            released.owner = None;
+        }
+        if let Some(found) = self.scan.found.get_mut(found_index) {
+            found.owner = Some(known_index);
+            found.ambiguity = None;
+        }
+    }
+
     /// Requests another scan after at most `time`.
     pub(super) fn wait_for(&mut self, time: Duration) {
         self.wait = Some(self.wait.map_or(time, |wait| wait.min(time)));

@@ -10,8 +10,9 @@ use super::contents::FileContents;
 use super::ranges;
 use crate::common::identity::{MAX_TAIL_BYTES, read_at_most, short_hash};
 use crate::common::position::{FilePosition, hashed_length};
-use crate::text::blocks::{Compression, push_tail};
+use crate::text::blocks::push_tail;
 use crate::text::checksum;
+use crate::text::contents::Compression;
 
 /// The maximum number of offsets at which the checksum of one delivered range is tried. Only a file
 /// of identical lines has many offsets that look alike.

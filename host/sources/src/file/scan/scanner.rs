@@ -1,6 +1,6 @@
 //! The scanner of one generation, which holds what the scans and the readers share.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -18,6 +18,9 @@ use crate::common::identity::FileId;
 use crate::common::pattern::PatternMatches;
 use crate::common::position::FilePosition;
 use crate::common::selection::FileSelection;
+use crate::objects::commits::JobCommits;
+use crate::objects::folder::FolderStore;
+use crate::objects::tables;
 use crate::tasks::lock;
 
 /// Scans the files of one source for one generation, and holds what the scans share with the
@@ -33,6 +36,7 @@ pub(crate) struct Scanner {
     pub(super) cache: Mutex<ScanCache>,
     /// How far each split has been read in this generation, decided or not.
     pub(super) progress: Mutex<BTreeMap<SplitId, FilePosition>>,
+    commits: JobCommits,
 }
 
 impl Scanner {
@@ -50,13 +54,15 @@ impl Scanner {
             state,
             cache: Mutex::default(),
             progress: Mutex::default(),
+            commits: JobCommits::default(),
         })
     }
 
     /// The current matches of the patterns, without the excluded paths. Only with `follow` may a
     /// folder be unreadable.
     pub(super) fn list(&self) -> Result<PatternMatches, SourceError> {
-        let listed = self.selection.list();
+        let mut listed = self.selection.list();
+        self.obey_commit_logs(&mut listed)?;
         match listed.problems.first() {
             Some((path, error)) if !self.config.follow => Err(SourceError::io(
                 codes::UNREADABLE,
@@ -65,6 +71,31 @@ impl Scanner {
             )),
             _ => Ok(listed),
         }
+    }
+
+    /// Refuses the files of a Spark streaming job, and leaves out those that a Databricks job has
+    /// not committed. Both give their files names that begin with `part-`.
+    fn obey_commit_logs(&self, listed: &mut PatternMatches) -> Result<(), SourceError> {
+        let is_part = |path: &&PathBuf| {
+            path.file_name()
+                .is_some_and(|name| name.as_encoded_bytes().starts_with(b"part-"))
+        };
+        let parts = Vec::from_iter(listed.paths.keys().filter(is_part));
+        if parts.is_empty() {
+            return Ok(());
+        }
+        let mut seen = BTreeSet::new();
+        for path in &parts {
+            tables::refuse_local(path, &[tables::SPARK_STREAM], &mut seen)?;
+        }
+        let store = FolderStore::new(&self.config, Path::new("/"))?;
+        let left_out = self
+            .commits
+            .uncommitted(&store, parts.iter().filter_map(|path| path.to_str()))?;
+        listed
+            .paths
+            .retain(|path, _| !path.to_str().is_some_and(|name| left_out.contains(name)));
+        Ok(())
     }
 
     /// The matching paths in name order.
@@ -172,11 +203,23 @@ impl Scanner {
         }
     }
 
-    pub(crate) fn scan_state(&self, decided: &DecidedPositions) -> Option<Vec<u8>> {
+    pub(crate) fn scan_state(
+        &self,
+        decided: &DecidedPositions,
+        first_row: Vec<String>,
+    ) -> Option<Vec<u8>> {
         let history = self.history();
-        history
-            .scanned_until
-            .and_then(|_| history.scan_state(decided).encode())
+        history.scanned_until?;
+        ScanState {
+            first_row,
+            ..history.scan_state(decided)
+        }
+        .encode()
+    }
+
+    /// The first CSV row that a stored scan state remembers.
+    pub(crate) fn first_row_in(scan_state: &[u8]) -> Option<Vec<String>> {
+        Some(ScanState::decode(scan_state)?.first_row)
     }
 
     /// The bytes that this generation still has to read. Unknown before the first scan.

@@ -27,6 +27,9 @@ pub(super) struct ScanState {
     /// Files that have no whole line yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) partial: Vec<PartialFile>,
+    /// The first row of a CSV source, for a later run that finds no file.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) first_row: Vec<String>,
 }
 
 /// A file that has no whole line yet, and so no split.

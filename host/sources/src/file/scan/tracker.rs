@@ -16,11 +16,11 @@ use super::scanner::Scanner;
 use crate::codes;
 use crate::common::disk;
 use crate::common::errors::unreadable;
-use crate::common::identity::{ByteRange, FileStamp, SplitName, read_at_most};
+use crate::common::identity::{ByteRange, FileStamp, SplitName};
 use crate::common::losses::unread;
 use crate::common::position::FilePosition;
 use crate::tasks::lock;
-use crate::text::blocks::Compression;
+use crate::text::contents::Compression;
 use crate::text::progress::ReadProgress;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -133,7 +133,7 @@ impl Tracker {
                 Some((
                     at.path.clone(),
                     disk::open(&at.path).ok()?,
-                    Compression::of(&at.path),
+                    Compression::by_name(&at.path),
                 ))
             });
             let held =
@@ -193,10 +193,8 @@ impl Tracker {
             return Ok(None);
         }
         let compression = match by_name {
-            Compression::None if known.evidence.compressed => {
-                Compression::by_content(&read_at_most(&file, 0, 4)?)
-            }
-            compression => compression,
+            Compression::None if !known.evidence.compressed => by_name,
+            _ => Compression::of_file(&file, &path)?,
         };
         if compression == Compression::None {
             let contents = FileContents::plain(file.try_clone()?, stamp.size);

@@ -1,19 +1,26 @@
 //! Checks that a file looks like its configured format, and warns of likely mistakes.
 
-use weir_formats::cut::Encoding;
+use weir_formats::cut::{Encoding, begins_joined};
 use weir_records::source::SourceError;
 
 use super::FileReader;
 use crate::common::config::FileFormat;
-use crate::text::{header, sniff};
+use crate::common::errors::wrong_kind;
+use crate::tasks::blocking;
+use crate::text::encodings::{self, Utf8Evidence};
+use crate::text::sniff;
 
 impl FileReader {
     /// Detects the encoding, and refuses a file that does not match the format. Returns false if
     /// more bytes are needed.
     pub(super) fn check_beginning(&mut self, last: bool) -> Result<bool, SourceError> {
         let window = self.window();
-        let path = self.position.path();
+        let path = &self.shown_position().path().to_owned();
+        let configured = self.settings.config.encoding();
         match self.settings.config.format {
+            FileFormat::Lines if configured != Encoding::Utf8 => {
+                sniff::require_text(window, &self.settings.config, path)?
+            }
             FileFormat::Lines => {
                 if let Some(kind) = sniff::no_text(window)
                     && self.tracker.first_time(format!("kind {}", path.display()))
@@ -24,7 +31,11 @@ impl FileReader {
                 }
             }
             FileFormat::Json => {
-                let Some(encoding) = Encoding::of(window).or(last.then_some(Encoding::Utf8)) else {
+                sniff::require_text(window, &self.settings.config, path)?;
+                let Some(encoding) = configured
+                    .or_detected(window)
+                    .or(last.then_some(Encoding::Utf8))
+                else {
                     return Ok(false);
                 };
                 let Some(is_list) =
@@ -42,11 +53,16 @@ impl FileReader {
                 if let Some(kind) = sniff::no_json_lines(&text)
                     && is_seen
                 {
-                    return Err(header::wrong_kind(path, kind));
+                    return Err(wrong_kind(path, kind));
                 }
                 let config = &self.settings.config;
                 if sniff::is_one_list(&text) && self.tracker.first_time("one list".to_owned()) {
                     tracing::warn!(file = %path.display(), "the first line is a JSON list, which Weir reads as one record. For one record per element, set `detect: true`");
+                }
+                if begins_joined(&text) == Some(true)
+                    && self.tracker.first_time("joined".to_owned())
+                {
+                    tracing::warn!(file = %path.display(), "the first line has several JSON objects, which Weir reads as one record. For one record per object, set `detect: true`");
                 }
                 if is_seen
                     && !config.validate
@@ -62,6 +78,26 @@ impl FileReader {
             FileFormat::Csv | FileFormat::Tsv | FileFormat::Parquet => {}
         }
         Ok(true)
+    }
+
+    /// Fails if the file is UTF-8, although the source names a legacy encoding. The first non-ASCII
+    /// bytes trigger the check, but the whole file decides, wherever the reads were cut.
+    pub(super) async fn confirm_encoding(&mut self) -> Result<(), SourceError> {
+        let (Some(legacy), Some(blocks)) = (self.unconfirmed_encoding, self.ready_blocks()) else {
+            return Ok(());
+        };
+        match Utf8Evidence::in_bytes(blocks.buffer.window()) {
+            Utf8Evidence::None => return Ok(()),
+            Utf8Evidence::Against => {}
+            Utf8Evidence::For => {
+                let contents = blocks.contents.clone();
+                let start = self.part_start;
+                let path = self.shown_position().path().to_owned();
+                blocking(move || encodings::refuse_utf8(&contents, start, legacy, &path)).await?;
+            }
+        }
+        self.unconfirmed_encoding = None;
+        Ok(())
     }
 
     /// Warns if quotes in a TSV file enclose both a line feed and a tab. That is valid, but more

@@ -1,10 +1,10 @@
 //! Parses a file's first row, and detects the dialect from it.
 
 use super::super::dialect::ends_in_returns;
-use super::super::utf16::Decoded;
 use super::super::{BYTE_ORDER_MARK, Dialect, Encoding, Problem, ProblemKind, line_feeds};
+use super::row::{has_padded_quote, push_row};
 use super::rows::{Row, Rows, fields};
-use super::{blank_lines, content, unquoted};
+use super::{blank_lines, content, trailing, unquoted};
 
 /// The first row of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub fn find_header(
     dialect: Dialect,
     limit: usize,
 ) -> Result<HeaderFound, Problem> {
-    let encoding = match Encoding::of(bytes) {
+    let encoding = match dialect.encoding.or_detected(bytes) {
         Some(encoding) => encoding,
         None if last => Encoding::Utf8,
         None => return Ok(HeaderFound::Open),
@@ -47,7 +47,7 @@ pub fn find_header(
         encoding,
         ..dialect
     };
-    let Encoding::Utf16 { big_endian } = encoding else {
+    let Some(decoded) = encoding.convert(bytes, true, last) else {
         let mark = if bytes.starts_with(BYTE_ORDER_MARK) {
             BYTE_ORDER_MARK.len()
         } else {
@@ -55,8 +55,7 @@ pub fn find_header(
         };
         return find((bytes, mark), last, dialect, limit);
     };
-    let decoded = Decoded::new(bytes, big_endian, true, last);
-    let found = find((decoded.text.as_bytes(), 0), last, dialect, limit);
+    let found = find((decoded.text(), 0), last, dialect, limit);
     match found.map_err(|problem| Problem {
         at: decoded.outside(problem.at),
         ..problem
@@ -145,11 +144,18 @@ fn find(
                 let data = if dialect.has_quotes() { start } else { before };
                 let length = if dialect.header { start + length } else { data };
                 let lines = line_feeds(bytes.get(..length).unwrap_or(bytes));
+                // A row without a line end may still grow, so it decides nothing here.
+                let below = bytes.get(length..).unwrap_or_default();
+                let trailing_separator =
+                    trailing::in_first_row(below, false, names.len(), &dialect);
                 return Ok(HeaderFound::Header(Header {
                     names,
                     length,
                     lines,
-                    dialect,
+                    dialect: Dialect {
+                        trailing_separator,
+                        ..dialect
+                    },
                 }));
             }
         }
@@ -163,6 +169,12 @@ fn names(row: &[u8], dialect: &Dialect) -> Result<Vec<String>, Problem> {
         kind: ProblemKind::NotUtf8,
     })?;
     if dialect.has_quotes() {
+        let mut unpadded = Vec::new();
+        if has_padded_quote(row, dialect)
+            && push_row(&mut unpadded, row, &Dialect::new(dialect.separator, None)).is_ok()
+        {
+            return Ok(fields(&unpadded, &Dialect::new(b',', None)));
+        }
         return Ok(fields(row, dialect));
     }
     // Without a header, the cutter reports a bad escape, so that the row can become a dead letter.

@@ -1,9 +1,9 @@
 //! Finds regular rows with vector instructions, 64 bytes at a time. Every other row is left to
 //! csv-core.
 //!
-//! A row is regular if it has the expected number of fields, holds a value, and opens quotes only
-//! where RFC 4180 does. Then a byte is within quotes exactly if an odd number of quotes lies before
-//! it.
+//! A row is regular if it has the expected number of fields, holds a value, opens quotes only where
+//! RFC 4180 does, and has no blank after a closing quote. Then a byte is within quotes exactly if
+//! an odd number of quotes lies before it.
 
 use fearless_simd::prelude::*;
 use fearless_simd::{Level, dispatch, u8x64};
@@ -50,6 +50,10 @@ fn find_with<S: Simd>(simd: S, bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) 
             let quoted = odd_prefixes(quotes) ^ within;
             irregular = quotes & quoted & !(bounds << 1 | may_open)
                 | if shape.multiline { 0 } else { feeds & quoted };
+            let doubtful = quotes & !quoted & !(bounds >> 1);
+            if doubtful != 0 && doubtful & !(vector.simd_eq(b'\r').to_bitmask() >> 1) != 0 {
+                irregular |= before_blanks(doubtful, bytes, index * WIDTH, shape.separator);
+            }
             feeds &= !quoted & below_lowest(irregular);
             separators &= !quoted;
             within = (quoted >> (WIDTH - 1)).wrapping_neg();
@@ -80,6 +84,19 @@ fn find_with<S: Simd>(simd: S, bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) 
         fields += separators.count_ones() as usize;
     }
     has_returns
+}
+
+/// Those of the `bits` whose bytes a blank follows. Bit 0 stands for the byte at `offset`.
+#[cold]
+fn before_blanks(mut bits: u64, bytes: &[u8], offset: usize, separator: u8) -> u64 {
+    let mut found = 0;
+    while bits != 0 {
+        let bit = bits.trailing_zeros();
+        let next = bytes.get(offset + bit as usize + 1);
+        found |= u64::from(matches!(next, Some(b' ' | b'\t')) && next != Some(&separator)) << bit;
+        bits &= bits - 1;
+    }
+    found
 }
 
 /// Bit i is set if an odd number of the bits 0 to i are.

@@ -58,8 +58,18 @@ pub(super) fn push_row(
             0 if may_need_quotes && memchr3(b',', b'\n', b'\r', field).is_some() => {
                 push_quoted(out, field)
             }
-            // Usually a stray quote, which has joined this row with the ones up to the next quote.
-            1.. if quoted < field.len() => return Err(ProblemKind::MisplacedQuote),
+            1.. if quoted < field.len() => {
+                // Text after the quote usually means a stray quote, which has joined this row with
+                // the ones up to the next quote.
+                if !field
+                    .iter()
+                    .skip(quoted)
+                    .all(|byte| dialect.is_blank(*byte))
+                {
+                    return Err(ProblemKind::MisplacedQuote);
+                }
+                append_first(out, rest, quoted)
+            }
             _ => append_first(out, rest, field.len()),
         }
         out.push(b',');
@@ -67,6 +77,22 @@ pub(super) fn push_row(
     }
     out.pop();
     Ok(())
+}
+
+/// Whether a space or a tab follows the closing quote of a field.
+pub(super) fn has_padded_quote(row: &[u8], dialect: &Dialect) -> bool {
+    if memchr::memchr(b'"', row).is_none() {
+        return false;
+    }
+    let mut start = 0;
+    while let Some(rest) = row.get(start..) {
+        let quoted = quoted_length(rest);
+        if quoted > 0 && rest.get(quoted).is_some_and(|byte| dialect.is_blank(*byte)) {
+            return true;
+        }
+        start = search::byte(row, start + quoted, dialect.separator) + 1;
+    }
+    false
 }
 
 /// The length of a field's leading quoted part, including the quotes.

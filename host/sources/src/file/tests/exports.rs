@@ -1,0 +1,114 @@
+//! Tests of the small irregularities that exports and cloud logs have.
+
+use serde_json::{Value, json};
+
+use super::*;
+
+/// Reads a file at once, and again with a restart after each record.
+async fn read(keys: Value, text: impl AsRef<[u8]>) -> Vec<String> {
+    let mut results = Vec::new();
+    for records in [1, 1000] {
+        let mut folder = Folder::with_keys(keys.clone());
+        folder.limits.records = records;
+        folder.write("in", &text);
+        results.push(folder.read_with_restarts().await.unwrap());
+    }
+    assert_eq!(results[0], results[1]);
+    results.remove(0)
+}
+
+#[tokio::test]
+async fn a_space_can_separate() {
+    let keys = json!({ "format": "csv", "separator": "space", "null": "-" });
+    assert_eq!(
+        read(keys, "a b c\n1 \"GET /x HTTP/1.1\" -\n").await,
+        ["1,\"GET /x HTTP/1.1\",\\N"]
+    );
+}
+
+#[tokio::test]
+async fn the_first_row_decides_about_a_trailing_separator() {
+    let csv = json!({ "format": "csv" });
+    let bad = codes::CSV_FIELDS.text;
+    assert_eq!(
+        read(csv.clone(), "a,b\n1,x,\r\n2,,\t\n3,y\n4,y,z\n5,z,").await,
+        ["1,x", "2,", "3,y", bad, "5,z"]
+    );
+    assert_eq!(
+        read(csv, "name,note\nAda,\nSmith, John,\n").await,
+        ["Ada,", bad]
+    );
+}
+
+#[tokio::test]
+async fn blanks_after_a_closing_quote_are_dropped() {
+    let rows = "\"1\"\t,\"say \"\"hi\"\" \" \r\n".repeat(20);
+    assert_eq!(
+        read(json!({ "format": "csv" }), format!("\"a\" ,b\n{rows}")).await,
+        ["\"1\",\"say \"\"hi\"\" \""; 20]
+    );
+}
+
+#[tokio::test]
+async fn a_footer_is_skipped_only_if_it_matches_and_is_no_row() {
+    let keys = json!({ "format": "csv", "footer": ["Total*", "(* rows)"] });
+    let bad = codes::CSV_FIELDS.text;
+    for (text, expected) in [
+        ("a,b\n1,x\n,\nTotal: 1\n(1 rows)", vec!["1,x"]),
+        ("a,b\n1,x\n2,y\n", vec!["1,x", "2,y"]),
+        ("a,b\n1,x\nTotal,SA\n", vec!["1,x", "Total,SA"]),
+        ("a,b\n1,x\n2\n", vec!["1,x", bad]),
+        ("a,b\nTotal,\"x\n1,y\n2\",z\n", vec![bad]),
+    ] {
+        assert_eq!(read(keys.clone(), text).await, expected, "{text:?}");
+    }
+    let keys = json!({ "format": "csv", "encoding": "gbk", "footer": "共*笔记录" });
+    assert_eq!(
+        read(keys, encodings::encode("gbk", "a,b\n1,北京\n共1笔记录\r\n")).await,
+        ["1,北京"]
+    );
+}
+
+#[tokio::test]
+async fn json_objects_need_nothing_between_them() {
+    let long = format!("{{\"a\":\"{}}}{{\"}}", "x".repeat(300_000));
+    let objects = [&*long, "{\"a\":1}", "{}"];
+    assert!(
+        read(
+            json!({ "format": "json", "detect": true }),
+            objects.concat()
+        )
+        .await
+            == objects
+    );
+}
+
+#[tokio::test]
+async fn a_document_without_the_list_is_not_called_damaged() {
+    let mut folder = Folder::with_keys(json!({ "format": "json", "items": "Records" }));
+    folder.write("in", r#"{"digestStartTime":"2026-01-01T00:00:00Z"}"#);
+    let error = folder.refused().await;
+    assert_error(&error, codes::BAD_JSON, &["no list `Records`", "`exclude`"]);
+    assert!(!error.message.contains("damaged"), "{error}");
+}
+
+#[tokio::test]
+async fn a_csv_source_without_files_takes_its_header_from_the_scan_state() {
+    let mut folder = Folder::new(FileFormat::Csv);
+    folder.write("in", "a,b\n1,2\n");
+    let mut run = folder.start().await.unwrap();
+    run.read(&folder.known).await.unwrap();
+    folder.decide(&run);
+    folder.remove("in");
+    let mut source = FileSource::new(
+        folder.config.clone(),
+        folder.dir.path(),
+        1,
+        folder.state.clone(),
+    )
+    .unwrap();
+    assert_error(&source.prepare().await.unwrap_err(), codes::NO_FILES, &[]);
+    assert!(source.recall_input(&run.source.scan_state().unwrap()));
+    assert_eq!(source.prepare().await.unwrap().columns, ["a", "b"]);
+    assert!(source.discover(&folder.known).await.unwrap().is_empty());
+}
