@@ -39,7 +39,7 @@ weir_protocol::codes! {
         "Write each backslash of a value twice. If backslashes are ordinary text in the file, write `escape: none`.";
     CSV_HEADER = "source-csv-header", User, Never,
         "A CSV header is unusable, or differs from the first file's header.",
-        "Give every file the same header, with a unique name for each column, or list the column names under `columns`. Read files with other columns in a separate pipeline. In a ZIP archive, select the members to read with `members`.";
+        "Give every file the same header, and read files with other columns in a separate pipeline. If that header repeats a name or lacks one, list the column names under `columns`. In a ZIP archive, select the members to read with `members`.";
     TRUNCATED = "source-truncated", User, Never,
         "A file was truncated or overwritten before Weir had delivered all of it.",
         "Put a copy of the old contents in the same folder, under a rotated name such as `app.log.1`. Or, to accept the loss of the unread data, add the split id from the message to `abandon`. To prevent this error, rotate files by renaming them.";

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use weir_formats::cut::{CutLimits, Cutter, Dialect, Records, Window};
+use weir_formats::cut::{CutLimits, Dialect, Records, Window};
 use weir_protocol::{Position, Positions, SplitId};
 use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError, SplitOrder, SplitReader};
 use weir_records::{Format, Input};
@@ -289,14 +289,14 @@ impl SourceKind for FileSourceConfig {
             || matches!(self.format, FileFormat::Tsv)
     }
 
-    fn decode_again(&self, value: &[u8], fields: usize, is_decoded: bool) -> Option<Vec<u8>> {
+    fn decode_again(&self, value: &[u8], columns: &[String], is_decoded: bool) -> Option<Vec<u8>> {
         let mut cutter = match is_decoded && self.is_csv() {
-            true => Cutter::csv(Dialect::new(b',', self.null.as_deref()), fields),
+            true => self.csv_cutter(Dialect::new(b',', self.null.as_deref()), columns),
             false => Self {
                 encoding: None,
                 ..self.clone()
             }
-            .cutter(fields),
+            .cutter(columns),
         };
         // A dead letter has the file's own bytes only if they were invalid in its encoding.
         let text = match str::from_utf8(value) {

@@ -63,9 +63,9 @@ pub trait SourceKind: Debug + Send + Sync {
     }
 
     /// Decodes a dead letter's value with the current configuration, and returns the record.
-    /// Returns `None` if the value cannot be decoded. `fields` is the number of fields in a CSV
+    /// Returns `None` if the value cannot be decoded. `columns` names the fields of a CSV
     /// row. `is_decoded` says that an earlier configuration has already decoded the value.
-    fn decode_again(&self, value: &[u8], _fields: usize, is_decoded: bool) -> Option<Vec<u8>> {
+    fn decode_again(&self, value: &[u8], _columns: &[String], is_decoded: bool) -> Option<Vec<u8>> {
         (is_decoded || !self.rewrites_values()).then(|| value.to_vec())
     }
 

@@ -2,11 +2,12 @@
 //! uses this module; a running pipeline never guesses this much.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use weir_formats::cut::{
-    Dialect, HeaderFound, Problem, ProblemKind, begins_joined, begins_list, find_header,
-    list_in_document,
+    Dialect, HeaderFound, Problem, ProblemKind, begins_joined, begins_list, fields_beside_list,
+    find_header, list_in_document,
 };
 use weir_formats::{Number, csv, json, time};
 use weir_records::source::SourceError;
@@ -19,6 +20,10 @@ use crate::store::ObjectStore;
 
 /// The maximum number of rows that are examined.
 const ROWS: usize = 100;
+/// A row below a header with typed columns counts as this many rows that merely have equal widths.
+const HEADED_WEIGHT: usize = 4;
+/// The fewest fields of a table with spaces. Ordinary text has spaces too.
+const MIN_SPACED_WIDTH: usize = 5;
 
 /// How the first file of a pattern is written.
 #[derive(Debug, PartialEq, Eq)]
@@ -74,6 +79,17 @@ pub struct FirstFile {
 }
 
 impl FirstFile {
+    /// For a list inside a JSON document: the document's other fields, as far as the sample shows.
+    pub fn ignored_fields(&self) -> Vec<String> {
+        let Layout::JsonDocument { items } = &self.layout else {
+            return Vec::new();
+        };
+        fields_beside_list(
+            &self.sample.text,
+            items.split('.').next().unwrap_or_default(),
+        )
+    }
+
     /// Examines the first file of a store that is not empty. This call blocks.
     pub(crate) fn in_store(
         store: &Arc<dyn ObjectStore>,
@@ -143,72 +159,146 @@ struct SampleRow {
     fields: Vec<String>,
 }
 
-/// The first rows of a file, divided at one of the possible separators.
+impl SampleRow {
+    /// Whether the row belongs to a table of `width` columns. It may end in a separator.
+    fn fits(&self, width: usize) -> bool {
+        self.fields.get(width..).is_some_and(|rest| match rest {
+            [extra] => extra.trim().is_empty(),
+            _ => rest.is_empty(),
+        })
+    }
+
+    fn filled(&self) -> usize {
+        self.fields
+            .iter()
+            .filter(|field| !field.trim().is_empty())
+            .count()
+    }
+}
+
+/// The table that one of the possible separators finds in the first rows of a file.
 struct SeparatorTrial {
     separator: Separator,
     rows: Vec<SampleRow>,
-    /// The most common number of fields in a row.
+    /// The index of the table's first row.
+    start: usize,
     width: usize,
-    /// The number of rows with `width` fields, or 0 if those rows have only one field.
+    /// Whether the first row is a header above columns of numbers or times.
+    is_headed: bool,
+    /// How well the rows support this table. It is 0 for a single column.
     score: usize,
 }
 
 impl SeparatorTrial {
+    /// Takes the largest table with a header and typed columns, even if notes outnumber its rows.
+    /// Without one, the most common number of fields decides.
     fn new(text: &[u8], is_whole: bool, separator: Separator) -> Self {
         let rows = rows(text, is_whole, separator.byte());
-        let count = |width: usize| rows.iter().filter(|row| row.fields.len() == width).count();
-        let width = rows
-            .iter()
-            .map(|row| row.fields.len())
+        let widths = || rows.iter().map(|row| row.fields.len());
+        let count = |width: usize| widths().filter(|own| *own == width).count();
+        let common = widths()
             .max_by_key(|width| (count(*width), *width))
             .unwrap_or_default();
-        let score = if width > 1 { count(width) } else { 0 };
+        let headed = BTreeSet::from_iter(widths())
+            .into_iter()
+            .filter(|width| *width > 1 && width + 1 >= common)
+            .filter_map(|width| {
+                let (start, length) = headed_table(&rows, width, width == common)?;
+                let is_large =
+                    common == 1 || HEADED_WEIGHT * length * width >= count(common) * common;
+                is_large.then_some((start, width, length))
+            })
+            .max_by_key(|(_, width, length)| width * length);
+        let (start, width, score) = match headed {
+            Some((start, width, length)) => (start, width, HEADED_WEIGHT * length),
+            None => (
+                rows.iter()
+                    .position(|row| !is_title(row, common))
+                    .unwrap_or_default(),
+                common,
+                if common > 1 { count(common) } else { 0 },
+            ),
+        };
         Self {
             separator,
             rows,
+            start,
             width,
+            is_headed: headed.is_some(),
             score,
         }
     }
+
+    /// Whether all rows have the same width, and at least two columns are numbers or times.
+    fn is_regular(&self) -> bool {
+        let below = Vec::from_iter(self.rows.iter().skip(1));
+        self.rows.iter().all(|row| row.fields.len() == self.width)
+            && (0..self.width)
+                .filter(|column| is_typed(&below, *column))
+                .count()
+                > 1
+    }
+}
+
+/// Finds a table of `width` columns that has a header above numbers or times. Returns the index of
+/// the header and the number of rows. Unless that width `is_common`, the rows must be adjacent.
+fn headed_table(rows: &[SampleRow], width: usize, is_common: bool) -> Option<(usize, usize)> {
+    let start = rows
+        .iter()
+        .position(|row| row.fields.len() == width && 2 * row.filled() > width)?;
+    let (first, rest) = rows.get(start..)?.split_first()?;
+    let below = Vec::from_iter(
+        rest.iter()
+            .take_while(|row| is_common || row.fits(width))
+            .filter(|row| row.fits(width)),
+    );
+    let has_names = match header_in(&first.fields, &below) {
+        Header::Found => !first.fields.iter().any(|field| is_value(field)) || start == 0,
+        Header::Assumed => (0..width).any(|column| is_typed(&below, column)),
+        Header::Missing => false,
+    };
+    // Two adjacent lines of a single column can each contain a comma by chance.
+    let is_chance = !is_common && width == 2 && below.len() < rest.len();
+    (has_names && !is_chance).then_some((start, 1 + below.len()))
 }
 
 impl Table {
-    /// Guesses the layout of CSV text. The separator that gives the most rows the same number of
-    /// fields wins. The comma loses a tie, because it can be a decimal comma, as in `1;2,5`.
-    /// `is_whole` says that `text` is the entire file.
+    /// Guesses the layout of CSV text. The separator with the best score wins. The comma loses a
+    /// tie, because it can be a decimal comma, as in `1;2,5`. `is_whole` says that `text` is the
+    /// entire file.
     fn of(text: &[u8], is_whole: bool) -> Option<Self> {
         // Bytes that are not UTF-8 are tolerated here. A run reports them with their record.
         let text = String::from_utf8_lossy(text);
+        let trial = |separator| SeparatorTrial::new(text.as_bytes(), is_whole, separator);
         let candidates = [
             Separator::Tab,
             Separator::Semicolon,
             Separator::Pipe,
             Separator::Comma,
         ]
-        .map(|separator| SeparatorTrial::new(text.as_bytes(), is_whole, separator));
+        .map(trial);
         let is_single = candidates.iter().all(|trial| trial.score == 0);
-        let SeparatorTrial {
-            separator,
-            width,
-            rows,
-            ..
-        } = candidates
+        let best = candidates
             .into_iter()
             .filter(|trial| !is_single || trial.separator == Separator::Comma)
             .min_by_key(|trial| Reverse(trial.score))?;
-        let title_rows = rows
-            .iter()
-            .position(|row| !is_title(row, width))
-            .unwrap_or_default();
-        let (first, below) = rows.get(title_rows..)?.split_first()?;
+        let spaced = trial(Separator::Space);
+        let has_spaces = !best.is_headed
+            && spaced.width >= MIN_SPACED_WIDTH.max(best.width + 1)
+            && spaced.is_regular();
+        let SeparatorTrial {
+            separator,
+            rows,
+            start,
+            width,
+            ..
+        } = if has_spaces { spaced } else { best };
+        let (first, rest) = rows.get(start..)?.split_first()?;
+        let below = Vec::from_iter(rest.iter().filter(|row| row.fits(width)));
         Some(Self {
             separator: separator.byte().into(),
-            skip_lines: if title_rows > 0 {
-                first.lines_before
-            } else {
-                0
-            },
-            header: header_in(&first.fields, below),
+            skip_lines: if start > 0 { first.lines_before } else { 0 },
+            header: header_in(&first.fields, &below),
             first_row: first.fields.clone(),
         })
     }
@@ -260,11 +350,7 @@ fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<SampleRow> {
 /// Whether a row is a title or a comment above a table of `width` columns. Such a row fills few
 /// columns, although a spreadsheet pads it with separators.
 fn is_title(row: &SampleRow, width: usize) -> bool {
-    let filled = row
-        .fields
-        .iter()
-        .filter(|field| !field.trim().is_empty())
-        .count();
+    let filled = row.filled();
     let is_comment = row
         .fields
         .first()
@@ -276,28 +362,32 @@ fn is_title(row: &SampleRow, width: usize) -> bool {
     }
 }
 
+/// Whether a field is a number or a time.
+fn is_value(field: &str) -> bool {
+    let text = field.trim().replace(',', ".");
+    Number::parse(text.as_bytes()).is_some()
+        || time::Parts::parse_in(text.as_bytes(), Some(time::Order::DayFirst)).is_some()
+}
+
+/// Whether a column of these rows has values, and only numbers or times.
+fn is_typed(rows: &[&SampleRow], column: usize) -> bool {
+    let mut filled = rows
+        .iter()
+        .filter_map(|row| row.fields.get(column))
+        .filter(|field| !field.trim().is_empty())
+        .peekable();
+    filled.peek().is_some() && filled.all(|field| is_value(field))
+}
+
 /// Guesses whether the row `first` is a header. A record has a number or a time wherever the rows
 /// below have one, but a header may consist of years. In a table of only text, a record shares a
 /// value with other rows.
-fn header_in(first: &[String], below: &[SampleRow]) -> Header {
-    let is_value = |field: &String| {
-        let text = field.trim().replace(',', ".");
-        Number::parse(text.as_bytes()).is_some()
-            || time::Parts::parse_in(text.as_bytes(), Some(time::Order::DayFirst)).is_some()
-    };
-    let is_typed = |column: usize| {
-        let mut filled = below
-            .iter()
-            .filter_map(|row| row.fields.get(column))
-            .filter(|field| !field.is_empty())
-            .peekable();
-        filled.peek().is_some() && filled.all(is_value)
-    };
+fn header_in(first: &[String], below: &[&SampleRow]) -> Header {
     let typed = Vec::from_iter(
         first
             .iter()
             .enumerate()
-            .filter(|(column, _)| is_typed(*column))
+            .filter(|(column, _)| is_typed(below, *column))
             .map(|(_, field)| field),
     );
     let numbers =
@@ -307,8 +397,9 @@ fn header_in(first: &[String], below: &[SampleRow]) -> Header {
     let counts_up = numbers.len() > 2 && numbers.iter().copied().eq(0..numbers.len() as i64);
     let are_years = numbers.len() > 1
         && numbers.iter().all(is_year)
-        && numbers.is_sorted_by(|one, next| one < next);
-    let is_repeated = |row: &&SampleRow| {
+        && (numbers.is_sorted_by(|one, next| one < next)
+            || numbers.is_sorted_by(|one, next| one > next));
+    let is_repeated = |row: &&&SampleRow| {
         row.fields != first
             && row
                 .fields
@@ -322,7 +413,7 @@ fn header_in(first: &[String], below: &[SampleRow]) -> Header {
         } else {
             Header::Assumed
         }
-    } else if !typed.into_iter().all(is_value) {
+    } else if !typed.into_iter().all(|field| is_value(field)) {
         Header::Found
     } else if counts_up || are_years {
         Header::Assumed
@@ -350,6 +441,30 @@ mod tests {
             ),
             ("Report;;\n;;\nid;a;b\n1;2;3\n", (';', 2, true)),
             ("ham\ta\nspam\tb\nham\tc\nham\td\n", ('\t', 0, false)),
+            ("region,2025,2024\nNZ,1,2\n", (',', 0, true)),
+            (
+                "A\nB\nC\nD\nday,payee,sum\n2026-03-01,a,1.50\nEnd\n",
+                (',', 4, true),
+            ),
+            (
+                "Account,7,Unit,EUR\na,b,c,d,e\n1,x,x,x,2\n3,y,y,y,4\n",
+                (',', 1, true),
+            ),
+            (
+                "day,n,sum\n2026-03-01\t,\"1\t\",1.5\n2026-03-02\t,\"2\t\",2.5\nall\t,\t\n",
+                (',', 0, true),
+            ),
+            ("id,a,b\n1,x,y,\n2,x,y,\n3,x,y,\n", (',', 0, true)),
+            ("name\nAda, b\nc, 1\nd\ne\nf\n", (',', 0, true)),
+            ("c0\nv0\na;b\n", (',', 0, true)),
+            (
+                "version id from to bytes\n2 a - - 10\n2 b c d 20\n",
+                (' ', 0, true),
+            ),
+            (
+                "h2 200 - - \"a, b\" 5\nh2 404 - - \"c d, e\" 7\n",
+                (' ', 0, false),
+            ),
             ("country,1990,1991\nNZ,1,2\n", (',', 0, true)),
             ("a,2024-01-01,5.1\nb,2024-01-02,4.9\n", (',', 0, false)),
             ("a,\"b\nc\"\rx,y\r", (',', 0, true)),

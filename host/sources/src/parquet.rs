@@ -2,11 +2,13 @@
 //!
 //! The `parquet` crate decodes the `footer` and the `pages`. The `plan` says how the values of the
 //! `columns` nest in JSON, `rows` makes batches of them, and `reader` does that on a blocking
-//! thread.
+//! thread. `hints` applies what the writer noted in the footer, which includes an `arrow` schema.
 
+mod arrow;
 mod columns;
 mod errors;
 pub(crate) mod footer;
+mod hints;
 mod pages;
 mod plan;
 pub(crate) mod reader;

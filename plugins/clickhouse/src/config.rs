@@ -45,7 +45,7 @@ pub(crate) const SETTINGS: [(&str, &str); 18] = [
     "url": "http://localhost:8123", "table": "NAME", "user": "default", "password": "${CLICKHOUSE_PASSWORD}", "exact": true,
 }))]
 #[schemars(extend("x-weir-url" = {
-    "config": { "url": "SERVER", "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "NAME", "create": true, "exact": true },
+    "config": { "url": "SERVER", "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "TABLE", "create": true, "exact": true },
     "ports": [8123, 8443],
 }))]
 #[schemars(title = "ClickHouse sink", extend("x-weir-needs-fields" = true))]

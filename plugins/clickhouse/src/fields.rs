@@ -1,7 +1,7 @@
 //! Finds the records that ClickHouse would change in silence. It drops unknown fields, stores zeros
 //! for missing ones, lets integers wrap around, and cuts decimals.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 
 use weir_sdk::error::bad_data;
@@ -10,16 +10,19 @@ use weir_sdk::formats::{Value, csv, json};
 use weir_sdk::schema::Schema;
 use weir_sdk::table::model::{Checker, Column, Fault, Scalar};
 use weir_sdk::table::{Unknown, warn_of_dropped};
-use weir_sdk::{Batch, Error, Format, Input, Rejection, warn};
+use weir_sdk::{Batch, Error, Format, Framing, Input, Rejection, warn};
 
 use crate::config::{Config, Missing};
 use crate::kind;
+use crate::respell::{self, Respelling};
 
 pub(crate) struct Fields {
     columns: Vec<Column>,
     matcher: Matcher,
     /// The columns whose changed values a warning has named.
     named: RefCell<BTreeSet<String>>,
+    /// Whether the batch that was checked last has a value that needs a [`Respelling`].
+    needs_respelling: Cell<bool>,
 }
 
 impl Fields {
@@ -30,6 +33,7 @@ impl Fields {
             columns,
             matcher,
             named: RefCell::default(),
+            needs_respelling: Cell::default(),
         }
     }
 
@@ -55,7 +59,7 @@ impl Fields {
 
     /// `names` are the fields of the first records.
     pub(crate) fn warn_of_misfit(&self, config: &Config, names: &[String]) {
-        if let Err(why) = self.check_row(config, &[], names.iter().map(|name| (name, None)))
+        if let Err(why) = self.check_row(config, &[], false, names.iter().map(|name| (name, None)))
             && !names.is_empty()
         {
             warn!("some of the first records would be rejected: {why}");
@@ -70,6 +74,7 @@ impl Fields {
         schema: Option<&Schema>,
         batch: Batch<'_>,
     ) -> Result<Vec<Rejection>, Error> {
+        self.needs_respelling.set(false);
         let typed = schema
             .into_iter()
             .flat_map(Schema::columns)
@@ -81,6 +86,7 @@ impl Fields {
             Some(row) if input.format == Format::Csv => self.check_row(
                 config,
                 &typed,
+                true,
                 input
                     .columns
                     .iter()
@@ -89,6 +95,7 @@ impl Fields {
             Some(object) => self.check_row(
                 config,
                 &typed,
+                false,
                 json::members(object)?.map(|(name, written)| (name, json::value(written))),
             ),
         };
@@ -102,12 +109,44 @@ impl Fields {
         )))
     }
 
+    /// Rewrites the values of a batch that [`Fields::check`] has just accepted. Returns `None` if
+    /// ClickHouse reads them correctly as they are.
+    pub(crate) fn respelled_values(
+        &self,
+        input: &Input,
+        batch: Batch<'_>,
+    ) -> Result<Option<weir_sdk::Column>, Error> {
+        if !self.needs_respelling.get() {
+            return Ok(None);
+        }
+        let column = |name: &str| self.columns.get(self.matcher.exact(name)?);
+        let columns = Vec::from_iter(input.columns.iter().map(|name| column(name)));
+        let mut bytes = Vec::new();
+        let mut ends = Vec::new();
+        for (_, record) in batch.values()? {
+            let record = record.unwrap_or_default();
+            if input.format == Format::Csv {
+                respell::csv_row(record, columns.iter().copied(), &mut bytes);
+            } else {
+                respell::object(record, column, &mut bytes);
+            }
+            bytes.extend((batch.framing == Framing::LineFeed).then_some(b'\n'));
+            ends.push(bytes.len() as u32);
+        }
+        Ok(Some(weir_sdk::Column {
+            bytes,
+            ends,
+            absent: Vec::new(),
+        }))
+    }
+
     /// `typed` has the places of the fields with a type. The server judges a value that is no
     /// Unicode.
     fn check_row<'a>(
         &self,
         config: &Config,
         typed: &[Option<usize>],
+        is_csv: bool,
         fields: impl Iterator<Item = (impl AsRef<str>, Option<Value<'a>>)>,
     ) -> Result<(), String> {
         let mut is_filled = vec![false; self.columns.len()];
@@ -128,6 +167,12 @@ impl Fields {
             };
             *is_filled = column.domain.scalar() == Some(Scalar::Text(None))
                 || !matches!(&value, Some(Value::Text(text)) if text.is_empty());
+            if value
+                .as_ref()
+                .is_some_and(|value| Respelling::of(column, value, is_csv).is_some())
+            {
+                self.needs_respelling.set(true);
+            }
             if let Some(value) = value.filter(|_| *is_filled) {
                 self.check_value(config, column, &value, || typed.contains(&place))
                     .map_err(|fault| fault.to_string())?;

@@ -3,7 +3,8 @@
 //!
 //! In reading order: `config` turns the keys into those of the HTTP sink. `catalogue` asks the
 //! server, `repeats` refuses a table that would double rows, and `fields` the records that it would
-//! change. `kind` maps its types to the SDK's model, and `ddl` creates and changes the table.
+//! change. `respell` rewrites the values that it would misread.
+//! `kind` maps its types to the SDK's model, and `ddl` creates and changes the table.
 
 mod catalogue;
 mod config;
@@ -11,6 +12,7 @@ mod ddl;
 mod fields;
 mod kind;
 mod repeats;
+mod respell;
 
 use weir_http_sender::Http;
 use weir_sdk::deferred::{DeferredSink, Part};
@@ -93,17 +95,31 @@ impl ClickHouse {
         let input = fields.respelled(part.input);
         let schemas = schema::in_hand();
         let may_change = schemas.iter().any(Option::is_some);
-        let mut batches = Vec::new();
+        let mut changed = Vec::new();
         for (batch, schema) in part.batches().zip(&schemas) {
             let rejections = self.keeper.pass(schema.as_deref(), batch, |batch| {
-                batches.extend(may_change.then(|| copy(batch)));
-                fields.check(&self.config, &input, schema.as_deref(), batch)
+                let rejections = fields.check(&self.config, &input, schema.as_deref(), batch)?;
+                changed.push(match fields.respelled_values(&input, batch)? {
+                    Some(values) => Some(RecordBatch {
+                        values,
+                        ..copy(batch)
+                    }),
+                    None => may_change.then(|| copy(batch)),
+                });
+                Ok(rejections)
             })?;
             if let Some(first) = rejections.first() {
                 return Err(fields::refusal(batch, first));
             }
         }
-        Ok((input, batches))
+        if changed.iter().all(Option::is_none) {
+            return Ok((input, Vec::new()));
+        }
+        let batches = changed
+            .into_iter()
+            .zip(part.batches())
+            .map(|(changed, batch)| changed.unwrap_or_else(|| copy(batch)));
+        Ok((input, batches.collect()))
     }
 }
 

@@ -35,7 +35,7 @@ pub struct Config {
 #[serde(deny_unknown_fields)]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "folder": "directory" }))]
 #[schemars(extend("x-weir-first-config" = { "directory": "./out", "prefix": "NAME" }))]
-#[schemars(extend("x-weir-url" = { "config": { "directory": "PATH", "prefix": "NAME", "format": "SCHEME" } }))]
+#[schemars(extend("x-weir-url" = { "config": { "directory": "PATH", "prefix": "NAME", "format": "SCHEME" }, "other_headers": {} }))]
 #[schemars(title = "Config of the file sink", extend("x-weir-needs-fields" = { "format": "parquet" }))]
 #[schemars(extend("x-weir-dated-names" = { "template": "prefix", "time": "time_field", "zone": "zone" }))]
 pub struct Raw {

@@ -12,13 +12,14 @@ use weir_sdk::http::{Answer, REPLY_LIMIT};
 use weir_sdk::{Error, ErrorKind};
 
 use crate::session::Session;
+use crate::signer::SigningConfig;
 use crate::table::{Properties, text};
 
 /// About 100,000 snapshots. Of a larger table, the sink loads only those that a branch or a tag
 /// names.
 const TABLE_BYTES: usize = 64 << 20;
-const NO_URL: &str = "`catalog` must be the URL of a REST catalog, such as \
-    https://catalog.example:8181, without credentials or a query";
+const NO_URL: &str = "`catalog` must be the URL of a REST catalog, such as https://catalog.example:8181, without \
+     credentials or a query";
 
 pub(crate) struct Catalog {
     server: Server,
@@ -30,6 +31,8 @@ pub(crate) struct Catalog {
     pub(crate) session: Session,
     /// The answer to `GET /v1/config`.
     pub(crate) settings: Option<Properties>,
+    /// From the last load of the table.
+    pub(crate) signing: SigningConfig,
 }
 
 /// The table's name.
@@ -77,6 +80,7 @@ impl Catalog {
             name,
             session,
             settings: None,
+            signing: SigningConfig::default(),
         })
     }
 
@@ -164,6 +168,15 @@ impl Catalog {
         }
         self.ask(link, "create", &tables, Some(table))
             .map_or_else(exists, |_| Ok(true))
+    }
+
+    /// The URL at which the REST specification has the table's requests signed.
+    pub(crate) fn sign_url(&mut self, link: &Link<impl Platform>) -> Result<String, Error> {
+        Ok(format!(
+            "{}/{}/sign",
+            self.tables(link)?,
+            encode(&self.name)
+        ))
     }
 
     fn tables(&mut self, link: &Link<impl Platform>) -> Result<String, Error> {
@@ -258,18 +271,31 @@ impl Catalog {
         url: &str,
         body: Option<&Value>,
     ) -> Result<Answer, Error> {
+        self.ask_with_headers(link, verb, url, body, Vec::new())
+    }
+
+    /// `headers` replace the session's headers of the same names.
+    pub(crate) fn ask_with_headers(
+        &mut self,
+        link: &Link<impl Platform>,
+        verb: &str,
+        url: &str,
+        body: Option<&Value>,
+        headers: Vec<(String, String)>,
+    ) -> Result<Answer, Error> {
         let (server, path) = Server::parse(url).ok_or_else(|| self.strange())?;
         let (method, limit) = if body.is_some() {
             (Method::Post, REPLY_LIMIT)
         } else {
             (Method::Get, TABLE_BYTES)
         };
-        let request = Request::new(
+        let mut request = Request::new(
             method,
             &server,
             path.to_owned(),
             body.map(Value::to_string).unwrap_or_default().into(),
         );
+        request.headers.extend(headers);
         self.session
             .send(link, &request, limit)
             .map_err(|error| error.while_doing(&format!("cannot {verb} {self}")))

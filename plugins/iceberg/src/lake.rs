@@ -38,11 +38,20 @@ impl<P: Platform> Lake<P> {
         self.catalog
             .session
             .take_table_config(&loaded.config.clone().unwrap_or_default());
+        // A configuration for signing is an offer to sign.
+        let offer = loaded.remote_signing_config.as_ref().map(|_| {
+            crate::table::Properties::from_iter([(
+                "s3.remote-signing-enabled".into(),
+                "true".into(),
+            )])
+        });
+        self.catalog.signing = loaded.remote_signing_config.unwrap_or_default();
         let general = self
             .catalog
             .settings
             .clone()
             .into_iter()
+            .chain(offer)
             .chain(loaded.config)
             .map(|config| Vended {
                 prefix: String::new(),

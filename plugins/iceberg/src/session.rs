@@ -143,7 +143,7 @@ impl Session {
                         + link.platform.random()? as u64 % pause_ms;
                     if link.left_ms() < wait_ms + reserve_ms {
                         let error = self
-                            .refusal(&request, &answer, false)
+                            .refusal((plain, &request), &answer, false)
                             .with_code("throttled");
                         return Err(Error {
                             kind: ErrorKind::Unavailable,
@@ -157,7 +157,11 @@ impl Session {
                 401 | 403 | 419 if token.is_some() => self.table_token = None,
                 401 | 403 | 419 if !has_renewed && self.login.renew() => has_renewed = true,
                 _ => {
-                    return Err(self.refusal(&request, &answer, has_renewed && self.has_logged_in));
+                    return Err(self.refusal(
+                        (plain, &request),
+                        &answer,
+                        has_renewed && self.has_logged_in,
+                    ));
                 }
             }
         }
@@ -184,8 +188,11 @@ impl Session {
                 .into(),
             );
         }
+        let has_own = |name: &str| request.headers.iter().any(|(own, _)| own == name);
+        let is_authorized = token.is_some() || has_own("authorization");
+        headers.retain(|name, _| !has_own(name));
         request.headers.extend(headers);
-        if token.is_none() {
+        if !is_authorized {
             self.login.authorize(link, &mut request)?;
         }
         Ok(request)
@@ -194,7 +201,7 @@ impl Session {
     /// `may_be_late`: the login has worked, and a newer token may still come.
     fn refusal(
         &self,
-        request: &Request,
+        (plain, request): (&Request, &Request),
         answer @ Answer { status, .. }: &Answer,
         may_be_late: bool,
     ) -> Error {
@@ -229,7 +236,8 @@ impl Session {
                     " ({:.300})",
                     hide(words.replace(char::is_control, " "), request, |name| self
                         .headers
-                        .contains_key(name))
+                        .contains_key(name)
+                        || plain.headers.iter().any(|(own, _)| own == name))
                 )
             })
             .collect();
@@ -271,7 +279,7 @@ pub(crate) fn hide(words: String, request: &Request, is_further: impl Fn(&str) -
     pieces.fold(words, |words, piece| words.replace(piece, "***"))
 }
 
-fn is_header(name: &str, value: &str) -> bool {
+pub(crate) fn is_header(name: &str, value: &str) -> bool {
     let is_name = !name.is_empty()
         && name
             .bytes()

@@ -11,6 +11,7 @@ use weir_sdk::error::{refused, unavailable};
 
 use crate::marks::{BaseSnapshot, Marks, Outcome};
 use crate::options::Options;
+use crate::signer::SigningConfig;
 use crate::store::Vended;
 
 pub(crate) type Properties = Map<String, Value>;
@@ -81,6 +82,7 @@ pub(crate) struct Loaded<'a> {
     pub(crate) metadata: Metadata<'a>,
     pub(crate) config: Option<Properties>,
     pub(crate) storage_credentials: Option<Vec<Vended>>,
+    pub(crate) remote_signing_config: Option<SigningConfig>,
 }
 
 #[derive(Default, Deserialize)]

@@ -34,7 +34,8 @@ const OWN_CERTIFICATE: &str = "to trust the certificate that MySQL generates for
 const PLAIN_LOGINS: [&[u8]; 2] = [b"sha256_password", b"mysql_clear_password"];
 const NEEDS_KEY: &str = "caching_sha2_password needs an encrypted password after each restart of \
                          the server; set `trust_server_key: true` on a network that you trust, or \
-                         else `tls: true`";
+                         else `tls: true`. In a URL, these are `?allowPublicKeyRetrieval=true` \
+                         and `?ssl-mode=REQUIRED`";
 
 struct Greeting {
     session: u32,

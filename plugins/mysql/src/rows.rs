@@ -140,9 +140,10 @@ impl Dialect for &Values {
             Value::PlainText(text) | Value::Text(text) if to.has_encoded_bits => {
                 write_bits(text, out)
             }
-            Value::PlainText(text) | Value::Cell(text) | Value::Text(text) => {
-                to.write_string(text, out)
-            }
+            Value::PlainText(text) | Value::Cell(text) | Value::Text(text) => to
+                .guard
+                .check(text, matches!(value, Value::Cell(_)))
+                .and_then(|()| to.write_string(text, out)),
             Value::Literal(text) => to.write(text, out),
             Value::Json(text) if to.is_json() => to.write(text.as_bytes(), out),
             Value::Json(_) => Err("an object or a list needs a JSON column"),

@@ -9,6 +9,7 @@ use weir_sdk::error::refused;
 use weir_sdk::table::changes::Part;
 use weir_sdk::table::geometry::Geometry;
 use weir_sdk::table::model::Scalar;
+use weir_sdk::table::number::Guard;
 use weir_sdk::table::time::Shape;
 use weir_sdk::table::{DecimalMark, Fill, bytes};
 
@@ -59,6 +60,7 @@ pub(crate) struct Type {
     pub(crate) has_encoded_bits: bool,
     fill: Fill,
     decimal_mark: Option<DecimalMark>,
+    pub(crate) guard: Guard,
 }
 
 /// How a single value is written.
@@ -141,6 +143,7 @@ impl Type {
             no_default,
             fill: *fill,
             decimal_mark: config.keys.decimal_mark,
+            guard: config.keys.guard(&column.name, kind.scalar()),
         })
     }
 

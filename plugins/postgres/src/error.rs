@@ -20,7 +20,8 @@ pub(crate) const LOCK_TIMEOUT: &str = "55P03";
 pub(crate) const DEADLOCK: &str = "40P01";
 
 const RESPELL: &str = "; a `map` step can convert other formats, and the `null` option of a CSV \
-                       source sets the text that means NULL";
+                       source sets the text that means NULL. If the value is right, change the \
+                       type of the column, in `types` too";
 
 #[derive(Default)]
 pub(crate) struct ServerError {

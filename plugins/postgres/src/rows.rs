@@ -25,6 +25,9 @@ impl Dialect for CopyText {
     #[inline(always)]
     fn value(&self, to: &Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
         to.loss.map_or(Ok(()), |loss| loss.check(value))?;
+        if let Value::PlainText(text) | Value::Cell(text) | Value::Text(text) = value {
+            to.guard.check(text, matches!(value, Value::Cell(_)))?;
+        }
         let start = out.len();
         match value {
             Value::Cell([]) if to.empty_is_null => out.extend_from_slice(NULL),

@@ -136,12 +136,11 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
     })
 }
 
-/// `prepared` takes neither deletes nor versions.
+/// `prepared` takes no key, so it is no alternative to an upsert.
 fn staged_hazard(config: &Config) -> String {
-    let takes_changes = config.keys.deleted.field().is_some() || config.keys.version.is_some();
     format!(
         "change the table{}; a staged commit could fail for ever in",
-        if takes_changes {
+        if config.keys.mode == Mode::Upsert {
             ""
         } else {
             " or use `mode: prepared`"

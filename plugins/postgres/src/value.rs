@@ -36,6 +36,7 @@ pub(crate) struct Type {
     /// A single number, and not a list of them.
     is_number: bool,
     decimal_mark: Option<DecimalMark>,
+    pub(crate) guard: number::Guard,
     /// For a type that Debezium does not know.
     unknown: Option<changes::Unknown>,
     /// JSON's `null` is a document here.
@@ -151,6 +152,11 @@ impl Type {
             loss: changes::Loss::of(kind)
                 .filter(|_| !round && config.keys.deleted.field() == Some("__deleted")),
             decimal_mark: config.keys.decimal_mark,
+            guard: if is_number {
+                config.keys.guard(name, kind.scalar())
+            } else {
+                number::Guard::default()
+            },
         })
     }
 

@@ -26,7 +26,7 @@ use std::ops::Range;
 pub use bad::{Bad, Ending};
 pub use csv::{Header, HeaderFound, find_header};
 pub use dialect::{Dialect, Quoting};
-pub use document::list_in_document;
+pub use document::{fields_beside_list, list_in_document};
 pub use encoding::Encoding;
 pub use list::{begins_joined, begins_list};
 

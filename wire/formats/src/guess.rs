@@ -52,8 +52,10 @@ pub struct Reading {
 pub struct Guess {
     /// In the order of their first appearance.
     fields: Vec<Field>,
-    /// For JSON: the place of each field there.
+    /// The place of each field there, by its name.
     places: BTreeMap<String, usize>,
+    /// For CSV: the place of the field that each cell of a row belongs to.
+    cells: Vec<usize>,
     is_csv: bool,
     reading: Reading,
 }
@@ -79,6 +81,8 @@ impl Guess {
         });
         Self {
             fields: fields.collect(),
+            places: header.iter().cloned().zip(0..).collect(),
+            cells: (0..header.len()).collect(),
             is_csv: true,
             ..Self::default()
         }
@@ -90,15 +94,35 @@ impl Guess {
         Self { reading, ..self }
     }
 
+    /// Changes the header of the CSV rows that follow. A new name becomes a new field.
+    pub fn set_header(&mut self, header: &[String]) {
+        self.cells = header.iter().map(|name| self.place_of(name)).collect();
+    }
+
+    /// The index of the field with this name, which is added if it is new.
+    fn place_of(&mut self, name: &str) -> usize {
+        if let Some(place) = self.places.get(name) {
+            return *place;
+        }
+        self.places.insert(name.to_owned(), self.fields.len());
+        self.fields.push(Field {
+            name: name.to_owned(),
+            ..Field::default()
+        });
+        self.fields.len() - 1
+    }
+
     /// Takes one record.
     pub fn add(&mut self, record: &[u8]) {
         if self.is_csv {
-            for (field, cell) in self
-                .fields
-                .iter_mut()
+            for (place, cell) in self
+                .cells
+                .iter()
                 .zip(csv::fields(record).map_while(Result::ok))
             {
-                if let Some(cell) = cell.as_deref().map(String::from_utf8_lossy) {
+                if let Some(cell) = cell.as_deref().map(String::from_utf8_lossy)
+                    && let Some(field) = self.fields.get_mut(*place)
+                {
                     field.stats.add_cell(&cell);
                     field.seen.add_cell(&cell, self.reading);
                 }
@@ -106,18 +130,7 @@ impl Guess {
             return;
         }
         for (name, written) in json::members(record).into_iter().flatten() {
-            let place = self
-                .places
-                .get(&*name)
-                .copied()
-                .unwrap_or(self.fields.len());
-            if place == self.fields.len() {
-                self.places.insert(name.to_string(), place);
-                self.fields.push(Field {
-                    name: name.into_owned(),
-                    ..Field::default()
-                });
-            }
+            let place = self.place_of(&name);
             if let Some((field, value)) = self.fields.get_mut(place).zip(json::value(written)) {
                 if let Value::Text(text) = &value {
                     field.stats.add_text(text);
@@ -162,8 +175,18 @@ impl Guess {
         )
     }
 
+    /// The names of the fields whose values are numbers, times or booleans, apart from words for
+    /// null.
+    pub fn typed_fields(&self) -> Vec<String> {
+        self.fields
+            .iter()
+            .filter(|field| field.stats.is_typed())
+            .map(|field| field.name.clone())
+            .collect()
+    }
+
     /// One column for each field that has a name.
-    pub fn columns(self) -> Vec<Column> {
+    pub fn columns(&self) -> Vec<Column> {
         let has_commas = self
             .fields
             .iter()
@@ -174,7 +197,7 @@ impl Guess {
             .any(|field| field.stats.has_decimal_points());
         let doubts_points = self.reading.decimal_mark.is_none()
             && (has_commas || self.reading.has_semicolons && !has_points);
-        let column = |Field { name, seen, stats }: Field| {
+        let column = |Field { name, seen, stats }: &Field| {
             let is_doubted = doubts_points && stats.has_doubtful_points();
             let kind = if is_doubted {
                 "string".to_owned()
@@ -183,13 +206,13 @@ impl Guess {
             };
             let doubt = stats.doubt(self.reading).filter(|_| kind == "string");
             Column {
-                name,
+                name: name.clone(),
                 kind,
                 note: doubt.map(str::to_owned).or_else(|| seen.note(self.reading)),
             }
         };
         self.fields
-            .into_iter()
+            .iter()
             .filter(|field| !field.name.is_empty())
             .map(column)
             .collect()

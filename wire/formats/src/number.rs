@@ -43,6 +43,29 @@ impl<'a> Number<'a> {
         })
     }
 
+    /// Whether the text begins like `01067` or `+4930`. As a number, such a code would lose its
+    /// first character.
+    #[inline]
+    pub fn is_code(text: &[u8]) -> bool {
+        text.first().is_some_and(|first| *first <= b'0')
+            && matches!(
+                text.trim_ascii_start(),
+                [b'+', b'0'..=b'9' | b'.', ..]
+                    | [b'0', b'0'..=b'9', ..]
+                    | [b'-', b'0', b'0'..=b'9', ..]
+            )
+    }
+
+    /// Whether the text is a whole number both with a decimal point and with a point between
+    /// thousands. `2.000` is 2 in one country, and 2000 in another.
+    #[inline]
+    pub fn is_ambiguous_integer(text: &[u8]) -> bool {
+        text.trim_ascii_end().strip_suffix(b".000").is_some_and(|whole| {
+            let ([b'-', size @ ..] | size) = whole.trim_ascii_start();
+            matches!(size, [b'1'..=b'9', rest @ ..] if rest.len() < 3 && rest.iter().all(u8::is_ascii_digit))
+        })
+    }
+
     #[inline]
     fn digits(&self) -> impl DoubleEndedIterator<Item = u8> {
         self.whole.iter().chain(self.fraction).copied()

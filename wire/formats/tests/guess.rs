@@ -232,7 +232,6 @@ fn one_field_settles_what_another_leaves_open() {
 #[test]
 fn what_is_ambiguous_stays_text() {
     for (rows, kinds) in [
-        ("1;DE|NA;NA", "string string"),
         ("1|NA|?", "string"),
         ("1,200|3", "string"),
         ("2|2,2|0", "string"),

@@ -41,6 +41,6 @@ weir_protocol::codes! {
     SPOOL_FOLDER = "spool-folder", User, Later, "Weir cannot read or write the spool folder of a deferred sink.",
         "Check the folder's permissions and free space. Weir retries. If one spool file stays unreadable, delete it, and Weir reads its records from the source again.";
     PART_REFUSED = "part-refused", User, Never, "The target of a deferred sink rejects a part (the records of one request).",
-        "Fix the target so that it accepts the part, or configure `set_aside` for the sink, with room for another file. Weir retries. If the part is too large, lower the sink's size limit, run `weir resolve --as lost`, and restart the host.";
+        "Fix the target so that it accepts the part, or configure `set_aside` for the sink, with room for another file. Weir retries, but a run without `follow` ends if the sink itself rejects a record. A changed type in `types` does not apply to a waiting part: set the part aside, and then use `weir replay`. If the part is too large, lower the sink's size limit, run `weir resolve --as lost`, and restart the host.";
     INTERNAL = "internal", Host, Never, "The host had an internal error.";
 }

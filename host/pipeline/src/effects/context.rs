@@ -42,6 +42,8 @@ pub(crate) struct GenerationContext {
     /// Whether splits end permanently. See
     /// [`Source::finishes_splits`](weir_records::source::Source::finishes_splits).
     pub(crate) finishes_splits: bool,
+    /// Whether the source ends, so that someone waits for the end of the run.
+    pub(crate) has_bounded_source: bool,
     pub(crate) sinks: BTreeMap<SinkId, Arc<dyn Sink>>,
     pub(crate) committers: Committers,
     pub(crate) spools: Option<Arc<Spools>>,

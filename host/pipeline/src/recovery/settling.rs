@@ -1,5 +1,6 @@
 //! Commits one decided transaction. The decision is final, so every error is retried without limit.
-//! The one way out is a rewrite, which withdraws the transaction and aborts it.
+//! The one way out is a rewrite, which withdraws the transaction and aborts it. A bounded run may
+//! also end, and leave the commit to the next run.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,6 +93,7 @@ impl Settling {
                     }
                 }
                 (AttemptResult::Failed(error), CommitPlan::Retry | CommitPlan::Refused(_)) => {
+                    self.end_at_unfit_record(&error)?;
                     plan = Box::pin(self.plan(&error)).await?;
                     self.report(&error, &plan);
                     if matches!(plan, CommitPlan::Rewrite(_)) {
@@ -100,6 +102,27 @@ impl Settling {
                 }
             }
         }
+    }
+
+    /// Ends a bounded run if a deferred sink without `set_aside` has itself rejected a record. An
+    /// error without a code from the target is the sink's own. The commit stays pending, and the
+    /// next run tries it again.
+    fn end_at_unfit_record(&self, error: &PluginError) -> Result<(), Stop> {
+        let id = &self.handle.transaction.sink;
+        let is_unfit = error.code() == codes::PART_REFUSED && error.target_code().is_none();
+        if !is_unfit || !self.context.has_bounded_source {
+            return Ok(());
+        }
+        let sink = self
+            .context
+            .sinks
+            .get(id)
+            .cloned()
+            .and_then(|sink| sink.deferred());
+        if sink.is_some_and(|sink| sink.set_aside().is_none()) {
+            return Err(Stop::from_plugin(id, error.clone()));
+        }
+        Ok(())
     }
 
     async fn plan(&mut self, error: &PluginError) -> Result<CommitPlan, Stop> {

@@ -10,6 +10,7 @@ use glob::Pattern;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use weir_formats::cut::{Cutter, Dialect, Encoding, Quoting};
+use weir_formats::names::{Matcher, plain};
 use weir_protocol::SplitId;
 use weir_records::Format;
 use weir_records::source::MAX_RECORD_BYTES;
@@ -125,6 +126,12 @@ pub struct FileSourceConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String", extend("x-weir-write" = "write the text in quotes, such as `\"\"` or `\"NULL\"`"))]
     pub(crate) null: Option<String>,
+    /// For `null`: the columns in which that text means NULL. List the columns that are not text,
+    /// so that a word such as `NA` stays a value in the others. By default, `null` applies to all
+    /// columns.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("examples" = [["price", "sold_on"]]))]
+    pub(crate) null_columns: Vec<String>,
     /// For `format: csv`: whether a quoted field may contain line feeds. With `false`, several
     /// lanes can read one large file in parallel, but a row that spans several lines stops the
     /// pipeline.
@@ -379,6 +386,7 @@ impl FileSourceConfig {
             columns: Vec::new(),
             plain_names: false,
             null: None,
+            null_columns: Vec::new(),
             multiline: true,
             max_record_bytes: default_max_record(),
             poll: default_poll(),
@@ -494,13 +502,33 @@ impl FileSourceConfig {
         }
     }
 
-    /// Creates the cutter that finds the records of this format. `fields` is the number of fields
-    /// in a CSV row.
-    pub(crate) fn cutter(&self, fields: usize) -> Cutter {
+    /// Creates a cutter for CSV rows in `dialect`, whose file has the column names `header`.
+    pub(crate) fn csv_cutter(&self, dialect: Dialect, header: &[String]) -> Cutter {
+        let null_fields = (!self.null_columns.is_empty()).then(|| {
+            let names = match &self.columns {
+                given if !given.is_empty() => given.clone(),
+                _ if self.plain_names => plain(header),
+                _ => header.to_vec(),
+            };
+            let listed = Matcher::new(self.null_columns.iter().map(String::as_str));
+            listed.pair(&names).iter().map(Option::is_some).collect()
+        });
+        Cutter::csv(
+            Dialect {
+                null_fields,
+                ..dialect
+            },
+            header.len(),
+        )
+    }
+
+    /// Creates the cutter that finds the records of this format. `header` has the column names of
+    /// a CSV file.
+    pub(crate) fn cutter(&self, header: &[String]) -> Cutter {
         let mut cutter = match self.format {
             FileFormat::Lines => Cutter::lines(),
             FileFormat::Json | FileFormat::Parquet => Cutter::json(self.validate),
-            FileFormat::Csv | FileFormat::Tsv => Cutter::csv(self.dialect(), fields),
+            FileFormat::Csv | FileFormat::Tsv => self.csv_cutter(self.dialect(), header),
         };
         cutter.set_encoding(self.encoding());
         cutter

@@ -78,6 +78,13 @@ impl FileSourceConfig {
             ("plain_names", self.plain_names),
             ("null", self.null.is_some()),
         ];
+        if !self.null_columns.is_empty() && self.null.is_none() {
+            return contradiction_at(
+                "null_columns",
+                "`null_columns` needs `null`".to_owned(),
+                "set `null` to the text that means NULL, or remove it",
+            );
+        }
         if self.items.is_some() && self.format != FileFormat::Json {
             return contradiction_at(
                 "items",

@@ -123,14 +123,18 @@ impl ReaderContext {
         let config = &self.settings.config;
         if config.format == FileFormat::Parquet {
             let has_schema = self.has_schemas.load(Ordering::Relaxed);
-            return Ok(RecordReader::Parquet(ParquetReader::open(
+            let reader = ParquetReader::open(
                 stored,
                 split,
                 object_split.bytes(from.size),
                 from.record,
                 config.max_record(),
                 has_schema,
-            )?));
+            )?;
+            for warning in reader.warnings() {
+                self.warn_once(warning.clone());
+            }
+            return Ok(RecordReader::Parquet(reader));
         }
         let position = from.in_text();
         let warnings = Box::new(ObjectProgress {

@@ -402,8 +402,8 @@ impl SourceKind for S3SourceConfig {
         self.files.rewrites_values()
     }
 
-    fn decode_again(&self, value: &[u8], fields: usize, is_decoded: bool) -> Option<Vec<u8>> {
-        self.files.decode_again(value, fields, is_decoded)
+    fn decode_again(&self, value: &[u8], columns: &[String], is_decoded: bool) -> Option<Vec<u8>> {
+        self.files.decode_again(value, columns, is_decoded)
     }
 
     fn follows(&self) -> bool {

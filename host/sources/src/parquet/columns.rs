@@ -7,7 +7,7 @@ use parquet::data_type::{
 };
 use parquet::errors::Result;
 use parquet::schema::types::ColumnDescPtr;
-use weir_formats::decode::parquet::{Meaning, write_float, write_int96};
+use weir_formats::decode::parquet::{Meaning, write_float};
 
 use super::pages::{ChunkPages, refused};
 use super::plan::{Levels, NodeShape, PlanNode, is_half_float};
@@ -161,7 +161,7 @@ impl ColumnBuffer {
             ),
             ColumnValues::Int96(typed) => {
                 let [low, high, day] = *typed.values.get(at)?.data().first_chunk()?;
-                write_int96(
+                meaning.write_int96(
                     day.cast_signed(),
                     (u64::from(high) << 32 | u64::from(low)).cast_signed(),
                     out,

@@ -11,6 +11,8 @@ use weir_formats::json;
 use weir_formats::types::MAX_DEPTH;
 use weir_records::schema::{Column, Schema, Type};
 
+use super::hints::WriterHints;
+
 pub(super) struct RowPlan {
     pub(super) row: PlanNode,
     pub(super) schema: Schema,
@@ -27,6 +29,8 @@ pub(super) struct PlanNode {
     /// The indexes of the leaf columns below this node. The range is never empty.
     pub(super) columns: Range<usize>,
     kind: Type,
+    /// Whether the file does not know the type, because all values or list items are null.
+    has_only_nulls: bool,
 }
 
 pub(super) enum NodeShape {
@@ -49,35 +53,43 @@ pub(super) struct Levels {
     depth: usize,
 }
 
+/// The leaf columns that have been planned so far.
+struct Leaves<'a> {
+    meanings: Vec<Meaning>,
+    hints: &'a WriterHints,
+}
+
 impl RowPlan {
-    pub(super) fn of(root: &Element) -> Result<Self, String> {
-        let mut meanings = Vec::new();
-        let row = fields(root, Levels::default(), &mut meanings)?;
+    pub(super) fn of(root: &Element, hints: &WriterHints) -> Result<Self, String> {
+        let mut leaves = Leaves {
+            meanings: Vec::new(),
+            hints,
+        };
+        let row = fields(root, Levels::default(), &mut leaves)?;
         let NodeShape::Struct(nodes) = &row.shape else {
             return Err("it has no columns".to_owned());
         };
         let column = |(field, (_, node)): (&std::sync::Arc<Element>, &(_, PlanNode))| Column {
             // A JSON column is never required, because its document can be `null`.
             required: node.defined_at.is_none() && node.kind != Type::Json,
-            ..Column::new(field.name(), node.kind.clone())
+            ..Column::new(
+                field.name(),
+                (!node.has_only_nulls).then(|| node.kind.clone()),
+            )
         };
         Ok(Self {
             schema: root.get_fields().iter().zip(nodes).map(column).collect(),
             row,
-            meanings,
+            meanings: leaves.meanings,
         })
     }
 }
 
 /// Plans one field of a group, according to its repetition. A repeated field outside a list is a
 /// list itself.
-fn field(
-    element: &Element,
-    around: Levels,
-    meanings: &mut Vec<Meaning>,
-) -> Result<PlanNode, String> {
+fn field(element: &Element, around: Levels, leaves: &mut Leaves<'_>) -> Result<PlanNode, String> {
     match element.get_basic_info().repetition() {
-        Repetition::REQUIRED => content(element, around, meanings),
+        Repetition::REQUIRED => content(element, around, leaves),
         Repetition::OPTIONAL => {
             let definition = around.definition + 1;
             Ok(PlanNode {
@@ -88,31 +100,30 @@ fn field(
                         definition,
                         ..around
                     },
-                    meanings,
+                    leaves,
                 )?
             })
         }
-        Repetition::REPEATED => Ok(list(around, content(element, around.repeated(), meanings)?)),
+        Repetition::REPEATED => Ok(list(around, content(element, around.repeated(), leaves)?)),
     }
 }
 
 /// Plans the value of a schema element, and ignores whether the element itself is optional or
 /// repeated.
-fn content(
-    element: &Element,
-    around: Levels,
-    meanings: &mut Vec<Meaning>,
-) -> Result<PlanNode, String> {
+fn content(element: &Element, around: Levels, leaves: &mut Leaves<'_>) -> Result<PlanNode, String> {
     let info = element.get_basic_info();
-    let first = meanings.len();
+    let first = leaves.meanings.len();
     if element.is_primitive() {
-        let meaning = meaning(element);
-        meanings.push(meaning);
+        let meaning = leaves
+            .hints
+            .refine(first, element.get_physical_type(), meaning(element));
+        leaves.meanings.push(meaning);
         return Ok(PlanNode {
             shape: NodeShape::Value,
             defined_at: None,
             columns: first..first + 1,
             kind: meaning.kind(plain_kind(element)),
+            has_only_nulls: info.logical_type_ref() == Some(&LogicalType::Unknown),
         });
     }
     if matches!(info.logical_type_ref(), Some(LogicalType::Variant(_))) {
@@ -135,7 +146,7 @@ fn content(
                     depth: around.depth + 1,
                     ..around
                 },
-                meanings,
+                leaves,
             );
         }
     };
@@ -148,22 +159,18 @@ fn content(
         &[]
     } {
         [key, value] if is_map && key.is_primitive() && !is_repeated(key) => {
-            let pair = [
-                field(key, inside, meanings)?,
-                field(value, inside, meanings)?,
-            ];
+            let pair = [field(key, inside, leaves)?, field(value, inside, leaves)?];
             let kind = inside.nest(Type::Map(pair[1].kind.clone().into()));
             Ok(PlanNode {
                 shape: NodeShape::Map(inside, pair.into()),
                 defined_at: None,
-                columns: first..meanings.len(),
+                columns: first..leaves.meanings.len(),
                 kind,
+                has_only_nulls: false,
             })
         }
-        [item] if !is_item && !is_repeated(item) => {
-            Ok(list(around, field(item, inside, meanings)?))
-        }
-        _ => Ok(list(around, content(repeated, inside, meanings)?)),
+        [item] if !is_item && !is_repeated(item) => Ok(list(around, field(item, inside, leaves)?)),
+        _ => Ok(list(around, content(repeated, inside, leaves)?)),
     }
 }
 
@@ -172,18 +179,15 @@ fn list(around: Levels, item: PlanNode) -> PlanNode {
     let columns = item.columns.clone();
     PlanNode {
         kind: inside.nest(Type::List(item.kind.clone().into())),
+        has_only_nulls: item.has_only_nulls,
         shape: NodeShape::List(inside, item.into()),
         defined_at: None,
         columns,
     }
 }
 
-fn fields(
-    group: &Element,
-    inside: Levels,
-    meanings: &mut Vec<Meaning>,
-) -> Result<PlanNode, String> {
-    let first = meanings.len();
+fn fields(group: &Element, inside: Levels, leaves: &mut Leaves<'_>) -> Result<PlanNode, String> {
+    let first = leaves.meanings.len();
     let mut names = BTreeSet::new();
     let mut nodes = Vec::new();
     let mut kinds = Vec::new();
@@ -196,7 +200,7 @@ fn fields(
         } else {
             Vec::new()
         };
-        let node = field(element, inside, meanings)?;
+        let node = field(element, inside, leaves)?;
         json::write_name(element.name(), &mut before);
         kinds.push((element.name().to_owned(), node.kind.clone()));
         nodes.push((before, node));
@@ -207,8 +211,9 @@ fn fields(
     Ok(PlanNode {
         shape: NodeShape::Struct(nodes),
         defined_at: None,
-        columns: first..meanings.len(),
+        columns: first..leaves.meanings.len(),
         kind: inside.nest(Type::Struct(kinds)),
+        has_only_nulls: false,
     })
 }
 
@@ -240,7 +245,7 @@ pub(super) fn is_half_float(element: &Element) -> bool {
 
 fn plain_kind(element: &Element) -> Type {
     match element.get_physical_type() {
-        // A column of the logical type `Unknown` has only nulls, so any type fits.
+        // A leaf of the logical type `Unknown` has only nulls. Inside a struct, it needs some type.
         _ if element.get_basic_info().logical_type_ref() == Some(&LogicalType::Unknown) => {
             Type::String
         }

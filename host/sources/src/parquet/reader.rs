@@ -45,6 +45,11 @@ impl ParquetReader {
         })
     }
 
+    /// The warnings about the file's columns. Call this before the first read.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = &String> {
+        self.rows.iter().flat_map(|rows| &rows.warnings)
+    }
+
     pub(crate) async fn read(&mut self, limits: BatchLimits) -> Result<Read, SourceError> {
         if let Some(mut rows) = self.rows.take() {
             self.reading = Some(tokio::task::spawn_blocking(move || {

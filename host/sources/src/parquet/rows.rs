@@ -15,6 +15,7 @@ use weir_records::{Batch, Framing};
 use super::columns::{ColumnBuffer, RowWriter};
 use super::errors::refusal;
 use super::footer;
+use super::hints::WriterHints;
 use super::pages::{self, ChunkPages, FetchedBytes, ParquetFile, refused};
 use super::plan::RowPlan;
 use crate::codes;
@@ -35,6 +36,7 @@ pub(super) struct RowReader {
     file: Arc<ParquetFile>,
     metadata: ParquetMetaData,
     plan: RowPlan,
+    pub(super) warnings: Vec<String>,
     schema: Option<Arc<Schema>>,
     split: SplitId,
     max_record: usize,
@@ -76,7 +78,8 @@ impl RowReader {
         has_schema: bool,
     ) -> Result<Self, SourceError> {
         let (metadata, window) = footer::read(&stored)?;
-        let plan = RowPlan::of(metadata.file_metadata().schema())
+        let hints = WriterHints::of(metadata.file_metadata());
+        let plan = RowPlan::of(metadata.file_metadata().schema(), &hints)
             .map_err(|why| refusal(&stored.entry.name, why))?;
         let own = metadata
             .row_groups()
@@ -98,6 +101,7 @@ impl RowReader {
             file,
             metadata,
             plan,
+            warnings: hints.warnings,
             schema,
             split,
             max_record,

@@ -620,8 +620,10 @@ impl FileReader {
             match header::find(&path, self.window(), last, &self.settings.config)? {
                 HeaderFound::Header(found) => {
                     self.settings = header::adopt(&found, &self.settings, &path)?;
-                    self.cutter = self.settings.config.cutter(self.settings.header.len());
-                    self.cutter.set_dialect(found.dialect);
+                    self.cutter = self
+                        .settings
+                        .config
+                        .csv_cutter(found.dialect, &self.settings.header);
                     self.take(found.length, found.lines, Records::default());
                     self.wants_header = false;
                     return Ok(None);

@@ -27,7 +27,7 @@ impl PartLayout {
     pub(super) fn unknown(settings: &Arc<ReadSettings>) -> Self {
         Self {
             settings: settings.clone(),
-            cutter: settings.config.cutter(settings.header.len()),
+            cutter: settings.config.cutter(&settings.header),
             wants_header: settings.config.is_csv(),
         }
     }
@@ -57,8 +57,7 @@ impl PartLayout {
             if let Some(header) = header::of_part(contents, start, path, config, false)? {
                 layout.settings =
                     header::adopt(&header, settings, &contents.show_part(path, start))?;
-                layout.cutter = config.cutter(layout.settings.header.len());
-                layout.cutter.set_dialect(header.dialect);
+                layout.cutter = config.csv_cutter(header.dialect, &layout.settings.header);
             }
         } else if config.format == FileFormat::Json && offset > 0 {
             detect_json(&mut layout.cutter, contents, start, config)

@@ -133,8 +133,13 @@ pub(crate) fn index_of<'a>(key: &[String], uniques: &'a [Unique]) -> Option<&'a 
 }
 
 pub(crate) fn of_key(key: &[String], uniques: &[Unique]) -> Option<String> {
-    (index_of(key, uniques).is_none() && !key.is_empty())
-        .then(|| "it has no plain unique index on exactly the columns of `key`".into())
+    (index_of(key, uniques).is_none() && !key.is_empty()).then(|| {
+        format!(
+            "it has no plain unique index on exactly the columns of `key` (add one with ALTER \
+             TABLE and ADD UNIQUE ({}))",
+            Vec::from_iter(key.iter().map(|column| name(column))).join(", ")
+        )
+    })
 }
 
 /// The unique indexes besides the key's in which a row can meet another.

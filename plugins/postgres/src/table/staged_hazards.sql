@@ -29,7 +29,8 @@ union
 select format('the unique index %s may reject a row (`mode: upsert` allows one, as its `key`)', indexrelid::regclass)
 from uniques where not is_key and not exists (select from own where attname = any(names) and omitted and never_repeats)
 union
-select 'it has no plain unique index on exactly the columns of `key`'
+select format('it has no plain unique index on exactly the columns of `key` (run: ALTER TABLE %s ADD UNIQUE (%s))',
+  root.oid::regclass, array_to_string(array(select quote_ident(part::text) from unnest(key) part), ', '))
 from sink, root where key <> '{}' and not exists (select from uniques where is_key and indrelid = root.oid)
 union
 select format('an upsert cannot update the identity column %I', attname)

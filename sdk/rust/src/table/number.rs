@@ -7,9 +7,11 @@ use std::str::FromStr;
 use weir_formats::{Mark, Number, plain};
 
 use super::DecimalMark;
+use super::model::Scalar;
 
 const ROUNDED: &str = "the number has more digits than the column keeps, and would be rounded; to \
-                       allow that, put the column in `round`";
+                       allow that, put the column in `round`, or else give it a wider type, in \
+                       `types` too";
 const NEEDS_MARK: &str = "a comma in a number can be a decimal separator or a thousands \
                           separator, depending on the country; set `decimal_mark` to comma or \
                           point";
@@ -24,6 +26,49 @@ pub(super) const TOO_LARGE: &str =
     "the number is too large for its column; give the column a wider type";
 /// A number of at most this length without an exponent neither underflows nor overflows a float.
 const MODERATE_BYTES: usize = 30;
+
+const CODE: &str = "the value would lose a leading zero or a plus sign as a number; to keep it, \
+                    make the column a string, in `types` too, or to store the number, put the \
+                    column in `round`";
+const AMBIGUOUS: &str = "the point in a value such as 2.000 can be a decimal separator or a \
+                         thousands separator; set `decimal_mark` to comma or point, or put the \
+                         column in `round` to read a decimal point";
+
+/// Rejects text that `weir init` would not take for a number of a declared type, although the
+/// column could parse it. A repair accepts such text, as the first attempt did.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Guard {
+    rejects_codes: bool,
+    rejects_ambiguous_points: bool,
+}
+
+impl Guard {
+    /// The guard for a column of the type `scalar`. `may_round` says that `round` lists it.
+    pub fn new(scalar: Scalar, may_round: bool, mark: Option<DecimalMark>) -> Self {
+        let rejects_codes = scalar.is_number() && !may_round;
+        Self {
+            rejects_codes,
+            rejects_ambiguous_points: rejects_codes && scalar.range().is_some() && mark.is_none(),
+        }
+    }
+
+    /// Checks a JSON string, or a CSV field if `is_cell` is true.
+    #[inline(always)]
+    pub fn check(self, text: &[u8], is_cell: bool) -> Result<(), &'static str> {
+        let why = if self.rejects_codes && Number::is_code(text) {
+            CODE
+        } else if is_cell && self.rejects_ambiguous_points && Number::is_ambiguous_integer(text) {
+            AMBIGUOUS
+        } else {
+            return Ok(());
+        };
+        if crate::context::is_repair() {
+            Ok(())
+        } else {
+            Err(why)
+        }
+    }
+}
 
 /// Rewrites a number such as `1.234,5` as `1234.5`. `mark` is its decimal separator, and `None` is
 /// an error. Thousands must be in groups of three, so `1.5` is never read as 15. Text that is not a

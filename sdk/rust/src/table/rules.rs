@@ -44,7 +44,9 @@ impl<'a> ResolvedKeys<'a> {
         let key = keys.key_in(columns);
         if keys.mode == Mode::Upsert && key.is_empty() {
             return Err(refused(format!(
-                "{relation} has no primary key; set `key` to the columns of a unique index"
+                "{relation} has no primary key; run `ALTER TABLE {relation} ADD PRIMARY KEY \
+                 (COLUMNS)` with the columns that identify a row, or set `key` to the columns of \
+                 an existing unique index"
             )));
         }
         let deletes = keys.deleted.field().map(|mark| {

@@ -11,6 +11,8 @@ pub struct Dialect {
     pub quoting: Quoting,
     /// The unquoted field text that means NULL.
     pub null: Option<Vec<u8>>,
+    /// For each field of a row, whether `null` applies to it. `None`: it applies to all.
+    pub null_fields: Option<Vec<bool>>,
     /// The number of lines before the first row.
     pub skip_lines: u32,
     /// The first row holds the column names.
@@ -46,6 +48,7 @@ impl Dialect {
             separator,
             quoting,
             null,
+            null_fields: None,
             skip_lines: 0,
             header: true,
             multiline: true,
@@ -53,6 +56,13 @@ impl Dialect {
             encoding,
             trailing_separator: Some(false),
         }
+    }
+
+    /// Whether `null` applies to the field with this index.
+    pub(super) fn has_null_at(&self, index: usize) -> bool {
+        self.null_fields
+            .as_ref()
+            .is_none_or(|fields| fields.get(index) == Some(&true))
     }
 
     pub(super) fn line_end(&self) -> u8 {

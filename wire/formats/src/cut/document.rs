@@ -61,6 +61,19 @@ pub fn list_in_document(beginning: &[u8]) -> Option<Vec<String>> {
         .map(|(path, _)| path)
 }
 
+/// The names of a document's top-level fields other than `outer`, which holds its list of records.
+/// `beginning` is as much of the document as was read.
+pub fn fields_beside_list(beginning: &[u8], outer: &str) -> Vec<String> {
+    let object = beginning.trim_ascii();
+    let mut names = Vec::new();
+    let mut at = 0;
+    while let Ok(Some((name, start))) = member(object, at) {
+        at = skip_value(object, start).unwrap_or(object.len());
+        names.extend((name != outer).then_some(name));
+    }
+    names
+}
+
 /// Also its length.
 fn longest_list(object: &[u8], depth: usize) -> Option<(Vec<String>, usize)> {
     expect(object, 0, b'{').ok().filter(|()| depth > 0)?;

@@ -19,7 +19,8 @@ const NULLS: [&str; 15] = [
 /// How the records are written, as far as they prove it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Conventions {
-    /// For a CSV source's `null`.
+    /// For a CSV source's `null`. A word other than the empty one applies only to the
+    /// [typed fields](super::Guess::typed_fields), because `NA` may be a real value among text.
     pub null: Option<&'static str>,
     /// For the sink's `decimal_mark`.
     pub decimal_mark: Option<Mark>,
@@ -43,9 +44,6 @@ pub(super) struct FieldStats {
     is_month_first: bool,
     is_plain_time: bool,
     is_boolean: bool,
-    /// Whether every value is two capital letters, like a country code. `NA` is then Namibia, and
-    /// not null.
-    is_code: bool,
 }
 
 impl Default for FieldStats {
@@ -63,7 +61,6 @@ impl Default for FieldStats {
             is_month_first: true,
             is_plain_time: true,
             is_boolean: true,
-            is_code: true,
         }
     }
 }
@@ -85,7 +82,6 @@ impl FieldStats {
             self.is_point_number =
                 self.is_point_number && (is_integer || with_point(cell, Mark::Point).is_some());
             self.is_boolean = self.is_boolean && is_boolean(cell);
-            self.is_code &= cell.len() == 2 && cell.bytes().all(|byte| byte.is_ascii_uppercase());
             self.add_time(cell);
         }
     }
@@ -143,23 +139,23 @@ impl FieldStats {
                 "this sink cannot parse the format of these values; a `map` step can convert it",
             ),
             (true, _) if self.has_decimal_commas() => Some(
-                "the numbers have a decimal comma; to load them as numbers, give the sink \
-                 `decimal_mark: comma`",
+                "the numbers have a decimal comma; to load them as numbers, change this type, and \
+                 give the sink `decimal_mark: comma`",
             ),
             (true, _) => Some(
                 "the comma or point may be a decimal mark or a thousands separator; to load \
-                 numbers, give the sink `decimal_mark: comma` or `point`",
+                 numbers, change this type, and give the sink `decimal_mark: comma` or `point`",
             ),
             (false, true) => Some(
-                "the day or the month may come first; to load dates, give the sink `date_order: \
-                 dmy` or `mdy`",
+                "the day or the month may come first; to load dates, change this type, and give \
+                 the sink `date_order: dmy` or `mdy`",
             ),
         }
     }
 
     /// Whether the field's values are numbers, times or booleans, so that a word among them can
     /// only mean null.
-    fn is_typed(&self) -> bool {
+    pub(super) fn is_typed(&self) -> bool {
         self.has_values
             && (self.is_comma_number
                 || self.is_point_number
@@ -213,14 +209,8 @@ fn null_word(fields: &[&FieldStats]) -> Option<&'static str> {
             })
             .count()
     };
-    let may_be_code = |word: &str| {
-        word == "NA"
-            && fields
-                .iter()
-                .any(|field| field.has_values && field.is_code && field.words.contains(word))
-    };
     NULLS
         .into_iter()
-        .filter(|word| count(word) > 0 && !may_be_code(word))
+        .filter(|word| count(word) > 0)
         .min_by_key(|word| Reverse(count(word)))
 }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::Reading;
 use crate::time::{Order, Parts};
-use crate::{Mark, Number, Value, json};
+use crate::{Mark, Number, Value};
 
 /// The most digits of a decimal that fits 64 bits, and of any decimal.
 const SHORT_PRECISION: usize = 18;
@@ -269,11 +269,11 @@ impl Seen {
     }
 }
 
-/// As JSON would spell it, or without the zero before its point. `007` and `+49` are codes.
+/// `007` and `+49` are codes, and `1.` may be an ordinal.
 fn is_number(text: &str) -> bool {
-    let is_json = || json::check(text.as_bytes(), json::Depth::Limited).is_ok();
     Number::parse(text.as_bytes()).is_some()
-        && (text.trim_start_matches('-').starts_with('.') || is_json())
+        && !Number::is_code(text.as_bytes())
+        && !text.ends_with('.')
 }
 
 /// The one spelling of a number's value.

@@ -250,7 +250,7 @@ impl ReplayPlanner<'_> {
             && let Some(value) = letter.value()
         {
             let is_decoded = stage != Stage::Undecoded;
-            let decoded = source.decode_again(value, input.columns.len(), is_decoded);
+            let decoded = source.decode_again(value, &input.columns, is_decoded);
             Some(decoded.ok_or(LeftOutReason::StillUndecoded)?)
         } else {
             None

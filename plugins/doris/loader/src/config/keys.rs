@@ -26,10 +26,10 @@ const URL_START: &str = "^https?://";
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "http": ["/fe", "/be", "/addresses"] }))]
 #[schemars(extend("x-weir-url" = {
     "config": {
-        "fe": ["SERVER"], "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "NAME",
+        "fe": ["SERVER"], "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "TABLE",
         "create": true, "create_database": true, "exact": true, "time_zone": "cluster",
     },
-    "ports": [8030, 8050],
+    "ports": [8030, 8050], "upsert": { "key": "KEY" }, "other_headers": {},
     "servers": {
         "path": "/api/backends", "list": "/data/backends", "host": "ip", "port": "http_port",
         "enough": 3, "otherwise": { "table_properties": { "replication_num": "1" } },

@@ -15,7 +15,7 @@ use weir_formats::time::{iso_days, iso_micros};
 use super::kind::{Kind, WIDE_BYTES};
 use super::table::{Column, ColumnUnit, Table};
 use crate::files::router::Inputs;
-use crate::table::model::{boolean, uuid};
+use crate::table::model::{Scalar, boolean, uuid};
 use crate::table::time::Shape;
 use crate::table::{Dialect, Value, bytes, check_nested, decode, number};
 
@@ -164,6 +164,9 @@ impl Cells<'_> {
             Kind::LocalTimestamp => iso_micros(text).filter(|(_, zone)| zone.is_none())?.0,
             Kind::Date => iso_days(text)?.into(),
             _ if self.0.decimal_mark.is_some() => return None,
+            _ if !matches!(value, Value::Literal(_)) && weir_formats::Number::is_code(text) => {
+                return None;
+            }
             Kind::Double => plain::double(text)?.to_bits() as i64,
             Kind::Int | Kind::Long => plain::units(text, 0)?,
             Kind::Decimal { scale, limit, .. } => plain::units(text, scale.into())
@@ -209,6 +212,15 @@ impl Cells<'_> {
             } else {
                 Ok(())
             };
+        }
+        if let Value::Cell(text) | Value::Text(text) | Value::PlainText(text) = value {
+            let scalar = match column.kind {
+                Int | Long => Scalar::Signed(64),
+                Float | Double | Decimal { .. } => Scalar::AnyDecimal,
+                _ => Scalar::Other,
+            };
+            number::Guard::new(scalar, column.may_round, self.0.decimal_mark)
+                .check(text, matches!(value, Value::Cell(_)))?;
         }
         out.push(PRESENT);
         match (value, column.kind) {

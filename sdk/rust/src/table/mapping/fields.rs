@@ -288,8 +288,8 @@ impl<T> Mapping<T> {
                 ))
             }
             Missing::Reject => Err(format!(
-                "the field {field:?} is missing; put its column in `omit`, or set \
-                 `missing_fields` to `default` or `set_null`"
+                "the field {field:?} is missing; set `missing_fields` to `set_null` or `default`. \
+                 If no record will ever have the field, put its column in `omit` instead"
             )),
         }
     }

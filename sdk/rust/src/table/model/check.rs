@@ -218,6 +218,9 @@ impl Checker<'_> {
     }
 
     fn check_scalar(&self, scalar: Scalar, value: &Value<'_>, text: &[u8], round: bool) -> Checked {
+        if self.is_declared && matches!(value, Value::Text(_)) {
+            number::Guard::new(scalar, round, self.spelling.decimal_mark).check(text, false)?;
+        }
         match (scalar, value) {
             (Scalar::Other | Scalar::Json, _) => Ok(()),
             (_, Value::Nested(_)) if self.is_declared => Err("the value is an object or a list"),
@@ -315,7 +318,7 @@ fn is_numeral(text: &[u8]) -> bool {
     let is_code = size.iter().all(u8::is_ascii_alphanumeric)
         && size.iter().any(u8::is_ascii_alphabetic)
         && Number::parse(size).is_some();
-    !matches!(size, [b'+', ..] | [b'0', b'0'..=b'9', ..]) && text.trim_ascii() == text && !is_code
+    !Number::is_code(text) && text.trim_ascii() == text && !is_code
 }
 
 /// Parses `true`, `false`, `t` and `f` in any case, and `1` and `0`. PostgreSQL exports booleans as

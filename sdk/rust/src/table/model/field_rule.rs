@@ -6,6 +6,7 @@ use super::validator::ValueEdit;
 use super::{Checker, Column, Fault, Options, Scalar};
 use crate::schema;
 use crate::table::Unknown;
+use crate::table::number::Guard;
 
 /// The checks and rewrites that the values of one field need.
 #[derive(Default)]
@@ -33,6 +34,8 @@ pub(super) struct FieldRule {
     pub(super) remedies: Vec<(String, String)>,
     /// The statement that makes the column nullable, if it is `NOT NULL` and the field is optional.
     pub(super) drop_not_null_sql: Option<String>,
+    /// The message for any value of the field, if the column would change each of them.
+    pub(super) mismatch: Option<String>,
     /// How the field's values are rewritten for the column.
     pub(super) edit: Option<ValueEdit>,
     /// Whether the field is renamed to the name of its column.
@@ -70,7 +73,10 @@ impl FieldRule {
 
     /// Whether a value of this field can show that the table must change, and so stop the pipeline.
     pub(super) fn may_stop(&self) -> bool {
-        self.narrow.is_some() || self.numerals.is_some() || self.drop_not_null_sql.is_some()
+        self.mismatch.is_some()
+            || self.narrow.is_some()
+            || self.numerals.is_some()
+            || self.drop_not_null_sql.is_some()
     }
 
     pub(super) fn check_value(
@@ -104,6 +110,9 @@ impl FieldRule {
         if is_null || is_empty {
             return Ok(());
         }
+        if let Some(mismatch) = &self.mismatch {
+            return Err(Violation::TableMismatch(mismatch.clone()));
+        }
         if self.refuses_words && matches!(value, Value::Text(text) if is_word(text)) {
             return Err(Violation::BadRecord(format!(
                 "column {name}: its type is {kind:.200}, but the value is a word"
@@ -124,8 +133,21 @@ impl FieldRule {
             }
             .check(&self.typed_column, value),
         };
+        let as_cell = || match (value, domain.scalar()) {
+            (Value::Text(text), Some(scalar)) if is_cell => Guard::new(
+                scalar,
+                checker.round.contains(name),
+                checker.spelling.decimal_mark,
+            )
+            .check(text.as_bytes(), true)
+            .map_err(|why| Fault {
+                path: name.clone(),
+                why,
+            }),
+            _ => Ok(()),
+        };
         if self.is_declared {
-            as_declared().map_err(|fault| {
+            as_declared().and_then(|()| as_cell()).map_err(|fault| {
                 Violation::BadRecord(format!("{fault}; its declared type is {kind:.200}"))
             })?;
         }

@@ -155,6 +155,49 @@ fn the_advised_number_holds_both_types() {
     }
 }
 
+/// Whether a CSV field with the declared type `kind` is accepted.
+fn takes_cell(kind: &str, cell: &str, round: &[String]) -> bool {
+    let options = Options {
+        header: Some(vec!["n".into()]),
+        ..Options::default()
+    };
+    let field = schema::Column::new("n", kind.parse::<Type>().unwrap());
+    let rule = field_rule::FieldRule {
+        is_declared: true,
+        ..field_rule::FieldRule::new(&field, "n")
+    };
+    let checker = Checker {
+        round,
+        ..Checker::default()
+    };
+    rule.check_value(&weir_formats::Value::Text(cell.into()), checker, &options)
+        .is_ok()
+}
+
+#[test]
+fn codes_and_ambiguous_points_are_no_numbers() {
+    for (kind, cell) in [
+        ("long", "01067"),
+        ("long", "+4930"),
+        ("double", " -01.5"),
+        ("int", "2.000"),
+    ] {
+        assert!(!takes_cell(kind, cell, &[]), "{cell}");
+        assert!(takes_cell(kind, cell, &["n".into()]), "{cell}");
+    }
+    for (kind, cell) in [
+        ("long", "0"),
+        ("long", "3.0"),
+        ("long", "0.000"),
+        ("long", "2000.000"),
+        ("double", "2.000"),
+        ("double", "-0.5"),
+        ("string", "01067"),
+    ] {
+        assert!(takes_cell(kind, cell, &[]), "{cell}");
+    }
+}
+
 #[test]
 fn a_fault_has_its_path_and_round_takes_that() {
     let column = Column::of(

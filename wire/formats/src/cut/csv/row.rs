@@ -43,6 +43,7 @@ pub(super) fn push_row(
     )
     .is_some();
     let mut start = 0;
+    let mut index = 0;
     while let Some(rest) = row.get(start..) {
         let quoted = quoted_length(rest);
         let end = search::byte(row, start + quoted, dialect.separator);
@@ -51,7 +52,8 @@ pub(super) fn push_row(
             0 if dialect
                 .null
                 .as_deref()
-                .is_some_and(|null| is_same(null, field)) =>
+                .is_some_and(|null| is_same(null, field))
+                && dialect.has_null_at(index) =>
             {
                 out.extend_from_slice(NULL)
             }
@@ -74,6 +76,7 @@ pub(super) fn push_row(
         }
         out.push(b',');
         start = end + 1;
+        index += 1;
     }
     out.pop();
     Ok(())
@@ -156,6 +159,17 @@ mod tests {
                 "{row}"
             );
         }
+    }
+
+    #[test]
+    fn a_null_word_can_be_limited_to_some_fields() {
+        let dialect = Dialect {
+            null_fields: Some(vec![false, true]),
+            ..Dialect::new(b',', Some("NA"))
+        };
+        let mut out = Vec::new();
+        push_row(&mut out, b"NA,NA,NA", &dialect).unwrap();
+        assert_eq!(out, br"NA,\N,NA");
     }
 
     #[test]

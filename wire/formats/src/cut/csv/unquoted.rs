@@ -80,7 +80,7 @@ pub(super) fn push_row(
         if index > 0 {
             out.push(b',');
         }
-        if field == NULL || dialect.null.as_deref() == Some(field) {
+        if field == NULL || (dialect.null.as_deref() == Some(field) && dialect.has_null_at(index)) {
             out.extend_from_slice(NULL);
             continue;
         }

@@ -70,6 +70,7 @@ pub(super) fn build_context(
         manifest: facts.manifest.clone(),
         order: setup.source.order(),
         finishes_splits: setup.source.finishes_splits(),
+        has_bounded_source: setup.source.bounded(),
         replay: SliceReplayer {
             source: Arc::new(RwLock::new(setup.source)),
             limits,

@@ -12,6 +12,7 @@ use weir_formats::short::append;
 use super::{END, Node, Shape, Tree};
 use crate::files::parquet::cells::{Cells, NULL};
 use crate::files::parquet::kind::Kind;
+use crate::files::parquet::table::Missing;
 use crate::table::{NO_COLUMN, NOT_UNICODE, Unknown, Value, value_of, warn_of_dropped};
 
 /// A larger buffer is freed after its row.
@@ -243,6 +244,13 @@ impl Shredder<'_> {
         }
         for field in fields {
             if self.see(field, this) {
+                if self.cells.0.missing == Missing::Reject && !crate::context::is_repair() {
+                    return Err(node.blame(&format!(
+                        "its field {:?} is missing; to write null instead, remove \
+                         `missing_fields: reject`",
+                        field.name
+                    )));
+                }
                 self.add_written(field, field.default.as_deref().unwrap_or("null"), inside)?;
             }
         }

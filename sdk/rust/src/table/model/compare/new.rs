@@ -95,10 +95,17 @@ impl<'a> SchemaComparer<'a> {
             return Ok(());
         }
         for pair @ FieldMatch { field, name, .. } in self.without_column()? {
+            let new = self.define(pair, &[]).map_err(|why| {
+                if may_add {
+                    why
+                } else {
+                    format!("{why}, and set the sink's `add_columns: true`")
+                }
+            })?;
             self.add.push(Change {
                 outer: Vec::new(),
                 old: None,
-                new: self.define(pair, &[])?,
+                new,
             });
             let why = match field.kind {
                 _ if field.has_default => "has a default",

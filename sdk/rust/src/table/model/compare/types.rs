@@ -72,6 +72,28 @@ impl SchemaComparer<'_> {
         } else {
             &column.domain
         };
+        // Records hold bytes in base64, so a sink would store that spelling as text, or would
+        // decode real text.
+        let swaps_text_and_bytes = match (kind, column.domain.scalar()) {
+            (Type::Bytes, Some(Scalar::Text(_))) => wanted.domain.scalar() == Some(Scalar::Bytes),
+            (Type::String, Some(Scalar::Bytes)) => true,
+            _ => false,
+        };
+        if swaps_text_and_bytes && options.follows() && !options.is_declared(&field.name) {
+            let (verb, declared) = if *kind == Type::Bytes {
+                ("decode", "string")
+            } else {
+                ("encode", "bytes")
+            };
+            rule.mismatch = Some(format!(
+                "the column {name:?} is {}, and would change the value of a record, whose field \
+                 is {kind}. Records hold bytes in base64. Either {verb} the field in a `map` \
+                 step, or use its base64 text as it is; in both cases, declare it as `{declared}` \
+                 in `types`",
+                column.sql
+            ));
+            return Some(rule);
+        }
         let location = ColumnLocation {
             outer: Vec::new(),
             path: name.to_owned(),
