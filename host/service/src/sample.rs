@@ -92,11 +92,13 @@ pub struct SampleSize {
     pub waits: bool,
 }
 
-/// Records in reading order, and the schema of the first ones.
+/// Records in reading order, and the schema of the first ones. The last field is the CSV header of
+/// a batch from [`Sample::next`], if it differs from the first file's.
 #[derive(Default)]
 pub struct Sample(
     pub Vec<Result<Record, Box<Undecodable>>>,
     pub Option<std::sync::Arc<weir_records::schema::Schema>>,
+    pub Option<weir_records::schema::Header>,
 );
 
 impl Sample {
@@ -121,9 +123,12 @@ impl Sample {
                             .map(|value| Ok(value.map(Vec::from)))
                             .collect(),
                         batch.schema,
+                        batch.header,
                     ));
                 }
-                Read::Undecodable(record) => return Ok(Self(vec![Err(Box::new(record))], None)),
+                Read::Undecodable(record) => {
+                    return Ok(Self(vec![Err(Box::new(record))], None, None));
+                }
                 Read::Skipped => {}
                 Read::Idle => clock::sleep(PAUSE).await,
                 Read::End => *reader = None,

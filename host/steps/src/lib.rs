@@ -26,4 +26,4 @@ pub use list::{AtEnd, BeforeEnd, Inputs, Steps, WindowStep};
 pub use missing_fields::{MissingFields, RECORDS_BEFORE_WARNING};
 pub use record::check_record;
 pub use source::{Intake, Stepped};
-pub use weir_formats::{Mark, guess, names, time::Order};
+pub use weir_formats::{Mark, csv, guess, json, names, time::Order};

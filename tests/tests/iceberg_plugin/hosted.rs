@@ -48,12 +48,22 @@ async fn headers_a_prefix_and_the_token_of_the_table_reach_the_catalog() {
 /// MinIO checks the signatures.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_catalog_without_keys_signs_each_request_to_the_store() {
-    let (mut table, _proxy) = notes().behind(|table, request| {
+    check_signing("/v1/signer/7", Some("v1/signer/7")).await;
+    check_signing("/sign", None).await;
+    check_signing("/v1/aws/s3/sign", None).await;
+}
+
+/// The catalog signs at the paths that end in `route`, and tells the sink the endpoint `named`.
+async fn check_signing(route: &'static str, named: Option<&'static str>) {
+    let (mut table, _proxy) = notes().behind(move |table, request| {
         let bucket = &table.catalog.bucket;
         request.header("authorization")?;
-        if request.path != "/v1/signer/7" {
+        if !request.path.ends_with(route) {
+            if request.path.ends_with("/sign") {
+                return Some(answer(404, "{}".to_owned()));
+            }
             let signs = request.header("x-iceberg-access-delegation")? == "remote-signing";
-            let config = json!({ "s3.endpoint": bucket.endpoint, "s3.remote-signing-enabled": signs.to_string(), "s3.signer.endpoint": "v1/signer/7" });
+            let config = json!({ "s3.endpoint": bucket.endpoint, "s3.remote-signing-enabled": signs.to_string(), "s3.signer.endpoint": named.unwrap_or_default() });
             return Some(with_config(table, request, config));
         }
         let mut asked: Value = serde_json::from_slice(&request.body).unwrap();

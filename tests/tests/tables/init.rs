@@ -75,7 +75,7 @@ async fn check(kind: Kind) {
     if kind == Kind::ClickHouse {
         assert_eq!(
             [cells("preis", "string"), cells("menge", "string")],
-            [["1.234,50", "19,99"], ["1.200", "-"]]
+            [["1.234,50", "19,99"], ["1.200", "NA"]]
         );
         says(&said, &["cannot parse the format of these values"]);
     } else {
@@ -102,12 +102,74 @@ async fn check(kind: Kind) {
     );
 }
 
+/// A bank's export: notes above the table, a total below it, and `NA` as a region and as null.
+const STATEMENT: &str = "Statement\nNote 1\nNote 2\nNote 3\nNote 4\nid,region,zip,count\n1, EMEA \
+                         ,10115,\"\"\n2,NA,80331,NA\n3,NA,20095,3\nTotal: 3 rows\n";
+
+async fn check_later_files(kind: Kind) {
+    for (row, advice) in [
+        ("4,x,01067,1", "leading zero"),
+        ("4,x,10115,2.000", "decimal_mark"),
+    ] {
+        let project = Project::default();
+        let target = kind.open(&project);
+        let (url, name) = target.url();
+        let pattern = format!("{}/*.csv", project.folder("in").display());
+        project.write("in/1.csv", STATEMENT);
+        says(
+            &init(&project, &pattern, &url, name).await.stderr,
+            &["skip_lines", "footer", "null_columns", "ROW 3"],
+        );
+        project.run(0).await;
+        let cells = |column: &str| {
+            BTreeMap::from_iter(
+                target
+                    .rows()
+                    .into_iter()
+                    .map(|row| (row["id"].clone(), row.get(column).cloned())),
+            )
+        };
+        assert_eq!(
+            json!(cells("region")),
+            json!({ "1": " EMEA ", "2": "NA", "3": "NA" })
+        );
+        assert_eq!(
+            json!(cells("count")),
+            json!({ "1": null, "2": null, "3": "3" })
+        );
+
+        project.write(
+            "in/2.csv",
+            format!("{}id,region,zip,count\n{row}\n", "Note\n".repeat(5)),
+        );
+        says(&project.run(5).await, &[advice]);
+        assert_eq!(target.rows().len(), 3);
+
+        // The advice of both messages names `round`.
+        let config = std::fs::read_to_string(project.join("weir.yaml")).unwrap();
+        project.write(
+            "weir.yaml",
+            config.replace(
+                "        config:\n",
+                "        config:\n          round: [zip, count]\n",
+            ),
+        );
+        project.run(0).await;
+        assert_eq!(target.rows().len(), 4);
+    }
+}
+
 macro_rules! on {
     ($($module:ident: $kind:ident),*) => {$(
         mod $module {
             #[tokio::test(flavor = "multi_thread")]
             async fn a_file_reaches_a_new_table_without_an_edit() {
                 super::check(super::Kind::$kind).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn a_later_file_changes_no_value() {
+                super::check_later_files(super::Kind::$kind).await;
             }
         }
     )*};
@@ -124,6 +186,60 @@ mod on_postgres {
     }
 
     #[tokio::test(flavor = "multi_thread")]
+    async fn a_later_file_changes_no_value() {
+        check_later_files(Kind::Postgres).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_chinese_export_keeps_its_name_and_takes_corrections_by_key() {
+        /// `id,city`, and Beijing, Shanghai, Guangzhou and Shenzhen in GBK.
+        const GBK: &[u8] = b"id,city\n1,\xb1\xb1\xbe\xa9\n2,\xc9\xcf\xba\xa3\n3,\xb9\xe3\xd6\xdd\n4,\xc9\xee\xdb\xda\n";
+        let project = Project::default();
+        let target = Kind::Postgres.open(&project);
+        let (Target::Postgres(db), (url, _)) = (&target, target.url()) else {
+            panic!("another target")
+        };
+        let file = project.write("订单202603.csv", GBK);
+        let arguments = [
+            "init",
+            "--from",
+            file.to_str().unwrap(),
+            "--to",
+            &url,
+            "--key",
+            "id",
+        ];
+        says(
+            &weir(&project.join("weir.yaml"), &arguments).await.stderr,
+            &["1,北京", "订单*.csv"],
+        );
+        project.run(0).await;
+        project.write("订单202603.csv", b"id,city\n1,\xc9\xcf\xba\xa3\n");
+        project.run(0).await;
+        assert_eq!(
+            db.sql("select city from 订单202603 order by id"),
+            ["上海", "上海", "广州", "深圳"]
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_table_gets_the_columns_of_all_files() {
+        let project = Project::default();
+        let target = Kind::Postgres.open(&project);
+        let pattern = format!("{}/*.csv", project.folder("in").display());
+        project.write("in/1.csv", "id,a\n1,10\n");
+        project.write("in/2.csv", "b,id\nx,2\n");
+        init(&project, &pattern, &target.url().0, "t").await;
+        project.run(0).await;
+        let mut rows = target.rows();
+        rows.sort_by_key(|row| row["id"].clone());
+        assert_eq!(
+            json!(rows),
+            json!([{ "id": "1", "a": "10" }, { "id": "2", "b": "x" }])
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
     async fn a_topic_joins_the_file_and_the_password_stays_out_of_it() {
         let project = Project::default();
         let target = Kind::Postgres.open(&project);
@@ -135,7 +251,7 @@ mod on_postgres {
             &init(&project, file.to_str().unwrap(), &url, "t")
                 .await
                 .stderr,
-            &["1 record cannot be decoded", "t.password"],
+            &["footer", "Source: the shop", "t.password"],
         );
 
         let kafka = Kafka::shared();
@@ -154,7 +270,7 @@ mod on_postgres {
             &["a sample of 1 record"],
         );
 
-        says(&project.run(0).await, &["1 of them dead letters"]);
+        project.run(0).await;
         assert_eq!(
             (target.rows().len(), db.sql("select at + 1 from u")),
             (2, vec!["2024-02-01".to_owned()])
@@ -227,9 +343,9 @@ async fn a_refusal_writes_nothing_and_shows_no_password() {
             ["init-bad-target", "check the host"],
         ),
         (
-            b"name\ncaf\xe9\n",
+            b"a,b\n1,2\n3,4\n5,6\n7,8\n9,0\nx,y,z\nx,y,z\nx,y,z\n",
             "parquet:out",
-            ["init-no-table", "iconv"],
+            ["init-no-table", "wider table"],
         ),
         (
             wide.as_bytes(),

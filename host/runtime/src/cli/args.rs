@@ -9,6 +9,7 @@ use weir_engine::{Compiler, Natives};
 use weir_protocol::{Label, PipelineId, ProtocolError};
 
 use super::flink::args::FlinkCommand;
+use super::init::names::Names;
 use super::init::source::SourceArg;
 use super::rewind::offsets::{self, OffsetArg};
 use crate::error::Exit;
@@ -232,8 +233,19 @@ pub(super) struct InitArgs {
     pub(super) to: Option<String>,
     /// The name of the pipeline and its table, if --to is a URL. Default: the name of the file or
     /// topic
-    #[arg(long, requires = "to")]
-    pub(super) name: Option<PipelineId>,
+    #[arg(long, requires = "to", value_parser = Names::parse)]
+    pub(super) name: Option<Names>,
+    /// The columns that identify a row, separated by commas. A record then replaces the row with
+    /// its key (upsert)
+    #[arg(long, value_name = "COLUMNS", requires = "to", value_delimiter = ',')]
+    pub(super) key: Vec<String>,
+    /// The character encoding of the files, such as gb18030. Default: detected
+    #[arg(long, value_name = "NAME", requires = "to")]
+    pub(super) encoding: Option<String>,
+    /// The members to read from a ZIP archive, such as '*.csv'. Default: the largest member, and
+    /// the others with the same columns
+    #[arg(long, value_name = "PATTERN", requires = "to")]
+    pub(super) members: Option<String>,
     #[command(flatten)]
     pub(super) engine: EngineArgs,
 }

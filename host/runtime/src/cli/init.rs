@@ -8,12 +8,21 @@
 //! | `target`, `servers` | interpret the URL of `--to`, and ask a cluster for its servers |
 //! | `password` | keeps the URL's password out of the configuration |
 //! | `inference` | reads the source, and infers its format and the types of its fields |
+//! | `files`, `footer` | infer the keys of a `file` or `s3` source |
+//! | `parquet` | reconciles the schemas of Parquet files |
+//! | `names` | names the pipeline and its table |
+//! | `preview` | shows the first rows with their types |
 //! | `yaml` | formats the result |
 
 mod bucket;
 mod complete;
+mod files;
+mod footer;
 mod inference;
+pub(super) mod names;
+mod parquet;
 mod password;
+mod preview;
 mod servers;
 mod skeleton;
 pub(super) mod source;
@@ -57,6 +66,12 @@ pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure
         return Err(target::unusable(
             "`--name` works only if `--to` is a URL; remove `--name`, and rename the pipeline in \
              the generated file",
+        ));
+    }
+    if !args.key.is_empty() || args.encoding.is_some() || args.members.is_some() {
+        return Err(target::unusable(
+            "`--key`, `--encoding` and `--members` work only if `--to` is a URL; remove them, and \
+             set these options in the generated file",
         ));
     }
     let (text, out) = match args.from.as_ref().zip(args.to.as_ref()) {

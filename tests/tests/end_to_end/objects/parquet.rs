@@ -350,3 +350,47 @@ async fn a_pipeline_that_would_read_its_own_output_is_refused() {
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn init_declares_the_columns_on_which_the_files_differ() {
+    let project = weir_tests::project::Project::default();
+    let pattern = format!("{}/*.parquet", project.folder("in").display());
+    project.write(
+        "in/1.parquet",
+        parquet_of("{\"id\":1,\"n\":2}\n", "id: long, n: long", "").await,
+    );
+    project.write(
+        "in/2.parquet",
+        parquet_of(
+            "{\"id\":2,\"n\":2.5,\"note\":\"x\"}\n",
+            "id: long, n: double, note: string",
+            "",
+        )
+        .await,
+    );
+    let config = project.join("weir.yaml");
+    let target = format!("parquet:{}", project.join("out").display());
+    says(
+        &weir(&config, &["init", "--from", &pattern, "--to", &target])
+            .await
+            .stderr,
+        &["ROW 2", "2.5"],
+    );
+    let written = fs::read_to_string(config).unwrap();
+    says(&written, &[": double", "note: string"]);
+    assert!(!written.contains("id: long"), "{written}");
+    project.run(0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_field_of_a_struct_is_rejected_on_request() {
+    let sink = "out: { plugin: file, config: { directory: out, prefix: o, format: parquet, \
+                missing_fields: reject, columns: { address: 'struct<city string, zip string>' } } \
+                }";
+    let job = Job::new(crate::end_to_end::job::JSON, sink, "lanes: 1");
+    job.write("in/a", "{\"address\":{\"city\":\"Porto\"}}\n");
+    says(&job.run(STOPPED).await, &["zip", "is missing"]);
+    job.edit("weir.yaml", "missing_fields: reject,", "");
+    job.run(0).await;
+    assert_eq!(job.files("out").len(), 1);
+}

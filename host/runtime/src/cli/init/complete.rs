@@ -13,16 +13,21 @@ use weir_steps::guess::{Column, Reading};
 use weir_steps::names::plain;
 use weir_steps::{Mark, Order};
 
+use super::files::FileSource;
 use super::inference::Inference;
 use super::password::PasswordSource;
+use super::preview::Preview;
 use super::source::{SourceArg, path_for_config, topic_url};
-use super::target::{PASSWORD, TargetUrl, UrlHint, unknown_scheme};
+use super::target::{KEY, PASSWORD, TargetUrl, UrlHint, unknown_scheme, unusable};
 use super::yaml::{YamlEntry, YamlValue};
 use super::{argument, load_sink, not_written};
 use crate::cli::Failure;
 use crate::cli::args::InitArgs;
 use crate::cli::output::Output;
 use crate::error::{Exit, code};
+
+/// The longest column name that PostgreSQL keeps.
+const MAX_COLUMN_BYTES: usize = 63;
 
 pub(super) async fn init(
     args: &InitArgs,
@@ -31,10 +36,8 @@ pub(super) async fn init(
     output: Output,
 ) -> Result<Exit, Failure> {
     let file = args.config.path();
-    let name = args
-        .name
-        .as_ref()
-        .map_or_else(|| source.name(), ToString::to_string);
+    let names = args.name.clone().unwrap_or_else(|| source.names());
+    let name = names.pipeline.clone();
     let old = read_if_there(file)?;
     // Refuse a name that is already taken now, before the slow read of the source.
     with_pipeline(file, old.as_deref(), &YamlEntry::new(&name, 0))?;
@@ -53,7 +56,12 @@ pub(super) async fn init(
         _ => return Err(unknown_scheme()),
     };
     let schema = &plugin.description().config_schema;
-    let mut config = target.config(&hint, schema, &name, |path| path_for_config(file, path))?;
+    let mut config = target.config(&hint, schema, &names, |path| path_for_config(file, path))?;
+    if !args.key.is_empty() && hint.upsert.is_none() {
+        return Err(unusable(
+            "this sink only appends rows; remove `--key`, or choose PostgreSQL, MySQL or Doris",
+        ));
+    }
     let grant = grant(&target, &hint, &mut config)?;
     let named = Reach::of(&plugin)
         .unwrap_or_default()
@@ -70,7 +78,9 @@ pub(super) async fn init(
         keeps_local_times: true,
         ..Reading::default()
     };
-    let inference = infer(source, file, reading).await?;
+    let mut inference = infer(args, source, &hint, reading).await?;
+    config.extend(keys_for_records(args, &hint, &inference)?);
+    let preview = std::mem::take(&mut inference.preview);
     let password = target
         .password
         .as_deref()
@@ -79,7 +89,7 @@ pub(super) async fn init(
         YamlEntry::new("plugin", target.sink()),
         YamlEntry::block(
             "config",
-            sink_keys(config, password.as_ref(), &hint, &inference),
+            sink_keys(config, password.as_ref(), &hint, &inference, &preview),
         ),
     ];
     sink.extend(grant);
@@ -94,7 +104,7 @@ pub(super) async fn init(
         .transpose()?
         .flatten();
     write(file, &text, old.is_some()).map_err(|error| not_written(file, &error))?;
-    report(file, &pipeline, password_file, output);
+    report(file, &pipeline, &preview, password_file, output);
     Ok(Exit::Done)
 }
 
@@ -145,25 +155,44 @@ fn pipeline_entry(
     YamlEntry::block(name, lines)
 }
 
-/// Reads the source, and infers its settings and types. `file` is the configuration.
-async fn infer(source: &SourceArg, file: &Path, reading: Reading) -> Result<Inference, Failure> {
+/// Reads the source, and infers its settings and types.
+async fn infer(
+    args: &InitArgs,
+    source: &SourceArg,
+    hint: &UrlHint,
+    reading: Reading,
+) -> Result<Inference, Failure> {
+    let file = args.config.path();
     let folder = file
         .parent()
         .filter(|folder| *folder != "")
         .unwrap_or(Path::new("."));
+    let files = |kind, mut keys: Vec<YamlEntry>| {
+        let given = [("encoding", &args.encoding), ("members", &args.members)];
+        keys.extend(
+            given
+                .into_iter()
+                .filter_map(|(key, value)| Some(YamlEntry::new(key, value.as_deref()?))),
+        );
+        FileSource {
+            kind,
+            keys,
+            folder,
+            reading,
+            allows_other_headers: hint.other_headers.is_some(),
+            is_upsert: !args.key.is_empty(),
+        }
+    };
     let inference = match source {
         SourceArg::Files(pattern) => {
-            Inference::of_files(
+            files(
                 "file",
                 vec![YamlEntry::new("path", path_for_config(file, pattern))],
-                folder,
-                reading,
             )
+            .infer()
             .await
         }
-        SourceArg::Objects(url) => {
-            Inference::of_files("s3", super::bucket::keys(url), folder, reading).await
-        }
+        SourceArg::Objects(url) => files("s3", super::bucket::keys(url)).infer().await,
         SourceArg::Topic { brokers, topic } => {
             Inference::of_topic(&topic_url(brokers, topic), folder, reading).await
         }
@@ -211,6 +240,7 @@ fn sink_keys(
     password: Option<&PasswordSource<'_>>,
     hint: &UrlHint,
     inference: &Inference,
+    preview: &Preview,
 ) -> Vec<YamlEntry> {
     let line = |(key, value): (String, Value)| match password {
         Some(password) if value == PASSWORD => YamlEntry {
@@ -254,7 +284,12 @@ fn sink_keys(
     if inference.is_json
         && let Some(key) = &hint.renames
     {
-        let renamed = renamed_columns(&inference.columns);
+        let renamed = Vec::from_iter(
+            column_names(inference.has_schemas, preview)
+                .into_iter()
+                .filter(|(column, field)| column != field)
+                .map(|(column, field)| YamlEntry::new(&column, field)),
+        );
         if !renamed.is_empty() {
             keys.push(YamlEntry::block(key, renamed));
         }
@@ -262,15 +297,63 @@ fn sink_keys(
     keys
 }
 
-/// An entry `COLUMN: FIELD` for each field whose name is not a plain column name.
-fn renamed_columns(columns: &[Column]) -> Vec<YamlEntry> {
-    let fields: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
-    plain(&fields)
-        .into_iter()
-        .zip(&fields)
-        .filter(|(column, field)| column != *field)
-        .map(|(column, field)| YamlEntry::new(&column, field.as_str()))
-        .collect()
+/// For a sink that renames JSON fields: the name of each field's column, and the field. A name from
+/// a schema changes only if it is too long.
+fn column_names(has_schemas: bool, preview: &Preview) -> Vec<(String, String)> {
+    let fields = Vec::from_iter(preview.columns.iter().map(|(name, _)| name.clone()));
+    let pair = |(column, field): (String, String)| {
+        let is_kept = has_schemas && field.len() <= MAX_COLUMN_BYTES;
+        (if is_kept { field.clone() } else { column }, field)
+    };
+    plain(&fields).into_iter().zip(fields).map(pair).collect()
+}
+
+/// The sink's keys for upserts, and for CSV files with different headers.
+fn keys_for_records(
+    args: &InitArgs,
+    hint: &UrlHint,
+    inference: &Inference,
+) -> Result<Map<String, Value>, Failure> {
+    let mut keys = hint
+        .other_headers
+        .clone()
+        .filter(|_| inference.has_other_headers)
+        .unwrap_or_default();
+    let mut columns = column_names(inference.has_schemas, &inference.preview);
+    if !inference.is_json || hint.renames.is_none() {
+        columns
+            .iter_mut()
+            .for_each(|(column, field)| column.clone_from(field));
+    }
+    // The user may write a name as the file does, or as the table will.
+    let find = |given: &String| {
+        let simplified = plain(std::slice::from_ref(given)).concat();
+        let exact = columns.iter().find(|(_, field)| field == given);
+        match exact.or_else(|| columns.iter().find(|(column, _)| *column == simplified)) {
+            Some((column, _)) => Ok(column.clone()),
+            None if columns.is_empty() => Ok(given.clone()),
+            None => Err(Failure::Coded {
+                code: code::INIT_NO_TABLE,
+                message: format!(
+                    "`--key` names {given:?}, but the columns are {:?}; pass some of these",
+                    Vec::from_iter(columns.iter().map(|(column, _)| column))
+                ),
+                exit: Exit::Usage,
+            }),
+        }
+    };
+    let key = args.key.iter().map(find).collect::<Result<Vec<_>, _>>()?;
+    for (name, value) in hint.upsert.iter().flatten().filter(|_| !key.is_empty()) {
+        keys.insert(
+            name.clone(),
+            if value == KEY {
+                json!(key)
+            } else {
+                value.clone()
+            },
+        );
+    }
+    Ok(keys)
 }
 
 fn read_if_there(file: &Path) -> Result<Option<String>, Failure> {
@@ -335,7 +418,13 @@ fn write(file: &Path, text: &str, exists: bool) -> io::Result<()> {
     fill().inspect_err(|_| drop(fs::remove_file(&new)))
 }
 
-fn report(file: &Path, pipeline: &YamlEntry, password_file: Option<PathBuf>, output: Output) {
+fn report(
+    file: &Path,
+    pipeline: &YamlEntry,
+    preview: &Preview,
+    password_file: Option<PathBuf>,
+    output: Output,
+) {
     let notes = pipeline.notes();
     if output.json {
         return output.data(
@@ -344,6 +433,7 @@ fn report(file: &Path, pipeline: &YamlEntry, password_file: Option<PathBuf>, out
                 "pipeline": pipeline.key,
                 "password_file": password_file,
                 "notes": notes,
+                "preview": preview.json(),
             })
             .to_string(),
         );
@@ -355,6 +445,9 @@ fn report(file: &Path, pipeline: &YamlEntry, password_file: Option<PathBuf>, out
     ));
     for note in notes {
         output.tell(&format!("  {note}"));
+    }
+    if let Some(text) = preview.text() {
+        output.tell(&format!("\n{text}\n"));
     }
     if let Some(path) = password_file {
         output.tell(&format!(

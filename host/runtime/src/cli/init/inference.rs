@@ -3,21 +3,27 @@
 use std::path::Path;
 
 use indicatif::{ProgressBar, ProgressStyle};
-use serde_json::{Value, json};
+use serde_json::Value;
 use weir_records::Format;
-use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError};
+use weir_records::schema::{Schema, Wanted};
+use weir_records::source::{Source, SourceError};
 use weir_service::sample::{self, Sample, SampleSize};
 use weir_service::units::{counted, grouped, size};
-use weir_sources::layout::{FirstFile, Header, Layout, Table};
 use weir_sources::{SourceConfig, codes};
 use weir_steps::guess::{Column, Conventions, Guess, Reading};
-use weir_steps::names::plain;
+use weir_steps::{csv, json};
 
-use super::yaml::{YamlEntry, values};
+use super::footer::TrailingLines;
+use super::parquet::FileSchemas;
+use super::preview::{PREVIEW_RECORDS, Preview, PreviewRecord};
+use super::yaml::YamlEntry;
 use crate::error::code;
 
 /// The inference reads at most 1 GiB of records from files.
 const MAX_BYTES: u64 = 1 << 30;
+/// After this many bytes of records from Parquet files, only the first batch of each further split
+/// is read, for its schema.
+const MAX_PARQUET_BYTES: u64 = 64 << 20;
 /// The most records that are read from a topic.
 const TOPIC_RECORDS: usize = 10_000;
 /// The maximum number of fields, and so of columns in the table that Weir creates.
@@ -27,8 +33,13 @@ const MAX_FIELDS: usize = 1000;
 pub(super) struct Inference {
     /// The pipeline's key `source`, with the inferred settings.
     pub(super) source: YamlEntry,
-    /// The inferred columns. There are none if the records carry their own schemas, as in Parquet.
+    /// The columns for `types`. Records that carry their own schemas need few or none.
     pub(super) columns: Vec<Column>,
+    /// Whether the records carry their own schemas, as in Parquet.
+    pub(super) has_schemas: bool,
+    /// Whether some CSV files have another header than the first.
+    pub(super) has_other_headers: bool,
+    pub(super) preview: Preview,
     pub(super) is_json: bool,
     /// How the values are interpreted, such as the order of dates. The sink needs the same
     /// settings.
@@ -42,97 +53,33 @@ pub(super) struct Inference {
 
 /// The statistics of one pass over a source's records.
 #[derive(Default)]
-struct InferencePass {
-    guess: Guess,
+pub(super) struct InferencePass {
+    pub(super) guess: Guess,
+    /// For Parquet files, which need no guess.
+    schemas: Option<FileSchemas>,
+    /// The CSV header of the current batch. Empty for JSON.
+    header: Vec<String>,
+    has_other_headers: bool,
+    first_records: Vec<PreviewRecord>,
+    pub(super) trailing: TrailingLines,
     records: u64,
     bytes: u64,
     bad_records: u64,
-    first_bad: Option<SourceError>,
+    pub(super) first_bad: Option<SourceError>,
     /// Whether the pass has read the source to its end.
     is_whole: bool,
 }
 
 impl Inference {
-    /// Infers the settings and types of a `file` or `s3` source, as `kind` says. `keys` locate its
-    /// files, relative to the configuration's `folder`.
-    ///
-    /// The files are read again each time a pass shows that the source needs another setting.
-    pub(super) async fn of_files(
-        kind: &str,
-        mut keys: Vec<YamlEntry>,
-        folder: &Path,
-        mut reading: Reading,
-    ) -> Result<Self, SourceError> {
-        let FirstFile {
-            layout, folders, ..
-        } = FirstFile::of(&parse(json!({ kind: values(&keys) }))?, folder)?;
-        reading.has_semicolons = matches!(layout, Layout::Csv(Table { separator: ';', .. }));
-        keys.extend(keys_of(&layout));
-        if !folders.is_empty() {
-            keys.push(
-                YamlEntry::new("metadata", json!({ "folders": folders }))
-                    .with_note("the values in these folder names become fields of each record"),
-            );
-        }
-        if layout == Layout::Parquet {
-            return Ok(Self::with_schemas(
-                YamlEntry::block("source", vec![YamlEntry::block(kind, keys)]),
-                reading,
-            ));
-        }
-        let read = async |keys: &[YamlEntry], reading| {
-            InferencePass::of_files(json!({ kind: values(keys) }), folder, reading).await
-        };
-        let mut pass = read(&keys, reading).await;
-        let is_tsv = matches!(
-            layout,
-            Layout::Csv(Table {
-                separator: '\t',
-                ..
-            })
-        );
-        if is_tsv && first_error_code(&pass) == Some(codes::CSV_QUOTE) {
-            keys.extend([
-                YamlEntry::new("quote", "none").with_note(
-                    "some quotes do not enclose a value, so Weir treats all quotes as ordinary \
-                     text",
-                ),
-                YamlEntry::new("escape", "none"),
-            ]);
-            pass = read(&keys, reading).await;
-        }
-        if first_error_code(&pass) == Some(codes::RECORD_TOO_LONG) {
-            keys.push(YamlEntry::new(
-                "max_record_bytes",
-                format!("{}MiB", MAX_RECORD_BYTES >> 20),
-            ));
-            pass = read(&keys, reading).await;
-        }
-        let mut pass = pass?;
-        let conventions = pass.apply_conventions(&mut reading);
-        keys.extend(conventions.null.map(|word| match word {
-            "" => YamlEntry::new("null", word),
-            _ => YamlEntry::new("null", word).with_note(
-                "this word appears among numbers or times; without quotes, it is read as null in \
-                 every column",
-            ),
-        }));
-        if conventions != Conventions::default() {
-            pass = read(&keys, reading).await?;
-        }
-        pass.into_inference(
-            YamlEntry::block("source", vec![YamlEntry::block(kind, keys)]),
-            !matches!(layout, Layout::Csv(_)),
-            reading,
-        )
-    }
-
     /// The result for a source whose records carry their own schemas, so that no types are
     /// inferred.
     fn with_schemas(source: YamlEntry, reading: Reading) -> Self {
         Self {
             source,
             columns: Vec::new(),
+            has_schemas: true,
+            has_other_headers: false,
+            preview: Preview::default(),
             is_json: true,
             reading,
             basis: String::new(),
@@ -183,82 +130,28 @@ impl Inference {
     }
 }
 
-/// The source's keys that describe the layout of its first file.
-fn keys_of(layout: &Layout) -> Vec<YamlEntry> {
-    let json = YamlEntry::new("format", "json");
-    let Table {
-        separator,
-        skip_lines,
-        first_row,
-        header,
-    } = match layout {
-        Layout::JsonLines => return vec![json, YamlEntry::new("validate", true)],
-        Layout::JsonList => return vec![json, YamlEntry::new("detect", true)],
-        Layout::JsonDocument { items } => {
-            return vec![
-                json,
-                YamlEntry::new("items", items.as_str()).with_note(
-                    "each item of this list becomes a row; the rest of the document is ignored",
-                ),
-            ];
-        }
-        Layout::Parquet => return vec![YamlEntry::new("format", "parquet")],
-        Layout::Csv(table) => table,
-    };
-    let format = YamlEntry::new("format", if *separator == '\t' { "tsv" } else { "csv" });
-    let doubt = "Weir assumes that the first row is the header; if it is a record, set `header: \
-                 false` and `columns`";
-    let mut keys = vec![if *header == Header::Assumed {
-        format.with_note(doubt)
-    } else {
-        format
-    }];
-    if !",\t".contains(*separator) {
-        keys.push(YamlEntry::new("separator", separator.to_string()));
-    }
-    if *skip_lines > 0 {
-        keys.push(
-            YamlEntry::new("skip_lines", *skip_lines).with_note(
-                "these first lines look like a title or comments, so they are not loaded",
-            ),
-        );
-    }
-    if *header == Header::Missing {
-        keys.push(
-            YamlEntry::new("header", false)
-                .with_note("the first row looks like a record, not like a header"),
-        );
-        keys.push(YamlEntry::new(
-            "columns",
-            plain(&vec![String::new(); first_row.len()]),
-        ));
-    } else if plain(first_row) != *first_row {
-        keys.push(YamlEntry::new("plain_names", true));
-    }
-    keys
-}
-
-/// The error code of a pass that failed, or else the code of its first undecodable record.
-fn first_error_code(pass: &Result<InferencePass, SourceError>) -> Option<weir_protocol::Code> {
-    match pass {
-        Ok(pass) => pass.first_bad.as_ref().map(|error| error.code),
-        Err(error) => Some(error.code),
-    }
-}
-
-fn parse(config: Value) -> Result<SourceConfig, SourceError> {
+pub(super) fn parse(config: Value) -> Result<SourceConfig, SourceError> {
     serde_json::from_value(config)
         .map_err(|error| no_table(format!("the source is not valid: {error}")))
 }
 
-fn no_table(why: impl Into<String>) -> SourceError {
+pub(super) fn no_table(why: impl Into<String>) -> SourceError {
     SourceError::stop(code::INIT_NO_TABLE, why.into())
 }
 
 impl InferencePass {
-    async fn of_files(config: Value, folder: &Path, reading: Reading) -> Result<Self, SourceError> {
-        let mut source = parse(config)?.kind().open(folder, 1, &Default::default())?;
+    pub(super) async fn of_files(
+        config: &SourceConfig,
+        folder: &Path,
+        reading: Reading,
+        allows_other_headers: bool,
+    ) -> Result<Self, SourceError> {
+        let mut source = config.kind().open(folder, 1, &Default::default())?;
         let input = source.prepare().await?;
+        source.describe_records(Wanted::Columns);
+        if allows_other_headers {
+            source.allow_other_headers();
+        }
         let guess = if input.format == Format::Csv {
             Guess::csv(&input.columns)
         } else {
@@ -266,6 +159,12 @@ impl InferencePass {
         };
         let mut pass = Self {
             guess: guess.with(reading),
+            schemas: config.kind().has_schemas().then(FileSchemas::default),
+            header: if input.format == Format::Csv {
+                input.columns.clone()
+            } else {
+                Vec::new()
+            },
             ..Self::default()
         };
         // The progress bar is drawn only on a terminal.
@@ -287,41 +186,58 @@ impl InferencePass {
     ) -> Result<(), SourceError> {
         let splits = source.discover(&Default::default()).await?;
         let total = source.unread_bytes().unwrap_or_default().min(MAX_BYTES);
+        let first_header = self.header.clone();
+        let mut has_skipped = false;
         for split in splits {
             let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
             while reader.is_some() {
                 if self.bytes >= MAX_BYTES {
                     return Ok(());
                 }
-                self.add(&Sample::next(&mut reader).await?)?;
+                let sample = Sample::next(&mut reader).await?;
+                let header = sample.2.as_deref().unwrap_or(&first_header);
+                if *header != self.header && sample.0.iter().any(Result::is_ok) {
+                    self.guess.set_header(header);
+                    self.header.clone_from(header);
+                    self.has_other_headers = true;
+                }
+                self.add(&sample)?;
+                if self.schemas.is_some() && self.bytes >= MAX_PARQUET_BYTES {
+                    has_skipped |= reader.take().is_some();
+                }
                 // The records of a compressed file can exceed the file's size.
                 bar.set_length(total.max(self.bytes));
                 bar.set_position(self.bytes);
             }
+            self.trailing.end_file();
         }
-        self.is_whole = true;
+        self.is_whole = !has_skipped;
         Ok(())
     }
 
     fn add(&mut self, sample: &Sample) -> Result<(), SourceError> {
+        if let Some((schemas, schema)) = self.schemas.as_mut().zip(sample.1.as_ref()) {
+            schemas.add(schema);
+        }
         for record in &sample.0 {
             match record {
                 Ok(None) => {}
                 Ok(Some(value)) if str::from_utf8(value).is_err() => {
-                    return Err(no_table(format!(
-                        "record {} is not UTF-8. Find out which encoding the file has, such as \
-                         WINDOWS-1252, GB18030, SHIFT_JIS or BIG5, and convert it with `iconv -f \
-                         ENCODING -t UTF-8`. A wrong encoding can garble the text without an error",
+                    let message = format!(
+                        "record {} is not UTF-8; pass its encoding with `--encoding`, such as \
+                         windows-1252, gb18030, shift_jis or big5",
                         grouped(self.records + self.bad_records + 1)
-                    )));
+                    );
+                    return Err(SourceError::stop(codes::BAD_UTF8, message));
                 }
                 Ok(Some(value)) => {
-                    self.guess.add(value);
+                    self.add_record(value, sample.1.as_deref());
                     self.records += 1;
                     self.bytes += value.len() as u64 + 1;
                 }
                 Err(bad) => {
                     self.bad_records += 1;
+                    self.trailing.add_bad(&bad.bytes);
                     self.first_bad.get_or_insert_with(|| {
                         SourceError::stop(bad.error.code, bad.error.message.clone())
                     });
@@ -337,10 +253,23 @@ impl InferencePass {
         Ok(())
     }
 
+    fn add_record(&mut self, record: &[u8], schema: Option<&Schema>) {
+        self.trailing.add_valid();
+        if self.first_records.len() < PREVIEW_RECORDS {
+            self.first_records.push(fields_of(record, &self.header));
+        }
+        let Some((schemas, schema)) = self.schemas.as_mut().zip(schema) else {
+            return self.guess.add(record);
+        };
+        for (name, written) in json::members(record).into_iter().flatten() {
+            schemas.add_field(schema, &name, written);
+        }
+    }
+
     /// Returns the conventions that this pass has found, such as the order of dates and the word
     /// for null, and stores them in `reading`. If the sink has no keys for dates and decimals, only
     /// the word for null is kept.
-    fn apply_conventions(&self, reading: &mut Reading) -> Conventions {
+    pub(super) fn apply_conventions(&self, reading: &mut Reading) -> Conventions {
         let found = self.guess.conventions();
         let conventions = if reading.is_strict {
             Conventions {
@@ -357,9 +286,9 @@ impl InferencePass {
     }
 
     /// Turns the final pass into the result. Fails if the records do not form a table.
-    fn into_inference(
+    pub(super) fn into_inference(
         self,
-        source: YamlEntry,
+        mut source: YamlEntry,
         is_json: bool,
         reading: Reading,
     ) -> Result<Inference, SourceError> {
@@ -379,8 +308,16 @@ impl InferencePass {
                 "a field has an empty name, which no column can have; rename it with a `map` step",
             ));
         }
-        let columns = self.guess.columns();
-        if columns.is_empty() {
+        let all = match &self.schemas {
+            Some(schemas) => schemas.columns(),
+            None => self
+                .guess
+                .columns()
+                .into_iter()
+                .map(|column| (column, true))
+                .collect(),
+        };
+        if all.is_empty() && self.schemas.is_none() {
             return Err(no_table(
                 "the source has no record with fields; each must be a JSON object or a CSV row",
             ));
@@ -397,13 +334,56 @@ impl InferencePass {
                 format!("from a sample of {records}; later records may need other types")
             }
         };
+        let preview = Preview {
+            columns: all
+                .iter()
+                .map(|(column, _)| (column.name.clone(), column.kind.clone()))
+                .collect(),
+            records: self.first_records,
+        };
+        let mut columns = Vec::new();
+        for (column, is_declared) in all {
+            if is_declared {
+                columns.push(column);
+            } else if let Some(note) = column.note {
+                let earlier = source
+                    .note
+                    .map(|earlier| earlier + "; ")
+                    .unwrap_or_default();
+                source.note = Some(format!("{earlier}column {:?}: {note}", column.name));
+            }
+        }
         Ok(Inference {
             source,
             columns,
+            has_schemas: self.schemas.is_some(),
+            has_other_headers: self.has_other_headers,
+            preview,
             is_json,
             reading,
             basis,
             bad_records,
         })
     }
+}
+
+/// The fields of a record that are not null. `header` is empty for JSON.
+fn fields_of(record: &[u8], header: &[String]) -> PreviewRecord {
+    if header.is_empty() {
+        let members = json::members(record)
+            .into_iter()
+            .flatten()
+            .filter(|(_, written)| *written != "null");
+        let text =
+            |written: &str| serde_json::from_str(written).unwrap_or_else(|_| written.to_owned());
+        return members
+            .map(|(name, written)| (name.into_owned(), text(written)))
+            .collect();
+    }
+    let cells = header.iter().zip(csv::fields(record).map_while(Result::ok));
+    cells
+        .filter_map(|(name, cell)| {
+            Some((name.clone(), String::from_utf8_lossy(&cell?).into_owned()))
+        })
+        .collect()
 }

@@ -30,7 +30,7 @@ pub(super) fn write(
     sink: &str,
     plugin: &Plugin,
 ) -> (String, Option<String>) {
-    let name = source.name();
+    let name = source.names().pipeline;
     let source = source.describe(file);
     let schema = &plugin.description().config_schema;
     let sink = flow(&sink.into());

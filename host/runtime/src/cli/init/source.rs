@@ -5,6 +5,7 @@ use std::path::Path;
 use weir_config::example::flow;
 
 use super::bucket;
+use super::names::Names;
 use super::yaml::YamlEntry;
 
 /// The argument of `--from`.
@@ -39,9 +40,9 @@ impl SourceArg {
         })
     }
 
-    /// Derives a name for the pipeline from the file or the topic.
-    pub(super) fn name(&self) -> String {
-        name_of(match self {
+    /// Derives the names of the pipeline and its table from the file or the topic.
+    pub(super) fn names(&self) -> Names {
+        Names::of(match self {
             Self::Topic { topic, .. } => topic.split('?').next().unwrap_or_default(),
             Self::Files(path) => stem(path),
             Self::Objects(url) => stem(bucket::split(url).0),
@@ -112,23 +113,4 @@ pub(super) fn path_for_config(config: &Path, path: &str) -> String {
         return absolute.display().to_string();
     }
     path.to_owned()
-}
-
-/// Turns any text into a valid pipeline name. If nothing of it remains, the name is `records`.
-fn name_of(text: &str) -> String {
-    let words: Vec<_> = text
-        .split(|character: char| !character.is_ascii_alphanumeric())
-        .filter(|word| !word.is_empty())
-        .collect();
-    let name: String = words
-        .join("_")
-        .chars()
-        .skip_while(|character| !character.is_ascii_alphabetic())
-        .take(weir_protocol::MAX_NAME_BYTES)
-        .collect();
-    if name.is_empty() {
-        "records".to_owned()
-    } else {
-        name.to_lowercase()
-    }
 }

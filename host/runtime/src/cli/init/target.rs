@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 use url::Url;
 use weir_config::hints::Hint;
 
+use super::names::Names;
 use super::servers::ServerListHint;
 use crate::cli::Failure;
 use crate::error::{Exit, code};
@@ -21,6 +22,8 @@ const FORMS: &str = "write postgres://USER:PASSWORD@HOST:PORT/DATABASE, the same
                      clickhouse or doris, or parquet:FOLDER";
 /// In a [`UrlHint`], the value that stands for the password.
 pub(super) const PASSWORD: &str = "PASSWORD";
+/// In a [`UrlHint`], the value that stands for the columns of `--key`.
+pub(super) const KEY: &str = "KEY";
 
 /// The hint in a sink's schema that says how a URL becomes the sink's config. wit/README.md
 /// describes the fields.
@@ -32,6 +35,10 @@ pub(super) struct UrlHint {
     /// The name of the sink's config key that maps columns to fields.
     pub(super) renames: Option<String>,
     pub(super) servers: Option<ServerListHint>,
+    /// The keys that make the sink upsert, if it can. The value [`KEY`] stands for the key columns.
+    pub(super) upsert: Option<Map<String, Value>>,
+    /// The keys with which the sink accepts CSV files with different headers, if it can.
+    pub(super) other_headers: Option<Map<String, Value>>,
 }
 
 impl Hint for UrlHint {
@@ -100,10 +107,10 @@ impl TargetUrl {
         &self,
         hint: &UrlHint,
         schema: &Value,
-        name: &str,
+        names: &Names,
         folder: impl Fn(&str) -> String,
     ) -> Result<Map<String, Value>, Failure> {
-        let parts = self.placeholders(hint, name, folder);
+        let parts = self.placeholders(hint, names, folder);
         let has_query = self.url.as_ref().is_some_and(|url| url.query().is_some());
         if has_query && hint.ports.is_some() {
             return Err(unusable(format!(
@@ -155,9 +162,9 @@ impl TargetUrl {
     fn placeholders(
         &self,
         hint: &UrlHint,
-        name: &str,
+        names: &Names,
         folder: impl Fn(&str) -> String,
-    ) -> [(&'static str, Option<String>); 8] {
+    ) -> [(&'static str, Option<String>); 9] {
         let database = self
             .url
             .as_ref()
@@ -175,7 +182,8 @@ impl TargetUrl {
             ),
             ("PATH", path),
             ("SCHEME", Some(self.scheme.clone())),
-            ("NAME", Some(name.to_owned())),
+            ("NAME", Some(names.pipeline.clone())),
+            ("TABLE", Some(names.table.clone())),
         ]
     }
 }

@@ -1,0 +1,107 @@
+//! Reconciles the schemas of Parquet files. The first file alone would give the table its columns,
+//! so `types` must declare each column on which the files differ.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use weir_records::schema::{self, Schema, Type};
+use weir_steps::guess::Column;
+
+/// The distinct schemas of a source's files.
+#[derive(Default)]
+pub(super) struct FileSchemas {
+    schemas: Vec<Arc<Schema>>,
+    /// The time columns that have a value with nanoseconds.
+    fine_times: BTreeSet<String>,
+}
+
+impl FileSchemas {
+    pub(super) fn add(&mut self, schema: &Arc<Schema>) {
+        if self.schemas.iter().all(|known| known.id() != schema.id()) {
+            self.schemas.push(schema.clone());
+        }
+    }
+
+    /// Notes whether a field of a record is a time that microseconds cannot hold.
+    pub(super) fn add_field(&mut self, schema: &Schema, name: &str, text: &str) {
+        let is_time = || {
+            matches!(
+                schema.get(name).and_then(|column| column.kind.as_ref()),
+                Some(Type::Time(..))
+            )
+        };
+        let nanos = text
+            .split_once('.')
+            .and_then(|(_, fraction)| fraction.get(6..9));
+        if nanos.is_some_and(|nanos| nanos != "000") && is_time() && !self.fine_times.contains(name)
+        {
+            self.fine_times.insert(name.to_owned());
+        }
+    }
+
+    /// All columns of the files, each with whether `types` must declare it.
+    pub(super) fn columns(&self) -> Vec<(Column, bool)> {
+        let merge = |all: Schema, next: &Arc<Schema>| all.merged(next);
+        let forward = self.schemas.iter().fold(Schema::default(), merge);
+        forward
+            .columns()
+            .iter()
+            .map(|merged| self.column(merged))
+            .collect()
+    }
+
+    fn column(&self, merged: &schema::Column) -> (Column, bool) {
+        let name = &merged.name;
+        let versions = Vec::from_iter(self.schemas.iter().map(|schema| schema.get(name)));
+        let kinds = Vec::from_iter(
+            versions
+                .iter()
+                .flatten()
+                .filter_map(|column| column.kind.as_ref()),
+        );
+        let alone = |kind: &Type| Schema::from(vec![schema::Column::new(name, kind.clone())]);
+        let covers = |wide: &Type| {
+            kinds
+                .iter()
+                .all(|kind| alone(wide).merged(&alone(kind)).id() == alone(wide).id())
+        };
+        let is_number =
+            |kind: &&Type| matches!(kind, Type::Int | Type::Long | Type::Float | Type::Double);
+        let (kind, note, is_declared) = match &merged.kind {
+            None => (&Type::String, Some("no record has a value"), true),
+            Some(_) if self.fine_times.contains(name) => (
+                &Type::String,
+                Some("the times are finer than microseconds; a time type needs `round`"),
+                true,
+            ),
+            Some(kind) if covers(kind) => (
+                kind,
+                None,
+                versions
+                    .iter()
+                    .any(|version| Some(version) != versions.first()),
+            ),
+            Some(_) if kinds.iter().all(is_number) => (
+                &Type::Double,
+                Some("some files have integers, and others floating-point numbers"),
+                true,
+            ),
+            Some(kind) => (
+                kind,
+                Some(
+                    "the files give it different types, so the run stops at the first value that \
+                     would change",
+                ),
+                false,
+            ),
+        };
+        (
+            Column {
+                name: name.clone(),
+                kind: kind.to_string(),
+                note: note.map(str::to_owned),
+            },
+            is_declared,
+        )
+    }
+}

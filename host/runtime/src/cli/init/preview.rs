@@ -1,0 +1,73 @@
+//! Shows the first rows of a source with their types, so that a user sees a wrong guess before the
+//! table exists.
+
+use serde_json::{Value, json};
+
+use crate::cli::output::table;
+
+/// The number of records that a preview shows.
+pub(super) const PREVIEW_RECORDS: usize = 3;
+const MAX_COLUMNS: usize = 40;
+const MAX_VALUE_CHARS: usize = 24;
+
+/// The fields of one record that are not null, each with its name and its text.
+pub(super) type PreviewRecord = Vec<(String, String)>;
+
+#[derive(Default)]
+pub(super) struct Preview {
+    /// The name and the type of each column.
+    pub(super) columns: Vec<(String, String)>,
+    pub(super) records: Vec<PreviewRecord>,
+}
+
+impl Preview {
+    fn values<'a>(&'a self, column: &'a str) -> impl Iterator<Item = Option<&'a str>> {
+        self.records.iter().map(move |record| {
+            record
+                .iter()
+                .find(|(name, _)| name == column)
+                .map(|(_, text)| text.as_str())
+        })
+    }
+
+    /// One line for each column, so that a wide table fits a terminal. `None` without columns.
+    pub(super) fn text(&self) -> Option<String> {
+        let titles = Vec::from_iter((1..=self.records.len()).map(|number| format!("ROW {number}")));
+        let header = Vec::from_iter(
+            ["COLUMN", "TYPE"]
+                .into_iter()
+                .chain(titles.iter().map(String::as_str)),
+        );
+        let line = |(name, kind): &(String, String)| {
+            let values = self.values(name).map(|value| {
+                value.map_or("NULL".to_owned(), |text| shorten(text, MAX_VALUE_CHARS))
+            });
+            Vec::from_iter(
+                [name, kind]
+                    .into_iter()
+                    .map(|text| shorten(text, 2 * MAX_VALUE_CHARS))
+                    .chain(values),
+            )
+        };
+        let lines = Vec::from_iter(self.columns.iter().take(MAX_COLUMNS).map(line));
+        let more = match self.columns.len() - lines.len() {
+            0 => String::new(),
+            count => format!("\nand {count} more"),
+        };
+        (!lines.is_empty()).then(|| format!("{}{more}", table(&header, &lines)))
+    }
+
+    pub(super) fn json(&self) -> Value {
+        let column = |(name, kind): &(String, String)| json!({ "column": name, "type": kind, "values": Vec::from_iter(self.values(name)) });
+        self.columns.iter().map(column).collect()
+    }
+}
+
+/// Makes text from a file safe for one line of a terminal, and cuts it after `most` characters.
+pub(super) fn shorten(text: &str, most: usize) -> String {
+    let kept = text
+        .chars()
+        .take(most)
+        .map(|letter| if letter.is_control() { ' ' } else { letter });
+    kept.chain(text.chars().nth(most).map(|_| '…')).collect()
+}
