@@ -36,7 +36,7 @@ use crate::objects::source::ObjectSource;
 use crate::tasks::blocking;
 use crate::text::contents::{Compression, Contents};
 use crate::text::header::{self, FirstRow};
-use crate::text::settings::{HeaderPolicy, ReadSettings};
+use crate::text::settings::{FirstSeparator, HeaderPolicy, ReadSettings};
 use crate::values::Size;
 use scan::decided::{DecidedPositions, update};
 use scan::reconciler::Discovery;
@@ -59,6 +59,7 @@ pub struct FileSource {
     watch: Option<FileWatch>,
     /// The first CSV row of an earlier run, which is used if no file has one.
     recalled: Option<FirstRow>,
+    first_separator: FirstSeparator,
 }
 
 impl FileSource {
@@ -81,6 +82,7 @@ impl FileSource {
             decided: Arc::default(),
             watch: None,
             recalled: None,
+            first_separator: FirstSeparator::default(),
         })
     }
 
@@ -88,6 +90,7 @@ impl FileSource {
     async fn first_header(&self) -> Result<Option<FirstRow>, SourceError> {
         let settings = self.settings.clone();
         let scanner = self.scanner.clone();
+        let first_separator = self.first_separator.clone();
         blocking(move || {
             let config = &settings.config;
             for path in scanner.paths()?.into_iter().filter(|path| path.is_file()) {
@@ -105,6 +108,7 @@ impl FileSource {
                         {
                             tracing::warn!(file = %path.display(), "{warning}");
                         }
+                        first_separator.set(header.dialect.separator);
                         let columns = header::columns(&header.names, config, &path)?;
                         return Ok(Some((header.names, columns)));
                     }
@@ -338,14 +342,21 @@ impl SourceKind for FileSourceConfig {
             return Ok(Box::new(ObjectSource::new(
                 self.clone(),
                 FolderStore::new(self, folder)?,
+                state.get(),
             )));
         }
-        Ok(Box::new(FileSource::new(
-            self.clone(),
-            folder,
-            lanes,
-            state.get::<FileState>(),
-        )?))
+        Ok(Box::new(FileSource {
+            first_separator: state.get(),
+            ..FileSource::new(self.clone(), folder, lanes, state.get::<FileState>())?
+        }))
+    }
+
+    fn separator(&self, state: &SourceState) -> Option<char> {
+        let detected = state.get::<FirstSeparator>().get();
+        let separator = detected
+            .filter(|_| self.detects_separator())
+            .unwrap_or(self.dialect().separator);
+        self.is_csv().then_some(separator.into())
     }
 
     fn format(&self) -> Format {

@@ -69,6 +69,12 @@ pub trait SourceKind: Debug + Send + Sync {
         (is_decoded || !self.rewrites_values()).then(|| value.to_vec())
     }
 
+    /// The separator in the source's CSV files. A detected one is known only after a source that
+    /// was opened with `state` has prepared its input.
+    fn separator(&self, _state: &SourceState) -> Option<char> {
+        None
+    }
+
     /// Whether the source waits for new records when it reaches the end of its input.
     fn follows(&self) -> bool {
         false

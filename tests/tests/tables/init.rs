@@ -107,15 +107,16 @@ const STATEMENT: &str = "Statement\nNote 1\nNote 2\nNote 3\nNote 4\nid,region,zi
                          ,10115,\"\"\n2,NA,80331,NA\n3,NA,20095,3\nTotal: 3 rows\n";
 
 async fn check_later_files(kind: Kind) {
-    for (row, advice) in [
-        ("4,x,01067,1", "leading zero"),
-        ("4,x,10115,2.000", "decimal_mark"),
+    for (separator, row, advice) in [
+        (",", "4,x,01067,1", Some("leading zero")),
+        (";", "4,x,10115,2.000", Some("decimal_mark")),
+        (",", "4,x,10115,2.000", None),
     ] {
         let project = Project::default();
         let target = kind.open(&project);
         let (url, name) = target.url();
         let pattern = format!("{}/*.csv", project.folder("in").display());
-        project.write("in/1.csv", STATEMENT);
+        project.write("in/1.csv", STATEMENT.replace(',', separator));
         says(
             &init(&project, &pattern, &url, name).await.stderr,
             &["skip_lines", "footer", "null_columns", "ROW 3"],
@@ -140,20 +141,22 @@ async fn check_later_files(kind: Kind) {
 
         project.write(
             "in/2.csv",
-            format!("{}id,region,zip,count\n{row}\n", "Note\n".repeat(5)),
+            format!("{}id,region,zip,count\n{row}\n", "Note\n".repeat(5)).replace(',', separator),
         );
-        says(&project.run(5).await, &[advice]);
-        assert_eq!(target.rows().len(), 3);
+        if let Some(advice) = advice {
+            says(&project.run(5).await, &[advice]);
+            assert_eq!(target.rows().len(), 3);
 
-        // The advice of both messages names `round`.
-        let config = std::fs::read_to_string(project.join("weir.yaml")).unwrap();
-        project.write(
-            "weir.yaml",
-            config.replace(
-                "        config:\n",
-                "        config:\n          round: [zip, count]\n",
-            ),
-        );
+            // The advice of both messages names `round`.
+            let config = std::fs::read_to_string(project.join("weir.yaml")).unwrap();
+            project.write(
+                "weir.yaml",
+                config.replace(
+                    "        config:\n",
+                    "        config:\n          round: [zip, count]\n",
+                ),
+            );
+        }
         project.run(0).await;
         assert_eq!(target.rows().len(), 4);
     }

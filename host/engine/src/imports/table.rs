@@ -1,4 +1,4 @@
-//! `weir:table/facts`.
+//! `weir:table/facts` and `weir:csv/dialect`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,6 +14,7 @@ use crate::limits::MAX_TARGET_BYTES;
 use crate::store::State;
 
 pub(crate) const INTERFACE: &str = "weir:table/facts@0.1.0";
+pub(crate) const CSV_DIALECT: &str = "weir:csv/dialect@0.1.0";
 
 /// What the host knows about a sink's table.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +27,8 @@ pub struct TableFacts {
     pub wanted_connections: u32,
     /// The records that a probe may try.
     pub first_records: Vec<Vec<u8>>,
+    /// The separator in the source's CSV files.
+    pub separator: Option<char>,
 }
 
 /// What an instance can ask, and what it has said.
@@ -50,6 +53,15 @@ struct Details {
 }
 
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+    add_facts(linker)?;
+    linker
+        .instance(CSV_DIALECT)?
+        .func_wrap("separator", |store, (): ()| {
+            Ok((store.data().schemas.table.facts.separator,))
+        })
+}
+
+fn add_facts(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     let mut facts = linker.instance(INTERFACE)?;
     facts.func_wrap("ask-for-types", |mut store, (): ()| {
         let own = &mut store.data_mut().schemas;

@@ -102,6 +102,7 @@ impl ConfiguredPipeline {
                 .cloned()
                 .unwrap_or_else(|| self.config.settings.steps.declared_for(&id)),
             first_records: Vec::new(),
+            separator: self.config.source.kind().separator(&self.source_state),
             has_filled: has_filled.clone(),
             wanted_connections: server.as_ref().map_or(0, |server| server.wanted()),
         });

@@ -48,6 +48,7 @@ impl ReaderContext {
                     if let Some(warning) = header::warning(&found.names, config) {
                         self.warn_once(format!("{}: {warning}", stored.entry.name));
                     }
+                    self.first_separator.set(found.dialect.separator);
                     let columns = header::columns(&found.names, config, stored.name())?;
                     return Ok(Some((found.names, columns)));
                 }

@@ -26,7 +26,7 @@ use crate::kind::{Contradiction, SourceKind, SourceState};
 use crate::store::{self, ObjectEntry, ObjectStore};
 use crate::tasks::{blocking, interrupted, lock};
 use crate::text::header::{self, FirstRow};
-use crate::text::settings::{HeaderPolicy, ReadSettings};
+use crate::text::settings::{FirstSeparator, HeaderPolicy, ReadSettings};
 
 /// How long a listing may be overdue before the number of unread bytes counts as unknown.
 const LISTING_TIME: Duration = Duration::from_secs(60);
@@ -49,7 +49,11 @@ pub(crate) struct ObjectSource {
 type PollTask = JoinHandle<Result<Vec<ObjectEntry>, SourceError>>;
 
 impl ObjectSource {
-    pub(crate) fn new(config: FileSourceConfig, store: impl ObjectStore + 'static) -> Self {
+    pub(crate) fn new(
+        config: FileSourceConfig,
+        store: impl ObjectStore + 'static,
+        first_separator: FirstSeparator,
+    ) -> Self {
         let settings = Arc::new(ReadSettings {
             config: FileSourceConfig {
                 follow: false,
@@ -63,6 +67,7 @@ impl ObjectSource {
             settings,
             has_schemas: Arc::default(),
             warned: Arc::default(),
+            first_separator,
         };
         Self {
             context,
@@ -345,12 +350,17 @@ impl SourceKind for S3SourceConfig {
         &self,
         folder: &Path,
         _lanes: u32,
-        _state: &SourceState,
+        state: &SourceState,
     ) -> Result<Box<dyn Source>, SourceError> {
         Ok(Box::new(ObjectSource::new(
             self.files.clone(),
             self.store(folder)?,
+            state.get(),
         )))
+    }
+
+    fn separator(&self, state: &SourceState) -> Option<char> {
+        self.files.separator(state)
     }
 
     fn format(&self) -> Format {

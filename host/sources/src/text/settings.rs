@@ -1,8 +1,11 @@
 //! The settings with which the readers of one source cut their files.
 
+use std::sync::{Arc, Mutex};
+
 use weir_records::schema::Header;
 
 use crate::common::config::FileSourceConfig;
+use crate::tasks::lock;
 
 /// The configuration and the CSV header with which a source's readers cut their files.
 #[derive(Clone, Debug)]
@@ -11,6 +14,20 @@ pub(crate) struct ReadSettings {
     /// The first row of a CSV source's first file, once it is known: the header, if there is one.
     pub(crate) header: Header,
     pub(crate) headers: HeaderPolicy,
+}
+
+/// The separator of a CSV source's first file, once it is known. Clones share the value.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FirstSeparator(Arc<Mutex<Option<u8>>>);
+
+impl FirstSeparator {
+    pub(crate) fn set(&self, separator: u8) {
+        *lock(&self.0) = Some(separator);
+    }
+
+    pub(crate) fn get(&self) -> Option<u8> {
+        *lock(&self.0)
+    }
 }
 
 /// How the headers of CSV files relate to [`ReadSettings::header`].

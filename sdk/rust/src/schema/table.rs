@@ -20,6 +20,17 @@ mod bindings {
     wit_bindgen::generate!({ path: "../../wit/table/since-v0.1.0", world: "imports" });
 }
 
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated"
+)]
+mod csv_bindings {
+    wit_bindgen::generate!({ path: "../../wit/csv/since-v0.1.0", world: "imports" });
+}
+
 fn ask<T: Default>(host: impl FnOnce() -> T) -> T {
     if cfg!(target_family = "wasm") {
         host()
@@ -67,6 +78,12 @@ pub fn declared() -> Vec<String> {
 /// [`ask_for_headers`].
 pub fn header() -> Option<Vec<String>> {
     Some(ask(facts::header)).filter(|header| !header.is_empty())
+}
+
+/// Returns the separator in the source's CSV files, or `None` if the source reads none. The rows
+/// that a sink receives always have commas.
+pub fn separator() -> Option<char> {
+    ask(csv_bindings::weir::csv::dialect::separator)
 }
 
 /// Sets a display name for the target, if the profile's `target` is hard to read. The name must not

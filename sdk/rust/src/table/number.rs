@@ -30,9 +30,9 @@ const MODERATE_BYTES: usize = 30;
 const CODE: &str = "the value would lose a leading zero or a plus sign as a number; to keep it, \
                     make the column a string, in `types` too, or to store the number, put the \
                     column in `round`";
-const AMBIGUOUS: &str = "the point in a value such as 2.000 can be a decimal separator or a \
-                         thousands separator; set `decimal_mark` to comma or point, or put the \
-                         column in `round` to read a decimal point";
+const AMBIGUOUS: &str = "in a file with semicolons, the point in a value such as 2.000 can be a \
+                         decimal separator or a thousands separator; set `decimal_mark` to comma \
+                         or point, or put the column in `round` to read a decimal point";
 
 /// Rejects text that `weir init` would not take for a number of a declared type, although the
 /// column could parse it. A repair accepts such text, as the first attempt did.
@@ -55,9 +55,14 @@ impl Guard {
     /// Checks a JSON string, or a CSV field if `is_cell` is true.
     #[inline(always)]
     pub fn check(self, text: &[u8], is_cell: bool) -> Result<(), &'static str> {
+        // Files with semicolons come from countries that write a point between thousands.
+        let has_semicolons = || is_cell && crate::schema::table::separator() == Some(';');
         let why = if self.rejects_codes && Number::is_code(text) {
             CODE
-        } else if is_cell && self.rejects_ambiguous_points && Number::is_ambiguous_integer(text) {
+        } else if self.rejects_ambiguous_points
+            && Number::is_ambiguous_integer(text)
+            && has_semicolons()
+        {
             AMBIGUOUS
         } else {
             return Ok(());

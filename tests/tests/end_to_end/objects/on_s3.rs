@@ -204,7 +204,7 @@ async fn a_store_that_ignores_the_condition_mixes_no_contents() {
     proxy.fail("GetObject", Fault::Rewrite(other));
     says(
         &job.run(STOPPED).await,
-        &["was replaced while Weir read it"],
+        &["source-store-refused", "returns it with the ETag"],
     );
     assert_eq!(job.lines("out"), sorted(&orders(1..=20)));
 }
@@ -236,6 +236,73 @@ async fn a_table_around_the_pattern_and_the_own_output_are_refused() {
         &job.weir(&["check"], 3).await.stderr,
         &["source-own-output"],
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn compressed_and_joined_objects_of_firehose_arrive_and_may_grow() {
+    let bucket = Store::MinIo.bucket();
+    let joined = |ids| packed(&orders(ids).replace('\n', ""));
+    let keys = json!({ "format": "json", "detect": true });
+    let job = Job::new(&source(bucket.config("in/"), &keys), OUT, "");
+    bucket.put("in/stream-1-2026-03-01", joined(1..=50));
+    job.project.crash_at("ledger.decide.after:2").await;
+    job.delivers(&orders(1..=50)).await;
+    bucket.put("in/stream-1-2026-03-01", joined(1..=60));
+    job.delivers(&orders(1..=60)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_committed_files_of_a_spark_job_are_read() {
+    let bucket = Store::MinIo.bucket();
+    let from = source(bucket.config("in/"), &json!({ "format": "json" }));
+    let job = Job::new(&from, OUT, "");
+    let commit = |id: u32, file: &str| {
+        bucket.put(
+            &format!("in/_committed_{id}"),
+            json!({ "added": [file], "removed": [] }).to_string(),
+        );
+    };
+    bucket.put("in/_started_1", "");
+    bucket.put("in/part-0-tid-1-failed.json", orders(1..=3));
+    bucket.put("in/part-0-tid-1-retried.json", orders(1..=5));
+    commit(1, "part-0-tid-1-retried.json");
+    bucket.put("in/_started_2", "");
+    bucket.put("in/part-0-tid-2-running.json", orders(6..=9));
+    says(&job.delivers(&orders(1..=5)).await, &["_committed_2"]);
+    commit(2, "part-0-tid-2-running.json");
+    job.delivers(&orders(1..=9)).await;
+    bucket.put("in/_spark_metadata/0", "v1");
+    says(&job.run(STOPPED).await, &["source-table-folder", "Spark"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_slash_a_skipped_name_and_a_moved_url_are_named() {
+    let bucket = Store::MinIo.bucket();
+    let from = source(bucket.config("old"), &json!({ "format": "json" }));
+    let job = Job::new(&from, OUT, "");
+    bucket.put("old/a", orders(1..=5));
+    bucket.put("old/_b", orders(6..=9));
+    says(&job.run(STOPPED).await, &["source-no-files", "/old/`"]);
+    job.edit("weir.yaml", "/old", "/old/");
+    says(&job.delivers(&orders(1..=5)).await, &["WARN", "old/_b"]);
+    bucket.put("new/a", orders(10..=12));
+    job.edit("weir.yaml", "/old/", "/new/");
+    says(&job.run(0).await, &["WARN", "from another place"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_csv_source_starts_after_its_objects_were_archived() {
+    let bucket = Store::MinIo.bucket();
+    let proxy = Proxy::before(&bucket);
+    let from = source(proxy.config("in/"), &json!({ "format": "csv" }));
+    let job = Job::new(&from, OUT, "");
+    bucket.put("in/a", "id,name\n1,a\n");
+    job.delivers("1,a\n").await;
+    proxy.fail(
+        "GetObject",
+        Fault::Answer(refusal(403, "InvalidObjectState")),
+    );
+    job.delivers("1,a\n").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

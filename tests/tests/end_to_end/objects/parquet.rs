@@ -394,3 +394,85 @@ async fn a_missing_field_of_a_struct_is_rejected_on_request() {
     job.run(0).await;
     assert_eq!(job.files("out").len(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_integer_column_rejects_a_point_between_thousands_only_after_semicolons() {
+    let sink = "out: { plugin: file, config: { directory: out, prefix: o, format: parquet, \
+                columns: { id: long, count: long } } }";
+    // With `metadata`, the file is read as an object of a bucket is.
+    for keys in ["", ", metadata: {}"] {
+        let source = format!("file: {{ path: 'in/*', format: csv{keys} }}");
+        let job = Job::new(&source, sink, "");
+        job.write("in/a", "id;count\n1;2.000\n");
+        says(&job.run(STOPPED).await, &["semicolons", "decimal_mark"]);
+        job.edit("weir.yaml", "prefix: o", "prefix: o, decimal_mark: comma");
+        job.run(0).await;
+
+        let job = Job::new(&source, sink, "");
+        job.write("in/a", "id,count\n1,2.000\n");
+        job.run(0).await;
+        assert_eq!(job.files("out").len(), 1);
+    }
+}
+
+mod with_parquet {
+    use std::process::Command;
+
+    use weir_tests::script::script;
+
+    use super::*;
+
+    /// Lets pyarrow write the file `in/NAME`. `table` is a Python expression.
+    fn write(job: &Job, name: &str, table: &str) {
+        let packages = script("parquet.sh").arg("install").output().unwrap().stdout;
+        let program = format!(
+            "import pyarrow as pa, pyarrow.parquet as pq; pq.write_table({table}, 'in/{name}')"
+        );
+        let status = Command::new("python3")
+            .args(["-B", "-s", "-c", &program])
+            .env("PYTHONPATH", String::from_utf8(packages).unwrap().trim())
+            .current_dir(job.project.path())
+            .status();
+        assert!(status.unwrap().success());
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn durations_and_old_dates_mean_what_the_footer_says() {
+        let job = Job::new(PARQUET, OUT, "lanes: 1");
+        write(
+            &job,
+            "a",
+            "pa.table({'id': [1], 'took': pa.array([90_000], pa.duration('ms'))})",
+        );
+        write(
+            &job,
+            "b",
+            "pa.table({'laps': pa.array([[1500]], pa.list_(pa.duration('us')))})",
+        );
+        let days = "pa.table({'born': pa.array([-171595], pa.date32())})";
+        write(&job, "c", days);
+        write(
+            &job,
+            "d",
+            &format!("{days}.replace_schema_metadata({{'org.apache.spark.version': '2.4.8'}})"),
+        );
+        let expected = [
+            r#"{"id":1,"took":"PT90.000000000S"}"#,
+            r#"{"laps":["PT0.001500000S"]}"#,
+            r#"{"born":"1500-03-11"}"#,
+            r#"{"born":"1500-03-01"}"#,
+        ];
+        job.delivers(&expected.join("\n")).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_column_of_only_nulls_stops_until_it_has_a_type() {
+        let sink = "out: { plugin: file, config: { directory: out, prefix: o, format: parquet } }";
+        let job = Job::new(PARQUET, sink, "lanes: 1");
+        write(&job, "a", "pa.table({'id': [1], 'score': [None]})");
+        says(&job.run(STOPPED).await, &["score", "only nulls"]);
+        job.edit("weir.yaml", "lanes: 1", "types: { score: long }");
+        job.run(0).await;
+        assert_eq!(job.files("out").len(), 1);
+    }
+}

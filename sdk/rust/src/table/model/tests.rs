@@ -175,19 +175,15 @@ fn takes_cell(kind: &str, cell: &str, round: &[String]) -> bool {
 }
 
 #[test]
-fn codes_and_ambiguous_points_are_no_numbers() {
-    for (kind, cell) in [
-        ("long", "01067"),
-        ("long", "+4930"),
-        ("double", " -01.5"),
-        ("int", "2.000"),
-    ] {
+fn codes_are_no_numbers() {
+    for (kind, cell) in [("long", "01067"), ("long", "+4930"), ("double", " -01.5")] {
         assert!(!takes_cell(kind, cell, &[]), "{cell}");
         assert!(takes_cell(kind, cell, &["n".into()]), "{cell}");
     }
     for (kind, cell) in [
         ("long", "0"),
         ("long", "3.0"),
+        ("int", "2.000"),
         ("long", "0.000"),
         ("long", "2000.000"),
         ("double", "2.000"),
