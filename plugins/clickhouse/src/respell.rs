@@ -1,5 +1,6 @@
 //! Rewrites the checked values that ClickHouse would read differently. It trims unquoted CSV text,
-//! takes an empty CSV field for null, and refuses `""` and `3.0` as integers.
+//! and refuses `""` and `3.0` as integers. An empty CSV field without quotes is left as it is, so
+//! that ClickHouse stores the column's default.
 
 use std::borrow::Cow;
 
@@ -27,9 +28,6 @@ impl<'a> Respelling<'a> {
         };
         let trimmed = text.trim_ascii();
         match column.domain.scalar()? {
-            Scalar::Text(_) if text.is_empty() => {
-                (is_cell && column.sql.contains("String")).then_some(Self::Quoted(text))
-            }
             Scalar::Text(_) => (is_cell && (trimmed != text || text.starts_with('\'')))
                 .then_some(Self::Quoted(text)),
             _ if text.is_empty() => is_cell.then_some(Self::Empty),
@@ -100,7 +98,8 @@ mod tests {
         ];
         for (row, expected) in [
             (" x ,3.0", r#"" x ",3"#),
-            (r#","""#, r#""",\N"#),
+            (r#","""#, r",\N"),
+            (r#""","#, r#""","#),
             (r#"\N," 7""#, r"\N,7"),
             ("x,", "x,"),
         ] {

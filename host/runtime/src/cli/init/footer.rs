@@ -8,13 +8,14 @@ use super::preview::shorten;
 use super::yaml::YamlEntry;
 
 /// More lines below a table are taken for bad records, and not for its footer.
-pub(super) const MAX_FOOTER_LINES: usize = 30;
+const MAX_FOOTER_LINES: usize = 30;
 
 /// The bad lines below the last row of each file.
 #[derive(Default)]
 pub(super) struct TrailingLines {
     /// The lines of the current file that no valid row has followed so far.
     pending: Vec<String>,
+    /// The first such lines of each finished file. More than [`MAX_FOOTER_LINES`] are no footer.
     files: BTreeSet<Vec<String>>,
 }
 
@@ -31,10 +32,7 @@ impl TrailingLines {
     }
 
     pub(super) fn end_file(&mut self) {
-        let lines = std::mem::take(&mut self.pending);
-        if (1..=MAX_FOOTER_LINES).contains(&lines.len()) {
-            self.files.insert(lines);
-        }
+        self.files.insert(std::mem::take(&mut self.pending));
     }
 
     /// Returns a line that begins a second table, which is wider than the `width` columns above.
@@ -68,8 +66,12 @@ impl TrailingLines {
                 .starts_with(|first: char| first.is_ascii_digit())
                 && line.contains(separator)
         };
+        let footers = self
+            .files
+            .iter()
+            .filter(|lines| lines.len() <= MAX_FOOTER_LINES);
         let lines =
-            Vec::from_iter(self.files.iter().flatten().filter(|line| {
+            Vec::from_iter(footers.flatten().filter(|line| {
                 !is_row(line) && !line.contains(['\n', char::REPLACEMENT_CHARACTER])
             }));
         let numbers = Regex::new(r"\d+([-.,:/]\d+)*").ok()?;
