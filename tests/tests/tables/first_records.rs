@@ -21,7 +21,7 @@ async fn check(kind: Kind) {
     for (file, stored) in [("in/a", 0), ("in/b", 3)] {
         let path = project.write(
             file,
-            format!("id,n\n{stored}1,1\n{stored}2,NA\n{stored}3,NA\n"),
+            format!("id,n\n{stored}1,1\n{stored}2,NA\n{stored}3,NA\n").replace("\n0", "\n"),
         );
         let end = weir(&config, &["check", "--connect"]).await;
         assert_eq!(end.code, Some(8), "{end:?}");
