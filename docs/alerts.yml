@@ -72,6 +72,10 @@ groups:
         expr: increase(weir_dead_letters_total[1h]) > 0
         labels: { severity: warning }
         annotations: { summary: "Pipeline {{ $labels.pipeline }} has new dead letters." }
+      - alert: WeirCopyMayDiffer
+        expr: weir_copy_may_differ > 0
+        labels: { severity: warning }
+        annotations: { summary: "The copy of {{ $labels.pipeline }}/{{ $labels.sink }} may differ from its source. `weir status` says why." }
       - alert: WeirSetAside
         expr: increase(weir_sink_records_set_aside_total[1h]) > 0
         labels: { severity: warning }

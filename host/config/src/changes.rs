@@ -1,11 +1,27 @@
 //! Refuses a pipeline that would silently lose the deletes of its change stream.
 
+use serde::Deserialize;
 use weir_sources::{DELETED, SourceConfig};
 
 use crate::catalog::{Catalog, PluginFacts};
 use crate::codes;
 use crate::draft::{Draft, keys, under};
+use crate::hints::Hint;
 use crate::node::{PathSegment, YamlNode};
+
+/// How a sink with the key `deleted` handles change streams.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ChangeSupport {
+    /// Whether the sink stores each change as a row if its config lacks `deleted`.
+    optional: bool,
+    /// Whether each change replaces the whole row, so that a missing field loses its value.
+    whole_rows: bool,
+}
+
+impl Hint for ChangeSupport {
+    const KEYWORD: &str = "x-weir-changes";
+}
 
 /// Checks that the steps and the sinks of a pipeline can handle changes, if its source is a change
 /// stream.
@@ -35,33 +51,42 @@ pub(crate) fn check(
     let at_sinks = under(at_pipeline, "sinks");
     for name in keys(draft.node(&at_sinks)) {
         let at_sink = under(&at_sinks, &name);
-        let can_delete = draft
-            .plugin_facts(&at_sink, catalog)
-            .is_some_and(|facts| has_key(facts, "deleted"));
-        if !can_delete {
+        let facts = draft.plugin_facts(&at_sink, catalog);
+        let Some(facts) = facts.filter(|facts| has_key(*facts, "deleted")) else {
+            continue;
+        };
+        let support = ChangeSupport::of(facts).unwrap_or_default();
+        let at_config = under(&at_sink, "config");
+        if support.optional && draft.node(&under(&at_config, "deleted")).is_none() {
             continue;
         }
-        let at_config = under(&at_sink, "config");
         if source.kind().omits_unchanged() {
-            check_keeps_omitted_values(draft, &at_config, &name);
+            check_keeps_omitted_values(draft, &at_config, &name, support.whole_rows);
         }
         check_deleted_field(draft, &at_config, &name, !steps.is_empty());
     }
 }
 
 /// Refuses a sink that would overwrite the values which a source with `unchanged: omit` leaves out.
-fn check_keeps_omitted_values(draft: &mut Draft, at_config: &[PathSegment], name: &str) {
+fn check_keeps_omitted_values(
+    draft: &mut Draft,
+    at_config: &[PathSegment],
+    name: &str,
+    writes_whole_rows: bool,
+) {
     let setting = |key: &str| {
         draft
             .node(&under(at_config, key))
             .and_then(YamlNode::text)
             .map(|value| value.text.as_str())
     };
-    if setting("deleted").is_none() || setting("missing_fields") == Some("default") {
+    if setting("deleted").is_none()
+        || (setting("missing_fields") == Some("default") && !writes_whole_rows)
+    {
         return;
     }
-    let help = "write `missing_fields: default` in the sink's config. If the sink has no such \
-                option, remove `unchanged` from the source, and set `REPLICA IDENTITY FULL` on \
+    let help = "write `missing_fields: default` in the sink's config. If the sink cannot keep \
+                stored values, remove `unchanged` from the source, and set `REPLICA IDENTITY FULL` on \
                 the source table";
     draft.refuse::<()>(
         at_config,

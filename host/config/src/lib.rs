@@ -237,6 +237,14 @@ pub struct SetAsideConfig {
     pub at_most: u64,
 }
 
+impl SinkConfig {
+    /// Whether the config sets `create`, with which a sink creates its table.
+    pub fn creates_table(&self) -> bool {
+        let keys = self.config_json.parse::<serde_json::Value>();
+        keys.is_ok_and(|keys| keys.get("create") == Some(&true.into()))
+    }
+}
+
 impl fmt::Debug for SinkConfig {
     /// Omits the config and the values of granted environment variables, which may be secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -83,6 +83,7 @@ impl Draft {
         }
         let dead_letter = sinks::read_dead_letter(self, at, delivery, catalog);
         let record_ids = self.value_or(at, "record_ids", raw::RecordIdsName::default());
+        let on_migration = self.value_or(at, "on_migration", raw::OnMigration::default());
         let same_target: Option<Vec<raw::SameTarget>> =
             self.value_or(at, "same_target", Vec::new());
         let abandon: Option<Vec<raw::Abandoned>> = self.value_or(at, "abandon", Vec::new());
@@ -113,6 +114,7 @@ impl Draft {
                 file: self.identity(),
                 definition: digest(passwords::without_literals("", written), &plugin_files)?,
                 record_ids: record_ids?.into(),
+                stops_at_migrations: on_migration? == raw::OnMigration::Stop,
                 settles_only: false,
             },
             sinks,

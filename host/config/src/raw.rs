@@ -186,6 +186,10 @@ pub(crate) struct Pipeline {
     /// docs/reference/steps.md.
     #[serde(default)]
     record_ids: RecordIdsName,
+    /// What a copy of a database table does at a schema migration that may have changed its older
+    /// rows, such as a rename or a new type. See docs/reference/migrations.md.
+    #[serde(default)]
+    on_migration: OnMigration,
     /// Declares that a target has a new name but is still the same system. Weir then commits or
     /// aborts the pending transactions of the old name under the new name.
     #[serde(default)]
@@ -299,6 +303,17 @@ pub(crate) enum RecordIdsName {
     Source,
     /// An id consists of the pipeline's name, the record's split and its number in that split.
     Pipeline,
+}
+
+#[derive(Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum OnMigration {
+    /// The pipeline stops before the first record of the new schema, and names the remedies.
+    #[default]
+    Stop,
+    /// The pipeline continues, and reports that its copy may differ from the source.
+    Continue,
 }
 
 impl From<RecordIdsName> for RecordIds {

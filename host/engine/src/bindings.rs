@@ -4,6 +4,7 @@
 
 mod guest;
 mod look;
+mod migration;
 pub(crate) mod released;
 mod sender;
 mod since_v0_1_0;
@@ -25,6 +26,7 @@ use crate::kind::Kind;
 use crate::native::{self, NativeFactory, NativeSink};
 use crate::store::State;
 use look::Look;
+pub(crate) use migration::Migrations;
 use since_v0_3_0::joint::Joint;
 
 pub(crate) use timer::Timer;
@@ -167,6 +169,7 @@ impl Guest {
         instance: &Instance,
         contract: &str,
     ) -> wasmtime::Result<(Self, Option<Timer>)> {
+        store.data_mut().schemas.migrations = Migrations::find(store, instance)?;
         let guest = match contract {
             "deferred@0.1.0" => {
                 return Ok((

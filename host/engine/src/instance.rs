@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use weir_protocol::Code;
+use weir_records::migration::{Applied, CopyState, Outcome, Request};
 use weir_records::schema::{Fit, Schema};
 use weir_records::step::Passed;
 use weir_records::{
@@ -31,7 +32,8 @@ use weir_protocol::{Label, Transaction, Verdict};
 
 use crate::bindings::step::{self, StepGuest};
 use crate::bindings::{
-    Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer, released,
+    Answer, ErrorKind, Exports, Guest, Migrations, RawDescription, RawError, StartError, Timer,
+    released,
 };
 use crate::capabilities::{Grants, missing_folder};
 use crate::imports::faults::Faults;
@@ -428,12 +430,59 @@ impl Instance {
             );
             return Err(self.end(Call::Open, codes::PLUGIN_PROFILE, message));
         }
+        if let Some(migrations) = self.migrations() {
+            let mut live = self.take(Call::Migrate)?;
+            let outcome = self
+                .run(&live.gate.clone(), migrations.keeps_copy(&mut live.store))
+                .await;
+            table.keeps_copy = self.conclude(Call::Migrate, live, outcome)?;
+        }
         Ok(Profile {
             schemas,
             table,
             shown_as,
             ..profile
         })
+    }
+
+    fn migrations(&mut self) -> Option<Migrations> {
+        self.schemas()?.migrations
+    }
+
+    /// Calls `migrate` with these schemas in hand. A plugin without that export does nothing.
+    pub(crate) async fn migrate(
+        &mut self,
+        schemas: Vec<Arc<Schema>>,
+        request: Request,
+    ) -> Result<Outcome, PluginError> {
+        let Some(migrations) = self.migrations() else {
+            return Ok(Outcome::Applied(Applied::default()));
+        };
+        self.announce(schemas);
+        let mut live = self.take(Call::Migrate)?;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                migrations.migrate(&mut live.store, request),
+            )
+            .await;
+        self.conclude(Call::Migrate, live, outcome)
+    }
+
+    /// Calls `move-aside`.
+    pub(crate) async fn copy_state(&mut self, suffix: String) -> Result<CopyState, PluginError> {
+        let Some(migrations) = self.migrations() else {
+            return Ok(CopyState::NoCopy);
+        };
+        let mut live = self.take(Call::Migrate)?;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                migrations.move_aside(&mut live.store, suffix),
+            )
+            .await;
+        let statement = self.conclude(Call::Migrate, live, outcome)?;
+        Ok(statement.map_or(CopyState::Missing, CopyState::Exists))
     }
 }
 

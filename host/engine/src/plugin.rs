@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
+use weir_records::migration::{CopyState, Outcome, Request};
 use weir_records::schema::Schema;
 use weir_records::sink::close_after;
 use weir_records::{
@@ -272,6 +273,43 @@ impl Plugin {
             .open(&self.shared.maker, request, Role::Committer, grants, limits)
             .await?;
         Ok(Sender::new(Box::new(instance), profile))
+    }
+
+    /// Lets a temporary committer change the table for a migration. `schemas` are the previous
+    /// one, if it is known, and the new one.
+    pub async fn migrate(
+        &self,
+        request: &OpenRequest,
+        (grants, limits): (&Grants, &Limits),
+        schemas: Vec<Arc<Schema>>,
+        migration: Request,
+    ) -> Result<Outcome, PluginError> {
+        let (mut instance, _) = self
+            .open(&self.shared.maker, request, Role::Committer, grants, limits)
+            .await?;
+        let outcome = instance.migrate(schemas, migration).await;
+        let closed = Box::new(instance).close().await;
+        outcome.and_then(|outcome| closed.map(|()| outcome))
+    }
+
+    /// Asks a temporary committer whether its table is a copy, and how to move that table aside
+    /// under a name that ends in `suffix`. Writes nothing at the target.
+    pub async fn copy_state(
+        &self,
+        request: &OpenRequest,
+        (grants, limits): (&Grants, &Limits),
+        suffix: &str,
+    ) -> Result<CopyState, PluginError> {
+        let (mut instance, profile) = self
+            .open(&self.shared.maker, request, Role::Committer, grants, limits)
+            .await?;
+        let state = if profile.table.keeps_copy {
+            instance.copy_state(suffix.to_owned()).await
+        } else {
+            Ok(CopyState::NoCopy)
+        };
+        let closed = Box::new(instance).close().await;
+        state.and_then(|state| closed.map(|()| state))
     }
 
     /// Opens an instance for a conformance suite: of any role, to be called in any order, and to be

@@ -13,6 +13,7 @@ pub const SUPPORTED: &[&str] = &["0.1.0", "0.2.0", "0.3.0"];
 pub(crate) const TIMER: &str = "weir:timer/timer@0.1.0";
 pub(crate) const JOINT: &str = "weir:sink/joint@0.3.0";
 pub(crate) const LOOK: &str = "weir:table/look@0.1.0";
+pub(crate) const MIGRATION: &str = "weir:migration/migration@0.1.0";
 
 /// The interface that a deferred sink exports instead, and the versions served.
 const SENDER: (&str, &[&str]) = ("weir:deferred/sender", &["0.1.0", "0.2.0"]);

@@ -17,6 +17,7 @@ use crate::pause::stored::{self as pause, ForPaused};
 use crate::pause::{PauseScope, Pauses};
 use crate::reached::ProgressMark;
 use crate::rows::{self, Extent};
+use crate::schema_history;
 use crate::session::{Session, Transactional};
 use crate::step::Step;
 use crate::{
@@ -344,6 +345,23 @@ impl<D: Database> Ledger for D {
         let mut session = self.begin(Work::Read).await?;
         let scan_state = rows::scan_state(session.conn(), pipeline).await?;
         session.end_with(Ok(scan_state)).await
+    }
+
+    async fn save_schema_history(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        history: &[u8],
+    ) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = schema_history::save(session.conn(), pipeline, generation, history).await;
+        session.finish(written, Step::SaveSchemaHistory).await
+    }
+
+    async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let history = schema_history::read(session.conn(), pipeline).await;
+        session.end_with(history).await
     }
 
     async fn write_notes(

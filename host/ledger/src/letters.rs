@@ -64,6 +64,14 @@ pub struct Listed {
     pub state: State,
 }
 
+impl Listed {
+    /// The key under which the ledger closes the letter with this [`name`]. Its epoch tells apart
+    /// two reads of the same record.
+    pub fn key(&self, name: &str) -> String {
+        format!("{name} {}", self.epoch)
+    }
+}
+
 /// The life of a letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {

@@ -52,6 +52,8 @@ mod rights;
 #[cfg(feature = "sql")]
 mod rows;
 #[cfg(feature = "sql")]
+mod schema_history;
+#[cfg(feature = "sql")]
 mod session;
 #[cfg(feature = "sql")]
 mod sql;
@@ -285,6 +287,18 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
 
     /// The last scan state that [`Ledger::save_scan_state`] wrote.
     async fn scan_state(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
+
+    /// Stores a pipeline's schema history in place of the previous one. The write is fenced by the
+    /// generation, and durable on return.
+    async fn save_schema_history(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        history: &[u8],
+    ) -> Result<(), LedgerError>;
+
+    /// The last history that [`Ledger::save_schema_history`] wrote.
+    async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
 
     /// Removes some notes and then adds others, in one write. The write is fenced by the
     /// generation, and durable on return.

@@ -63,6 +63,7 @@ struct Pipeline {
     /// with a debt.
     attempts: BTreeMap<Label, (Generation, AttemptRecord)>,
     scan_state: Option<Vec<u8>>,
+    schema_history: Option<Vec<u8>>,
     /// The finished splits after each epoch that has changed them.
     finished: BTreeMap<Epoch, Positions>,
     notes: std::collections::BTreeSet<String>,
@@ -255,6 +256,7 @@ impl Pipeline {
             resolutions: BTreeMap::new(),
             attempts: BTreeMap::new(),
             scan_state: None,
+            schema_history: None,
             finished: BTreeMap::new(),
             notes: Default::default(),
             debts: BTreeMap::new(),
@@ -802,6 +804,24 @@ impl Ledger for MemoryLedger {
     ) -> Result<(), LedgerError> {
         self.write()?.fenced(pipeline, generation)?.scan_state = Some(scan_state.to_owned());
         Ok(())
+    }
+
+    async fn save_schema_history(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        history: &[u8],
+    ) -> Result<(), LedgerError> {
+        self.write()?.fenced(pipeline, generation)?.schema_history = Some(history.to_owned());
+        Ok(())
+    }
+
+    async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
+        Ok(self
+            .lock()
+            .pipelines
+            .get(pipeline)
+            .and_then(|known| known.schema_history.clone()))
     }
 
     async fn scan_state(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {

@@ -28,6 +28,7 @@ pub(crate) static SQLITE: LazyLock<Migrator> = migrations! {
     8 "0008_configurations.sql" "configurations";
     9 "0009_pauses.sql" "pauses";
     10 "0010_pruned_letters.sql" "pruned letters";
+    11 "0011_schema_history.sql" "schema history";
 };
 
 pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
@@ -43,6 +44,7 @@ pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
     9 "0009_configurations.sql" "configurations";
     10 "0010_pauses.sql" "pauses";
     11 "0011_pruned_letters.sql" "pruned letters";
+    12 "0012_schema_history.sql" "schema history";
 };
 
 fn migration(version: i64, description: &'static str, sql: &'static str) -> Migration {

@@ -49,6 +49,9 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
         Ok(BTreeMap::new())
     }
 
+    /// See [`Ledger::schema_history`](crate::Ledger::schema_history).
+    async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
+
     /// See [`Ledger::pauses`](crate::Ledger::pauses).
     async fn pauses(&self) -> Result<Pauses, LedgerError>;
 

@@ -34,6 +34,8 @@ pub enum Step {
     RecordAttempt,
     /// [`Ledger::save_scan_state`](crate::Ledger::save_scan_state).
     SaveScanState,
+    /// [`Ledger::save_schema_history`](crate::Ledger::save_schema_history).
+    SaveSchemaHistory,
     /// [`Ledger::write_notes`](crate::Ledger::write_notes), and the writes of
     /// [`Queues`](crate::queues::Queues).
     WriteNotes,
@@ -61,6 +63,7 @@ impl Step {
         Self::Replace,
         Self::RecordAttempt,
         Self::SaveScanState,
+        Self::SaveSchemaHistory,
         Self::WriteNotes,
         Self::Discharge,
         Self::StepDown,
@@ -102,6 +105,10 @@ impl Step {
             ),
             Self::WriteNotes => ("ledger.note.before", "ledger.note.after"),
             Self::SaveScanState => ("ledger.sight.before", "ledger.sight.after"),
+            Self::SaveSchemaHistory => (
+                "ledger.schema-history.before",
+                "ledger.schema-history.after",
+            ),
             Self::Discharge => ("ledger.discharge.before", "ledger.discharge.after"),
             Self::StepDown => ("ledger.step-down.before", "ledger.step-down.after"),
             Self::Resolve => ("ledger.resolve.before", "ledger.resolve.after"),

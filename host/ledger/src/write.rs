@@ -533,7 +533,10 @@ pub(crate) async fn resolve(
 /// Forces a sync at commit. This also makes all earlier commits of any process durable, including
 /// those whose answer was lost. A counter has to change, because SQLite skips unchanged rows and
 /// does not sync an empty commit.
-async fn touch(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<ProgressMark, LedgerError> {
+pub(crate) async fn touch(
+    sql: &mut impl Sql,
+    pipeline: &PipelineId,
+) -> Result<ProgressMark, LedgerError> {
     let update = "UPDATE pipeline SET touched = touched + 1 WHERE pipeline = $1 RETURNING \
                   generation, head_epoch, head_hash, repairs";
     mark(sql.row(update, &[pipeline.into()]).await?, pipeline)
@@ -608,7 +611,7 @@ async fn pipeline_row(
 }
 
 /// The pipeline, if that generation is its newest.
-async fn fenced(
+pub(crate) async fn fenced(
     sql: &mut impl Sql,
     pipeline: &PipelineId,
     ours: Generation,

@@ -4,6 +4,7 @@ pub(crate) mod attempts;
 pub(crate) mod commit;
 pub(crate) mod connections;
 pub(crate) mod context;
+pub(crate) mod copies;
 pub mod effect;
 pub(crate) mod ids;
 pub(crate) mod monitor;

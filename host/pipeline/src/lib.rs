@@ -10,6 +10,7 @@
 //! | | `supervisor` | starts a pipeline's generation, and another after each failure |
 //! | | `driver` | runs one generation: fills, decides and commits its epochs |
 //! | | `pause` | takes the lease of a paused pipeline, and ends a pause |
+//! | | `resync` | prepares a pipeline for a new snapshot of its source's table |
 //! | | `moving`, `rewind` | move a pipeline to or from Flink, and rewind it |
 //! | `recovery` | `sweep` | aborts the undecided transactions of earlier generations |
 //! | | `settling` | retries the commit of a decided transaction, or withdraws it |
@@ -35,6 +36,7 @@
 //! | | `connections` | reserves an epoch's connections, if a server has too few |
 //! | | `parked` | holds the splits that wait for a table to change |
 //! | | `schemas` | chooses the schema that each sink sees |
+//! | | `copies` | finds the schemas that are migrations, and renames the fields of older records |
 //! | | `ids` | tracks the ids and the undecided records that idempotent sinks get |
 //! | `ports` | `endpoints` | defines the traits for a pipeline's source and sinks |
 //! | | `part_limits`, `server` | limit the parts of deferred sinks, and a server's connections |
@@ -45,6 +47,7 @@
 //! | | `progress` | publishes each pipeline's state and counters |
 //! | | `owed`, `budget` | report open obligations, and how soon they expire |
 //! | `base` | `checkpoint` | carries the operator's request for a checkpoint |
+//! | | `schema_history` | stores a copy's schemas, and the reasons why it may differ |
 //! | | `ask` | retries a call of the ledger |
 //! | | `stop`, `codes` | say why a pipeline stops |
 //! | | `lease`, `shutdown` | say whether the host may continue |
@@ -57,7 +60,7 @@
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 mod running;
-pub use running::{host, moving, pause, rewind};
+pub use running::{host, moving, pause, resync, rewind};
 
 mod recovery;
 pub use recovery::{configurations, filled, ids, missing, reconfigured};
@@ -76,7 +79,8 @@ pub use status::{budget, host_status, owed, progress};
 
 mod base;
 pub use base::{
-    checkpoint, clock, codes, faults, lease, letter_limits, settings, shutdown, stop, target_names,
+    checkpoint, clock, codes, faults, lease, letter_limits, schema_history, settings, shutdown,
+    stop, target_names,
 };
 
 pub use endpoints::{Endpoints, Sink};

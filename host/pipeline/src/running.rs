@@ -5,5 +5,6 @@ pub(crate) mod driver;
 pub mod host;
 pub mod moving;
 pub mod pause;
+pub mod resync;
 pub mod rewind;
 pub(crate) mod supervisor;

@@ -44,6 +44,8 @@ pub enum Call {
     Tick,
     /// `look` of `weir:table`
     Look,
+    /// `migrate` and the other functions of `weir:migration`
+    Migrate,
     /// `apply` of `weir:step`.
     Apply,
     /// Ending the instance, after any call.
@@ -65,6 +67,7 @@ impl Call {
             Call::Send => "send",
             Call::Tick => "tick",
             Call::Look => "look",
+            Call::Migrate => "migrate",
             Call::Apply => "apply",
             Call::Close => "close",
         }

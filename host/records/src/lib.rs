@@ -2,14 +2,15 @@
 //! both ends. The crate keeps wasmtime, files and SQL out.
 //!
 //! In reading order: [`batch`] holds records, [`schema`] has their types, [`source`] reads them,
-//! [`step`] changes them, and [`sink`] enforces the order of a sink's calls. [`error`] and
-//! [`codes`] describe plugin failures, and [`text`] sanitizes plugin output.
+//! [`step`] changes them, and [`sink`] enforces the order of a sink's calls. [`migration`] has the
+//! messages about a source's schema migrations. [`error`] and [`codes`] describe plugin failures, and [`text`] sanitizes plugin output.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 pub mod batch;
 pub mod codes;
 pub mod error;
+pub mod migration;
 pub mod schema;
 pub mod secrets;
 pub mod sink;

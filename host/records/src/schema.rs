@@ -31,6 +31,8 @@ pub struct TableWishes {
     pub follows: bool,
     /// Its writers look at each new schema.
     pub looks: bool,
+    /// It keeps a copy of a table, and follows that table's migrations through `weir:migration`.
+    pub keeps_copy: bool,
     /// How many its server can spare.
     pub connections: Option<u32>,
 }

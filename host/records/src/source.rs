@@ -1,7 +1,7 @@
 //! Where records come from. A source is replayable: opened again at a position, a split reads the
 //! same records with the same numbers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -11,6 +11,7 @@ use thiserror::Error;
 use weir_protocol::{Code, Position, Positions, Slice, SplitId};
 
 use crate::batch::{Batch, Envelope, Input};
+use crate::migration::SnapshotRows;
 
 /// Longest record, in bytes.
 pub const MAX_RECORD_BYTES: usize = 32 * 1024 * 1024;
@@ -158,6 +159,15 @@ pub trait Source: Send + Sync {
     /// Makes batches carry the schema of their records, and end where it changes. Called before
     /// `open`.
     fn describe_records(&self, _wanted: crate::schema::Wanted) {}
+
+    /// Makes the source note the rows of Debezium's snapshots that it reads. Called before `open`.
+    fn watch_snapshots(&self) {}
+
+    /// The rows of snapshots that the source has read from each topic, after
+    /// [`Source::watch_snapshots`].
+    fn snapshots(&self) -> BTreeMap<String, SnapshotRows> {
+        BTreeMap::new()
+    }
 
     /// Lets each CSV file have [its own header](Batch::header). Called before `open`.
     fn allow_other_headers(&mut self) {}

@@ -24,6 +24,8 @@
 //! | `replay` | `letters`, `replay` | lists dead letters, and delivers them |
 //! | `reset` | `reset` | starts a pipeline over |
 //! | `rewind` | `rewind` | moves a pipeline to an older epoch, a time or offsets |
+//! | `migration` | `migration` | explains a schema migration, and clears the warnings about a copy |
+//! | `resync` | `resync` | loads a copy again from a new snapshot |
 //! | `resolve` | `resolve`, `rekey` | records a transaction's outcome, or renews a part's key |
 //! | `rewrite` | `rewrite` | replaces transactions that cannot commit |
 //! | `copy_state` | `copy-state` | copies state files to another state store |
@@ -79,6 +81,7 @@ mod init;
 mod ledger;
 mod load;
 mod markdown;
+mod migration;
 mod new;
 mod offsets;
 mod one_shot;
@@ -89,6 +92,7 @@ mod reload;
 mod replay;
 mod reset;
 mod resolve;
+mod resync;
 mod rewind;
 mod rewrite;
 mod run;
@@ -199,6 +203,8 @@ async fn dispatch(
         Command::Rekey(args) => resolve::rekey(args, output).await,
         Command::Close(args) => close::close(args, output).await,
         Command::Rewind(args) => rewind::set_pipeline_back(args, output).await,
+        Command::Migration(args) => migration::migration(args, output).await,
+        Command::Resync(args) => resync::resync(args, output).await,
         Command::Backup(args) => backup::backup(args, output).await,
         Command::CopyState(args) => copy_state::copy_state(args, output).await,
         Command::Flink(command) => flink::flink(command, output).await,

@@ -56,6 +56,12 @@ pub mod code {
         ADMIN_MISSING = "admin-missing", User, Never, "The configuration has no admin server, so the command cannot reach the host.";
         ADMIN_UNREACHABLE = "admin-unreachable", User, Later, "No running host responds at the address of the admin server.";
         REWIND_NOT_POSSIBLE = "rewind-not-possible", User, Never, "Weir cannot rewind the pipeline as requested.";
+        MIGRATION_ANSWER = "migration-answer", User, Never, "The flags of `weir migration` do not fit the state of the pipeline.",
+            "Run `weir migration PIPELINE` without flags to see the migration at which the pipeline has stopped. Name each column as the change events spell it.";
+        RESYNC_TABLE_EXISTS = "resync-table-exists", User, Never, "`weir resync` needs a new table, and the old one is still in its place.",
+            "Run the statement in the error message, which renames the old table. Then run `weir resync PIPELINE` again. To keep the old table instead, run `weir resume PIPELINE`.";
+        RESYNC_NOT_POSSIBLE = "resync-not-possible", User, Never, "A snapshot would not give the pipeline's targets everything that `weir resync` skips.",
+            "Follow the advice in the error message. Usually, the sink or the topic that it names needs a pipeline of its own.";
         BACKUP_NOT_MADE = "backup-not-made", Host, Later, "Weir could not copy the ledger.";
         STATE_NOT_COPIED = "state-not-copied", User, Never, "`weir copy-state` could not copy all of a pipeline's state.";
         FLINK_MISSING = "flink-missing", User, Never, "Flink's command or Weir's connector is not installed.";

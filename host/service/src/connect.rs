@@ -34,7 +34,7 @@ use weir_records::Profile;
 
 use crate::endpoints::{ConfiguredPipeline, Plugins, pipelines};
 use crate::{ledger, sample};
-use pipeline::check_pipeline;
+use pipeline::{StoredPipeline, check_pipeline};
 
 /// The problems, warnings and other results that the checks have collected.
 #[derive(Debug, Default)]
@@ -182,9 +182,8 @@ pub async fn try_sinks(endpoints: &ConfiguredPipeline) -> Result<(), Stop> {
 /// for new columns reads beyond the first batch of each split.
 pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Findings {
     let mut findings = stay_offline(config, plugins).await;
-    let mut finished = BTreeMap::new();
-    let facts = match read_ledger(config, plugins, &mut finished, &mut findings).await {
-        Ok(facts) => facts,
+    let mut stored = match read_ledger(config, plugins, &mut findings).await {
+        Ok(stored) => stored,
         Err(stop) => {
             findings.problems.push(Problem::of(None, stop));
             BTreeMap::new()
@@ -193,11 +192,9 @@ pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Finding
     for (id, pipeline) in &config.pipelines {
         findings.warn(id, interval::warnings(pipeline, plugins));
         probe_state_bucket(id, pipeline, &mut findings).await;
-        let finished = finished.remove(id).unwrap_or_default();
         check_pipeline(
             &ConfiguredPipeline::new(id, pipeline, config, plugins),
-            facts.get(id),
-            finished,
+            stored.remove(id).unwrap_or_default(),
             plans,
             &mut findings,
         )
@@ -240,15 +237,13 @@ async fn probe_state_bucket(id: &PipelineId, pipeline: &PipelineConfig, findings
     }
 }
 
-/// Returns the ledger's facts about the configured pipelines, and puts their finished splits into
-/// `finished`. Also checks the state stores, and the pipelines that are in the ledger but not in
-/// the configuration.
+/// Returns what the ledger knows about the configured pipelines. Also checks the state stores, and
+/// the pipelines that are in the ledger but not in the configuration.
 async fn read_ledger(
     config: &Config,
     plugins: &Plugins,
-    finished: &mut BTreeMap<PipelineId, Positions>,
     findings: &mut Findings,
-) -> Result<BTreeMap<PipelineId, (PipelineFacts, Times)>, Stop> {
+) -> Result<BTreeMap<PipelineId, StoredPipeline>, Stop> {
     let Some(reader) = ledger::open_reader(&config.ledger)
         .await
         .map_err(Stop::from_ledger)?
@@ -298,19 +293,12 @@ async fn read_ledger(
             .problems
             .extend(checked.err().map(|stop| Problem::of(Some(id), stop)));
     }
-    let mut facts = BTreeMap::new();
+    let mut stored = BTreeMap::new();
     for id in config.pipelines.keys() {
-        if let Some(known) = read_facts(id).await.map_err(Stop::from_ledger)? {
-            facts.insert(id.clone(), known);
-            finished.insert(
-                id.clone(),
-                sample::finished(&*reader, id)
-                    .await
-                    .map_err(Stop::from_ledger)?,
-            );
-        }
+        let read = StoredPipeline::read(&*reader, id).await;
+        stored.insert(id.clone(), read.map_err(Stop::from_ledger)?);
     }
-    Ok(facts)
+    Ok(stored)
 }
 
 /// The warning if a running host holds the ledger's lease for other pipelines than these.

@@ -242,6 +242,10 @@ impl Endpoints for ConfiguredPipeline {
         )))
     }
 
+    fn gives_changes(&self) -> bool {
+        self.config.source.kind().gives_changes()
+    }
+
     fn replayed_pipeline(&self) -> Option<&PipelineId> {
         Some(&self.queue.as_ref()?.queue.pipeline)
     }

@@ -37,6 +37,7 @@ use async_trait::async_trait;
 use tokio::task::JoinSet;
 use weir_formats::decode::changes::Rules;
 use weir_protocol::{Position, Positions, Slice, SplitId};
+use weir_records::migration::SnapshotRows;
 use weir_records::source::{BlockedSplit, PartitionLag, Source, SourceError, SplitReader};
 use weir_records::{Format, Input};
 
@@ -347,6 +348,14 @@ impl Source for KafkaSource {
 
     fn describe_records(&self, wanted: weir_records::schema::Wanted) {
         self.readers.decoder.describes.get_or_init(|| wanted);
+    }
+
+    fn watch_snapshots(&self) {
+        self.readers.decoder.snapshots.watch();
+    }
+
+    fn snapshots(&self) -> BTreeMap<String, SnapshotRows> {
+        self.readers.decoder.snapshots.by_topic()
     }
 
     fn lag(&self) -> Option<u64> {

@@ -3,12 +3,13 @@
 
 mod reader;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use weir_protocol::{Position, Positions, Slice, SplitId};
+use weir_records::migration::SnapshotRows;
 use weir_records::source::{
     BlockedSplit, EventTimes, PartitionLag, Read, Source, SourceError, SplitOrder, SplitReader,
 };
@@ -238,6 +239,14 @@ impl Source for Stepped {
             }
         }
         corrections
+    }
+
+    fn watch_snapshots(&self) {
+        self.inner.watch_snapshots();
+    }
+
+    fn snapshots(&self) -> BTreeMap<String, SnapshotRows> {
+        self.inner.snapshots()
     }
 
     fn lag(&self) -> Option<u64> {

@@ -20,6 +20,8 @@ pub(crate) struct Table {
     /// With its settings.
     pub(crate) engine_full: String,
     pub(crate) create_table_query: String,
+    /// The expressions of its ORDER BY, separated by commas.
+    pub(crate) sorting_key: String,
     /// The materialized views that read it.
     pub(crate) dependencies_database: Vec<String>,
     pub(crate) dependencies_table: Vec<String>,
@@ -41,6 +43,11 @@ struct Single {
 }
 
 impl Table {
+    /// The columns or expressions by which it is sorted.
+    pub(crate) fn key(&self) -> Vec<String> {
+        unquoted_list(&self.sorting_key)
+    }
+
     /// Its full name, quoted for SQL.
     pub(crate) fn relation(&self) -> String {
         format!("{}.{}", name(&self.database), name(&self.name))
@@ -68,7 +75,7 @@ impl Catalogue {
         name: &str,
     ) -> Result<Option<Table>, Error> {
         let found = self.rows(&format!(
-            "SELECT database, name, uuid, engine, engine_full, create_table_query, \
+            "SELECT database, name, uuid, engine, engine_full, create_table_query, sorting_key, \
              COLUMNS('^(dependencies|target)_')
              FROM system.tables WHERE database = {} AND name = {}",
             database.map_or("currentDatabase()".to_owned(), text),
@@ -163,11 +170,27 @@ impl Catalogue {
     }
 }
 
+/// Splits a list of names or expressions at its commas, and removes the quotes around names.
+pub(crate) fn unquoted_list(list: &str) -> Vec<String> {
+    let unquoted = |item: &str| match item
+        .strip_prefix('`')
+        .and_then(|rest| rest.strip_suffix('`'))
+    {
+        Some(name) => name.replace("\\`", "`").replace("\\\\", "\\"),
+        None => item.to_owned(),
+    };
+    let items = crate::kind::split(list, ',').into_iter();
+    items
+        .filter(|item| !item.is_empty())
+        .map(unquoted)
+        .collect()
+}
+
 pub(crate) fn name(name: &str) -> String {
     quoted(name, '`')
 }
 
-fn text(text: &str) -> String {
+pub(crate) fn text(text: &str) -> String {
     quoted(text, '\'')
 }
 

@@ -9,6 +9,7 @@ use serde_json::json;
 use weir_http_sender::Http;
 use weir_sdk::deferred::DeferredSink as _;
 use weir_sdk::error::refused;
+use weir_sdk::table::changes::Deleted;
 use weir_sdk::table::{Unknown, ddl};
 use weir_sdk::{Error, Format, Role, Setup};
 
@@ -48,6 +49,7 @@ pub(crate) const SETTINGS: [(&str, &str); 18] = [
     "config": { "url": "SERVER", "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "TABLE", "create": true, "exact": true },
     "ports": [8123, 8443],
 }))]
+#[schemars(extend("x-weir-checks-replay" = true, "x-weir-changes" = { "optional": true, "whole_rows": true }))]
 #[schemars(title = "ClickHouse sink", extend("x-weir-needs-fields" = true))]
 pub(crate) struct Config {
     /// The URL of the server's HTTP interface. You can add ClickHouse settings as query parameters.
@@ -69,6 +71,18 @@ pub(crate) struct Config {
     /// records' types.
     #[serde(default)]
     pub(crate) order_by: Vec<String>,
+    /// Keep one row for each value of these columns, in a ReplacingMergeTree table. With `deleted`
+    /// or `version`, the default is the table's sorting key, or the records' key for a new table.
+    #[serde(default)]
+    pub(crate) key: Vec<String>,
+    /// The column whose greatest value decides which row of a key stays.
+    #[schemars(extend("examples" = ["__version"]))]
+    pub(crate) version: Option<String>,
+    /// The field that marks a record as a delete. The table needs a UInt8 column with that name.
+    /// With `false`, or without this option, the sink stores a delete as an ordinary row.
+    #[serde(default)]
+    #[schemars(extend("examples" = ["__deleted"]))]
+    pub(crate) deleted: Deleted,
     /// Write a typed field or a CSV column to a table column with a different name.
     #[serde(default)]
     pub(crate) renamed: BTreeMap<String, String>,
@@ -107,6 +121,11 @@ pub(crate) enum Missing {
 }
 
 impl Config {
+    /// Whether the table keeps one row for each key.
+    pub(crate) fn is_keyed(&self) -> bool {
+        !self.key.is_empty() || self.version.is_some() || self.deleted.field().is_some()
+    }
+
     /// For queries.
     pub(crate) fn reader(&self, setup: &Setup) -> Result<Http, Error> {
         let mut own = SETTINGS.iter().map(|(name, _)| *name).chain(["query"]);

@@ -2,29 +2,34 @@
 
 use weir_sdk::schema::{Clock, Type};
 use weir_sdk::table::ddl::Rules;
-use weir_sdk::table::model::{Change, Column, Domain, Keeper, Keys, Options, Table, Target};
+use weir_sdk::table::model::{
+    Change, Column, Constant, Domain, Keeper, Keys, Options, PLACEHOLDER, Table, Target,
+};
 use weir_sdk::{Error, Setup};
 
-use crate::catalogue::name;
+use crate::catalogue::{name, text};
 use crate::config::Config;
-use crate::kind;
 use crate::repeats::GOOD_WINDOW;
+use crate::{changes, kind};
 
-/// With the table's quoted name.
-struct Statements(String);
+struct Statements {
+    /// The table's quoted name.
+    relation: String,
+    /// The engine of a new table, with its arguments.
+    engine: String,
+    /// The column that marks deletes, which the SDK does not list among those of a new table.
+    marker: Option<String>,
+}
 
 pub(crate) fn keeper(config: &Config, setup: &Setup) -> Keeper {
-    let relation = Vec::from_iter(
-        config
-            .database
-            .iter()
-            .chain([&config.table])
-            .map(|part| name(part)),
-    )
-    .join(".");
+    let relation = relation(config, "");
+    let marker = config.deleted.field().map(str::to_owned);
     let rules = Rules {
         relation: relation.clone(),
-        key: config.order_by.clone(),
+        is_keyed: config.is_keyed(),
+        key: [&config.key[..], &config.order_by].concat(),
+        deleted: marker.clone(),
+        version: config.version.clone(),
         round: config.round.clone(),
         unknown_fields: config.unknown_fields,
         ..Rules::default()
@@ -34,7 +39,30 @@ pub(crate) fn keeper(config: &Config, setup: &Setup) -> Keeper {
     options.sorts_by_key = true;
     options.is_deferred = true;
     options.sends_records = true;
-    Keeper::new(options, Statements(relation), setup)
+    let statements = Statements {
+        relation,
+        engine: changes::engine(config),
+        marker,
+    };
+    Keeper::new(options, statements, setup)
+}
+
+/// The statement that renames the table by adding `suffix` to its name.
+pub(crate) fn move_aside(config: &Config, suffix: &str) -> String {
+    format!(
+        "RENAME TABLE {} TO {}",
+        relation(config, ""),
+        relation(config, suffix)
+    )
+}
+
+/// The quoted name of the configured table, with `suffix` at its end.
+fn relation(config: &Config, suffix: &str) -> String {
+    let table = name(&format!("{}{suffix}", config.table));
+    match &config.database {
+        Some(database) => format!("{}.{table}", name(database)),
+        None => table,
+    }
 }
 
 /// Arrays, maps and tuples cannot be null. So a struct is JSON in a string, and so is a list of
@@ -78,7 +106,13 @@ fn declare(column: &Column) -> String {
 }
 
 impl Target for Statements {
-    fn column(&self, name: &str, kind: &Type, _: &[&Type]) -> Column {
+    fn column(&self, name: &str, kind: &Type, key: &[&Type]) -> Column {
+        // ClickHouse can never widen a column of the sorting key.
+        let kind = if *kind == Type::Int && !key.is_empty() {
+            &Type::Long
+        } else {
+            kind
+        };
         let column = kind::column(name, &sql_type(kind));
         Column {
             has_default: column.not_null,
@@ -87,11 +121,16 @@ impl Target for Statements {
     }
 
     fn create(&self, Table { columns, key, .. }: &Table) -> Result<String, Error> {
+        let marker = self
+            .marker
+            .iter()
+            .map(|marker| format!("{} UInt8", name(marker)));
         Ok(format!(
-            "CREATE TABLE IF NOT EXISTS {} (\n  {}\n) ENGINE = MergeTree ORDER BY \
+            "CREATE TABLE IF NOT EXISTS {} (\n  {}\n) ENGINE = {} ORDER BY \
              tuple({})\nSETTINGS non_replicated_deduplication_window = {GOOD_WINDOW}",
-            self.0,
-            Vec::from_iter(columns.iter().map(declare)).join(",\n  "),
+            self.relation,
+            Vec::from_iter(columns.iter().map(declare).chain(marker)).join(",\n  "),
+            self.engine,
             Vec::from_iter(key.iter().map(|column| name(column))).join(", ")
         ))
     }
@@ -102,17 +141,57 @@ impl Target for Statements {
             .map(|change| format!("ADD COLUMN IF NOT EXISTS {}", declare(&change.new)));
         format!(
             "ALTER TABLE {} {}",
-            self.0,
+            self.relation,
             Vec::from_iter(actions).join(", ")
         )
     }
 
-    fn alter(&self, _: &Table, change: &Change) -> String {
-        format!(
-            "ALTER TABLE {} MODIFY COLUMN {}",
-            self.0,
-            declare(&change.new)
-        )
+    fn alter(&self, table: &Table, Change { old, new, .. }: &Change) -> String {
+        let relation = &self.relation;
+        let old = old.as_ref().unwrap_or(new);
+        if new.has_default && !old.has_default {
+            let column = name(&new.name);
+            return format!("ALTER TABLE {relation} MODIFY COLUMN {column} DEFAULT {PLACEHOLDER}");
+        }
+        if table.key.contains(&new.name) {
+            return format!(
+                "SHOW CREATE TABLE {relation}. ClickHouse cannot change a column of the sorting \
+                 key, so create a new table from that text, with {}. Copy the rows with INSERT \
+                 INTO … SELECT, and swap the names with RENAME TABLE",
+                declare(new)
+            );
+        }
+        format!("ALTER TABLE {relation} MODIFY COLUMN {}", declare(new))
+    }
+
+    /// The server cannot convert a null to an array or a map.
+    fn keeps_values(&self, change: &Change) -> bool {
+        let is_single = |column: &Column| column.domain.scalar().is_some();
+        change.is_exact()
+            && change
+                .old
+                .as_ref()
+                .is_none_or(|old| is_single(old) == is_single(&change.new))
+    }
+
+    /// Older parts compute the default when they are read, so the column must keep it.
+    fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
+        Some(format!(
+            "ALTER TABLE {} ADD COLUMN IF NOT EXISTS {} DEFAULT {}",
+            self.relation,
+            declare(column),
+            text(default.text())
+        ))
+    }
+
+    fn rename_column(&self, table: &Table, old: &str, new: &str) -> Option<String> {
+        let statement = format!(
+            "ALTER TABLE {} RENAME COLUMN {} TO {}",
+            self.relation,
+            name(old),
+            name(new)
+        );
+        table.key.iter().all(|key| key != old).then_some(statement)
     }
 
     /// The server converts much, such as an object into text.

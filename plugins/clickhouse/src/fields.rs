@@ -1,6 +1,7 @@
 //! Finds the records that ClickHouse would change in silence. It drops unknown fields, stores zeros
 //! for missing ones, lets integers wrap around, and cuts decimals.
 
+use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 
@@ -8,17 +9,28 @@ use weir_sdk::error::bad_data;
 use weir_sdk::formats::names::Matcher;
 use weir_sdk::formats::{Value, csv, json};
 use weir_sdk::schema::Schema;
-use weir_sdk::table::model::{Checker, Column, Fault, Scalar};
+use weir_sdk::table::model::{Checker, Column, Domain, Fault, Scalar};
 use weir_sdk::table::{Unknown, warn_of_dropped};
 use weir_sdk::{Batch, Error, Format, Framing, Input, Rejection, warn};
 
+use crate::changes::ChangeRows;
 use crate::config::{Config, Missing};
 use crate::kind;
 use crate::respell::{self, Respelling};
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RowKind {
+    Csv,
+    Object,
+    /// A JSON object that marks a delete, and so needs only its key and its version.
+    Delete,
+}
+
 pub(crate) struct Fields {
     columns: Vec<Column>,
     matcher: Matcher,
+    /// Present if the sink applies deletes.
+    changes: Option<ChangeRows>,
     /// The columns whose changed values a warning has named.
     named: RefCell<BTreeSet<String>>,
     /// Whether the batch that was checked last has a value that needs a [`Respelling`].
@@ -26,12 +38,13 @@ pub(crate) struct Fields {
 }
 
 impl Fields {
-    pub(crate) fn new(columns: Vec<Column>, config: &Config) -> Self {
+    pub(crate) fn new(columns: Vec<Column>, changes: Option<ChangeRows>, config: &Config) -> Self {
         let matcher =
             Matcher::new(columns.iter().map(|column| &*column.name)).with_renamed(&config.renamed);
         Self {
             columns,
             matcher,
+            changes,
             named: RefCell::default(),
             needs_respelling: Cell::default(),
         }
@@ -59,8 +72,12 @@ impl Fields {
 
     /// `names` are the fields of the first records.
     pub(crate) fn warn_of_misfit(&self, config: &Config, names: &[String]) {
-        if let Err(why) = self.check_row(config, &[], false, names.iter().map(|name| (name, None)))
-            && !names.is_empty()
+        if let Err(why) = self.check_row(
+            config,
+            &[],
+            RowKind::Object,
+            names.iter().map(|name| (name, None)),
+        ) && !names.is_empty()
         {
             warn!("some of the first records would be rejected: {why}");
         }
@@ -74,7 +91,7 @@ impl Fields {
         schema: Option<&Schema>,
         batch: Batch<'_>,
     ) -> Result<Vec<Rejection>, Error> {
-        self.needs_respelling.set(false);
+        self.needs_respelling.set(self.changes.is_some());
         let typed = schema
             .into_iter()
             .flat_map(Schema::columns)
@@ -86,18 +103,18 @@ impl Fields {
             Some(row) if input.format == Format::Csv => self.check_row(
                 config,
                 &typed,
-                true,
+                RowKind::Csv,
                 input
                     .columns
                     .iter()
                     .zip(csv::split(row).map_while(Result::ok).map(csv::value)),
             ),
-            Some(object) => self.check_row(
-                config,
-                &typed,
-                false,
-                json::members(object)?.map(|(name, written)| (name, json::value(written))),
-            ),
+            Some(object) => {
+                let (object, kind) = self.as_row(object)?;
+                let fields = json::members(&object)?;
+                let fields = fields.map(|(name, written)| (name, json::value(written)));
+                self.check_row(config, &typed, kind, fields)
+            }
         };
         Ok(Vec::from_iter(batch.values()?.find_map(
             |(index, record)| {
@@ -128,7 +145,8 @@ impl Fields {
             if input.format == Format::Csv {
                 respell::csv_row(record, columns.iter().copied(), &mut bytes);
             } else {
-                respell::object(record, column, &mut bytes);
+                let (record, _) = self.as_row(record).map_err(bad_data)?;
+                respell::object(&record, column, &mut bytes);
             }
             bytes.extend((batch.framing == Framing::LineFeed).then_some(b'\n'));
             ends.push(bytes.len() as u32);
@@ -140,13 +158,30 @@ impl Fields {
         }))
     }
 
+    /// Returns a JSON record as the row that the table gets.
+    fn as_row<'a>(&self, record: &'a [u8]) -> Result<(Cow<'a, [u8]>, RowKind), String> {
+        let Some(changes) = &self.changes else {
+            return Ok((record.into(), RowKind::Object));
+        };
+        let mut row = Vec::with_capacity(record.len());
+        let is_delete = changes.write(record, &mut row)?;
+        Ok((
+            row.into(),
+            if is_delete {
+                RowKind::Delete
+            } else {
+                RowKind::Object
+            },
+        ))
+    }
+
     /// `typed` has the places of the fields with a type. The server judges a value that is no
     /// Unicode.
     fn check_row<'a>(
         &self,
         config: &Config,
         typed: &[Option<usize>],
-        is_csv: bool,
+        kind: RowKind,
         fields: impl Iterator<Item = (impl AsRef<str>, Option<Value<'a>>)>,
     ) -> Result<(), String> {
         let mut is_filled = vec![false; self.columns.len()];
@@ -169,7 +204,7 @@ impl Fields {
                 || !matches!(&value, Some(Value::Text(text)) if text.is_empty());
             if value
                 .as_ref()
-                .is_some_and(|value| Respelling::of(column, value, is_csv).is_some())
+                .is_some_and(|value| Respelling::of(column, value, kind == RowKind::Csv).is_some())
             {
                 self.needs_respelling.set(true);
             }
@@ -179,7 +214,12 @@ impl Fields {
             }
         }
         let is_required = |column: &Column| {
-            column.not_null && !column.has_default && config.missing_fields == Missing::Reject
+            let finds_row = self
+                .changes
+                .as_ref()
+                .is_some_and(|it| it.is_required(&column.name));
+            let needs_value = kind != RowKind::Delete && config.missing_fields == Missing::Reject;
+            column.not_null && !column.has_default && (finds_row || needs_value)
         };
         match self
             .columns
@@ -212,6 +252,19 @@ impl Fields {
         let Err(fault) = checker.check(column, value) else {
             return Ok(());
         };
+        // The sink has chosen this column's type itself, and no array or map can be null.
+        let is_collection = matches!(column.domain, Domain::List(_) | Domain::Map(_));
+        if *value == Value::Null && is_collection && config.ddl.are_set() && has_type() {
+            if self.named.borrow_mut().insert(column.name.clone()) {
+                warn!(
+                    "a null in {:?} is stored as the column's default, which is empty unless you \
+                     have changed it, because ClickHouse's arrays and maps cannot be null. To keep \
+                     nulls, declare the field as `json` in `types` before the column is created",
+                    column.name
+                );
+            }
+            return Ok(());
+        }
         if config.exact || has_type() {
             return Err(fault);
         }

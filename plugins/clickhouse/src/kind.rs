@@ -66,7 +66,7 @@ fn element(text: &str) -> Column {
 }
 
 /// Splits outside of brackets and quotes.
-fn split(text: &str, separator: char) -> Vec<&str> {
+pub(crate) fn split(text: &str, separator: char) -> Vec<&str> {
     let (mut depth, mut quote, mut is_escaped) = (0, None, false);
     let is_end = |letter| {
         match (letter, quote) {

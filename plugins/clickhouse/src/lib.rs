@@ -3,10 +3,12 @@
 //!
 //! In reading order: `config` turns the keys into those of the HTTP sink. `catalogue` asks the
 //! server, `repeats` refuses a table that would double rows, and `fields` the records that it would
-//! change. `respell` rewrites the values that it would misread.
+//! change. `respell` rewrites the values that it would misread, and `changes` handles keys and
+//! deletes.
 //! `kind` maps its types to the SDK's model, and `ddl` creates and changes the table.
 
 mod catalogue;
+mod changes;
 mod config;
 mod ddl;
 mod fields;
@@ -17,14 +19,16 @@ mod respell;
 use weir_http_sender::Http;
 use weir_sdk::deferred::{DeferredSink, Part};
 use weir_sdk::error::Cause;
+use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::table::model::{Keeper, Table};
 use weir_sdk::{Batch, Column, Error, Format, Input, Profile, RecordBatch, Role, Setup, schema};
 
 use catalogue::Catalogue;
+use changes::ChangeRows;
 use config::Config;
 use fields::Fields;
 
-weir_sdk::export!(ClickHouse, deferred);
+weir_sdk::export!(ClickHouse, deferred, migrate);
 
 struct ClickHouse {
     config: Config,
@@ -39,19 +43,22 @@ struct ClickHouse {
 type Spelled = (Input, Vec<RecordBatch>);
 
 impl ClickHouse {
-    fn see(&mut self) -> Result<(), Error> {
+    /// Shows the keeper the table as it is now. Returns whether the table exists.
+    fn see(&mut self) -> Result<bool, Error> {
         let table = self
             .catalogue
             .look_up(self.config.database.as_deref(), &self.config.table)?;
-        let columns = table
-            .map(|table| self.catalogue.columns(&table))
-            .transpose()?
-            .unwrap_or_default();
-        self.keeper.see(Table {
-            columns,
+        let model = table.as_ref().map(|table| self.model(table)).transpose()?;
+        self.keeper.see(model.unwrap_or_default());
+        Ok(table.is_some())
+    }
+
+    fn model(&mut self, table: &catalogue::Table) -> Result<Table, Error> {
+        Ok(Table {
+            columns: self.catalogue.columns(table)?,
+            key: table.key(),
             ..Table::default()
-        });
-        Ok(())
+        })
     }
 
     fn inspect(&mut self) -> Result<(Http, Fields), Error> {
@@ -59,16 +66,15 @@ impl ClickHouse {
             .catalogue
             .find(self.config.database.as_deref(), &self.config.table)?;
         repeats::check(&mut self.catalogue, &table, self.setup.role == Role::Probe)?;
-        let columns = self.catalogue.columns(&table)?;
-        self.keeper.see(Table {
-            columns: columns.clone(),
-            ..Table::default()
-        });
+        changes::check_table(&self.config, &table)?;
+        let model = self.model(&table)?;
+        let columns = model.columns.clone();
+        self.keeper.see(model);
         let settings = self.catalogue.settings()?;
         Ok((
             self.config
                 .inserter(&table.relation(), &settings, &self.setup)?,
-            Fields::new(columns, &self.config),
+            Fields::new(columns, ChangeRows::new(&self.config, &table), &self.config),
         ))
     }
 
@@ -152,6 +158,22 @@ fn copy(
     }
 }
 
+impl Migrate for ClickHouse {
+    fn keeps_copy(&self) -> bool {
+        self.keeper.keeps_copy()
+    }
+
+    fn migrate(&mut self, request: &Request) -> Result<Outcome, Error> {
+        self.see()?;
+        self.keeper
+            .migrate(request, |sql| self.catalogue.run(sql).map(drop))
+    }
+
+    fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
+        Ok(self.see()?.then(|| ddl::move_aside(&self.config, suffix)))
+    }
+}
+
 impl DeferredSink for ClickHouse {
     const NAME: &str = "clickhouse";
     const SUMMARY: &str = "Exactly-once inserts into a ClickHouse table and its views";
@@ -160,6 +182,7 @@ impl DeferredSink for ClickHouse {
     type Config = Config;
 
     fn open(config: Config, setup: &Setup) -> Result<Self, Error> {
+        changes::check_config(&config, setup)?;
         let mut sink = Self {
             catalogue: Catalogue(config.reader(setup)?),
             keeper: ddl::keeper(&config, setup),

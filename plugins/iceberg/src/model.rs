@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use weir_sdk::Error;
 use weir_sdk::formats::types::WIDE_PRECISION;
-use weir_sdk::schema::Type;
+use weir_sdk::schema::{Clock, Type};
 use weir_sdk::table::model::{self, Change, Column, Domain, Scalar, Target};
 
 use crate::schema::{SINGLES, single};
@@ -189,6 +189,21 @@ impl Target for Statements {
              DROP COLUMN {0}",
             path(outer, &former)
         )
+    }
+
+    /// Spark casts between times with and without a zone in the session's zone.
+    fn keeps_values(&self, change @ Change { outer, old, new }: &Change) -> bool {
+        let is_instant = |column: &Column| {
+            column
+                .domain
+                .contains(&|scalar| matches!(scalar, Scalar::Time(Clock::Utc, _)))
+        };
+        // The statement for a nested part casts nothing.
+        !outer.is_empty()
+            || (change.is_exact()
+                && old
+                    .as_ref()
+                    .is_none_or(|old| is_instant(old) == is_instant(new)))
     }
 
     fn widens(&self, Change { old, new, .. }: &Change) -> bool {

@@ -1,19 +1,21 @@
 //! The table in the SDK's model, and the statements that change it.
 
 use weir_sdk::error::{refused, unavailable};
+use weir_sdk::migration::{Outcome, Request};
 use weir_sdk::schema::{self, Clock, Type};
 use weir_sdk::table::Fill;
 use weir_sdk::table::ddl::LOCK_WAIT;
 use weir_sdk::table::labels::hash;
 use weir_sdk::table::model::{
-    Answer, Change, Column, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target,
+    Answer, Change, Column, Constant, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target,
+    with_suffix,
 };
 use weir_sdk::{Error, Setup};
 
 use crate::config::Config;
 use crate::error;
 use crate::session::Session;
-use crate::sql::{list, name, names};
+use crate::sql::{list, name, names, text};
 use crate::table::catalogue::{self, Definition, Kind, Unique};
 
 /// The column for a UUID, in which case does not count.
@@ -156,9 +158,53 @@ impl Kind {
     }
 }
 
-/// Only one session at a time looks at the table and changes it. The end of this one frees that
-/// lock.
+/// Creates or changes the table for the schemas in hand.
 pub(crate) fn apply(mut db: Session, config: &Config, keeper: &mut Keeper) -> Result<(), Error> {
+    keeper.see(lock_and_read(&mut db, config)?);
+    let Some(statement) = keeper.plan(&schema::all_in_hand())? else {
+        return Ok(());
+    };
+    // A copy would hold a large table for hours.
+    let instant = if matches!(statement.answer, Answer::Create(_)) {
+        ""
+    } else {
+        ", ALGORITHM = INSTANT"
+    };
+    statement.run(|| run(&mut db, &format!("{}{instant}", statement.sql)))
+}
+
+/// Follows a migration of the source. The server may copy the table for that, because it has no
+/// other way to give a text or JSON column a default.
+pub(crate) fn migrate(
+    mut db: Session,
+    config: &Config,
+    keeper: &mut Keeper,
+    request: &Request,
+) -> Result<Outcome, Error> {
+    keeper.see(lock_and_read(&mut db, config)?);
+    keeper.migrate(request, |sql| run(&mut db, sql))
+}
+
+/// Returns the statement that renames the table, or `None` if the table does not exist.
+pub(crate) fn move_aside(
+    db: &mut Session,
+    config: &Config,
+    suffix: &str,
+) -> Result<Option<String>, Error> {
+    let table = &config.keys.table;
+    let aside = with_suffix(table, suffix, crate::config::PRODUCT.max_name_bytes);
+    let statement = format!(
+        "RENAME TABLE {} TO {}.{}",
+        config.relation(),
+        name(&db.value::<String>("select database()")?),
+        name(&aside)
+    );
+    Ok(catalogue::exists(db, table)?.then_some(statement))
+}
+
+/// Reads the table under a lock, so that only one session at a time changes it. The end of the
+/// session frees that lock.
+fn lock_and_read(db: &mut Session, config: &Config) -> Result<Table, Error> {
     let lock = format!(
         "select get_lock('weir ddl {:.32}', {})",
         hash(&config.relation()),
@@ -170,26 +216,18 @@ pub(crate) fn apply(mut db: Session, config: &Config, keeper: &mut Keeper) -> Re
             config.relation()
         )));
     }
-    keeper.see(read(&mut db, config)?);
-    let Some(statement) = keeper.plan(&schema::all_in_hand())? else {
-        return Ok(());
-    };
-    // A copy would hold a large table for hours. MariaDB's JSON has a check, which NULL always
-    // passes.
+    read(db, config)
+}
+
+fn run(db: &mut Session, sql: &str) -> Result<(), Error> {
+    // MariaDB's JSON has a check, which NULL and valid defaults always pass.
     let unchecked = if db.server.is_mariadb() {
         "set check_constraint_checks = 0; "
     } else {
         ""
     };
-    let instant = if matches!(statement.answer, Answer::Create(_)) {
-        ""
-    } else {
-        ", ALGORITHM = INSTANT"
-    };
-    statement.run(|| {
-        db.run_within(LOCK_WAIT, &format!("{unchecked}{}{instant}", statement.sql))
-            .map_err(explain)
-    })
+    db.run_within(LOCK_WAIT, &format!("{unchecked}{sql}"))
+        .map_err(explain)
 }
 
 fn explain(error: Error) -> Error {
@@ -307,7 +345,38 @@ impl Target for Statements {
             ),
             (false, false) => format!("MODIFY COLUMN {}", declare(new)),
         };
-        format!("ALTER TABLE {} {action}", self.relation)
+        // The server converts a TIMESTAMP in the session's zone, and the sink stores UTC.
+        let is_timestamp = old
+            .as_ref()
+            .is_some_and(|old| old.sql.starts_with("timestamp"));
+        let zone = if is_timestamp {
+            "SET time_zone = '+00:00'; "
+        } else {
+            ""
+        };
+        format!("{zone}ALTER TABLE {} {action}", self.relation)
+    }
+
+    fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
+        let value = match (default, column.domain.scalar()?) {
+            // Such a column can have only an expression as its default.
+            (_, Scalar::Text(None) | Scalar::Json) => format!("(_utf8mb4{})", text(default.text())),
+            _ => text(default.text()),
+        };
+        Some(format!(
+            "ALTER TABLE {} ADD COLUMN {} DEFAULT {value}",
+            self.relation,
+            declare(column)
+        ))
+    }
+
+    fn rename_column(&self, _: &Table, old: &str, new: &str) -> Option<String> {
+        Some(format!(
+            "ALTER TABLE {} RENAME COLUMN {} TO {}",
+            self.relation,
+            name(old),
+            name(new)
+        ))
     }
 
     fn rekey(&self, table: &Table, key: &[Change]) -> Option<String> {

@@ -29,7 +29,7 @@ mod value;
 
 use weir_sdk::{About, Error, Guarantee, Plugin, Profile, Setup};
 
-weir_sdk::export!(sink::Sink, look);
+weir_sdk::export!(sink::Sink, look, migrate);
 
 impl Plugin for sink::Sink {
     const ABOUT: About = About {

@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use weir_sdk::error::{broken, unavailable};
+use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::labels::{Cleaning, read_handle};
@@ -202,6 +203,21 @@ fn prepare_xa(db: &mut Session, config: &Config, table: &Table, label: &str) -> 
 impl weir_sdk::Look for Sink {
     fn look(&self, schema: &Schema) -> Fit {
         self.keeper.look(schema)
+    }
+}
+
+impl Migrate for Sink {
+    fn keeps_copy(&self) -> bool {
+        self.keeper.keeps_copy()
+    }
+
+    fn migrate(&mut self, request: &Request) -> Result<Outcome, Error> {
+        let db = self.sessions.take(&self.config)?;
+        ddl::migrate(db, &self.config, &mut self.keeper, request)
+    }
+
+    fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
+        ddl::move_aside(&mut self.sessions.take(&self.config)?, &self.config, suffix)
     }
 }
 

@@ -1,9 +1,12 @@
 //! The table in the SDK's model, and the statements that change it.
 
+use weir_sdk::migration::{Outcome, Request};
 use weir_sdk::schema::{self, Clock, Type};
 use weir_sdk::table::Fill;
 use weir_sdk::table::ddl::LOCK_WAIT;
-use weir_sdk::table::model::{Change, Column, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target};
+use weir_sdk::table::model::{
+    Change, Column, Constant, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target, with_suffix,
+};
 use weir_sdk::{Error, Setup};
 
 use crate::config::Config;
@@ -103,9 +106,41 @@ impl Kind {
     }
 }
 
-/// Only one session at a time looks at the table and changes it. The end of this one frees that
-/// lock.
+/// Creates or changes the table for the schemas in hand.
 pub(crate) fn apply(mut db: Connection, config: &Config, keeper: &mut Keeper) -> Result<(), Error> {
+    keeper.see(lock_and_read(&mut db, config)?);
+    keeper
+        .plan(&schema::all_in_hand())?
+        .map_or(Ok(()), |statement| {
+            statement.run(|| db.run(&statement.sql).map(drop))
+        })
+}
+
+/// Follows a migration of the source.
+pub(crate) fn migrate(
+    mut db: Connection,
+    config: &Config,
+    keeper: &mut Keeper,
+    request: &Request,
+) -> Result<Outcome, Error> {
+    keeper.see(lock_and_read(&mut db, config)?);
+    keeper.migrate(request, |sql| db.run(sql).map(drop))
+}
+
+/// Returns the statement that renames the table, or `None` if the table does not exist.
+pub(crate) fn move_aside(
+    db: &mut Connection,
+    config: &Config,
+    suffix: &str,
+) -> Result<Option<String>, Error> {
+    let aside = name(&with_suffix(&config.keys.table, suffix, MAX_NAME_BYTES));
+    let statement = format!("ALTER TABLE {} RENAME TO {aside}", config.relation());
+    Ok(table::exists(db, config)?.then_some(statement))
+}
+
+/// Reads the table under a lock, so that only one session at a time changes it. The end of the
+/// session frees that lock.
+fn lock_and_read(db: &mut Connection, config: &Config) -> Result<Table, Error> {
     let lock = format!(
         "hashtextextended({}, 0)",
         text(&format!("weir ddl {}", config.relation()))
@@ -114,12 +149,7 @@ pub(crate) fn apply(mut db: Connection, config: &Config, keeper: &mut Keeper) ->
         "select pg_advisory_lock({lock}); set lock_timeout = {}",
         LOCK_WAIT.as_millis()
     ))?;
-    keeper.see(read(&mut db, config)?);
-    keeper
-        .plan(&schema::all_in_hand())?
-        .map_or(Ok(()), |statement| {
-            statement.run(|| db.run(&statement.sql).map(drop))
-        })
+    read(db, config)
 }
 
 fn declare(column: &Column) -> String {
@@ -129,6 +159,13 @@ fn declare(column: &Column) -> String {
         column.sql,
         if column.not_null { " NOT NULL" } else { "" }
     )
+}
+
+/// Whether a change needs a cast through text, because a direct cast keeps only 6 or 15 digits.
+fn is_float_to_decimal(Change { old, new, .. }: &Change) -> bool {
+    let old = old.as_ref().and_then(|old| old.domain.scalar());
+    matches!(old, Some(Scalar::Float | Scalar::Double))
+        && new.domain.scalar() == Some(Scalar::AnyDecimal)
 }
 
 fn sql_type(kind: &Type) -> String {
@@ -194,6 +231,16 @@ impl Target for Statements {
             _ if new.has_default != old.has_default => format!("SET DEFAULT {PLACEHOLDER}"),
             _ if old.sql == *kind => "DROP NOT NULL".into(),
             _ if self.widens(change) => format!("TYPE {kind}"),
+            // Weir stores an instant in a column without a zone as UTC. A plain cast would use the
+            // session's zone.
+            (
+                Some(Scalar::Time(Clock::Date | Clock::Local, _)),
+                Domain::Single(Scalar::Time(Clock::Utc, _)),
+            ) => format!("TYPE {kind} USING {column}::timestamp AT TIME ZONE 'UTC'"),
+            (Some(Scalar::Time(Clock::Utc, _)), Domain::Single(Scalar::Time(Clock::Local, _))) => {
+                format!("TYPE {kind} USING {column} AT TIME ZONE 'UTC'")
+            }
+            _ if is_float_to_decimal(change) => format!("TYPE {kind} USING {column}::text::{kind}"),
             (Some(Scalar::Text(_)), _) => format!("TYPE {kind} USING {column}::{kind}"),
             (_, Domain::Single(Scalar::Json)) => format!("TYPE {kind} USING to_jsonb({column})"),
             (Some(_), Domain::List(_)) => format!(
@@ -205,6 +252,45 @@ impl Target for Statements {
             _ => format!("TYPE {kind} USING {column}::{kind}"),
         };
         format!("ALTER TABLE {} ALTER COLUMN {column} {action}", self.0)
+    }
+
+    fn keeps_values(&self, change @ Change { old, new, .. }: &Change) -> bool {
+        let old = &old.as_ref().unwrap_or(new).domain;
+        let is_instant = |scalar| matches!(scalar, Scalar::Time(Clock::Utc, _));
+        match (old, &new.domain) {
+            (Domain::Single(Scalar::Text(_)), _) => change.is_exact(),
+            (_, Domain::Single(Scalar::Json)) => !old.contains(&is_instant),
+            (Domain::Single(_), Domain::List(item)) => item.domain.covers(old),
+            // The statement for an array has no time zone.
+            (Domain::List(_), _)
+                if old.contains(&is_instant) != new.domain.contains(&is_instant) =>
+            {
+                false
+            }
+            _ => change.is_exact() || is_float_to_decimal(change),
+        }
+    }
+
+    fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
+        let value = match default {
+            Constant::Time(Clock::Utc, time) => format!("{time}+00"),
+            other => other.text().to_owned(),
+        };
+        Some(format!(
+            "ALTER TABLE {} ADD COLUMN {} DEFAULT {}",
+            self.0,
+            declare(column),
+            text(&value).trim_start()
+        ))
+    }
+
+    fn rename_column(&self, _: &Table, old: &str, new: &str) -> Option<String> {
+        Some(format!(
+            "ALTER TABLE {} RENAME COLUMN {} TO {}",
+            self.0,
+            name(old),
+            name(new)
+        ))
     }
 
     fn rekey(&self, table: &Table, key: &[Change]) -> Option<String> {

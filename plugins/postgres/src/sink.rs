@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::Mode;
@@ -130,6 +131,21 @@ impl Sink {
 impl weir_sdk::Look for Sink {
     fn look(&self, schema: &Schema) -> Fit {
         self.keeper.look(schema)
+    }
+}
+
+impl Migrate for Sink {
+    fn keeps_copy(&self) -> bool {
+        self.keeper.keeps_copy()
+    }
+
+    fn migrate(&mut self, request: &Request) -> Result<Outcome, Error> {
+        let db = self.sessions.take(&self.config)?;
+        ddl::migrate(db, &self.config, &mut self.keeper, request)
+    }
+
+    fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
+        ddl::move_aside(&mut self.sessions.take(&self.config)?, &self.config, suffix)
     }
 }
 

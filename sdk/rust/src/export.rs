@@ -3,6 +3,7 @@
 mod convert;
 #[cfg(feature = "patterns")]
 pub mod deferred;
+pub mod migration;
 
 use std::cell::RefCell;
 use std::thread::LocalKey;
@@ -59,6 +60,8 @@ pub mod look {
 /// | `export!(MySink, timer)` | a [`Plugin`] and its [`Timer`](crate::Timer) |
 /// | `export!(MySink, look)` | a [`Plugin`] and its [`Look`](crate::Look) |
 /// | `export!(MySink, deferred)` | a `DeferredSink` |
+/// | `export!(MySink, look, migrate)` | a [`Plugin`], its [`Look`](crate::Look) and its [`Migrate`](crate::migration::Migrate) |
+/// | `export!(MySink, deferred, migrate)` | a `DeferredSink` and its [`Migrate`](crate::migration::Migrate) |
 #[macro_export]
 macro_rules! export {
     ($sink:ty) => { $crate::export!(@with $sink, WeirExports, INSTANCE,); };
@@ -74,28 +77,57 @@ macro_rules! export {
     };
     ($sink:ty, look) => {
         $crate::export!(@with $sink, WeirExports, INSTANCE,
-            impl $crate::export::look::exports::weir::table::look::Guest for WeirExports {
-                fn look() -> $crate::schema::table::Fit {
-                    $crate::export::call(&INSTANCE, |sink| Ok(sink.look())).unwrap_or($crate::schema::table::Fit::Changes)
-                }
-            }
-            $crate::export::look::export!(WeirExports with_types_in $crate::export::look);
+            $crate::export!(@look WeirExports, INSTANCE);
         );
     };
-    ($sink:ty, deferred) => {
+    ($sink:ty, look, migrate) => {
+        $crate::export!(@with $sink, WeirExports, INSTANCE,
+            $crate::export!(@look WeirExports, INSTANCE);
+            $crate::export!(@migrate WeirExports, INSTANCE);
+        );
+    };
+    ($sink:ty, deferred) => { $crate::export!(@deferred $sink, WeirExports, INSTANCE,); };
+    ($sink:ty, deferred, migrate) => {
+        $crate::export!(@deferred $sink, WeirExports, INSTANCE,
+            $crate::export!(@migrate WeirExports, INSTANCE);
+        );
+    };
+    (@look $exports:ident, $slot:ident) => {
+        impl $crate::export::look::exports::weir::table::look::Guest for $exports {
+            fn look() -> $crate::schema::table::Fit {
+                $crate::export::call(&$slot, |sink| Ok(sink.look())).unwrap_or($crate::schema::table::Fit::Changes)
+            }
+        }
+        $crate::export::look::export!($exports with_types_in $crate::export::look);
+    };
+    (@migrate $exports:ident, $slot:ident) => {
+        impl $crate::export::migration::Guest for $exports {
+            fn keeps_copy() -> bool {
+                $crate::export::migration::keeps_copy(&$slot)
+            }
+            fn migrate(request: $crate::migration::Request) -> Result<$crate::migration::Outcome, $crate::export::migration::Failure> {
+                $crate::export::migration::migrate(&$slot, &request)
+            }
+            fn move_aside(suffix: String) -> Result<Option<String>, $crate::export::migration::Failure> {
+                $crate::export::migration::move_aside(&$slot, &suffix)
+            }
+        }
+        $crate::export::migration::bindings::export!($exports with_types_in $crate::export::migration::bindings);
+    };
+    (@deferred $sink:ty, $exports:ident, $slot:ident, $($more:tt)*) => {
         const _: () = {
             use ::std::{cell::RefCell, result::Result};
 
             $crate::export!(@project);
-            struct WeirExports;
-            ::std::thread_local!(static INSTANCE: RefCell<Option<$sink>> = const { RefCell::new(None) });
+            struct $exports;
+            ::std::thread_local!(static $slot: RefCell<Option<$sink>> = const { RefCell::new(None) });
 
-            impl $crate::export::deferred::bindings::exports::weir::deferred::sender::Guest for WeirExports {
+            impl $crate::export::deferred::bindings::exports::weir::deferred::sender::Guest for $exports {
                 fn describe() -> $crate::export::Description {
                     $crate::export::deferred::describe::<$sink>(env!("CARGO_PKG_VERSION"))
                 }
                 fn open(setup: $crate::export::wit::Setup) -> Result<$crate::export::wit::Profile, $crate::export::wit::Error> {
-                    $crate::export::deferred::open(&INSTANCE, setup)
+                    $crate::export::deferred::open(&$slot, setup)
                 }
                 fn send(
                     key: String,
@@ -103,10 +135,11 @@ macro_rules! export {
                     part: Vec<$crate::export::wit::RecordBatch>,
                     sent_before_s: Option<u32>,
                 ) -> Result<(), $crate::export::wit::Error> {
-                    $crate::export::deferred::send(&INSTANCE, &key, &input, part, sent_before_s)
+                    $crate::export::deferred::send(&$slot, &key, &input, part, sent_before_s)
                 }
             }
-            $crate::export::deferred::bindings::export!(WeirExports with_types_in $crate::export::deferred::bindings);
+            $crate::export::deferred::bindings::export!($exports with_types_in $crate::export::deferred::bindings);
+            $($more)*
         };
     };
     (@project) => {

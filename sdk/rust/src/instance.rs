@@ -1,6 +1,7 @@
 //! Holds the open transaction between calls, and refuses calls that the contract forbids.
 
 use crate::error::broken;
+use crate::migration::{Migrate, Outcome, Request};
 use crate::schema::table::Fit;
 use crate::{
     Batch, Error, Plugin, Prepared, Profile, Rejection, Role, Setup, Sink, Timer, Transaction,
@@ -133,6 +134,20 @@ impl<S: crate::Look> Instance<S> {
     /// fit.
     pub fn look(&self) -> Fit {
         crate::schema::of_batch().map_or(Fit::Fits, |schema| self.sink.look(&schema))
+    }
+}
+
+impl<S: Sink + Migrate> Migrate for Instance<S> {
+    fn keeps_copy(&self) -> bool {
+        self.sink.keeps_copy()
+    }
+
+    fn migrate(&mut self, request: &Request) -> Result<Outcome, Error> {
+        self.sink.migrate(request)
+    }
+
+    fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
+        self.sink.move_aside(suffix)
     }
 }
 

@@ -21,6 +21,7 @@ mod instance;
 #[cfg(feature = "patterns")]
 pub mod keyed;
 pub mod log;
+pub mod migration;
 #[cfg(all(feature = "patterns", feature = "tcp"))]
 pub mod net;
 pub mod schema;

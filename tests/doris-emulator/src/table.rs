@@ -62,6 +62,10 @@ pub struct Clauses {
     pub(crate) version: u32,
     /// Transactions with a lower id began before a VARCHAR got another length.
     pub(crate) resized_at: i64,
+    /// The renames of columns, oldest first: the id of the next transaction at that time, the old
+    /// name and the new name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) renames: Vec<(i64, String, String)>,
 }
 
 /// The partition of a column's value.
@@ -79,6 +83,29 @@ fn yes() -> bool {
 }
 
 impl TableSpec {
+    /// Renames a column everywhere in the definition. `next` is the id of the next transaction.
+    pub(crate) fn rename_column(&mut self, from: String, to: String, next: i64) {
+        let names = self.columns.iter_mut().map(|column| &mut column.name);
+        let names = names
+            .chain(&mut self.keys)
+            .chain(&mut self.sequence)
+            .chain(&mut self.clauses.hashed);
+        for name in names.filter(|name| **name == from) {
+            name.clone_from(&to);
+        }
+        self.clauses.renames.push((next, from, to));
+    }
+
+    /// Today's name of the column that had this name when `transaction` began.
+    pub(crate) fn current_name(&self, mut name: String, transaction: i64) -> String {
+        for (next, from, to) in &self.clauses.renames {
+            if transaction < *next && name == *from {
+                name.clone_from(to);
+            }
+        }
+        name
+    }
+
     /// A table that keeps every row that can be parsed, of any shape.
     pub fn any(db: impl Into<String>, table: impl Into<String>) -> Self {
         Self {

@@ -74,6 +74,7 @@ impl Ends {
             definition: weir_protocol::Hash::of(b"simulation"),
             record_ids: Default::default(),
             settles_only: false,
+            stops_at_migrations: true,
         }
     }
 }

@@ -367,6 +367,19 @@ impl Ledger for HostLedger {
         Ok(())
     }
 
+    async fn save_schema_history(
+        &self,
+        _pipeline: &PipelineId,
+        _generation: Generation,
+        _history: &[u8],
+    ) -> Result<(), LedgerError> {
+        Ok(())
+    }
+
+    async fn schema_history(&self, _pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
+        Ok(None)
+    }
+
     async fn scan_state(&self, _pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
         Ok(None)
     }

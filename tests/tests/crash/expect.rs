@@ -122,6 +122,7 @@ impl Point {
                 _,
             ) => false,
             (Effect::WriteOutput | Effect::WriteState | Effect::RemoveFile, _) => false,
+            (Effect::Migrate, _) => false,
             (Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool, _) => false,
         }
     }
@@ -146,7 +147,9 @@ impl Point {
                 decided > pass / 3
                     && (made == 0 || found.shown.doris.found + found.shown.files.found > 0)
             }
-            Effect::Begin | Effect::Invoke | Effect::Abort | Effect::Tick => false,
+            Effect::Begin | Effect::Invoke | Effect::Abort | Effect::Tick | Effect::Migrate => {
+                false
+            }
             Effect::RefillBegin | Effect::RefillInvoke | Effect::RefillPrecommit => false,
             Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool => false,
         }

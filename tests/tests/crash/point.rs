@@ -126,6 +126,8 @@ fn effect(step: Effect) -> &'static [Passed] {
         Effect::RemoveFile => &[(Scenario::Window, &[1, 3])],
         // Only the pipeline of `crate::deferred` passes these.
         Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool => &[],
+        // Only a copy of a database table passes it.
+        Effect::Migrate => &[],
     }
 }
 
@@ -165,6 +167,8 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
         LedgerStep::WriteNotes => &[],
         // Only `weir pause` and `weir resume` pass it.
         LedgerStep::WritePause => &[],
+        // Only a copy of a database table passes it.
+        LedgerStep::SaveSchemaHistory => &[],
         LedgerStep::Discharge => &[(Scenario::Leftovers, &[1])],
         LedgerStep::StepDown | LedgerStep::ReleaseLease => &[
             (Scenario::Run, &[1]),

@@ -20,6 +20,7 @@ const READS: &[(&str, &str)] = &[
     ("times", "reads, for people"),
     ("pipelines", "reads"),
     ("scan_state", "reads"),
+    ("schema_history", "reads"),
     ("notes", "reads"),
     ("configurations", "reads"),
     ("finished", "reads"),
@@ -127,6 +128,9 @@ fn every_step_has_a_scenario() -> Result<(), String> {
             || deferred::passes(step)
             // `end_to_end/pause.rs` of the system tests crashes commands around this step.
             || step == Step::Ledger(weir_ledger::Step::WritePause)
+            // `tables/migrations.rs` of the system tests crashes around these steps.
+            || step == Step::Ledger(weir_ledger::Step::SaveSchemaHistory)
+            || step == Step::Effect(weir_pipeline::effect::Effect::Migrate)
     };
     let without: Vec<Step> = Step::all().filter(|step| !is_passed(*step)).collect();
     if without.is_empty() {

@@ -112,6 +112,16 @@ impl<'a> Datum<'a> {
         }
     }
 
+    /// The defaults of the same fields as [`Datum::columns`], each as the JSON that a record with
+    /// that value would have. A default that cannot be converted is left out.
+    pub fn defaults(&self, inside: Option<&str>) -> Vec<(String, String)> {
+        match self {
+            Self::Json(_) | Self::Protobuf(..) => Vec::new(),
+            Self::Connect(schema, _) => schema.defaults(inside),
+            Self::Avro(schema, _) => schema.defaults(inside),
+        }
+    }
+
     /// The full name of its Avro record or Protobuf message.
     pub fn record_name(self) -> Option<&'a str> {
         match self {

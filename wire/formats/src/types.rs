@@ -183,19 +183,42 @@ pub struct Details {
     pub key: Vec<String>,
     /// The fields whose bytes are a string of bits, with the lowest byte first.
     pub bits: Vec<String>,
+    /// The name of each field that has a default, and that default as JSON.
+    pub defaults: Vec<(String, String)>,
+    /// Whether the schema describes only a record's key, as that of a tombstone does.
+    pub is_key_only: bool,
 }
 
 impl Details {
     /// Creates the details from the key's fields in the source's order, and the bit-string fields.
     pub fn new(key: Vec<String>, bits: Vec<String>) -> Self {
-        Self { key, bits }
+        Self {
+            key,
+            bits,
+            ..Self::default()
+        }
+    }
+
+    /// Returns these details with another order of the key's fields.
+    #[must_use]
+    pub fn with_key(&self, key: Vec<String>) -> Self {
+        Self {
+            key,
+            ..self.clone()
+        }
     }
 }
 
 impl Schema {
     /// Sets the schema's details, and drops those that do not apply to its columns.
     #[must_use]
-    pub fn with_details(mut self, Details { key, bits }: &Details) -> Self {
+    pub fn with_details(mut self, details: &Details) -> Self {
+        let Details {
+            key,
+            bits,
+            defaults,
+            is_key_only,
+        } = details;
         let own = self.key();
         let is_other_order =
             own != *key && own.len() == key.len() && own.iter().all(|name| key.contains(name));
@@ -203,14 +226,20 @@ impl Schema {
             self.get(name)
                 .is_some_and(|column| column.kind == Some(Type::Bytes))
         };
-        self.details = Details::new(
-            if is_other_order {
+        // A field without a type may have been changed by a step, so its default no longer holds.
+        let has_type = |(name, _): &&(String, String)| {
+            self.get(name).is_some_and(|column| column.kind.is_some())
+        };
+        self.details = Details {
+            key: if is_other_order {
                 key.clone()
             } else {
                 Vec::new()
             },
-            bits.iter().filter(is_binary).cloned().collect(),
-        );
+            bits: bits.iter().filter(is_binary).cloned().collect(),
+            defaults: defaults.iter().filter(has_type).cloned().collect(),
+            is_key_only: *is_key_only,
+        };
         if self.details != Details::default() {
             let mut hash = DefaultHasher::new();
             (&self.columns, &self.details).hash(&mut hash);
@@ -270,14 +299,11 @@ impl Schema {
             },
             None => new.clone(),
         };
-        let details = Details::new(
-            if keeps_key {
-                self.key()
-            } else {
-                declared.key()
-            },
-            self.details.bits.clone(),
-        );
+        let details = self.details.with_key(if keeps_key {
+            self.key()
+        } else {
+            declared.key()
+        });
         own.chain(declared.columns.iter().map(replace))
             .collect::<Self>()
             .with_details(&details)

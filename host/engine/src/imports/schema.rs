@@ -24,6 +24,8 @@ pub(crate) struct Schemas {
     pub(crate) statements: Vec<String>,
     pub(crate) touched: Option<Touched>,
     pub(crate) table: super::table::Table,
+    /// The functions that read the schemas of a migration, if the instance exports them.
+    pub(crate) migrations: Option<crate::bindings::Migrations>,
 }
 
 impl Schemas {

@@ -215,7 +215,7 @@ async fn list<S: Sql>(
     Ok(())
 }
 
-/// The inverse of [`name`].
+/// Divides a dead letter's [`name`] into its split and its record number.
 pub(super) fn split_and_record(name: &str) -> Result<(&str, u64), LedgerError> {
     name.rsplit_once(' ')
         .and_then(|(split, record)| Some((split, record.parse().ok()?)))

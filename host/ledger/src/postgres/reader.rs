@@ -102,6 +102,12 @@ impl LedgerReader for PostgresReader {
         Ok(counts)
     }
 
+    async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
+        let mut session = self.slot.begin_reading().await?;
+        let history = crate::schema_history::read_if_migrated(session.conn(), pipeline).await;
+        session.end_with(history).await
+    }
+
     async fn pauses(&self) -> Result<Pauses, LedgerError> {
         let mut session = self.slot.begin_reading().await?;
         let pauses = pause::stored::all_if_migrated(session.conn()).await;

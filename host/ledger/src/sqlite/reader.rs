@@ -102,6 +102,10 @@ impl LedgerReader for SqliteReader {
         read(&self.path, &OpenLetters).await
     }
 
+    async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
+        read(&self.path, &SchemaHistoryQuery(pipeline)).await
+    }
+
     async fn pauses(&self) -> Result<Pauses, LedgerError> {
         read(&self.path, &PausesQuery).await
     }
@@ -188,6 +192,15 @@ impl Question for OpenLetters {
     type Answer = BTreeMap<PipelineId, u64>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Self::Answer, LedgerError> {
         count_open(conn).await
+    }
+}
+
+struct SchemaHistoryQuery<'a>(&'a PipelineId);
+
+impl Question for SchemaHistoryQuery<'_> {
+    type Answer = Option<Vec<u8>>;
+    async fn ask(&self, conn: &mut SqliteConnection) -> Result<Option<Vec<u8>>, LedgerError> {
+        crate::schema_history::read_if_migrated(conn, self.0).await
     }
 }
 

@@ -42,5 +42,9 @@ weir_protocol::codes! {
         "Check the folder's permissions and free space. Weir retries. If one spool file stays unreadable, delete it, and Weir reads its records from the source again.";
     PART_REFUSED = "part-refused", User, Never, "The target of a deferred sink rejects a part (the records of one request).",
         "Fix the target so that it accepts the part, or configure `set_aside` for the sink, with room for another file. Weir retries, but a run without `follow` ends if the sink itself rejects a record. A changed type in `types` does not apply to a waiting part: set the part aside, and then use `weir replay`. If the part is too large, lower the sink's size limit, run `weir resolve --as lost`, and restart the host.";
+    MIGRATION_UNCLEAR = "migration-unclear", User, Never, "The source's schema has changed, and Weir cannot tell what that means for the rows of the copy.",
+        "Look at the migration that the source has run, and follow the advice in the error message that fits it. `weir resync PIPELINE` is right for every migration. To continue at such changes, and accept a copy that may differ, set the pipeline's `on_migration: continue`.";
+    RESYNC_INCOMPLETE = "resync-incomplete", User, Never, "`weir resync` was interrupted before it had recorded the pipeline's new offsets.",
+        "Run `weir resync PIPELINE` again.";
     INTERNAL = "internal", Host, Never, "The host had an internal error.";
 }

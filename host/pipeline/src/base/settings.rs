@@ -42,6 +42,8 @@ pub struct Settings {
     pub definition: Hash,
     /// Whether the record ids that idempotent sinks see include the pipeline's name.
     pub record_ids: RecordIds,
+    /// Whether the pipeline stops at a migration that may have changed the rows of its copies.
+    pub stops_at_migrations: bool,
     /// Whether the pipeline only settles its transactions and reads nothing, as for `weir reset`.
     pub settles_only: bool,
 }

@@ -10,6 +10,8 @@ use weir_protocol::invariants::Event;
 use weir_protocol::{
     AbortPermit, Attempt, CommitPermit, Generation, RightToCommit, SinkId, Transaction, Verdict,
 };
+use weir_records::migration::{Outcome, Request};
+use weir_records::schema::Schema;
 use weir_records::{
     AbortAnswer, Batch, CommitFailure, Committer, OpenWriter, PluginError, Prepared, Rejection,
     SendCall, Sender, Writer,
@@ -19,6 +21,7 @@ use crate::base::faults;
 use crate::base::lease::Lease;
 use crate::base::stop::Stop;
 use crate::effects::monitor::SharedMonitor;
+use crate::ports::endpoints::Sink;
 use crate::ports::folder::Folder;
 use crate::ports::state_name::{FileKind, FileName};
 use crate::ports::state_store::{StateStore, retry_while_unavailable};
@@ -44,6 +47,8 @@ pub enum Effect {
     Abort,
     /// A sink's timer is called, so that the sink can work on records that it has committed.
     Tick,
+    /// A sink changes its table for a schema migration of the source.
+    Migrate,
     /// A window's rows or late records are written to a file.
     WriteOutput,
     /// A window's state is written to a file.
@@ -62,7 +67,7 @@ pub enum Effect {
 
 impl Effect {
     /// Every effect.
-    pub const ALL: [Effect; 16] = [
+    pub const ALL: [Effect; 17] = [
         Effect::Begin,
         Effect::Invoke,
         Effect::Precommit,
@@ -72,6 +77,7 @@ impl Effect {
         Effect::Commit,
         Effect::Abort,
         Effect::Tick,
+        Effect::Migrate,
         Effect::WriteOutput,
         Effect::WriteState,
         Effect::RemoveFile,
@@ -97,6 +103,7 @@ impl Effect {
             Effect::Commit => ["sink.commit.before", "sink.commit.after"],
             Effect::Abort => ["sink.abort.before", "sink.abort.after"],
             Effect::Tick => ["sink.tick.before", "sink.tick.after"],
+            Effect::Migrate => ["sink.migrate.before", "sink.migrate.after"],
             Effect::WriteOutput => ["state.write-output.before", "state.write-output.after"],
             Effect::WriteState => ["state.write-state.before", "state.write-state.after"],
             Effect::RemoveFile => ["state.remove.before", "state.remove.after"],
@@ -293,6 +300,18 @@ impl Effects {
     ) -> Result<Option<Duration>, EffectError> {
         let after = self.before(Effect::Tick, None).await?;
         let answer = committer.tick(last).await;
+        faults::point(after);
+        answer.map_err(EffectError::Plugin)
+    }
+
+    pub(crate) async fn migrate(
+        &self,
+        sink: &dyn Sink,
+        schemas: Vec<std::sync::Arc<Schema>>,
+        request: Request,
+    ) -> Result<Outcome, EffectError> {
+        let after = self.before(Effect::Migrate, None).await?;
+        let answer = sink.migrate(schemas, request).await;
         faults::point(after);
         answer.map_err(EffectError::Plugin)
     }

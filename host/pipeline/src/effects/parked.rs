@@ -7,6 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use weir_protocol::{Lane, SplitId};
 use weir_records::schema::Fit;
 
+use crate::base::schema_history::NewSchema;
 use crate::effects::schemas::BatchShape;
 
 #[derive(Debug, Default)]
@@ -31,6 +32,8 @@ pub(crate) struct ParkedSplit {
     pub(crate) lane: Lane,
     pub(crate) shape: BatchShape,
     pub(crate) fit: Fit,
+    /// The batch's schema, if the pipeline's copies must follow a migration to it first.
+    pub(crate) migration: Option<NewSchema>,
 }
 
 impl ParkedSplits {
@@ -38,7 +41,8 @@ impl ParkedSplits {
     /// the batch now, and parks the split otherwise.
     pub(crate) fn pass(&self, split: ParkedSplit) -> bool {
         let state = &mut *self.lock();
-        let is_admitted = state.admitted.as_ref() == Some(&split.shape);
+        let is_admitted =
+            split.migration.is_none() && state.admitted.as_ref() == Some(&split.shape);
         let passes = is_admitted || split.fit == Fit::Fits;
         state.is_unused &= !is_admitted;
         state.splits.retain(|other| other.id != split.id);
@@ -63,6 +67,18 @@ impl ParkedSplits {
         self.is_due.store(true, Relaxed);
     }
 
+    /// The new schemas for which the splits wait. The list is empty if any split waits for
+    /// something else, because that split's records may be older.
+    pub(crate) fn migrations(&self) -> Vec<NewSchema> {
+        let all = self
+            .lock()
+            .splits
+            .iter()
+            .map(|split| split.migration.clone())
+            .collect();
+        Option::unwrap_or_default(all)
+    }
+
     /// Admits the schema of one parked split, and returns all parked splits so that they can try
     /// again. A schema that would stop the pipeline is chosen last. Call this only when all
     /// transactions are confirmed.
@@ -71,6 +87,7 @@ impl ParkedSplits {
         state.admitted = state
             .splits
             .iter()
+            .filter(|split| split.migration.is_none())
             .min_by_key(|split| split.fit)
             .map(|split| split.shape.clone());
         state.is_unused = state.admitted.is_some();

@@ -9,6 +9,8 @@ use weir_records::schema::{self, Header, Memo, Schema};
 use weir_records::{Batch, Cause, Format, Input, PluginError};
 use weir_steps::{Inputs, Steps};
 
+use crate::effects::copies::CopyTracker;
+
 /// The schema and the CSV header of a batch, which together determine its columns.
 #[derive(Clone, Debug)]
 pub(crate) struct BatchShape {
@@ -108,13 +110,33 @@ pub(crate) struct SinkSchemas {
     /// See [`Sink::fixed_schema`](crate::Sink::fixed_schema).
     pub(crate) fixed: BTreeMap<SinkId, Arc<Schema>>,
     pub(crate) awaited: Arc<AwaitedSchemas>,
+    /// Present if a sink keeps a copy of the table whose changes the source delivers.
+    pub(crate) copies: Option<CopyTracker>,
     pub(crate) generation: Generation,
     /// Whether any sink has asked for the schemas of the records.
     pub(crate) are_wanted: bool,
 }
 
 impl SinkSchemas {
-    pub(crate) fn of(
+    /// The schema with which a sink gets a batch: with the current names of an older schema's
+    /// fields, and with the declared types.
+    pub(crate) fn of(&self, sink: &SinkId, mut shape: BatchShape) -> Option<Arc<Schema>> {
+        if let Some((copies, schema)) = self.copies.as_ref().zip(shape.schema.as_ref()) {
+            shape.schema = copies.current_schema(sink, schema).or(shape.schema);
+        }
+        self.with_types(sink, shape)
+    }
+
+    /// Applies the declared types to a schema of change events.
+    pub(crate) fn declared_over(&self, sink: &SinkId, schema: Schema) -> Option<Arc<Schema>> {
+        let shape = BatchShape {
+            schema: Some(schema.into()),
+            header: None,
+        };
+        self.with_types(sink, shape)
+    }
+
+    fn with_types(
         &self,
         sink: &SinkId,
         BatchShape { schema, header }: BatchShape,
@@ -126,15 +148,20 @@ impl SinkSchemas {
         }
     }
 
-    /// The batch with the declared types, if the sink has some.
+    /// The batch as a sink gets it, with the schema of [`SinkSchemas::of`]. Returns `None` if that
+    /// is the batch itself.
     #[inline]
     pub(crate) fn declare(&self, sink: &SinkId, batch: &Batch) -> Option<Box<Batch>> {
-        (self.declared.contains_key(sink) || self.fixed.contains_key(sink)).then(|| {
-            Box::new(Batch {
-                schema: self.of(sink, BatchShape::of(batch)),
-                ..batch.clone()
-            })
-        })
+        let renamed = self
+            .copies
+            .as_ref()
+            .and_then(|it| it.with_current_names(sink, batch).map(Box::new));
+        if !self.declared.contains_key(sink) && !self.fixed.contains_key(sink) {
+            return renamed;
+        }
+        let mut batch = renamed.unwrap_or_else(|| Box::new(batch.clone()));
+        batch.schema = self.with_types(sink, BatchShape::of(&batch));
+        Some(batch)
     }
 
     pub(crate) fn awaited_by(&self, sink: &SinkId) -> Vec<Arc<Schema>> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use weir_protocol::{Code, Lane, LedgerId, PipelineId, PreparedHandle, SinkId, SinkManifest};
+use weir_records::migration::{Applied, Outcome, Request};
 use weir_records::schema::Schema;
 use weir_records::source::{Source, SourceError};
 use weir_records::{Committer, Input, OpenRequest, PluginError, Profile, Sender, Writer};
@@ -46,6 +47,11 @@ pub trait Endpoints: Send + Sync {
 
     /// The input format, as far as it is known without reading.
     fn input(&self) -> Input;
+
+    /// Whether the source delivers the change events of a database table.
+    fn gives_changes(&self) -> bool {
+        false
+    }
 
     /// Every sink for these formats, including the dead-letter sink.
     fn sinks(&self, inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>>;
@@ -161,6 +167,16 @@ pub trait Sink: Send + Sync {
 
     /// Opens an instance that commits and aborts.
     async fn open_committer(&self) -> Result<Committer, PluginError>;
+
+    /// Changes the sink's table for a migration. `schemas` are the previous one, if it is known,
+    /// and the new one. Only a sink whose profile says that it keeps a copy gets this call.
+    async fn migrate(
+        &self,
+        _schemas: Vec<Arc<Schema>>,
+        _request: Request,
+    ) -> Result<Outcome, PluginError> {
+        Ok(Outcome::Applied(Applied::default()))
+    }
 
     /// Fails if nothing listens at the target's address. This check is separate because a committer
     /// may open without contacting the target.

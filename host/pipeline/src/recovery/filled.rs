@@ -11,12 +11,14 @@ use weir_protocol::{
 
 use crate::base::ask;
 
+use crate::base::schema_history::SchemaHistory;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 
 /// The sinks whose targets hold records, according to the decisions that the ledger still lists.
-pub fn by_decisions(facts: &PipelineFacts) -> BTreeSet<SinkId> {
+/// The epochs up to `resynced_after` do not count, because their tables were moved aside.
+pub fn by_decisions(facts: &PipelineFacts, resynced_after: Option<Epoch>) -> BTreeSet<SinkId> {
     let Ok(state) = PipelineState::from_facts(facts) else {
         return BTreeSet::new();
     };
@@ -39,7 +41,8 @@ pub fn by_decisions(facts: &PipelineFacts) -> BTreeSet<SinkId> {
         .decisions
         .iter()
         .rev()
-        .take_while(|decision| decision.rewound_to != Some(Epoch::GENESIS));
+        .take_while(|decision| decision.rewound_to != Some(Epoch::GENESIS))
+        .filter(|decision| Some(decision.epoch) > resynced_after);
     decisions
         .flat_map(|decision| decision.prepared())
         .filter(has_filled)
@@ -47,7 +50,7 @@ pub fn by_decisions(facts: &PipelineFacts) -> BTreeSet<SinkId> {
         .collect()
 }
 
-/// Removes the notes of all filled tables. A rewind to the beginning calls this.
+/// Removes the notes of all filled tables. A rewind to the beginning and a resync call this.
 pub(crate) async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<(), LedgerError> {
     let mut notes = ledger.notes(&facts.pipeline).await?;
     notes.retain(|note| matches!(note, Note::Filled { .. }));
@@ -110,7 +113,12 @@ impl UnfilledTables {
             context.sink(&sink.sink)?.note_filled();
         }
         if *pipeline == context.pipeline {
-            unfilled.note(context, &by_decisions(facts)).await?;
+            let copies = context.effects.schemas.copies.as_ref();
+            let resynced_after =
+                copies.and_then(|copies| copies.read(SchemaHistory::resynced_after));
+            unfilled
+                .note(context, &by_decisions(facts, resynced_after))
+                .await?;
         }
         Ok(unfilled)
     }

@@ -5,16 +5,20 @@
 //! source and writers, `lanes` begins and ends epochs, `decide` writes decisions, and `settle`
 //! commits, repairs and confirms. `finish` ends the generation. `delivery` handles the two weaker
 //! deliveries, `scan_state` saves the source's scan state, and `publish` publishes progress.
+//! For a copy of a database table, `migrate` follows the source's migrations, and `snapshot` ends a
+//! resync.
 
 mod decide;
 mod delivery;
 mod finish;
 mod lanes;
+mod migrate;
 mod open;
 mod phase;
 mod publish;
 mod scan_state;
 mod settle;
+mod snapshot;
 mod start;
 
 use std::collections::BTreeMap;
@@ -31,6 +35,7 @@ use weir_steps::Inputs;
 use crate::base::checkpoint::CheckpointRequests;
 use crate::base::clock;
 use crate::base::lease::Lease;
+use crate::base::schema_history::SchemaHistory;
 use crate::base::settings::Settings;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::{Stop, Then};
@@ -51,6 +56,7 @@ use phase::DriverPhase;
 use publish::SourceFigures;
 use scan_state::ScanStateSaver;
 use settle::Commits;
+use snapshot::SnapshotWait;
 
 /// How long decided handles may take to commit once the pipeline is asked to stop.
 pub(crate) const COMMIT_GRACE: Duration = Duration::from_secs(30);
@@ -71,6 +77,9 @@ pub(crate) enum GenerationEnd {
     /// A shutdown was requested, and there was no time to finish the epoch or to commit it. The
     /// next start continues that work.
     Outstanding,
+    /// A sink has changed its table for a migration, so the pipeline needs new instances.
+    /// Everything read is visible.
+    Migrated,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -183,6 +192,7 @@ struct Driver<'a> {
     deliveries: Deliveries,
     sweeper: Sweeper,
     unfilled: UnfilledTables,
+    snapshot: SnapshotWait,
     ages: Ages,
     scan_state: ScanStateSaver,
     figures: SourceFigures,
@@ -213,11 +223,21 @@ impl Driver<'_> {
                 }
             }
             self.publish();
-            if let Some(ending) = self.finished().await? {
+            let ending = self.finished().await?;
+            if self.purpose == GenerationPurpose::Run {
+                let is_at_end = ending == Some(GenerationEnd::EndOfInput);
+                self.snapshot
+                    .advance(&self.context, self.decisions.state(), is_at_end)
+                    .await?;
+            }
+            if let Some(ending) = ending {
                 return Ok(ending);
             }
             if self.may_fill() && self.undecided() == 0 {
                 self.decide_beginnings().await?;
+            }
+            if self.may_fill() && self.is_all_visible() && Box::pin(self.migrate()).await {
+                continue;
             }
             if self.may_fill() {
                 self.fill().await;
@@ -345,6 +365,27 @@ impl Driver<'_> {
             .or(self.deliveries.undecided_epoch())
             .unwrap_or(self.decisions.state().head().epoch)
             .next()
+    }
+
+    /// Follows a migration of the source, if one is due. Returns whether the generation ends for it.
+    async fn migrate(&mut self) -> bool {
+        let context = self.context.clone();
+        let Some(copies) = &context.effects.schemas.copies else {
+            return false;
+        };
+        if !context.parked.is_due() && !copies.read(SchemaHistory::has_begun_migration) {
+            return false;
+        }
+        let epoch = self.decisions.state().head().epoch;
+        match migrate::follow(&context, context.parked.migrations(), epoch).await {
+            Ok(false) => return false,
+            // The deadline spares the wait for pending aborts, which the next generation takes over.
+            Ok(true) => self
+                .phase
+                .close(GenerationEnd::Migrated, Some(clock::now() + COMMIT_GRACE)),
+            Err(stop) => self.phase.fail(stop),
+        }
+        true
     }
 
     async fn fill(&mut self) {

@@ -12,6 +12,7 @@ use weir_protocol::{
 };
 
 use crate::base::lease::Lease;
+use crate::base::schema_history::SchemaHistory;
 use crate::base::stop::Stop;
 use crate::base::{ask, clock};
 use crate::recovery::{filled, ids};
@@ -99,6 +100,9 @@ async fn record(
         filled::forget(ledger.as_ref(), &history)
             .await
             .map_err(Stop::from_ledger)?;
+        forget_schemas(ledger.as_ref(), &history)
+            .await
+            .map_err(Stop::from_ledger)?;
     }
     ids::forget(ledger.as_ref(), &history)
         .await
@@ -132,6 +136,14 @@ async fn record(
     Ok(decision)
 }
 
+/// Empties the schema history, so that the copies follow each migration again.
+async fn forget_schemas(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<(), LedgerError> {
+    match ledger.schema_history(&facts.pipeline).await? {
+        Some(_) => SchemaHistory::default().save(ledger, facts).await,
+        None => Ok(()),
+    }
+}
+
 /// Lets a pipeline begin like a new one. Unlike a rewind to the beginning, it forgets the files
 /// that the source has seen.
 pub async fn start_over(
@@ -160,7 +172,10 @@ pub async fn start_over(
 
 /// Drops the replayed records that still wait, because the source gives them again. A queue keeps
 /// them while one of its transactions may need a repair.
-async fn skip_replays(ledger: &Arc<dyn Ledger>, pipeline: &PipelineId) -> Result<(), LedgerError> {
+pub(super) async fn skip_replays(
+    ledger: &Arc<dyn Ledger>,
+    pipeline: &PipelineId,
+) -> Result<(), LedgerError> {
     let Some(queues) = ledger.clone().queues() else {
         return Ok(());
     };

@@ -122,6 +122,8 @@ impl Supervisor {
             let records = self.publisher.records();
             let began = clock::now();
             let mut stop = match self.generation(GenerationPurpose::Run).await {
+                Ok(GenerationEnd::Migrated) if !self.shutdown.asked() => continue,
+                Ok(GenerationEnd::Migrated) => return Ok(GenerationEnd::ShutDown),
                 Ok(ending) => return Ok(ending),
                 Err(stop) => stop,
             };
@@ -295,7 +297,7 @@ impl Supervisor {
     /// that end the pipeline or the host.
     async fn settle(&mut self) -> Result<(), Stop> {
         match Box::pin(self.generation(GenerationPurpose::SettleOnly)).await {
-            Ok(GenerationEnd::ShutDown | GenerationEnd::EndOfInput) => {
+            Ok(GenerationEnd::ShutDown | GenerationEnd::EndOfInput | GenerationEnd::Migrated) => {
                 tracing::info!(
                     pipeline = %self.id,
                     "all transactions of earlier runs are committed or aborted"

@@ -21,6 +21,7 @@ use weir_protocol::{Code, Label, Lane, PipelineId, SinkId};
 use weir_records::source::{PartitionLag, SourceError};
 
 use crate::base::clock;
+use crate::base::schema_history::Doubt;
 use crate::base::stop::Stop;
 use crate::status::budget::Prepared;
 pub use window::WindowProgress;
@@ -132,6 +133,9 @@ pub struct PipelineProgress {
     /// The splits that cannot be read to their end now.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub blocked: Vec<Blocked>,
+    /// The reasons why the pipeline's copies may differ from their source.
+    #[serde(rename = "may_differ", skip_serializing_if = "Vec::is_empty")]
+    pub doubts: Vec<Doubt>,
     /// The progress of the pipeline's window, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowProgress>,

@@ -166,7 +166,7 @@ impl LaneWorker {
     pub(crate) async fn open_writers(&mut self) -> Result<(), Stop> {
         let LaneSetup { context, lane, .. } = &*self.setup;
         let mut bounds = Bounds::default();
-        let mut looks = false;
+        let mut looks = context.effects.schemas.copies.is_some();
         self.spans_gaps = self.output.writers().is_some();
         for sink in context
             .manifest

@@ -145,6 +145,22 @@ pub(super) enum Command {
                       2026-03-01T08:00:00Z"
     )]
     Rewind(RewindArgs),
+    /// Tell Weir what a schema migration of the source has done, or show why a copy may differ
+    #[command(
+        after_help = "Without flags, the command shows the migration at which the pipeline has \
+                      stopped, and the columns in which its copies may differ from the source. \
+                      With flags, it pauses a running pipeline for a moment.\n\nExample: weir \
+                      migration orders --renamed lang=language"
+    )]
+    Migration(super::migration::MigrationArgs),
+    /// Load the copy of a database table again, from a new snapshot by Debezium
+    #[command(
+        after_help = "The first call pauses the pipeline, and prints the statement that moves the \
+                      old table aside. Run that statement, and call the command again. It then \
+                      skips the older events, resumes the pipeline, and prints the signal that \
+                      asks Debezium for the snapshot.\n\nExample: weir resync orders"
+    )]
+    Resync(super::resync::ResyncArgs),
     /// Back up the ledger and the state of the windows, even while a host is running
     #[command(after_help = "Example: weir backup copy.db")]
     Backup(BackupArgs),

@@ -48,16 +48,56 @@ pub(super) struct ResumeArgs {
     config: ConfigArgs,
 }
 
-/// Records the pause, and waits until the pipeline's transactions are committed or aborted.
+/// A pause that a command asks for.
+pub(super) struct PauseRequest<'a> {
+    pub(super) pipeline: &'a PipelineId,
+    /// How long to wait until the pause is complete.
+    pub(super) timeout: Duration,
+    pub(super) config: &'a ConfigArgs,
+    pub(super) engine: &'a EngineArgs,
+}
+
+impl PauseRequest<'_> {
+    /// Records the pause, and waits until the pipeline's transactions are committed or aborted.
+    pub(super) async fn complete(&self) -> Result<(), Failure> {
+        let id = self.pipeline;
+        let (config, reader) = open_for(self.config, id).await?;
+        let ledger = open(&config).await?;
+        ledger.pause(id).await.map_err(ledger_failure)?;
+        let is_complete = with_notice(id, wait_for_host(self, &*reader)).await?;
+        if !is_complete {
+            complete_without_host(self, &config, &*reader).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether the ledger has a pause for the pipeline, complete or not.
+pub(super) async fn is_paused(reader: &dyn LedgerReader, id: &PipelineId) -> Result<bool, Failure> {
+    Ok(reader
+        .pauses()
+        .await
+        .map_err(ledger_failure)?
+        .contains_key(id))
+}
+
+/// Ends a pause, so that a running host starts the pipeline again.
+pub(super) async fn end_pause(config: &LedgerConfig, id: &PipelineId) -> Result<(), Failure> {
+    let claim = supervisor::command_claim(&open(config).await?)?;
+    let resumed = with_notice(id, weir_pipeline::pause::resume(&claim, id)).await;
+    resumed.map_err(RunError::from)?;
+    Ok(())
+}
+
 pub(super) async fn pause(args: PauseArgs, output: Output) -> Result<Exit, Failure> {
     let id = &args.pipeline;
-    let (config, reader) = open_for(&args.config, id).await?;
-    let ledger = open(&config).await?;
-    ledger.pause(id).await.map_err(ledger_failure)?;
-    let is_complete = with_notice(id, wait_for_host(&args, &*reader)).await?;
-    if !is_complete {
-        complete_without_host(&args, &config, &*reader).await?;
-    }
+    let request = PauseRequest {
+        pipeline: id,
+        timeout: *args.timeout,
+        config: &args.config,
+        engine: &args.engine,
+    };
+    request.complete().await?;
     if output.json {
         output.data(&json!({ "pipeline": id, "paused": true }).to_string());
     } else {
@@ -71,15 +111,9 @@ pub(super) async fn pause(args: PauseArgs, output: Output) -> Result<Exit, Failu
 pub(super) async fn resume(args: ResumeArgs, output: Output) -> Result<Exit, Failure> {
     let id = &args.pipeline;
     let (config, reader) = open_for(&args.config, id).await?;
-    let was_paused = reader
-        .pauses()
-        .await
-        .map_err(ledger_failure)?
-        .contains_key(id);
+    let was_paused = is_paused(&*reader, id).await?;
     if was_paused {
-        let claim = supervisor::command_claim(&open(&config).await?)?;
-        let resumed = with_notice(id, weir_pipeline::pause::resume(&claim, id)).await;
-        resumed.map_err(RunError::from)?;
+        end_pause(&config, id).await?;
     }
     if output.json {
         let data = json!({ "pipeline": id, "paused": false, "was_paused": was_paused });
@@ -121,16 +155,19 @@ async fn open_for(
 }
 
 /// The holder of the ledger's lease, unless that process has provably ended.
-async fn living_host(reader: &dyn LedgerReader) -> Result<Option<Holder>, Failure> {
+pub(super) async fn living_host(reader: &dyn LedgerReader) -> Result<Option<Holder>, Failure> {
     let holder = reader.holder().await.map_err(ledger_failure)?;
     let here = Holder::this_process().ok();
     Ok(holder.filter(|holder| here.is_none_or(|here| !holder.is_gone(&here))))
 }
 
 /// Waits until the host has completed the pause. Returns `false` if no host is running.
-async fn wait_for_host(args: &PauseArgs, reader: &dyn LedgerReader) -> Result<bool, Failure> {
-    let id = &args.pipeline;
-    let deadline = clock::now() + *args.timeout;
+async fn wait_for_host(
+    args: &PauseRequest<'_>,
+    reader: &dyn LedgerReader,
+) -> Result<bool, Failure> {
+    let id = args.pipeline;
+    let deadline = clock::now() + args.timeout;
     loop {
         let Some(pause) = reader.pauses().await.map_err(ledger_failure)?.remove(id) else {
             return Err(ledger_failure(weir_ledger::LedgerError::NotPaused {
@@ -156,16 +193,16 @@ async fn wait_for_host(args: &PauseArgs, reader: &dyn LedgerReader) -> Result<bo
 
 /// Does a host's part of the pause in this process.
 async fn complete_without_host(
-    args: &PauseArgs,
+    args: &PauseRequest<'_>,
     config: &LedgerConfig,
     reader: &dyn LedgerReader,
 ) -> Result<(), Failure> {
-    let id = &args.pipeline;
+    let id = args.pipeline;
     with_pipeline(config, id, async |access| {
         if pending(reader, id).await?.is_empty() {
             return Ok(());
         }
-        let errors = settle(access, &args.config.config, &args.engine, id).await?;
+        let errors = settle(access, &args.config.config, args.engine, id).await?;
         match pending(reader, id).await? {
             none if none.is_empty() => Ok(()),
             pending => Err(incomplete(id, &pending, &errors)),

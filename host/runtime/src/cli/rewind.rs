@@ -79,7 +79,7 @@ async fn to_epoch(
 }
 
 /// Reads a pipeline's history. Fails if the pipeline has moved to Flink.
-async fn facts_to_rewind(
+pub(super) async fn facts_to_rewind(
     access: &PipelineAccess,
     id: &PipelineId,
 ) -> Result<PipelineFacts, Failure> {

@@ -8,6 +8,7 @@ use weir_config::{Draft, ProcessVariables};
 use weir_ledger::{Holder, LedgerReader, Pause, Times};
 use weir_pipeline::host_status::{HostStatus, PipelineStatus};
 use weir_pipeline::owed::Owed;
+use weir_pipeline::schema_history::SchemaHistory;
 use weir_pipeline::window::WindowProgress;
 use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId};
 use weir_service::units::{ago, counted, grouped, time};
@@ -232,6 +233,9 @@ async fn pipelines(
             owed,
             configured,
             open_letters,
+            schemas: SchemaHistory::read(reader, &summary.pipeline)
+                .await
+                .map_err(ledger_failure)?,
             pause: pauses.remove(&summary.pipeline),
             live_status: None,
             is_state_unknown: false,
@@ -248,6 +252,7 @@ struct PipelineReport {
     /// Whether the configuration file still has this pipeline.
     configured: bool,
     open_letters: u64,
+    schemas: SchemaHistory,
     pause: Option<Pause>,
     /// The progress of the pipeline's window, as of the newest decision.
     decided_window: Option<WindowProgress>,
@@ -393,6 +398,12 @@ impl PipelineReport {
                 ),
             });
         }
+        if let Some(message) = self.schemas.stop().filter(|_| self.live_status.is_none()) {
+            remarks.push(format!("{id}: stopped at a migration: {message}"));
+        }
+        for doubt in self.schemas.doubts() {
+            remarks.push(format!("{id}: {doubt}. {}", doubt.advice(id)));
+        }
         if self.facts.manifest.past.moved {
             remarks.push(format!(
                 "{id}: moved to Flink; the ledger does not track the progress of the Flink job"
@@ -477,6 +488,9 @@ impl PipelineReport {
             }
             if self.pause.is_some() {
                 fields.insert("paused".to_owned(), true.into());
+            }
+            if let doubts @ [_, ..] = self.schemas.doubts().as_slice() {
+                fields.insert("may_differ".to_owned(), json!(doubts));
             }
             if self.open_letters > 0 {
                 fields.insert("open_letters".to_owned(), self.open_letters.into());

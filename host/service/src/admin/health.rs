@@ -68,6 +68,9 @@ pub(super) enum ReasonKind {
     /// A paused pipeline has pending commits or aborts. The host counts as healthy until one of
     /// them is near its expiry.
     PauseIncomplete,
+    /// A copy of a database table may differ from its source. The host counts as healthy, because
+    /// a restart would not help.
+    CopyMayDiffer,
 }
 
 impl ReasonKind {
@@ -82,6 +85,7 @@ impl ReasonKind {
                 | Self::Stalled
                 | Self::SplitBlocked
                 | Self::PauseIncomplete
+                | Self::CopyMayDiffer
         )
     }
 }
@@ -180,6 +184,12 @@ pub(super) fn pipeline_reasons(
         add(
             ReasonKind::PauseIncomplete,
             with_cause(what, pipeline.note.as_deref()),
+        );
+    }
+    for doubt in &pipeline.doubts {
+        add(
+            ReasonKind::CopyMayDiffer,
+            format!("{doubt}. {}", doubt.advice(id)),
         );
     }
     if let Some(prepared) = pipeline.prepared

@@ -221,7 +221,8 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
     );
 }
 
-/// Registers the gauges that carry a state in their labels: blocked splits, and pipeline states.
+/// Registers the gauges that carry a state in their labels: blocked splits, copies that may differ,
+/// and pipeline states.
 fn states(registry: &mut Registry, progress: &Progress) {
     let blocked: Family<MetricLabels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
@@ -236,6 +237,21 @@ fn states(registry: &mut Registry, progress: &Progress) {
         "source_blocked",
         "1 for each split that cannot be read to its end now",
         blocked,
+    );
+    let doubts: Family<MetricLabels, Gauge> = Family::default();
+    for (labels, pipeline) in labels(progress) {
+        for doubt in &pipeline.doubts {
+            let mut labels = labels.clone();
+            labels.push(("sink", doubt.sink.to_string()));
+            labels.push(("column", doubt.column.clone().unwrap_or_default()));
+            labels.push(("reason", doubt.reason.clone()));
+            doubts.get_or_create(&labels).set(1);
+        }
+    }
+    registry.register(
+        "copy_may_differ",
+        "1 for each column in which a copy may differ from its source",
+        doubts,
     );
     let states: Family<MetricLabels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {

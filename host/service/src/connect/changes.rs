@@ -34,7 +34,7 @@ pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<Stri
         let applies_deletes = config.get("deleted").is_some_and(Value::is_string);
         let ignores_version =
             has_key(plugin, "version") && applies_deletes && config.get("version").is_none();
-        if !has_key(plugin, "deleted") {
+        if config.get("deleted").is_none() {
             warnings.push(format!(
                 "sink {id} deletes nothing: it gets every change as a record with the field \
                  `{DELETED}`"

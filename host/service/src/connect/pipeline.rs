@@ -1,16 +1,18 @@
 //! Checks one pipeline against its live source and targets, and against what the ledger knows of
 //! it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use weir_engine::Probed;
 use weir_ledger::Times;
+use weir_ledger::{LedgerError, LedgerReader};
 use weir_pipeline::reconfigured::{Changes, manifest};
+use weir_pipeline::schema_history::SchemaHistory;
 use weir_pipeline::stop::Stop;
 use weir_pipeline::{Endpoints as _, Sink as _, budget, deferred, filled};
-use weir_protocol::{PipelineFacts, Positions, SinkId, SinkManifest};
+use weir_protocol::{PipelineFacts, PipelineId, Positions, SinkId, SinkManifest};
 use weir_records::PluginError;
 use weir_records::schema::Schema;
 use weir_records::source::Source;
@@ -21,17 +23,44 @@ use super::{Findings, Problem, check_budget, keys, schemas};
 use crate::endpoints::{ConfiguredPipeline, PluginSink};
 use crate::sample;
 
-/// Probes the source and the sinks of a pipeline, and compares them with the ledger's `facts`. The
-/// caller passes the positions of the finished splits in `decided`, and this function adds those of
-/// the newest decision.
+/// What the ledger knows about a pipeline. It is empty for a pipeline that has never run.
+#[derive(Default)]
+pub(super) struct StoredPipeline {
+    facts: Option<(PipelineFacts, Times)>,
+    /// The positions of the finished splits.
+    finished: Positions,
+    /// The sinks whose targets hold records.
+    filled: BTreeSet<SinkId>,
+}
+
+impl StoredPipeline {
+    pub(super) async fn read(
+        reader: &dyn LedgerReader,
+        id: &PipelineId,
+    ) -> Result<Self, LedgerError> {
+        let Some(facts) = reader.peek(id).await? else {
+            return Ok(Self::default());
+        };
+        let history = SchemaHistory::read(reader, id).await?;
+        Ok(Self {
+            filled: filled::by_decisions(&facts, history.resynced_after()),
+            facts: Some((facts, reader.times(id).await?)),
+            finished: sample::finished(reader, id).await?,
+        })
+    }
+}
+
+/// Probes the source and the sinks of a pipeline, and compares them with what the ledger has
+/// `stored`.
 pub(super) async fn check_pipeline(
     endpoints: &ConfiguredPipeline,
-    facts: Option<&(PipelineFacts, Times)>,
-    mut decided: Positions,
+    stored: StoredPipeline,
     plans: bool,
     findings: &mut Findings,
 ) {
     let id = &endpoints.id;
+    let facts = stored.facts.as_ref();
+    let mut decided = stored.finished;
     let known = facts.map(|(facts, _)| facts);
     let (mut source, inputs) = match ask_source(endpoints, &mut findings.notes).await {
         Ok((source, Some(inputs))) => (source, inputs),
@@ -61,7 +90,15 @@ pub(super) async fn check_pipeline(
     };
     let trial = RecordTrial::of(endpoints, &inputs, &decided, wanted).await;
     trial.report_source(endpoints, findings);
-    let sinks = probe_sinks(endpoints, &inputs, next, &trial, known, findings).await;
+    let sinks = probe_sinks(
+        endpoints,
+        &inputs,
+        next,
+        &trial,
+        (known, &stored.filled),
+        findings,
+    )
+    .await;
     // A deferred sink loses no transaction when a key expires, so it never causes a replay.
     let replay_within = sinks
         .iter()
@@ -87,7 +124,7 @@ async fn probe_sinks(
     inputs: &Inputs,
     mut next: BTreeMap<SinkId, Vec<Arc<Schema>>>,
     trial: &RecordTrial,
-    facts: Option<&PipelineFacts>,
+    (facts, filled): (Option<&PipelineFacts>, &BTreeSet<SinkId>),
     findings: &mut Findings,
 ) -> Vec<SinkManifest> {
     let ConfiguredPipeline { id, config, .. } = endpoints;
@@ -100,7 +137,8 @@ async fn probe_sinks(
             trial.records()
         };
         Some(async move {
-            let planned = plan(&sink, next, records, facts).await;
+            let filled = facts.filter(|_| filled.contains(&sink.id));
+            let planned = plan(&sink, next, records, filled).await;
             let answer = planned.map(|probed| (sink.manifest(&probed.profile), probed));
             (sink.id.clone(), sink_config, answer)
         })
@@ -176,17 +214,18 @@ fn compare_with_ledger(
 
 /// Probes a sink, and lets it plan its statements. A sink plans differently for a table that has
 /// received records, but only the probe tells which table the sink writes to. So the probe is
-/// repeated if the ledger shows that this table is filled.
+/// repeated if the ledger shows that this table is filled. `filled` has the pipeline's facts if the
+/// sink has delivered records.
 async fn plan(
     sink: &PluginSink,
     next: Vec<Arc<Schema>>,
     records: Vec<Vec<u8>>,
-    facts: Option<&PipelineFacts>,
+    filled: Option<&PipelineFacts>,
 ) -> Result<Probed, PluginError> {
     let probed = sink.plan(next.clone(), records.clone()).await?;
     let follows = probed.profile.table.follows && !sink.takes_dead_letters();
-    let filled = facts.filter(|facts| follows && filled::by_decisions(facts).contains(&sink.id));
     let is_filled = filled
+        .filter(|_| follows)
         .and_then(|facts| facts.manifest.sink(&sink.id))
         .is_some_and(|old| old.writes_where(&sink.manifest(&probed.profile)));
     if is_filled && (next.is_empty() || !probed.statements.is_empty()) {

@@ -15,6 +15,7 @@ use weir_pipeline::server::{Connections, Server};
 use weir_pipeline::settings::DEAD_LETTER_SINK;
 use weir_pipeline::{Sink, dead_letters};
 use weir_protocol::{Lane, PipelineId, SinkId, SinkManifest};
+use weir_records::migration::{CopyState, Outcome, Request};
 use weir_records::schema::Schema;
 use weir_records::{
     Arrival, Call, Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender,
@@ -90,12 +91,8 @@ impl ConfiguredPipeline {
         let needs_order = !takes_dead_letters && self.config.settings.steps.window.is_none();
         let server = servers::address(config, &self.plugins).map(|address| servers::at(&address));
         let has_filled = Arc::<AtomicBool>::default();
-        let creates = config
-            .config_json
-            .parse::<serde_json::Value>()
-            .is_ok_and(|keys| keys.get("create") == Some(&true.into()));
-        let fixed_schema =
-            (takes_dead_letters && creates).then(|| Arc::new(dead_letters::schema()));
+        let fixed_schema = (takes_dead_letters && config.creates_table())
+            .then(|| Arc::new(dead_letters::schema()));
         let plugin = self.plugins.get(&config.plugin)?.with_table(TableFacts {
             declared: fixed_schema
                 .as_deref()
@@ -164,6 +161,15 @@ impl PluginSink {
         }
         plugin
             .plan(&request, &self.config.grants, &self.config.limits)
+            .await
+    }
+
+    /// Finds out whether the sink keeps a copy, and how to move its table aside under a name that
+    /// ends in `suffix`. Writes nothing.
+    pub async fn copy_state(&self, suffix: &str) -> Result<CopyState, PluginError> {
+        let access = (&self.config.grants, &self.config.limits);
+        self.plugin
+            .copy_state(&self.request(Lane(0)), access, suffix)
             .await
     }
 
@@ -333,6 +339,18 @@ impl Sink for PluginSink {
                 &self.config.grants,
                 &self.config.limits,
             )
+            .await
+    }
+
+    async fn migrate(
+        &self,
+        schemas: Vec<Arc<Schema>>,
+        request: Request,
+    ) -> Result<Outcome, PluginError> {
+        let _connection = self.admit_open().await;
+        let access = (&self.config.grants, &self.config.limits);
+        self.plugin
+            .migrate(&self.request(Lane(0)), access, schemas, request)
             .await
     }
 

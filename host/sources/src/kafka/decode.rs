@@ -3,7 +3,7 @@
 //!
 //! `metadata` adds fields. A record with a schema, or a change, goes through `convert`. `unpack`
 //! finds its schema, perhaps in the `registry`, `describe` names its columns, and `halt` says why
-//! it stops the pipeline. `relayed` takes the records of Flink, and `supplied` those of
+//! it stops the pipeline. `snapshots` notes the rows of snapshots. `relayed` takes the records of Flink, and `supplied` those of
 //! `weir test`.
 
 pub(super) mod convert;
@@ -13,6 +13,7 @@ pub(super) mod metadata;
 pub(super) mod registry;
 pub(super) mod relayed;
 mod remarks;
+mod snapshots;
 mod supplied;
 mod traps;
 mod unpack;
@@ -47,6 +48,7 @@ pub(crate) struct Decoder {
     pub(super) fields: Fields,
     /// What the sinks ask of schemas.
     pub(super) describes: std::sync::OnceLock<weir_records::schema::Wanted>,
+    pub(super) snapshots: snapshots::Snapshots,
     traps: traps::Traps,
     has_registry: bool,
     has_versions: bool,
@@ -72,6 +74,7 @@ impl Decoder {
             strips_prefix,
             traps: traps::Traps::default(),
             describes: Default::default(),
+            snapshots: Default::default(),
             fields,
         }
     }

@@ -71,7 +71,7 @@ struct LogRange {
 }
 
 impl KafkaSourceConfig {
-    /// The offset at which each partition continues, and its end. It asks the brokers.
+    /// The offset at which each partition continues, and its end, which the brokers report.
     pub async fn offsets(
         &self,
         folder: &Path,
@@ -101,7 +101,7 @@ impl KafkaSourceConfig {
         partitions
     }
 
-    /// Finds the positions for the operator's `choices`. It asks the brokers, and changes nothing.
+    /// Finds the positions for the operator's `choices` at the brokers, and changes nothing.
     pub async fn plan_seek(
         &self,
         folder: &Path,

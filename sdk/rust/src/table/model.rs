@@ -12,6 +12,8 @@
 //! | `domain` | describes the values that a column can hold |
 //! | `check` | checks one value against one column |
 //! | `compare` | compares a schema with a table, without I/O |
+//! | `constant` | turns a field's default into a value for a DDL statement |
+//! | `migration` | compares a schema with the previous one, and plans what the stored rows need |
 //! | `keeper` | plans the DDL statements, and caches a validator for each schema |
 //! | `field_rule` | checks the values of one field against its type and its column |
 //! | `validator` | validates and rewrites each batch before the sink writes it |
@@ -19,9 +21,11 @@
 
 mod check;
 mod compare;
+mod constant;
 mod domain;
 mod field_rule;
 mod keeper;
+mod migration;
 mod options;
 #[cfg(test)]
 mod tests;
@@ -31,6 +35,7 @@ use std::collections::BTreeMap;
 
 pub use check::{Checker, Fault, Special, Spelling, boolean, uuid};
 pub use compare::{Answer, Comparison, compare};
+pub use constant::Constant;
 pub use domain::{Domain, Scalar};
 pub use keeper::{Keeper, Statement};
 pub use options::{Keys, Options};
@@ -104,7 +109,28 @@ pub struct Change {
     pub new: Column,
 }
 
+impl Change {
+    /// Whether a plain SQL cast turns each value of the old column into the same value of the new
+    /// one.
+    pub fn is_exact(&self) -> bool {
+        self.old.as_ref().is_none_or(|old| {
+            old.sql == self.new.sql || old.domain.casts_exactly_to(&self.new.domain)
+        })
+    }
+}
+
+/// Returns `name` with `suffix` at its end. If that would exceed `max_bytes`, the name is shortened.
+pub fn with_suffix(name: &str, suffix: &str, max_bytes: usize) -> String {
+    let room = name.floor_char_boundary(max_bytes.saturating_sub(suffix.len()));
+    format!("{}{suffix}", name.split_at(room).0)
+}
+
 impl Table {
+    /// Returns the column with exactly this name.
+    fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name == name)
+    }
+
     /// Applies a change to this description, so that it shows the table after the statement.
     fn apply(&mut self, Change { outer, new, .. }: &Change) {
         let mut root = Domain::Struct(std::mem::take(&mut self.columns));
@@ -147,6 +173,23 @@ pub trait Target {
     /// Returns the `ALTER TABLE` statement that replaces the table's key, or `None` if the target
     /// has no such statement. A new key column gets the default [`PLACEHOLDER`].
     fn rekey(&self, _table: &Table, _key: &[Change]) -> Option<String> {
+        None
+    }
+
+    /// Whether the statement from [`Target::alter`] runs for any stored values, and keeps each of
+    /// them, whatever the session's time zone. If not, Weir prints no statement.
+    fn keeps_values(&self, column: &Change) -> bool {
+        column.is_exact()
+    }
+
+    /// Returns the statement that adds a column with a default, so that the stored rows get that
+    /// value. Returns `None` if the target cannot give the column this default.
+    fn add_with_default(&self, _column: &Column, _default: &Constant) -> Option<String> {
+        None
+    }
+
+    /// Returns the statement that renames a column, or `None` if the target cannot rename it.
+    fn rename_column(&self, _table: &Table, _old: &str, _new: &str) -> Option<String> {
         None
     }
 

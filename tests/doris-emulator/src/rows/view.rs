@@ -1,8 +1,10 @@
 //! What a reader of a table would see, as a stream.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::sync::Arc;
+
+use serde_json::value::RawValue;
 
 use super::store::RowStore;
 use super::unique::{Key, Row, Sequence, updated};
@@ -145,11 +147,38 @@ impl View {
         for load in self.loads.iter().filter(|load| load.stored_bytes > 0) {
             let mut reader = self.store.read(load.transaction, load.stored_bytes)?;
             let mut at = 0;
+            let renames = &self.spec.clauses.renames;
+            let has_old_names = renames.iter().any(|(next, ..)| load.transaction < *next);
+            let load = &self.with_current_names(load);
             while reader.next(&mut row)? {
+                if has_old_names && !matches!(load.format, RowFormat::Csv(_)) {
+                    let renamed = |(name, value): (String, _)| {
+                        (self.spec.current_name(name, load.transaction), value)
+                    };
+                    let members: BTreeMap<String, Box<RawValue>> = serde_json::from_slice(&row)?;
+                    row =
+                        serde_json::to_vec(&BTreeMap::from_iter(members.into_iter().map(renamed)))?;
+                }
                 each(load, at, &row)?;
                 at += 1;
             }
         }
         Ok(())
+    }
+
+    /// Returns a load whose format lists its columns by their current names.
+    fn with_current_names(&self, load: &Load) -> Load {
+        let mut load = load.clone();
+        let names = match &mut load.format {
+            RowFormat::Json => &mut [][..],
+            RowFormat::Partial(names) => names,
+            RowFormat::Csv(shape) => &mut shape.columns,
+        };
+        for name in names {
+            *name = self
+                .spec
+                .current_name(std::mem::take(name), load.transaction);
+        }
+        load
     }
 }

@@ -287,6 +287,18 @@ impl Manager {
         }])
     }
 
+    /// Renames a column of the table `spec`. The rows of earlier loads keep the old name in their
+    /// files, and readers translate it.
+    pub(crate) fn rename_column(
+        &mut self,
+        mut spec: TableSpec,
+        from: String,
+        to: String,
+    ) -> Result<(), Refusal> {
+        spec.rename_column(from, to, self.next_id);
+        self.alter_table(&spec.table.clone(), spec)
+    }
+
     /// Drops a table with its visible rows; its transactions stay. False if there is none.
     pub(crate) fn drop_table(&mut self, db: &str, table: &str) -> Result<bool, Refusal> {
         let Some(found) = self.table(db, table) else {

@@ -76,7 +76,8 @@ struct Field {
     /// The JSON before its value: the comma, the name and the colon.
     label: Vec<u8>,
     node: Node,
-    has_default: bool,
+    /// The default, as the schema writes it. `None` if there is none, or if it is null.
+    default: Option<serde_json::Value>,
     remark: Option<Remark>,
 }
 

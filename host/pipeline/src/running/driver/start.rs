@@ -32,7 +32,7 @@ use super::delivery::Deliveries;
 use super::settle::Inherited;
 use super::{
     COMMIT_GRACE, Commits, Decisions, Driver, DriverPhase, GenerationEnd, GenerationPurpose,
-    GenerationSetup, Lanes, ScanStateSaver, SourceFigures,
+    GenerationSetup, Lanes, ScanStateSaver, SnapshotWait, SourceFigures, migrate,
 };
 use context::{build_context, wanted_schemas};
 use raise::{raise, try_new_addresses};
@@ -87,6 +87,7 @@ impl<'a> Driver<'a> {
             setup.source.note_new_pipeline(was_reset);
         }
         let scan_state = scan_state.filter(|stored| !stored.is_empty());
+        let copies = migrate::tracker(&setup, &opened, &state).await?;
         let (mut setup, intake) = add_steps(setup, &opened, &state);
         recall_finished(&mut setup).await?;
         setup
@@ -110,7 +111,7 @@ impl<'a> Driver<'a> {
         let quiet_times = setup.quiet_times.clone();
         let phase = first_phase(&setup, opened.failed.take());
         let bounded = setup.source.bounded() || !setup.settings.reads_source();
-        let context = Arc::new(build_context(setup, facts.get(), opened, spools));
+        let context = Arc::new(build_context(setup, facts.get(), opened, spools, copies));
         let mut commits = Commits::new(context.clone(), purpose, inherited);
         commits.add(permits.into_values().flatten());
         Ok(Self {
@@ -123,6 +124,7 @@ impl<'a> Driver<'a> {
             decisions: Decisions::new(context.clone(), state),
             deliveries: Deliveries::new(context.clone(), facts.rights()),
             sweeper: Sweeper::start(context.clone(), facts, quiet_times),
+            snapshot: SnapshotWait::default(),
             ages: Ages::new(times),
             scan_state: ScanStateSaver::new(context.clone(), scan_state),
             figures: SourceFigures::new(intake, decided),

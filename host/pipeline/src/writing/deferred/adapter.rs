@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use async_trait::async_trait;
 use weir_ledger::LedgerError;
 use weir_protocol::{Code, Epoch, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
+use weir_records::migration::{Outcome, Request};
 use weir_records::schema::{Schema, TableWishes, Wanted};
 use weir_records::sink::PARTS_FORMAT;
 use weir_records::{Call, Cause, Committer, PluginError, Profile, Sender, Writer};
@@ -254,6 +255,18 @@ impl Sink for Adapter {
             None
         };
         self.writer(lost.transaction.lane, handle).await
+    }
+
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the adapter only passes the effect on"
+    )]
+    async fn migrate(
+        &self,
+        schemas: Vec<Arc<Schema>>,
+        request: Request,
+    ) -> Result<Outcome, PluginError> {
+        self.0.sink.migrate(schemas, request).await
     }
 
     async fn open_committer(&self) -> Result<Committer, PluginError> {

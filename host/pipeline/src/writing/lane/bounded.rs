@@ -191,11 +191,12 @@ impl SplitReader for BoundedReader {
                 Some(held) => held,
                 None => self.read_ahead(limits).await?,
             };
+            let copies = self.setup.context.effects.schemas.copies.as_ref();
             if self
                 .budget
                 .gate
                 .as_ref()
-                .is_none_or(|gate| gate.is_open_for(&reads))
+                .is_none_or(|gate| gate.is_open_for(&reads, copies))
                 && self.budget.take(size_of_all(&reads))
             {
                 self.taken = reads;

@@ -1,4 +1,5 @@
-//! Asks a lane's writers about each new schema, before any of them gets its batch.
+//! Asks a lane's writers about each new schema, before any of them gets its batch. It also holds
+//! back a batch whose schema begins a migration of the pipeline's copies.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,7 +10,9 @@ use weir_records::source::Read;
 
 use super::LaneSetup;
 use super::write::{self, WriterState};
+use crate::base::schema_history::NewSchema;
 use crate::base::stop::Stop;
+use crate::effects::copies::CopyTracker;
 use crate::effects::parked::ParkedSplit;
 use crate::effects::schemas::BatchShape;
 
@@ -25,26 +28,34 @@ struct KnownShapes {
     /// The schemas that the writers have accepted, newest first.
     passed: VecDeque<BatchShape>,
     /// The unknown schema of the batch that a reader has just held back.
-    new: Option<BatchShape>,
+    new: Option<HeldShape>,
+}
+
+/// The schema of a batch that a reader has held back.
+pub(super) struct HeldShape {
+    shape: BatchShape,
+    /// Present if the pipeline's copies have not followed the migration to this schema yet.
+    migration: Option<NewSchema>,
 }
 
 impl SchemaGate {
     /// Whether the writers have accepted the schemas of all these reads. If not, the first unknown
     /// schema is kept for [`SchemaGate::take_new`].
-    pub(super) fn is_open_for(&self, reads: &VecDeque<Read>) -> bool {
+    pub(super) fn is_open_for(&self, reads: &VecDeque<Read>, copies: Option<&CopyTracker>) -> bool {
         let KnownShapes { passed, new } = &mut *self.lock();
-        let mut shapes = reads.iter().filter_map(|read| {
-            if let Read::Batch(batch) = read {
-                Some(BatchShape::of(batch))
-            } else {
-                None
-            }
+        *new = reads.iter().find_map(|read| {
+            let Read::Batch(batch) = read else {
+                return None;
+            };
+            let shape = BatchShape::of(batch);
+            let migration = copies.and_then(|copies| copies.unknown_schema(batch));
+            (migration.is_some() || !passed.contains(&shape))
+                .then_some(HeldShape { shape, migration })
         });
-        *new = shapes.find(|shape| !passed.contains(shape));
         new.is_none()
     }
 
-    pub(super) fn take_new(&self) -> Option<BatchShape> {
+    pub(super) fn take_new(&self) -> Option<HeldShape> {
         self.lock().new.take()
     }
 
@@ -55,11 +66,13 @@ impl SchemaGate {
         setup: &LaneSetup,
         writers: &mut BTreeMap<SinkId, WriterState>,
         split: &SplitId,
-        shape: BatchShape,
+        HeldShape { shape, migration }: HeldShape,
     ) -> Result<bool, Stop> {
         let context = &setup.context;
-        let mut fit = Fit::Fits;
-        for (id, writing) in writers {
+        // A migration waits for the older records of all other splits, as a stop does.
+        let is_migration = migration.is_some();
+        let mut fit = if is_migration { Fit::Stops } else { Fit::Fits };
+        for (id, writing) in writers.iter_mut().filter(|_| !is_migration) {
             if let Some(schema) = context.effects.schemas.of(id, shape.clone()) {
                 fit = fit.max(write::look(setup, id, writing, schema).await?);
             }
@@ -69,12 +82,16 @@ impl SchemaGate {
             lane: setup.lane,
             shape: shape.clone(),
             fit,
+            migration,
         });
         if passes {
             let passed = &mut self.lock().passed;
             passed.push_front(shape);
             passed.truncate(SHAPES_KEPT);
-        } else if fit == Fit::Stops && context.progress.is_new_warning(&format!("parked {split}")) {
+        } else if fit == Fit::Stops
+            && !is_migration
+            && context.progress.is_new_warning(&format!("parked {split}"))
+        {
             let place = setup.replay.source.read().await.describe(split, None);
             tracing::warn!(
                 pipeline = %context.pipeline,

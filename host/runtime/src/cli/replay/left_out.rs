@@ -57,6 +57,11 @@ pub(super) enum LeftOutReason {
          apply a change out of order; update the row in the source database instead"
     )]
     UncheckedChange(SinkId),
+    #[error(
+        "is a change event from before a resync, or from before a migration that has converted the \
+         table's values; update the row in the source database instead, and pass `--discard`"
+    )]
+    Outdated,
     #[error("is a change event for sink {0}: {1}")]
     RefusedChange(SinkId, String),
     #[error("could not be delivered now, because sink {0} reports an error: {1}")]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weir_ledger::letters::{Book, Closed, Listed, State, Unlisted, name, short_reason};
 use weir_ledger::queues::{Queue, Queues};
-use weir_protocol::{Hash, PipelineFacts, Refusal, SinkId};
+use weir_protocol::{Epoch, Hash, PipelineFacts, Refusal, SinkId};
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::units::counted;
 
@@ -21,6 +21,8 @@ pub(super) struct OpenLetter {
     /// The key under which the ledger closes this dead letter: `name`, plus the epoch that read the
     /// record if the ledger lists it. The epoch tells apart two reads of the same record.
     pub(super) key: String,
+    /// The epoch that read the record, if the ledger lists the dead letter.
+    pub(super) epoch: Option<Epoch>,
     pub(super) reason: String,
     /// The sinks that still lack the record.
     pub(super) sinks: Vec<SinkId>,
@@ -206,7 +208,8 @@ impl OpenLetter {
             .map(|copy| &copy.reason)
             .or(listed.map(|listed| &listed.reason));
         Self {
-            key: listed.map_or_else(|| name.clone(), |listed| format!("{name} {}", listed.epoch)),
+            key: listed.map_or_else(|| name.clone(), |listed| listed.key(&name)),
+            epoch: listed.map(|listed| listed.epoch),
             name,
             reason: reason.cloned().unwrap_or_default(),
             sinks: Vec::new(),

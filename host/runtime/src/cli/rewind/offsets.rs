@@ -10,11 +10,11 @@ use weir_ledger::Ledger;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::rewind::set_positions;
 use weir_protocol::decide::{CannotRewind, seek};
-use weir_protocol::{Epoch, PipelineFacts, PipelineId, PipelineState, Positions};
+use weir_protocol::{Epoch, PipelineFacts, PipelineId, PipelineState, Positions, Seek, SplitId};
 use weir_records::Guarantee;
 use weir_service::endpoints::Plugins;
 use weir_service::units::counted;
-use weir_sources::kafka::{OffsetChoice, OffsetChoices, PartitionSeek, parse_time};
+use weir_sources::kafka::{OffsetChoice, OffsetChoices, PartitionSeek, SeekPlan, parse_time};
 use weir_steps::position::{after_skip, all_of_source, is_behind_steps};
 
 use super::{cannot, facts_to_rewind, not_done, not_possible};
@@ -137,7 +137,17 @@ async fn move_partitions(
         );
     }
     confirm(&consequences(id, kafka, &plan.partitions), args.yes)?;
-    let mut positions = plan.beginnings;
+    let (positions, seeks) = new_positions(decided, &plan);
+    let epoch = set_positions(ledger, lease, facts, &positions, &seeks).await;
+    Ok((epoch.map_err(|why| not_done(facts, why))?, plan.partitions))
+}
+
+/// The positions that a decision must list for `plan`, and how far each split moves.
+pub(in crate::cli) fn new_positions(
+    decided: &Positions,
+    plan: &SeekPlan,
+) -> (Positions, BTreeMap<SplitId, Seek>) {
+    let mut positions = plan.beginnings.clone();
     let mut seeks = BTreeMap::new();
     for one in &plan.partitions {
         let position = after_skip(
@@ -148,8 +158,7 @@ async fn move_partitions(
         positions.insert(one.split.clone(), position);
         seeks.insert(one.split.clone(), one.numbers);
     }
-    let epoch = set_positions(ledger, lease, facts, &positions, &seeks).await;
-    Ok((epoch.map_err(|why| not_done(facts, why))?, plan.partitions))
+    (positions, seeks)
 }
 
 fn choices(args: &RewindArgs) -> OffsetChoices {

@@ -111,6 +111,7 @@ pub(super) fn title(kind: ReasonKind) -> &'static str {
         ReasonKind::StandingBy => "Standing by",
         ReasonKind::StandbyOutdated => "This standby cannot take over",
         ReasonKind::PauseIncomplete => "The pause is not complete",
+        ReasonKind::CopyMayDiffer => "A copy may differ from its source",
         ReasonKind::ReloadRefused => "The last reload was refused",
         ReasonKind::PipelineStopped => "The pipeline has stopped",
         ReasonKind::ExpiryNear => "A transaction may soon expire",
@@ -139,6 +140,7 @@ fn next_step(kind: ReasonKind, pipeline: &str) -> String {
         ReasonKind::PauseIncomplete => format!(
             "Weir keeps trying. `weir transactions {pipeline}` lists the pending commits and aborts."
         ),
+        ReasonKind::CopyMayDiffer => "Weir keeps applying new changes.".to_owned(),
         ReasonKind::ReloadRefused => "Fix the configuration, test it with `weir check --connect`, \
                                       and reload again."
             .to_owned(),

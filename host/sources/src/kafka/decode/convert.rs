@@ -183,6 +183,7 @@ impl Converter<'_> {
         let change = match rows {
             Some(rows) => {
                 rows.shaping.rules = rules;
+                rows.shaping.reads_source |= decoder.snapshots.are_watched();
                 rows.write(value, &mut write_key, out)?
             }
             None => value
@@ -194,6 +195,9 @@ impl Converter<'_> {
             Change::Truncate => return Err(truncate(config, reading, place, version)),
             Change::Incomplete(field) => return Err(incomplete(config, reading, place, &field)),
         };
+        if let Some(source) = envelope.source.filter(|_| reading == Reading::First) {
+            decoder.snapshots.note(topic, source, record.timestamp);
+        }
         if let Some(value) = value.filter(|_| reading == Reading::First && envelope.op.is_some()) {
             // The keys of a topic have one shape, so a sample is enough.
             if *unchecked == 0 && config.whole_key.is_none() {

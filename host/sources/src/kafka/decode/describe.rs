@@ -92,6 +92,8 @@ fn describe(
         .parts()
         .into_iter()
         .map(|(name, part)| added(name, type_of(&part, key)));
+    let mut details = details(config, value, key);
+    details.is_key_only = own.is_empty();
     let mark = config.changes.map(|_| added(DELETED, Type::Boolean));
     Some(
         row(config, own.into(), key)
@@ -99,7 +101,7 @@ fn describe(
             .chain(mark)
             .chain(metadata)
             .collect::<Schema>()
-            .with_details(&details(config, value, key)),
+            .with_details(&details),
     )
 }
 
@@ -112,12 +114,19 @@ fn details(config: &KafkaSourceConfig, value: Option<Datum<'_>>, key: &[Column])
     let bits = remarks
         .iter()
         .filter(|(_, remark)| matches!(remark, Remark::Bits | Remark::VaryingBits));
-    Details::new(
+    let mut details = Details::new(
         key.iter()
             .filter_map(|column| shaped(&column.name))
             .collect(),
         bits.filter_map(|(name, _)| shaped(name)).collect(),
-    )
+    );
+    let changed = value.filter(|_| config.changes.is_some());
+    let defaults = changed.map(|value| value.defaults(config.row_field()));
+    let defaults = defaults.into_iter().flatten();
+    details.defaults = defaults
+        .filter_map(|(name, default)| Some((shaped(&name)?, default)))
+        .collect();
+    details
 }
 
 /// The value's columns with those of the key, as the rows of changes have them.

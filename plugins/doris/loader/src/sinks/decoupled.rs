@@ -11,6 +11,7 @@ use std::time::Duration;
 use weir_sdk::deferred::{DeferredSink, Part};
 use weir_sdk::error::{Cause, refused, unavailable};
 use weir_sdk::http::{Endpoint, Transport as _, WasiHttp};
+use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::{Error, ErrorKind, Profile, Role, Setup, Wishes};
 
 use crate::client::cluster::DorisClient;
@@ -96,6 +97,20 @@ impl DeferredSink for Decoupled {
         // After an error, fetch the table again: the operator may fix it before the next attempt.
         self.deliver(key, part, deadline)
             .inspect_err(|_| self.writer.catalogue.fetched_ms = None)
+    }
+}
+
+impl Migrate for Decoupled {
+    fn keeps_copy(&self) -> bool {
+        self.writer.keeps_copy()
+    }
+
+    fn migrate(&mut self, request: &Request) -> Result<Outcome, Error> {
+        self.writer.migrate(&mut self.client, request)
+    }
+
+    fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
+        self.writer.move_aside(&mut self.client, suffix)
     }
 }
 

@@ -3,6 +3,7 @@
 
 use weir_sdk::error::{broken, refused};
 use weir_sdk::http::{Transport, WasiHttp};
+use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
 use weir_sdk::{
@@ -31,7 +32,7 @@ const BATCH_BYTES: u32 = 1024 * 1024;
 /// The sink for a Doris cluster whose back ends store the tables, which supports two-phase commit.
 pub struct TwoPhase<T> {
     client: DorisClient<T>,
-    /// The table writer. It is `None` in a committer and in a probe.
+    /// The table writer. It is `None` in a probe. A committer uses it only for migrations.
     writer: Option<TableWriter>,
     /// Whether Doris has confirmed that its back ends store the tables. Until then, each load
     /// checks the storage mode again.
@@ -75,7 +76,9 @@ impl<T: Transport> TwoPhase<T> {
         };
         // A committer must finish pending commits and aborts whatever the pipeline's current input
         // is, so it ignores an error of the writer.
-        if setup.role != Role::Committer {
+        if setup.role == Role::Committer {
+            sink.writer = writer.ok();
+        } else {
             sink.check(writer?, setup)?;
         }
         Ok((sink, profile))
@@ -127,6 +130,22 @@ impl<T: Transport> Look for TwoPhase<T> {
         self.writer
             .as_ref()
             .map_or(Fit::Fits, |writer| writer.look(schema))
+    }
+}
+
+impl<T: Transport> Migrate for TwoPhase<T> {
+    fn keeps_copy(&self) -> bool {
+        self.writer.as_ref().is_some_and(TableWriter::keeps_copy)
+    }
+
+    fn migrate(&mut self, request: &Request) -> Result<Outcome, Error> {
+        let writer = self.writer.as_mut().ok_or_else(no_writer)?;
+        writer.migrate(&mut self.client, request)
+    }
+
+    fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
+        let writer = self.writer.as_mut().ok_or_else(no_writer)?;
+        writer.move_aside(&mut self.client, suffix)
     }
 }
 

@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use weir_sdk::error::{Cause, refused, unavailable};
 use weir_sdk::http::Transport;
+use weir_sdk::migration::{Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Respelled, Schema};
 use weir_sdk::table::model::{Keeper, Statement};
@@ -239,6 +240,46 @@ impl TableWriter {
         self.keeper
             .as_ref()
             .map_or(Fit::Fits, |keeper| keeper.look(schema))
+    }
+
+    /// Whether the table is a copy whose migrations the sink can follow.
+    pub(crate) fn keeps_copy(&self) -> bool {
+        self.keeper.as_ref().is_some_and(Keeper::keeps_copy)
+    }
+
+    /// Follows a migration of the source.
+    pub(crate) fn migrate<T: Transport>(
+        &mut self,
+        client: &mut DorisClient<T>,
+        request: &Request,
+    ) -> Result<Outcome, Error> {
+        let deadline = client.start_call();
+        self.fetch_table(client, deadline)?;
+        self.apply_fetched_table(&client.config)?;
+        let keeper = self.keeper.as_ref();
+        let keeper = keeper.ok_or_else(|| weir_sdk::error::broken("the sink keeps no copy"))?;
+        let database = client.config.database.clone();
+        let outcome = keeper.migrate(request, |sql| {
+            client.run_statement(&database, sql, deadline).map(drop)
+        });
+        // The operator may have changed a column, which Doris shows only when it has finished.
+        if !matches!(outcome, Ok(Outcome::Applied(_))) && client.is_rewriting(deadline) {
+            let table = &client.config.table;
+            return Err(unavailable(format!("Doris is changing the table {table}")));
+        }
+        outcome
+    }
+
+    /// Returns the statement that renames the table, or `None` if the table does not exist.
+    pub(crate) fn move_aside<T: Transport>(
+        &mut self,
+        client: &mut DorisClient<T>,
+        suffix: &str,
+    ) -> Result<Option<String>, Error> {
+        let deadline = client.start_call();
+        self.fetch_table(client, deadline)?;
+        let exists = self.catalogue.missing.is_none();
+        Ok(exists.then(|| ddl::move_aside(&client.config, suffix)))
     }
 
     /// Creates or changes the table if that is due, and returns the headers of the next load.

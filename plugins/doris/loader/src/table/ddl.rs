@@ -12,17 +12,33 @@ use std::rc::Rc;
 use weir_sdk::schema::{Clock, Type};
 use weir_sdk::table::Unknown;
 use weir_sdk::table::ddl::Rules;
-use weir_sdk::table::model::{self, Change, Keeper, Options, Scalar, Target};
+use weir_sdk::table::model::{
+    self, Change, Constant, Keeper, Options, Scalar, Target, with_suffix,
+};
 use weir_sdk::{Error, Setup};
 
+use crate::client::statement::quote_name;
 use crate::config::checked::DorisConfig;
 use crate::config::keys::UnknownFields;
+use crate::config::time_zone::ZoneChoice;
 use crate::table::definition::{DorisColumn, DorisTable, KeyModel};
 use crate::table::kind::DorisType;
 use builder::{DdlBuilder, KEY_TEXT, declare, from_model};
 
 /// The longest column name in bytes. Doris treats a longer key in a JSON line as invalid.
 const MAX_NAME_BYTES: usize = 255;
+/// The longest table name in bytes, with Doris's default settings.
+const MAX_TABLE_NAME_BYTES: usize = 64;
+
+/// The statement that renames the configured table by adding `suffix` to its name.
+pub(crate) fn move_aside(config: &DorisConfig, suffix: &str) -> String {
+    format!(
+        "ALTER TABLE {}.{} RENAME {}",
+        quote_name(&config.database),
+        quote_name(&config.table),
+        quote_name(&with_suffix(&config.table, suffix, MAX_TABLE_NAME_BYTES))
+    )
+}
 
 /// Creates the SDK's [`Keeper`], which compares the records' types with the table and plans the DDL
 /// statements.
@@ -154,6 +170,36 @@ impl Target for DdlBuilder {
 
     fn alter(&self, _: &model::Table, change: &Change) -> String {
         self.change_column(change)
+    }
+
+    /// A JSON or VARIANT column can have no default, and an instant depends on the load's zone.
+    fn add_with_default(&self, column: &model::Column, default: &Constant) -> Option<String> {
+        let is_utc = matches!(&self.config.time_zone, ZoneChoice::Named(zone) if zone == "UTC");
+        let can_be_default = match default {
+            Constant::Json(_) => false,
+            Constant::Time(Clock::Utc, _) => is_utc,
+            _ => true,
+        };
+        let column = DorisColumn {
+            default: Some(default.text().to_owned()),
+            ..from_model(column)
+        };
+        can_be_default.then(|| {
+            format!(
+                "ALTER TABLE {} ADD COLUMN ({})",
+                self.relation(&self.config.table),
+                declare(&column, "")
+            )
+        })
+    }
+
+    fn rename_column(&self, _: &model::Table, old: &str, new: &str) -> Option<String> {
+        Some(format!(
+            "ALTER TABLE {} RENAME COLUMN {} {}",
+            self.relation(&self.config.table),
+            quote_name(old),
+            quote_name(new)
+        ))
     }
 
     fn rekey(&self, _: &model::Table, key: &[Change]) -> Option<String> {

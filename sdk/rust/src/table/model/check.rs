@@ -270,6 +270,13 @@ impl Checker<'_> {
                 )
             }
             (Scalar::Float, _) => number::float::<f32>(text, f32::DIGITS, round).map(drop),
+            (Scalar::UnroundedFloat, _) => {
+                let double = number::float::<f64>(text, f64::DIGITS, round)?;
+                require(
+                    round || double.is_nan() || f64::from(double as f32) == double,
+                    "the column would round the number",
+                )
+            }
             (Scalar::Double, _) => number::float::<f64>(text, f64::DIGITS, round).map(drop),
             (Scalar::Decimal(digits, scale), _) if let Some(decimal) = Number::parse(text) => {
                 require(

@@ -47,11 +47,11 @@ pub struct Comparison {
 
 /// A field of the schema, and the column that it fills if the table has one.
 #[derive(Clone, Copy)]
-struct FieldMatch<'a> {
-    field: &'a schema::Column,
+pub(super) struct FieldMatch<'a> {
+    pub(super) field: &'a schema::Column,
     /// The name of the field's column, or the name that the column will get when it is added.
-    name: &'a str,
-    column: Option<&'a Column>,
+    pub(super) name: &'a str,
+    pub(super) column: Option<&'a Column>,
 }
 
 /// The inputs of one comparison, and the changes and warnings that it has collected so far.
@@ -74,17 +74,8 @@ pub fn compare(
     options: &Options,
     target: &dyn Target,
 ) -> Comparison {
-    let pairs = match_fields(schema, table, options);
-    let mut comparer = SchemaComparer {
-        schema,
-        table,
-        options,
-        target,
-        pairs,
-        add: Vec::new(),
-        widen: Vec::new(),
-        differences: Vec::new(),
-    };
+    let mut comparer = SchemaComparer::new(schema, table, options, target);
+    comparer.warn_of_unused_renames();
     let field_rules = comparer
         .pairs
         .clone()
@@ -103,9 +94,19 @@ pub fn compare(
     }
 }
 
+/// Returns the advice with the statement that gives the table the key of `schema`, if there is one.
+pub(super) fn rekey_advice(
+    schema: &Schema,
+    table: &Table,
+    options: &Options,
+    target: &dyn Target,
+) -> Option<String> {
+    SchemaComparer::new(schema, table, options, target).rekey()
+}
+
 /// Finds the column for each field of the schema, taking `columns`, `omit` and renames into
 /// account.
-fn match_fields<'a>(
+pub(super) fn match_fields<'a>(
     schema: &'a Schema,
     table: &'a Table,
     options: &'a Options,
@@ -138,7 +139,25 @@ fn match_fields<'a>(
     pairs
 }
 
-impl SchemaComparer<'_> {
+impl<'a> SchemaComparer<'a> {
+    fn new(
+        schema: &'a Schema,
+        table: &'a Table,
+        options: &'a Options,
+        target: &'a dyn Target,
+    ) -> Self {
+        Self {
+            schema,
+            table,
+            options,
+            target,
+            pairs: match_fields(schema, table, options),
+            add: Vec::new(),
+            widen: Vec::new(),
+            differences: Vec::new(),
+        }
+    }
+
     /// Decides what must happen to the table.
     ///
     /// On failure, returns the message with which the pipeline stops.
@@ -174,6 +193,27 @@ impl SchemaComparer<'_> {
             .iter()
             .find(|pair| pair.name == column.name)
             .map(|pair| pair.field)
+    }
+
+    /// Completes the advice for a change that has no statement. A copy can be loaded again.
+    fn without_statement(&self, advice: &str) -> String {
+        if self.options.copies(self.schema) {
+            format!("{advice}. {}", self.options.resync_advice())
+        } else {
+            advice.to_owned()
+        }
+    }
+
+    /// Warns of each entry in `renamed` that has no effect, because the table has both columns.
+    fn warn_of_unused_renames(&mut self) {
+        for (field, column) in unused_renames(self.schema, self.table, self.options) {
+            self.differences.push(format!(
+                "`renamed` cannot write the field {field:?} to the column {column:?}, because {} \
+                 also has a column {field:?}, which gets the values. Copy the older values from \
+                 {column:?} to {field:?}, and remove the entry",
+                self.relation()
+            ));
+        }
     }
 
     /// For a sink that needs exact names, fails if a field's name is only similar to its column's.
@@ -284,10 +324,9 @@ impl SchemaComparer<'_> {
                 self.widen.push(change);
             }
             self.differences.push(format!(
-                "{lacks}, so their new rows in {} have NULL or the default there. If the source \
-                 has dropped that column, drop it too, or the old values reappear if the source \
-                 adds the column again. If the source has renamed it, see `renamed` in \
-                 docs/reference/types.md",
+                "{lacks}, so their new rows in {} have NULL or the default there. Keep that \
+                 column until you know that the source has not renamed it, or put it in the place \
+                 of another column; see docs/reference/types.md",
                 rules.relation
             ));
         }
@@ -305,4 +344,34 @@ fn nullable(old: &Column) -> Change {
             ..old.clone()
         },
     }
+}
+
+/// Returns the change that gives a column the target's type for `kind`. `key` has the meaning of
+/// [`Target::column`].
+pub(super) fn retyped(target: &dyn Target, old: &Column, kind: &Type, key: &[&Type]) -> Change {
+    let new = target.column(&old.name, kind, key);
+    Change {
+        outer: Vec::new(),
+        old: Some(old.clone()),
+        new: Column {
+            sql: new.sql,
+            domain: new.domain,
+            ..old.clone()
+        },
+    }
+}
+
+/// Returns the field and the column of each entry in `renamed` whose field has a column of its own
+/// name, while no field fills the entry's column.
+pub(super) fn unused_renames<'a>(
+    schema: &'a Schema,
+    table: &'a Table,
+    options: &'a Options,
+) -> impl Iterator<Item = (&'a String, &'a String)> {
+    options.keys.renamed.iter().filter(|(field, column)| {
+        schema.get(field).is_some()
+            && schema.get(column).is_none()
+            && table.column(field).is_some()
+            && table.column(column).is_some()
+    })
 }

@@ -41,6 +41,9 @@ pub enum Scalar {
     AnyDecimal,
     /// A 32-bit floating-point number.
     Float,
+    /// A number that a 32-bit floating-point column holds without any rounding. 0.5 is one, and
+    /// 0.1 is not.
+    UnroundedFloat,
     /// A 64-bit floating-point number.
     Double,
     /// Text with this maximum number of characters, or `None` for unlimited text.
@@ -133,6 +136,15 @@ impl Domain {
         }
     }
 
+    /// Whether a plain SQL cast to `new` succeeds for each value of this domain, and keeps it.
+    pub(super) fn casts_exactly_to(&self, new: &Self) -> bool {
+        match (self, new) {
+            (Self::List(old), Self::List(new)) => old.domain.casts_exactly_to(&new.domain),
+            (Self::Single(old), Self::Single(new)) => old.casts_exactly_to(*new),
+            _ => new.scalar().is_none() && new.covers(self),
+        }
+    }
+
     /// Returns a type that holds both the values of this domain and those of `kind`. A widened
     /// column needs both, because old and new records may alternate.
     pub(super) fn joined(&self, kind: &Type) -> Type {
@@ -208,6 +220,22 @@ impl Scalar {
         match self {
             Self::Decimal(digits, scale) => Some((digits - scale, scale)),
             _ => Some((i64::from(self.range()?.end().ilog10()) + 1, 0)),
+        }
+    }
+
+    fn casts_exactly_to(self, new: Self) -> bool {
+        match (self, new) {
+            // Servers either round a float to 6 or 15 digits, or show its binary noise.
+            (Self::Float, _) => matches!(new, Self::Float | Self::Double),
+            (Self::Double, Self::Decimal(..) | Self::AnyDecimal) => false,
+            (Self::Boolean, Self::Signed(_)) | (Self::Text(_), Self::Text(_)) => true,
+            (Self::Bytes | Self::Time(Clock::Utc, _), Self::Text(_)) => false,
+            (_, Self::Text(_)) => true,
+            (
+                Self::Time(Clock::Date | Clock::Local | Clock::Utc, fewer),
+                Self::Time(Clock::Local | Clock::Utc, decimals),
+            ) => fewer <= decimals,
+            _ => new.covers(self),
         }
     }
 

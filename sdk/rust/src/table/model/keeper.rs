@@ -6,9 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use super::field_rule::FieldRule;
+use super::migration::{self, MigrationPlan};
 use super::validator::BatchValidator;
 use super::{Answer, Comparison, Options, Table, Target, compare};
-use crate::error::{Cause, refused, unavailable};
+use crate::error::{Cause, broken, refused, unavailable};
+use crate::migration::{Outcome, Request, Stop};
 use crate::schema::table::{self as host, Fit};
 use crate::schema::{self, Schema, Type};
 use crate::{Batch, Error, ErrorKind, Rejection, Role, Setup, context};
@@ -33,14 +35,7 @@ impl Statement {
     /// Reports the result of running the statement. `outcome` is the server's answer. A success is
     /// logged with the statement's warnings. An error is returned with the statement added to it.
     pub fn report(&self, outcome: Result<(), Error>) -> Result<(), Error> {
-        let line = in_one_line(&self.sql);
-        outcome.map_err(|error| match error.kind {
-            ErrorKind::Unavailable => error
-                .while_doing(&format!("{line:.200} must wait"))
-                .with_cause(Cause::NewColumns),
-            _ => error.with_advice(&format!("fix that, or have an administrator run: {line}")),
-        })?;
-        crate::info!("ran {line}");
+        report(&self.sql, outcome)?;
         self.warn();
         Ok(())
     }
@@ -67,7 +62,6 @@ pub struct Keeper {
     /// The sink's table options. A deferred sink updates `header` here for each part that it sends.
     pub options: Options,
     target: Box<dyn Target>,
-    pipeline: String,
     has_types: bool,
     /// The table as the sink last saw it. It has no columns if it does not exist or was not read
     /// yet.
@@ -90,10 +84,11 @@ impl Keeper {
     /// result of that call.
     pub fn with_types(
         has_types: bool,
-        options: Options,
+        mut options: Options,
         target: impl Target + 'static,
         setup: &Setup,
     ) -> Self {
+        options.pipeline.clone_from(&setup.pipeline);
         if options.follows() {
             host::follow();
         } else {
@@ -102,7 +97,6 @@ impl Keeper {
         Self {
             options,
             target: Box::new(target),
-            pipeline: setup.pipeline.clone(),
             has_types,
             table: Table::default(),
             validators: BTreeMap::new(),
@@ -250,6 +244,52 @@ impl Keeper {
         }))
     }
 
+    /// Whether the table is a copy, whose migrations the keeper can follow. This implements
+    /// [`Migrate::keeps_copy`](crate::migration::Migrate::keeps_copy).
+    pub fn keeps_copy(&self) -> bool {
+        self.options.keeps_copy()
+    }
+
+    /// Follows the migration between the schemas in hand, and implements
+    /// [`Migrate::migrate`](crate::migration::Migrate::migrate). Call [`Keeper::see`] with the
+    /// table's current definition first. `run` must run one DDL statement.
+    pub fn migrate(
+        &self,
+        request: &Request,
+        mut run: impl FnMut(&str) -> Result<(), Error>,
+    ) -> Result<Outcome, Error> {
+        let schemas = schema::all_in_hand();
+        let (previous, new) = match schemas.as_slice() {
+            [previous, new] => (Some(&**previous), new),
+            [new] => (None, new),
+            _ => return Err(broken("a migration needs one or two schemas")),
+        };
+        let plan = migration::plan(
+            request,
+            (previous, new),
+            &self.table,
+            &self.options,
+            &*self.target,
+        );
+        let MigrationPlan {
+            statements,
+            applied,
+        } = match plan {
+            Ok(plan) => plan,
+            Err(message) => {
+                let columns = self.table.columns.iter();
+                let columns = columns
+                    .map(|it| (it.name.clone(), it.sql.clone()))
+                    .collect();
+                return Ok(Outcome::Stop(Stop { message, columns }));
+            }
+        };
+        for sql in statements {
+            report(&sql, run(&sql))?;
+        }
+        Ok(Outcome::Applied(applied))
+    }
+
     /// Validates a batch, rewrites its values as the columns need them, and passes it to `write`.
     /// Records that the keeper rejects are null in that batch, so the others keep their indexes.
     /// Returns the rejections of both the keeper and `write`. Fails if the table must change first.
@@ -354,7 +394,12 @@ impl Keeper {
         if !self.table.columns.is_empty() || !self.options.ddl.create || !host::has_filled() {
             return Ok(());
         }
-        let rewind = format!("run `weir rewind {} --to 0`", self.pipeline);
+        let rewind = format!("run `weir rewind {} --to 0`", self.options.pipeline);
+        let or_resync = if self.keeps_copy() {
+            format!("{}. ", self.options.resync_advice())
+        } else {
+            String::new()
+        };
         let remedy = match self.compare(&schema::merged(schemas), &self.table).answer {
             // A rewind waits until the decided records are delivered, so these need a table first.
             Answer::Create(new) if self.options.is_deferred => format!(
@@ -368,11 +413,24 @@ impl Keeper {
         };
         let error = refused(format!(
             "{} no longer exists, but this pipeline has already written to it. Restore it, or \
-             rename it back. To load it again from the beginning, {remedy}",
+             rename it back. {or_resync}To load it again from the beginning, {remedy}",
             self.options.rules.relation
         ));
         Err(error.with_cause(Cause::DataLost))
     }
+}
+
+/// Logs a statement that has run, or adds the statement to its error.
+fn report(sql: &str, outcome: Result<(), Error>) -> Result<(), Error> {
+    let line = in_one_line(sql);
+    outcome.map_err(|error| match error.kind {
+        ErrorKind::Unavailable => error
+            .while_doing(&format!("{line:.200} must wait"))
+            .with_cause(Cause::NewColumns),
+        _ => error.with_advice(&format!("fix that, or have an administrator run: {line}")),
+    })?;
+    crate::info!("ran {line}");
+    Ok(())
 }
 
 fn in_one_line(sql: &str) -> String {

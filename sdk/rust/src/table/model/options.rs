@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use weir_formats::changes::DELETED;
 use weir_formats::names::bare;
 
 use super::Spelling;
@@ -67,6 +68,8 @@ pub struct Options {
     pub sends_records: bool,
     /// Whether the sink is deferred: its records are decided before it sees them.
     pub is_deferred: bool,
+    /// The pipeline's name, for the commands in messages.
+    pub(in crate::table) pipeline: String,
     /// Whether the records are dead letters. Most dead letters lack the rarer fields, so their
     /// table may lack those columns, too.
     pub(in crate::table) takes_dead_letters: bool,
@@ -95,6 +98,24 @@ impl Options {
     /// set. If not, a record that does not fit is rejected, and the pipeline continues.
     pub fn follows(&self) -> bool {
         self.ddl.are_set() || self.keys.widen
+    }
+
+    /// Whether the table has one row for each key, and follows deletes.
+    pub fn keeps_copy(&self) -> bool {
+        self.rules.is_keyed && self.rules.deleted.is_some()
+    }
+
+    /// Whether the table is a copy of the database table whose change events have this schema.
+    pub(super) fn copies(&self, schema: &Schema) -> bool {
+        self.keeps_copy() && schema.get(DELETED).is_some_and(|field| field.metadata)
+    }
+
+    /// The remedy for a copy that no statement can repair, as a sentence without its full stop.
+    pub(super) fn resync_advice(&self) -> String {
+        format!(
+            "To load the table again from a new snapshot, run `weir resync {}`",
+            self.pipeline
+        )
     }
 
     pub(super) fn is_declared(&self, field: &str) -> bool {

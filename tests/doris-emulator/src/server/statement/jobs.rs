@@ -110,6 +110,19 @@ impl Session<'_> {
                     .alter_table(&old.table, TableSpec { table, ..spec })
                     .map_err(|it| self.text(&it));
             }
+            Change::RenameColumn(from, to) => {
+                rules::check_name(&to, self.at.settings)?;
+                if spec.find(&from).is_none() {
+                    return Err(format!("Column[{from}] does not exists"));
+                }
+                if spec.find(&to).is_some() {
+                    return Err(format!("Column name[{to}] is already used"));
+                }
+                return self
+                    .manager
+                    .rename_column(spec, from, to)
+                    .map_err(|it| self.text(&it));
+            }
             Change::Add(columns) => {
                 for column in columns {
                     rules::check_name(&column.name, self.at.settings)?;

@@ -30,6 +30,8 @@ pub(super) enum Change {
     Add(Vec<Column>),
     Modify(Box<Column>),
     Rename(String),
+    /// The old and the new name of a column.
+    RenameColumn(String, String),
 }
 
 struct Parser<'a> {
@@ -94,6 +96,7 @@ impl Parser<'_> {
 
     fn change(&mut self) -> Outcome<Change> {
         Ok(match () {
+            () if self.skip("RENAME COLUMN") => Change::RenameColumn(self.name()?, self.name()?),
             () if self.skip("RENAME") => Change::Rename(self.name()?),
             () if self.skip("MODIFY COLUMN") => Change::Modify(self.column()?.into()),
             () if self

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::Value as Json;
+
 use super::{Field, Meaning, Node, Schema};
-use crate::decode::Remark;
 use crate::decode::describe::{self, Walk};
+use crate::decode::{Remark, scalar};
 use crate::types::{Column, Type};
 
 impl Schema {
@@ -27,6 +29,36 @@ impl Schema {
             .filter_map(|field| Some((field.name.clone(), field.remark?)))
             .chain(whole)
             .collect()
+    }
+
+    pub(in crate::decode) fn defaults(&self, inside: Option<&str>) -> Vec<(String, String)> {
+        let default = |field: &Field| {
+            let written = self.write_default(&field.node, field.default.as_ref()?)?;
+            Some((field.name.clone(), String::from_utf8(written).ok()?))
+        };
+        self.fields(inside).iter().filter_map(default).collect()
+    }
+
+    /// Converts the default of a field that is not nested to the JSON of a record.
+    fn write_default(&self, node: &Node, default: &Json) -> Option<Vec<u8>> {
+        let mut out = Vec::new();
+        match self.bare(node) {
+            Node::Boolean | Node::Int | Node::Long | Node::String(_) | Node::Enum(_) => {
+                out.extend(default.to_string().bytes())
+            }
+            Node::Float => scalar::write_float(default.as_f64()? as f32, &mut out),
+            Node::Double => scalar::write_float(default.as_f64()?, &mut out),
+            Node::Document => scalar::write_document(default.as_str()?, &mut out),
+            Node::Temporal(temporal) => temporal.write(default.as_i64()?, &mut out),
+            Node::Bytes(_, Meaning::Decimal(scale, _)) => {
+                // A schema writes each byte as the character with that number.
+                let bytes = default.as_str()?.chars().map(|it| u8::try_from(it).ok());
+                let bytes: Vec<u8> = bytes.collect::<Option<_>>()?;
+                scalar::write_decimal(&bytes, *scale, &mut out).ok()?;
+            }
+            _ => return None,
+        }
+        Some(out)
     }
 
     /// The records of a union at the top.
@@ -78,7 +110,7 @@ impl Schema {
         let column = |Field {
                           name,
                           node,
-                          has_default,
+                          default,
                           ..
                       }: &Field| {
             let branches = if let Node::Union(branches) = node {
@@ -92,7 +124,7 @@ impl Schema {
                 .any(|branch| matches!(branch, Node::Null | Node::Document));
             Column {
                 required,
-                has_default: *has_default,
+                has_default: default.is_some(),
                 ..Column::new(name, self.kind(node, walk))
             }
         };

@@ -1,5 +1,5 @@
-//! Turns the JSON of an Avro schema into nodes. Aliases and the values of defaults matter only to a
-//! reader with another schema, so they are left out.
+//! Turns the JSON of an Avro schema into nodes. Aliases matter only to a reader with another
+//! schema, so they are left out.
 
 use std::collections::BTreeMap;
 
@@ -194,7 +194,7 @@ impl Parser {
                 if fields.is_empty() { "" } else { "," },
             );
             let label = [comma.as_bytes(), &spelled(name), b":"].concat();
-            let has_default = field.get("default").is_some_and(|value| !value.is_null());
+            let default = field.get("default").filter(|value| !value.is_null());
             if self.branch_field.as_deref() == Some(name) {
                 return Err(format!(
                     "it has a field {}, so choose another `branch_field`",
@@ -211,7 +211,7 @@ impl Parser {
             fields.push(Field {
                 name: name.to_owned(),
                 label,
-                has_default,
+                default: default.cloned(),
                 node,
                 remark,
             });

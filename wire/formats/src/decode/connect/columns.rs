@@ -6,6 +6,7 @@ use super::Schema;
 use crate::decode::describe::{self, Walk};
 use crate::decode::temporal::Temporal;
 use crate::decode::{Remark, scalar};
+use crate::json;
 use crate::types::{Column, Type};
 
 impl Schema {
@@ -34,6 +35,34 @@ impl Schema {
             .flat_map(fields)
             .filter_map(remark)
             .collect()
+    }
+
+    pub(in crate::decode) fn defaults(&self, inside: Option<&str>) -> Vec<(String, String)> {
+        // Only the schema's own text has every digit of a large number.
+        fn member<'a>(object: &'a str, wanted: &str) -> Option<&'a str> {
+            let mut members = json::members(object.as_bytes()).ok()?;
+            members.find_map(|(name, written)| (name == wanted).then_some(written))
+        }
+        fn named_fields(record: &str) -> impl Iterator<Item = (String, &str)> {
+            let list = member(record, "fields").and_then(|list| json::items(list.as_bytes()).ok());
+            list.into_iter().flatten().filter_map(|field| {
+                Some((serde_json::from_str(member(field, "field")?).ok()?, field))
+            })
+        }
+        let (row, kind) = match inside {
+            None => (self.text.as_str(), &self.root),
+            Some(outer) => {
+                let found = named_fields(&self.text).find(|(name, _)| name == outer);
+                (found.map_or("", |(_, row)| row), self.root.field(outer))
+            }
+        };
+        let default = |(name, field): (String, &str)| {
+            let written = member(field, "default").filter(|written| *written != "null")?;
+            let mut out = Vec::new();
+            kind.field(&name).write(written, &mut out).ok()?;
+            Some((name, String::from_utf8(out).ok()?))
+        };
+        named_fields(row).filter_map(default).collect()
     }
 
     fn describe(&self, record: &Json, walk: &mut Walk) -> Vec<Column> {

@@ -17,6 +17,7 @@ use crate::effects::attempts::Attempts;
 use crate::effects::commit::{Committers, OpenedCommitters};
 use crate::effects::connections::ConnectionShare;
 use crate::effects::context::GenerationContext;
+use crate::effects::copies::CopyTracker;
 use crate::effects::effect::Effects;
 use crate::effects::ids::RecordIdTracker;
 use crate::effects::monitor::SharedMonitor;
@@ -31,6 +32,7 @@ pub(super) fn build_context(
     facts: &PipelineFacts,
     opened: OpenedCommitters,
     spools: Option<Arc<Spools>>,
+    copies: Option<CopyTracker>,
 ) -> GenerationContext {
     let settings = Settings {
         checkpoint: checkpoint(&setup),
@@ -39,7 +41,7 @@ pub(super) fn build_context(
     let limits = batch_limits(&setup, settings.checkpoint, &opened.profiles);
     let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
     let ids = Arc::new(ids(&setup, facts));
-    let schemas = Arc::new(schemas(&setup, facts.generation, &opened));
+    let schemas = Arc::new(schemas(&setup, facts.generation, &opened, copies));
     let servers = setup
         .sinks
         .iter()
@@ -127,6 +129,7 @@ fn schemas(
     setup: &GenerationSetup<'_>,
     generation: Generation,
     opened: &OpenedCommitters,
+    copies: Option<CopyTracker>,
 ) -> SinkSchemas {
     let of_records = setup
         .sinks
@@ -147,6 +150,7 @@ fn schemas(
             .filter_map(|(id, sink)| Some((id.clone(), sink.fixed_schema()?)))
             .collect(),
         awaited: setup.awaited.clone(),
+        copies,
         generation,
         are_wanted: wanted_schemas(opened) >= Wanted::Columns,
     }

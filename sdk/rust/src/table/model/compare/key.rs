@@ -42,7 +42,12 @@ impl<'a> SchemaComparer<'a> {
         );
         let is_within_stored = own.iter().all(|name| stored.contains(name));
         let has_all_stored = stored.iter().all(|name| own.contains(name));
-        let remedy = self.rekey(&pairs, &own);
+        let remedy = self.rekey().unwrap_or_else(|| {
+            self.without_statement(
+                "give the table that key, or write to a new table. For a key column that the \
+                 source has only renamed, set `renamed`",
+            )
+        });
         // Outside a change stream, the key of a record may serve only to choose its partition, so
         // an unrelated key is not an error there.
         if !is_within_stored && (has_all_stored || has_new_column || rules.deleted.is_some()) {
@@ -82,11 +87,19 @@ impl<'a> SchemaComparer<'a> {
         }
     }
 
-    /// Returns the advice that tells the user how to give the table the records' key.
-    fn rekey(&self, pairs: &[FieldMatch<'_>], key: &[String]) -> String {
+    /// Returns the advice with the statement that gives the table the records' key. Returns `None`
+    /// if no statement can do that.
+    pub(super) fn rekey(&self) -> Option<String> {
+        let pairs = self.record_key();
+        let key = Vec::from_iter(pairs.iter().map(|pair| pair.name.to_owned()));
+        let has_new_column = pairs.iter().any(|pair| pair.column.is_none());
+        // One value for all stored rows leaves them distinct only if the old key remains.
+        if has_new_column && !self.table.key.iter().all(|name| key.contains(name)) {
+            return None;
+        }
         let change = |pair: &FieldMatch<'_>| {
             let new = self
-                .define(*pair, key)
+                .define(*pair, &key)
                 .ok()
                 .or_else(|| pair.column.cloned())?;
             Some(Change {
@@ -98,12 +111,13 @@ impl<'a> SchemaComparer<'a> {
                 },
             })
         };
-        let changes: Option<Vec<_>> = pairs.iter().map(change).collect();
-        match changes.and_then(|changes| self.target.rekey(self.table, &changes)) {
-            Some(sql) if pairs.iter().any(|pair| pair.column.is_none()) => with_placeholder(&sql),
-            Some(sql) => format!("run: {sql}"),
-            None => "give the table that key, or copy into a new table".to_owned(),
-        }
+        let changes: Vec<_> = pairs.iter().map(change).collect::<Option<_>>()?;
+        let sql = self.target.rekey(self.table, &changes)?;
+        Some(if has_new_column {
+            with_placeholder(&sql)
+        } else {
+            format!("run: {sql}")
+        })
     }
 
     /// Returns the error message for records that were written before the key column `old` existed.
@@ -126,5 +140,8 @@ impl<'a> SchemaComparer<'a> {
 }
 
 fn with_placeholder(sql: &str) -> String {
-    format!("replace {PLACEHOLDER} with the value of the older rows at the source, and run: {sql}")
+    format!(
+        "if the older rows all have one value there at the source, replace {PLACEHOLDER} with it, \
+         and run: {sql}"
+    )
 }

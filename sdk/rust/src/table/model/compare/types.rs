@@ -3,7 +3,7 @@
 
 use weir_formats::names::Matcher;
 
-use super::{FieldMatch, SchemaComparer, nullable};
+use super::{FieldMatch, SchemaComparer, nullable, retyped};
 use crate::schema::Type;
 use crate::table::model::field_rule::FieldRule;
 use crate::table::model::validator::ValueEdit;
@@ -158,6 +158,9 @@ impl SchemaComparer<'_> {
             (Type::Bytes, Scalar::Bytes) if self.schema.details().bits.contains(field) => {
                 Some(ValueEdit::ReverseBytes)
             }
+            (Type::Boolean, integer) if integer.range().is_some() && actual != wanted => {
+                Some(ValueEdit::BooleanToNumber)
+            }
             (Type::Uuid, Scalar::UuidText) => Some(ValueEdit::SpellUuid),
             (Type::String, Scalar::Json) if is_json => Some(ValueEdit::TextToDocument),
             (Type::Json, Scalar::Text(_))
@@ -256,24 +259,21 @@ impl SchemaComparer<'_> {
         let wanted = self.target.column(&old.name, kind, location.key);
         let own = Column::of("", kind).domain;
         let is_special = old.domain.contains(&|scalar| scalar == Scalar::Other);
+        // Debezium sends MySQL's BOOLEAN as a number at some times, and as a boolean at others.
+        let holds_booleans = *kind == Type::Boolean
+            && location.outer.is_empty()
+            && old.domain.scalar().and_then(Scalar::range).is_some();
         if wanted.sql == old.sql
+            || holds_booleans
             || old.domain.covers(&wanted.domain)
             || old.domain.covers(&own)
             || is_special
         {
             return ValueLimits::default();
         }
-        let new = self
-            .target
-            .column(&old.name, &old.domain.joined(kind), location.key);
         let change = Change {
             outer: location.outer.clone(),
-            old: Some(old.clone()),
-            new: Column {
-                sql: new.sql,
-                domain: new.domain,
-                ..old.clone()
-            },
+            ..retyped(self.target, old, &old.domain.joined(kind), location.key)
         };
         let is_wider = change.new.domain.covers(&old.domain);
         let can_widen = is_wider && self.target.widens(&change);
@@ -286,11 +286,16 @@ impl SchemaComparer<'_> {
         } else {
             ""
         };
-        let remedy = format!(
-            "{}run: {}",
-            widen_hint,
-            self.target.alter(self.table, &change)
-        );
+        let remedy = if self.target.keeps_values(&change) {
+            format!(
+                "{widen_hint}run: {}",
+                self.target.alter(self.table, &change)
+            )
+        } else {
+            self.without_statement(
+                "convert the column yourself, because a plain cast could fail or change its values",
+            )
+        };
         // Schemas carry neither the length of text nor the precision of times. Most tables that
         // users create differ in these, so such a difference gets no warning.
         let is_common_difference = is_wider
@@ -314,9 +319,17 @@ impl SchemaComparer<'_> {
             ),
         ));
         let holds_all = matches!(old.domain.scalar(), Some(Scalar::Text(None) | Scalar::Json));
+        // The source's column has been a float, too. If this column rounded a number of the new
+        // type, a later cast could not restore it.
+        let was_float = old.domain.scalar() == Some(Scalar::Float)
+            && self.options.ddl.create
+            && self.options.copies(self.schema)
+            && !self.options.is_declared(&rule.field);
         ValueLimits {
             narrow: if holds_all {
                 Domain::default()
+            } else if was_float {
+                Scalar::UnroundedFloat.into()
             } else {
                 old.domain.clone()
             },

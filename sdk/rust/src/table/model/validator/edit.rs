@@ -15,6 +15,8 @@ pub(in crate::table::model) enum ValueEdit {
     ReverseBytes,
     /// Normalizes the spelling of a UUID for a text column.
     SpellUuid,
+    /// Turns `true` and `false` into 1 and 0, for an integer column.
+    BooleanToNumber,
     /// Turns text that holds a JSON object or list into that document.
     TextToDocument,
     /// Turns an object or a list into a string that holds its JSON.
@@ -38,6 +40,9 @@ impl ValueEdit {
                     return None;
                 }
                 normalized
+            }
+            (Self::BooleanToNumber, Value::Boolean(word)) => {
+                return Some(vec![if *word == "true" { b'1' } else { b'0' }]);
             }
             (Self::TextToDocument, Value::Text(text))
                 if text.trim_start().starts_with(['{', '[']) =>

@@ -1,0 +1,171 @@
+//! The optional export `weir:migration/migration`.
+
+use wasmtime::Store;
+use wasmtime::component::{ComponentType, Instance, Lift, Lower, TypedFunc};
+use weir_records::migration::{Applied, Outcome, Request};
+use weir_records::secrets::hide;
+use weir_records::text::clean_line;
+
+use super::{Answer, ErrorKind, RawError, function};
+use crate::limits::MAX_MESSAGE_BYTES;
+use crate::store::State;
+use crate::version::MIGRATION;
+
+/// The most entries that the host keeps of each list in an outcome. No shipped sink has a table
+/// with more columns.
+const MAX_ENTRIES: usize = 4096;
+
+type Pairs = Vec<(String, String)>;
+type Fallible<T> = (Result<T, Failure>,);
+
+#[derive(ComponentType, Lower)]
+#[component(record)]
+struct RawRequest {
+    number: u32,
+    defaults: Pairs,
+    #[component(name = "removed-earlier")]
+    removed_earlier: Vec<String>,
+    #[component(name = "may-stop")]
+    may_stop: bool,
+    renamed: Pairs,
+    dropped: Vec<String>,
+    kept: Vec<String>,
+    #[component(name = "columns-at-stop")]
+    columns_at_stop: Pairs,
+}
+
+#[derive(ComponentType, Lift)]
+#[component(record)]
+struct RawApplied {
+    #[component(name = "has-changed-table")]
+    has_changed_table: bool,
+    renamed: Pairs,
+    replaced: Vec<String>,
+    converted: Vec<String>,
+    doubts: Pairs,
+}
+
+#[derive(ComponentType, Lift)]
+#[component(record)]
+struct RawStop {
+    message: String,
+    columns: Pairs,
+}
+
+#[derive(ComponentType, Lift)]
+#[component(variant)]
+enum RawOutcome {
+    #[component(name = "applied")]
+    Applied(RawApplied),
+    #[component(name = "stop")]
+    Stop(RawStop),
+}
+
+#[derive(ComponentType, Lift)]
+#[component(record)]
+struct Failure {
+    message: String,
+    #[component(name = "is-temporary")]
+    is_temporary: bool,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Migrations {
+    keeps_copy: TypedFunc<(), (bool,)>,
+    migrate: TypedFunc<(RawRequest,), Fallible<RawOutcome>>,
+    move_aside: TypedFunc<(String,), Fallible<Option<String>>>,
+}
+
+impl Migrations {
+    /// Finds the functions in an instance that has the export, and checks their types.
+    pub(super) fn find(
+        store: &mut Store<State>,
+        instance: &Instance,
+    ) -> wasmtime::Result<Option<Self>> {
+        if instance
+            .get_export_index(&mut *store, None, MIGRATION)
+            .is_none()
+        {
+            return Ok(None);
+        }
+        Ok(Some(Self {
+            keeps_copy: function(store, instance, MIGRATION, "keeps-copy")?.typed(&*store)?,
+            migrate: function(store, instance, MIGRATION, "migrate")?.typed(&*store)?,
+            move_aside: function(store, instance, MIGRATION, "move-aside")?.typed(&*store)?,
+        }))
+    }
+
+    pub(crate) async fn keeps_copy(self, store: &mut Store<State>) -> Answer<bool> {
+        Ok(Ok(self.keeps_copy.call_async(store, ()).await?.0))
+    }
+
+    pub(crate) async fn migrate(
+        self,
+        store: &mut Store<State>,
+        request: Request,
+    ) -> Answer<Outcome> {
+        let request = RawRequest {
+            number: request.number,
+            defaults: request.defaults,
+            removed_earlier: request.removed_earlier,
+            may_stop: request.may_stop,
+            renamed: request.answers.renamed,
+            dropped: request.answers.dropped,
+            kept: request.answers.kept,
+            columns_at_stop: request.columns_at_stop,
+        };
+        let (answer,) = self.migrate.call_async(store, (request,)).await?;
+        Ok(answer.map(outcome).map_err(error))
+    }
+
+    pub(crate) async fn move_aside(
+        self,
+        store: &mut Store<State>,
+        suffix: String,
+    ) -> Answer<Option<String>> {
+        let (answer,) = self.move_aside.call_async(store, (suffix,)).await?;
+        Ok(answer
+            .map(|statement| statement.as_deref().map(shown))
+            .map_err(error))
+    }
+}
+
+fn outcome(raw: RawOutcome) -> Outcome {
+    match raw {
+        RawOutcome::Stop(RawStop { message, columns }) => Outcome::Stop {
+            message: shown(&message),
+            columns: bounded(columns),
+        },
+        RawOutcome::Applied(raw) => {
+            let doubts = bounded(raw.doubts).into_iter();
+            Outcome::Applied(Applied {
+                has_changed_table: raw.has_changed_table,
+                renamed: bounded(raw.renamed),
+                replaced: bounded(raw.replaced),
+                converted: bounded(raw.converted),
+                doubts: doubts
+                    .map(|(field, reason)| (field, shown(&reason)))
+                    .collect(),
+            })
+        }
+    }
+}
+
+fn error(failure: Failure) -> RawError {
+    let kind = if failure.is_temporary {
+        ErrorKind::Unavailable
+    } else {
+        ErrorKind::Refused
+    };
+    RawError::new(kind, failure.message)
+}
+
+/// Prepares a plugin's text for people: one line of limited length, without passwords.
+fn shown(text: &str) -> String {
+    clean_line(&hide(text), MAX_MESSAGE_BYTES)
+}
+
+fn bounded<T>(mut list: Vec<T>) -> Vec<T> {
+    list.truncate(MAX_ENTRIES);
+    list
+}

@@ -1,0 +1,213 @@
+//! Lets the sinks that keep copies follow a schema migration of the source, between two epochs.
+//! docs/internals/design/migrations.md has the protocol and the sequences.
+
+use weir_ledger::LedgerError;
+use weir_protocol::{Epoch, PipelineState, SinkId};
+use weir_records::migration::{Outcome, Request};
+
+use crate::base::schema_history::{NewSchema, PendingMigration, SchemaHistory};
+use crate::base::stop::{Stop, Then};
+use crate::base::{ask, codes};
+use crate::effects::commit::OpenedCommitters;
+use crate::effects::context::GenerationContext;
+use crate::effects::copies::CopyTracker;
+use crate::status::progress::Publisher;
+
+use super::{GenerationPurpose, GenerationSetup, out_of_time};
+
+/// Reads the schema history, if a sink keeps a copy of the table whose changes the source delivers.
+/// A replay queue uses the history of its pipeline.
+pub(super) async fn tracker(
+    setup: &GenerationSetup<'_>,
+    opened: &OpenedCommitters,
+    state: &PipelineState,
+) -> Result<Option<CopyTracker>, Stop> {
+    if !setup.endpoints.gives_changes() {
+        return Ok(None);
+    }
+    let replayed = setup.endpoints.replayed_pipeline();
+    let pipeline = replayed.unwrap_or(setup.pipeline);
+    let stored = setup
+        .ledger
+        .schema_history(pipeline)
+        .await
+        .map_err(Stop::from_ledger)?;
+    let mut history =
+        SchemaHistory::from_stored(pipeline, stored.as_deref()).map_err(Stop::from_ledger)?;
+    if replayed.is_none() {
+        publish(&setup.progress, &history);
+    }
+    if setup.purpose == GenerationPurpose::Run
+        && history.resync.as_ref().is_some_and(|it| !it.has_offsets)
+    {
+        let message = format!(
+            "`weir resync` was interrupted, so pipeline {pipeline} could write older events to \
+             its new tables; run `weir resync {pipeline}` again"
+        );
+        return Err(Stop::new(
+            codes::RESYNC_INCOMPLETE,
+            Then::EndPipeline,
+            message,
+        ));
+    }
+    let keeps_copy = |id: &SinkId| {
+        opened
+            .profiles
+            .get(id)
+            .is_some_and(|it| it.table.keeps_copy)
+    };
+    let sinks = setup
+        .sinks
+        .iter()
+        .filter(|(id, sink)| !sink.takes_dead_letters() && keeps_copy(id));
+    let sinks = Vec::from_iter(sinks.map(|(id, _)| id.clone()));
+    if stored.is_none() && !state.positions().is_empty() {
+        history.adopted_at = Some(setup.endpoints.wall_clock().now_ms());
+    }
+    if history.resync.is_some() {
+        setup.source.watch_snapshots();
+    }
+    Ok((!sinks.is_empty()).then(|| CopyTracker::new(sinks, history, stored.is_none())))
+}
+
+/// Writes the history to the ledger if it has changed. Call this before each decision, because the
+/// records of that decision are not read again.
+pub(super) async fn save(context: &GenerationContext) -> Result<(), Stop> {
+    let copies = context.effects.schemas.copies.as_ref();
+    let Some(history) = copies.and_then(CopyTracker::take_unsaved) else {
+        return Ok(());
+    };
+    if context.endpoints.replayed_pipeline().is_some() {
+        return Ok(());
+    }
+    let GenerationContext {
+        pipeline,
+        ledger,
+        effects,
+        ..
+    } = context;
+    let stored = history.to_stored();
+    let what = format!("the ledger has recorded the schemas of pipeline {pipeline}");
+    let write = || ledger.save_schema_history(pipeline, effects.generation, &stored);
+    let written =
+        ask::until_answered_or(&effects.lease, &what, out_of_time(&context.shutdown), write);
+    let unavailable = || LedgerError::Unavailable {
+        message: "the pipeline was stopped before its schemas were recorded".to_owned(),
+    };
+    written
+        .await?
+        .unwrap_or_else(|| Err(unavailable()))
+        .map_err(Stop::from_ledger)?;
+    publish(&context.progress, &history);
+    Ok(())
+}
+
+/// Shows why the copies may differ, and logs each reason once.
+fn publish(progress: &Publisher, history: &SchemaHistory) {
+    let pipeline = progress.pipeline();
+    let doubts = history.doubts();
+    for doubt in &doubts {
+        if progress.is_new_warning(&doubt.to_string()) {
+            tracing::warn!(%pipeline, "{doubt}. {}", doubt.advice(pipeline));
+        }
+    }
+    progress.update(|progress| progress.doubts = doubts);
+}
+
+/// Follows the migration that has begun, or else the oldest one of `waiting`. `epoch` is the newest
+/// decided epoch, and all transactions must be committed. Returns whether a table has changed, so
+/// that the open instances may have an outdated view of it.
+pub(super) async fn follow(
+    context: &GenerationContext,
+    waiting: Vec<NewSchema>,
+    epoch: Epoch,
+) -> Result<bool, Stop> {
+    let copies = context.effects.schemas.copies.as_ref();
+    let Some(copies) = copies.filter(|_| context.endpoints.replayed_pipeline().is_none()) else {
+        return Ok(false);
+    };
+    let history = copies.read(SchemaHistory::clone);
+    let begun = history
+        .pending
+        .as_ref()
+        .filter(|pending| pending.has_begun());
+    let Some(new) = begun
+        .map(|begun| begun.new.clone())
+        .or_else(|| history.oldest(waiting))
+    else {
+        return Ok(false);
+    };
+    if begun.is_none() && history.is_late(&new) {
+        copies.change(|history| history.add_late(&copies.sinks, &new));
+        return save(context).await.map(|()| false);
+    }
+    let mut pending = history.resume_or_begin(new);
+    // The first schema of a new pipeline has no stored rows to change.
+    let has_rows = !history.is_empty() || history.adopted_at.is_some();
+    for sink in copies.sinks.iter().filter(|_| has_rows) {
+        if !pending.applied.contains_key(sink) {
+            migrate_sink(context, copies, &history, &mut pending, sink).await?;
+        }
+    }
+    let has_changed_table = pending.applied.values().any(|it| it.has_changed_table);
+    copies.change(|history| history.add_newest(&pending.new, pending.applied, epoch));
+    save(context).await.map(|()| has_changed_table)
+}
+
+/// Calls one sink, and adds its answer to `pending`. The ledger knows of the call before it begins.
+async fn migrate_sink(
+    context: &GenerationContext,
+    copies: &CopyTracker,
+    history: &SchemaHistory,
+    pending: &mut PendingMigration,
+    sink: &SinkId,
+) -> Result<(), Stop> {
+    pending.stop = None;
+    copies.change(|history| history.pending = Some(pending.clone()));
+    save(context).await?;
+    let may_be_passed = history
+        .adopted_at
+        .is_some_and(|time| pending.new.timestamp < time);
+    let request = Request {
+        number: history.next_number(),
+        defaults: pending.new.defaults.clone(),
+        removed_earlier: history.removed.iter().cloned().collect(),
+        may_stop: context.settings.stops_at_migrations && !may_be_passed,
+        answers: pending.answers.clone(),
+        columns_at_stop: pending
+            .columns_at_stop
+            .get(sink)
+            .cloned()
+            .unwrap_or_default(),
+    };
+    let schemas = history
+        .current_schema(sink)
+        .into_iter()
+        .chain([pending.new.schema.clone()]);
+    let schemas =
+        schemas.filter_map(|it| context.effects.schemas.declared_over(sink, it.to_schema()));
+    let outcome = context
+        .effects
+        .migrate(context.sink(sink)?, schemas.collect(), request);
+    match outcome.await.map_err(|error| error.stop(sink))? {
+        Outcome::Applied(applied) => {
+            pending.applied.insert(sink.clone(), applied);
+            Ok(())
+        }
+        Outcome::Stop { message, columns } => {
+            let message = format!("sink {sink}: {message}");
+            pending
+                .columns_at_stop
+                .entry(sink.clone())
+                .or_insert(columns);
+            pending.stop = Some(message.clone());
+            copies.change(|history| history.pending = Some(pending.clone()));
+            save(context).await?;
+            Err(Stop::new(
+                codes::MIGRATION_UNCLEAR,
+                Then::EndPipeline,
+                message,
+            ))
+        }
+    }
+}

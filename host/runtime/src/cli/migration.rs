@@ -1,0 +1,178 @@
+//! `weir migration PIPELINE` shows why a copy has stopped or may differ from its source. With flags,
+//! it records what a migration of the source has done, or clears the warnings about the copy.
+
+use std::sync::Arc;
+
+use clap::Args;
+use serde_json::json;
+use weir_config::{Draft, LedgerConfig, ProcessVariables};
+use weir_ledger::Ledger;
+use weir_pipeline::lease::Lease;
+use weir_pipeline::schema_history::SchemaHistory;
+use weir_protocol::PipelineId;
+use weir_records::migration::Answers;
+
+use super::Failure;
+use super::access::with_pipeline;
+use super::args::{ConfigArgs, EngineArgs};
+use super::ledger::{history, ledger_failure, open_read_only};
+use super::output::Output;
+use super::pause::{PauseRequest, end_pause, is_paused, living_host};
+use crate::error::{Exit, code};
+
+#[derive(Debug, Args)]
+pub(super) struct MigrationArgs {
+    /// The name of the pipeline
+    pipeline: PipelineId,
+    /// The source has renamed this column, so Weir renames it in the copy; may be given several
+    /// times
+    #[arg(long, value_name = "OLD=NEW", value_parser = rename)]
+    renamed: Vec<(String, String)>,
+    /// The source has dropped this column, and no other column has its values; may be given several
+    /// times
+    #[arg(long, value_name = "COLUMN")]
+    dropped: Vec<String>,
+    /// The copy's values in this column are right as they are; may be given several times
+    #[arg(long, value_name = "COLUMN")]
+    keep: Vec<String>,
+    /// Clear the warnings that the copy may differ: those about these columns, or else all
+    #[arg(long, value_name = "COLUMN", num_args = 0..)]
+    clear: Option<Vec<String>>,
+    /// How long to wait for the pause of a running pipeline
+    #[arg(long, value_name = "TIME", default_value = "2m")]
+    timeout: humantime::Duration,
+    #[command(flatten)]
+    config: ConfigArgs,
+    #[command(flatten)]
+    engine: EngineArgs,
+}
+
+fn rename(text: &str) -> Result<(String, String), &'static str> {
+    let (old, new) = text
+        .split_once('=')
+        .ok_or("write the old and the new name, as in lang=language")?;
+    Ok((old.to_owned(), new.to_owned()))
+}
+
+impl MigrationArgs {
+    fn answers(&self) -> Option<Answers> {
+        let answers = Answers {
+            renamed: self.renamed.clone(),
+            dropped: self.dropped.clone(),
+            kept: self.keep.clone(),
+        };
+        (answers != Answers::default()).then_some(answers)
+    }
+
+    /// Applies the flags to a pipeline's history.
+    fn apply(&self, history: &mut SchemaHistory) -> Result<(), Failure> {
+        let refuse = |why: String| Failure::Coded {
+            code: code::MIGRATION_ANSWER,
+            message: format!("pipeline {}: {why}", self.pipeline),
+            exit: Exit::NotPossible,
+        };
+        if let Some(answers) = self.answers() {
+            history.explain(answers).map_err(refuse)?;
+        }
+        if let Some(columns) = &self.clear {
+            let doubts = history.doubts();
+            let has_doubt =
+                |name: &String| doubts.iter().any(|it| it.column.as_ref() == Some(name));
+            if let Some(name) = columns.iter().find(|name| !has_doubt(name)) {
+                return Err(refuse(format!(
+                    "there is no warning about the column {name:?}"
+                )));
+            }
+            history.clear_doubts(columns);
+        }
+        Ok(())
+    }
+}
+
+pub(super) async fn migration(args: MigrationArgs, output: Output) -> Result<Exit, Failure> {
+    let id = &args.pipeline;
+    let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
+    let reader = open_read_only(&config).await?;
+    history(&*reader, id).await?;
+    let mut schemas = SchemaHistory::read(&*reader, id)
+        .await
+        .map_err(ledger_failure)?;
+    if args.answers().is_none() && args.clear.is_none() {
+        show(id, &schemas, output);
+        return Ok(Exit::Done);
+    }
+    // Refuse a mistake before it can interrupt the pipeline.
+    args.apply(&mut schemas)?;
+    let was_paused = is_paused(&*reader, id).await?;
+    let is_running = !was_paused && living_host(&*reader).await?.is_some();
+    if is_running {
+        let request = PauseRequest {
+            pipeline: id,
+            timeout: *args.timeout,
+            config: &args.config,
+            engine: &args.engine,
+        };
+        request.complete().await?;
+    }
+    let recorded = record(&args, &config).await;
+    if is_running {
+        end_pause(&config, id).await?;
+    }
+    let doubts = recorded?.doubts();
+    if output.json {
+        output.data(&json!({ "pipeline": id, "recorded": true, "may_differ": doubts }).to_string());
+    } else if is_running {
+        output.tell(&format!(
+            "{id}: recorded, and the pipeline starts again; `weir status` shows its progress"
+        ));
+    } else if was_paused {
+        output.tell(&format!(
+            "{id}: recorded; the pipeline continues after `weir resume {id}`"
+        ));
+    } else {
+        output.tell(&format!(
+            "{id}: recorded; the pipeline continues at the next start"
+        ));
+    }
+    Ok(Exit::Done)
+}
+
+/// Changes the history in the ledger while no host can run the pipeline, and returns it.
+async fn record(args: &MigrationArgs, config: &LedgerConfig) -> Result<SchemaHistory, Failure> {
+    let id = &args.pipeline;
+    let work = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
+        let facts = history(&*open_read_only(config).await?, id).await?;
+        let mut schemas = SchemaHistory::load(&**ledger, id)
+            .await
+            .map_err(ledger_failure)?;
+        args.apply(&mut schemas)?;
+        schemas
+            .save(&**ledger, &facts)
+            .await
+            .map_err(ledger_failure)?;
+        Ok(schemas)
+    };
+    with_pipeline(config, id, async |access| access.with_lease(work).await).await
+}
+
+fn show(id: &PipelineId, schemas: &SchemaHistory, output: Output) {
+    let doubts = schemas.doubts();
+    if output.json {
+        let data = json!({ "pipeline": id, "stop": schemas.stop(), "may_differ": doubts });
+        return output.data(&data.to_string());
+    }
+    let stop = schemas
+        .stop()
+        .map(|message| format!("{id}: stopped at a migration: {message}"));
+    let doubts = doubts
+        .iter()
+        .map(|doubt| format!("{id}: {doubt}. {}", doubt.advice(id)));
+    let lines = Vec::from_iter(stop.into_iter().chain(doubts));
+    if lines.is_empty() {
+        output.tell(&format!(
+            "{id}: no migration waits, and Weir knows of no difference from the source"
+        ));
+    } else {
+        output.data(&lines.join("\n"));
+    }
+}

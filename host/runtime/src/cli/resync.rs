@@ -1,0 +1,211 @@
+//! `weir resync PIPELINE` loads the copies of a database table again, from a new snapshot.
+//!
+//! `checks` refuses a pipeline that a snapshot would not refill, and `signal` writes the request
+//! for Debezium. The operator moves the old tables aside between two calls of the command.
+
+mod checks;
+mod signal;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use clap::Args;
+use serde_json::json;
+use weir_ledger::Ledger;
+use weir_pipeline::codes::PAUSE_INCOMPLETE;
+use weir_pipeline::lease::Lease;
+use weir_pipeline::resync::ResyncPlan;
+use weir_protocol::{PipelineId, PipelineState};
+use weir_service::clock;
+use weir_service::endpoints::ConfiguredPipeline;
+use weir_sources::kafka::{OffsetChoice, OffsetChoices};
+use weir_steps::position::all_of_source;
+
+use super::Failure;
+use super::access::{PipelineAccess, with_pipeline};
+use super::args::{ConfigArgs, EngineArgs};
+use super::confirm::confirm;
+use super::ledger::{history, ledger_failure, open_read_only};
+use super::load::load;
+use super::offsets::{KafkaPipeline, source_failure};
+use super::output::Output;
+use super::pause::{PauseRequest, end_pause, living_host};
+use super::rewind::offsets::new_positions;
+use super::rewind::{facts_to_rewind, not_done};
+use crate::error::{Exit, code};
+use signal::Signal;
+
+#[derive(Debug, Args)]
+pub(super) struct ResyncArgs {
+    /// The name of the pipeline
+    pipeline: PipelineId,
+    /// The source's table, as in public.orders. Default: the last two parts of the topic's name
+    #[arg(long, value_name = "SCHEMA.TABLE")]
+    source_table: Option<String>,
+    /// The table that Debezium's setting `signal.data.collection` names
+    #[arg(long, value_name = "TABLE", default_value = "debezium_signal")]
+    signal_table: String,
+    /// How long to wait for the pause of the pipeline
+    #[arg(long, value_name = "TIME", default_value = "2m")]
+    timeout: humantime::Duration,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    config: ConfigArgs,
+    #[command(flatten)]
+    engine: EngineArgs,
+}
+
+pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Failure> {
+    let id = &args.pipeline;
+    let (config, plugins) = load(&args.config.config, &args.engine).await?;
+    let kafka = KafkaPipeline::of(&config, id)?;
+    let endpoints = ConfiguredPipeline::new(id, kafka.pipeline, &config, &plugins);
+    let reader = open_read_only(&config.ledger).await?;
+    let facts = history(&*reader, id).await?;
+    // These refusals come before the pause, so that they do not interrupt the pipeline.
+    let time = clock::now_ms() / 1000;
+    let suffix = format!("_before_{time}");
+    checks::tables_to_move(&endpoints, &suffix).await?;
+    checks::refuse_shared_tables(&*reader, &config, &facts).await?;
+    let state = PipelineState::from_facts(&facts).map_err(ledger_failure)?;
+    let decided = all_of_source(state.positions());
+    let partitions = kafka.source.offsets(kafka.folder, (&decided, None)).await;
+    let topics = BTreeSet::from_iter(
+        partitions
+            .map_err(source_failure)?
+            .into_iter()
+            .map(|it| it.topic),
+    );
+    let signals = signal::for_topics(&args, &topics, time)?;
+
+    pause(&args).await?;
+    with_pipeline(&config.ledger, id, async |access| {
+        require_moved(id, &checks::tables_to_move(&endpoints, &suffix).await?)?;
+        skip_older_events(&args, &kafka, access, topics).await
+    })
+    .await?;
+    let without_create = checks::sinks_without_create(kafka.pipeline);
+    if without_create.is_empty() {
+        end_pause(&config.ledger, id).await?;
+    }
+    if output.json {
+        let data =
+            json!({ "pipeline": id, "paused": !without_create.is_empty(), "signals": signals });
+        output.data(&data.to_string());
+        return Ok(Exit::Done);
+    }
+    let next = match living_host(&*reader).await? {
+        _ if !without_create.is_empty() => format!(
+            "Create the table of sink {} in its newest shape, and run `weir resume {id}`",
+            without_create.join(" and of sink ")
+        ),
+        Some(_) => "The pipeline runs again, and creates its tables from the next event".to_owned(),
+        None => "The next `weir run` creates the tables".to_owned(),
+    };
+    output.tell(&format!(
+        "{id}: the older events are skipped. {next}. The copy is incomplete until a new snapshot \
+         has arrived."
+    ));
+    signals
+        .iter()
+        .for_each(|signal: &Signal| signal.print(output));
+    Ok(Exit::Done)
+}
+
+/// Pauses the pipeline. No older transaction may be pending, because it would reach the new table.
+async fn pause(args: &ResyncArgs) -> Result<(), Failure> {
+    let id = &args.pipeline;
+    let request = PauseRequest {
+        pipeline: id,
+        timeout: *args.timeout,
+        config: &args.config,
+        engine: &args.engine,
+    };
+    request.complete().await.map_err(|failure| match failure {
+        Failure::Coded {
+            code,
+            message,
+            exit,
+        } if code == PAUSE_INCOMPLETE => Failure::Coded {
+            code,
+            message: format!(
+                "{message}. The snapshot will replace the records of a pending commit, so you can \
+                 instead give it up: `weir transactions {id}` shows its label, and `weir resolve \
+                 {id} LABEL --as committed` drops it. Then run `weir resync {id}` again"
+            ),
+            exit,
+        },
+        other => other,
+    })
+}
+
+/// Fails while an old table is in its place. `statements` has the one that moves each.
+fn require_moved(id: &PipelineId, statements: &[checks::TableMove]) -> Result<(), Failure> {
+    if statements.is_empty() {
+        return Ok(());
+    }
+    let lines = statements.iter().map(|it| {
+        format!(
+            "\n  in the target of sink {}, run: {}",
+            it.sink, it.statement
+        )
+    });
+    Err(Failure::Coded {
+        code: code::RESYNC_TABLE_EXISTS,
+        message: format!(
+            "pipeline {id} is paused now, and nothing else has changed. Weir drops no table, so \
+             move the old one aside, and then run `weir resync {id}` again:{}",
+            String::from_iter(lines)
+        ),
+        exit: Exit::NotPossible,
+    })
+}
+
+/// Asks for confirmation, and moves each partition to its end.
+async fn skip_older_events(
+    args: &ResyncArgs,
+    kafka: &KafkaPipeline<'_>,
+    access: &PipelineAccess,
+    topics: BTreeSet<String>,
+) -> Result<(), Failure> {
+    let id = &args.pipeline;
+    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
+        let facts = facts_to_rewind(access, id).await?;
+        confirm(
+            &format!(
+                "Pipeline {id} will skip all events that Kafka has now, and discard its unresolved \
+                 dead letters. Its new tables stay incomplete until you have asked Debezium for a \
+                 snapshot, with the signal that this command prints next."
+            ),
+            args.yes,
+        )?;
+        let state = PipelineState::from_facts(&facts).map_err(ledger_failure)?;
+        let scan_state = ledger.scan_state(id).await.map_err(ledger_failure)?;
+        let stored = (&all_of_source(state.positions()), scan_state.as_deref());
+        let choices = OffsetChoices {
+            others: Some(OffsetChoice::Latest),
+            ..OffsetChoices::default()
+        };
+        let moves = kafka.source.plan_seek(kafka.folder, stored, &choices).await;
+        let (positions, seeks) = new_positions(state.positions(), &moves.map_err(source_failure)?);
+        let plan = ResyncPlan {
+            positions,
+            seeks,
+            topics,
+            sinks: kafka.pipeline.sinks.keys().cloned().collect(),
+        };
+        let done = weir_pipeline::resync::resync(ledger, lease, &facts, plan).await;
+        done.map_err(|why| not_done(&facts, why))
+    };
+    access.with_lease(work).await
+}
+
+fn not_possible(id: &PipelineId, why: &str) -> Failure {
+    Failure::Coded {
+        code: code::RESYNC_NOT_POSSIBLE,
+        message: format!("pipeline {id} cannot be loaded again from a snapshot: {why}"),
+        exit: Exit::NotPossible,
+    }
+}

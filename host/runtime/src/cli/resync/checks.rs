@@ -1,0 +1,106 @@
+//! Refuses a resync that would leave a gap in a target. All sinks of a pipeline share its offsets,
+//! so each of them misses the events that a resync skips.
+
+use weir_config::{Config, PipelineConfig};
+use weir_ledger::LedgerReader;
+use weir_pipeline::Endpoints as _;
+use weir_pipeline::stop::Stop;
+use weir_protocol::{PipelineFacts, SinkId};
+use weir_records::migration::CopyState;
+use weir_service::endpoints::ConfiguredPipeline;
+use weir_service::supervisor::RunError;
+
+use super::not_possible;
+use crate::cli::Failure;
+use crate::cli::ledger::ledger_failure;
+use crate::cli::offsets::source_failure;
+
+/// An old table that the operator must move aside.
+pub(super) struct TableMove {
+    pub(super) sink: SinkId,
+    pub(super) statement: String,
+}
+
+/// Returns the tables that still exist, each with the statement that adds `suffix` to its name.
+/// Fails unless every sink keeps a copy.
+pub(super) async fn tables_to_move(
+    endpoints: &ConfiguredPipeline,
+    suffix: &str,
+) -> Result<Vec<TableMove>, Failure> {
+    let ConfiguredPipeline { id, config, .. } = endpoints;
+    if !endpoints.gives_changes() {
+        return Err(not_possible(
+            id,
+            &format!(
+                "its source has no option `changes`. To read a topic again, use `weir rewind {id}`"
+            ),
+        ));
+    }
+    let inputs = config
+        .settings
+        .steps
+        .inputs(&endpoints.input())
+        .await
+        .map_err(source_failure)?;
+    let mut moves = Vec::new();
+    for (name, sink) in &config.sinks {
+        let Some(sink) = endpoints.sink(name.clone(), sink, &inputs) else {
+            continue;
+        };
+        let state = sink.copy_state(suffix).await;
+        match state.map_err(|error| RunError::from(Stop::from_plugin(name, error)))? {
+            CopyState::Missing => {}
+            CopyState::Exists(statement) => moves.push(TableMove {
+                sink: name.clone(),
+                statement,
+            }),
+            CopyState::NoCopy => {
+                let why = format!(
+                    "sink {name} does not keep one row for each key, so it would miss the skipped \
+                     events, and get the snapshot's rows a second time. Split the pipeline: leave \
+                     sink {name} in {id}, and move the sinks with copies to a new pipeline that has \
+                     `start: latest` and new tables. Run that pipeline, and then ask Debezium for a \
+                     snapshot. The snapshot's rows also reach sink {name}, with the `op` `r`"
+                );
+                return Err(not_possible(id, &why));
+            }
+        }
+    }
+    Ok(moves)
+}
+
+/// Fails if another pipeline writes to one of the tables, because its rows would not come back.
+pub(super) async fn refuse_shared_tables(
+    reader: &dyn LedgerReader,
+    config: &Config,
+    facts: &PipelineFacts,
+) -> Result<(), Failure> {
+    let id = &facts.pipeline;
+    for other in config.pipelines.keys().filter(|other| *other != id) {
+        let theirs = reader.peek(other).await.map_err(ledger_failure)?;
+        let theirs = theirs.map(|facts| facts.manifest.sinks).unwrap_or_default();
+        let mut own = facts
+            .manifest
+            .sinks
+            .iter()
+            .filter(|sink| !sink.dead_letters);
+        if let Some(sink) = own.find(|sink| theirs.iter().any(|it| it.writes_where(sink))) {
+            let why = format!(
+                "pipeline {other} also writes to {}, and the snapshot would not bring its rows \
+                 back. Give each pipeline a table of its own, or read both topics in one pipeline",
+                sink.shown()
+            );
+            return Err(not_possible(id, &why));
+        }
+    }
+    Ok(())
+}
+
+/// The names of the sinks whose table the operator must create.
+pub(super) fn sinks_without_create(pipeline: &PipelineConfig) -> Vec<String> {
+    let sinks = pipeline
+        .sinks
+        .iter()
+        .filter(|(_, sink)| !sink.creates_table());
+    sinks.map(|(name, _)| name.to_string()).collect()
+}
