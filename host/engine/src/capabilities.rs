@@ -194,7 +194,7 @@ pub(crate) fn is_served(import: &str, contract: &str) -> bool {
     if import == crate::version::types(contract)
         || crate::imports::schema::INTERFACES.contains(&import)
         || import == crate::imports::table::INTERFACE
-        || import == crate::imports::table::CSV_DIALECT
+        || import == crate::imports::table::INPUT_FILES
         || [
             crate::imports::tls::INTERFACE,
             crate::imports::tls::CERTIFICATES,

@@ -168,7 +168,7 @@ impl Outline {
             }
             None => {
                 "a plugin may import the interfaces of WASI 0.2, `weir:net`, `weir:schema`, \
-                 `weir:table`, `weir:csv` and `weir:trust`"
+                 `weir:table`, `weir:input` and `weir:trust`"
             }
         };
         Err((

@@ -585,7 +585,7 @@ pub(crate) async fn catch_up(
 }
 
 /// The head row of a pipeline.
-struct PipelineRow {
+pub(crate) struct PipelineRow {
     generation: Generation,
     stepped_down: bool,
     head: Head,

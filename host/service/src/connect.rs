@@ -24,16 +24,16 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use weir_config::{Config, PipelineConfig, SinkConfig, StateBucket, StateLocation};
-use weir_ledger::{Holder, LedgerReader, Times};
+use weir_ledger::{Holder, LedgerReader};
 use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::stop::Stop;
 use weir_pipeline::window::check_store;
 use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, codes, configurations, missing};
-use weir_protocol::{Code, Fault, PipelineFacts, PipelineId, Positions, SinkId};
+use weir_protocol::{Code, Fault, PipelineId, SinkId};
 use weir_records::Profile;
 
 use crate::endpoints::{ConfiguredPipeline, Plugins, pipelines};
-use crate::{ledger, sample};
+use crate::ledger;
 use pipeline::{StoredPipeline, check_pipeline};
 
 /// The problems, warnings and other results that the checks have collected.

@@ -46,7 +46,7 @@ pub fn merged(schemas: &[Rc<Schema>]) -> Schema {
 pub fn untyped(field: &str) -> String {
     format!(
         "the field {field:?} has no type, because a step may change it or it is not in any \
-         schema, or its Parquet column has only nulls; declare it in the pipeline's `types`"
+         schema; declare it in the pipeline's `types`"
     )
 }
 

@@ -187,6 +187,8 @@ pub struct Details {
     pub defaults: Vec<(String, String)>,
     /// Whether the schema describes only a record's key, as that of a tombstone does.
     pub is_key_only: bool,
+    /// The fields whose Parquet column has only nulls. Their type is `string` for lack of another.
+    pub only_nulls: Vec<String>,
 }
 
 impl Details {
@@ -218,6 +220,7 @@ impl Schema {
             bits,
             defaults,
             is_key_only,
+            only_nulls,
         } = details;
         let own = self.key();
         let is_other_order =
@@ -226,10 +229,9 @@ impl Schema {
             self.get(name)
                 .is_some_and(|column| column.kind == Some(Type::Bytes))
         };
-        // A field without a type may have been changed by a step, so its default no longer holds.
-        let has_type = |(name, _): &&(String, String)| {
-            self.get(name).is_some_and(|column| column.kind.is_some())
-        };
+        // A field without a type may have been changed by a step, so its details no longer hold.
+        let is_typed = |name: &&String| self.get(name).is_some_and(|column| column.kind.is_some());
+        let has_type = |(name, _): &&(String, String)| is_typed(&name);
         self.details = Details {
             key: if is_other_order {
                 key.clone()
@@ -239,6 +241,7 @@ impl Schema {
             bits: bits.iter().filter(is_binary).cloned().collect(),
             defaults: defaults.iter().filter(has_type).cloned().collect(),
             is_key_only: *is_key_only,
+            only_nulls: only_nulls.iter().filter(is_typed).cloned().collect(),
         };
         if self.details != Details::default() {
             let mut hash = DefaultHasher::new();
@@ -246,6 +249,21 @@ impl Schema {
             self.id = hash.finish() | 1;
         }
         self
+    }
+
+    /// Sets [`Details::only_nulls`], and keeps the other details.
+    #[must_use]
+    pub fn with_only_nulls(self, only_nulls: Vec<String>) -> Self {
+        let details = Details {
+            only_nulls,
+            ..self.details.clone()
+        };
+        self.with_details(&details)
+    }
+
+    /// Whether a field's type only stands in for an unknown one. See [`Details::only_nulls`].
+    pub fn has_only_nulls(&self, name: &str) -> bool {
+        self.details.only_nulls.iter().any(|own| own == name)
     }
 
     /// Returns the schema's details, which are empty for most schemas.
@@ -299,11 +317,14 @@ impl Schema {
             },
             None => new.clone(),
         };
-        let details = self.details.with_key(if keeps_key {
+        let mut details = self.details.with_key(if keeps_key {
             self.key()
         } else {
             declared.key()
         });
+        details
+            .only_nulls
+            .retain(|name| declared.get(name).is_none());
         own.chain(declared.columns.iter().map(replace))
             .collect::<Self>()
             .with_details(&details)
@@ -314,10 +335,9 @@ impl Schema {
     pub fn merged(&self, newer: &Self) -> Self {
         let join = |new: &Column| match self.get(&new.name) {
             Some(old) => {
-                let stays = old
-                    .kind
-                    .as_ref()
-                    .is_some_and(|old| new.kind.as_ref().is_none_or(|new| old.covers(new)));
+                let covers = |old: &Type| new.kind.as_ref().is_none_or(|new| old.covers(new));
+                let stays = newer.has_only_nulls(&new.name)
+                    || (!self.has_only_nulls(&old.name) && old.kind.as_ref().is_some_and(covers));
                 Column {
                     required: old.required && new.required,
                     key: old.key || new.key,
@@ -333,9 +353,21 @@ impl Schema {
             required: old.required && !newer.has_values(),
             ..old.clone()
         });
+        let mut details = Details::new(newer.key(), newer.details.bits.clone());
+        for name in self
+            .details
+            .only_nulls
+            .iter()
+            .chain(&newer.details.only_nulls)
+        {
+            let has_no_value = |it: &Self| it.get(name).is_none() || it.has_only_nulls(name);
+            if has_no_value(self) && has_no_value(newer) && !details.only_nulls.contains(name) {
+                details.only_nulls.push(name.clone());
+            }
+        }
         old.chain(newer.columns.iter().map(join))
             .collect::<Self>()
-            .with_details(&Details::new(newer.key(), newer.details.bits.clone()))
+            .with_details(&details)
     }
 
     /// Whether the schema has a column that is neither key nor metadata. A tombstone's schema has

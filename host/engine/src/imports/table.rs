@@ -1,4 +1,4 @@
-//! `weir:table/facts` and `weir:csv/dialect`.
+//! `weir:table/facts` and `weir:input/files`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::limits::MAX_TARGET_BYTES;
 use crate::store::State;
 
 pub(crate) const INTERFACE: &str = "weir:table/facts@0.1.0";
-pub(crate) const CSV_DIALECT: &str = "weir:csv/dialect@0.1.0";
+pub(crate) const INPUT_FILES: &str = "weir:input/files@0.1.0";
 
 /// What the host knows about a sink's table.
 #[derive(Clone, Debug, Default)]
@@ -54,11 +54,15 @@ struct Details {
 
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     add_facts(linker)?;
-    linker
-        .instance(CSV_DIALECT)?
-        .func_wrap("separator", |store, (): ()| {
-            Ok((store.data().schemas.table.facts.separator,))
-        })
+    let mut files = linker.instance(INPUT_FILES)?;
+    files.func_wrap("separator", |store, (): ()| {
+        Ok((store.data().schemas.table.facts.separator,))
+    })?;
+    files.func_wrap("only-nulls", |store, (index,): (u32,)| {
+        let schema = store.data().schemas.in_hand.get(index as usize);
+        let details = schema.and_then(Option::as_deref).map(Schema::details);
+        Ok((details.map(|it| it.only_nulls.clone()).unwrap_or_default(),))
+    })
 }
 
 fn add_facts(linker: &mut Linker<State>) -> wasmtime::Result<()> {

@@ -72,13 +72,15 @@ impl RowPlan {
         let column = |(field, (_, node)): (&std::sync::Arc<Element>, &(_, PlanNode))| Column {
             // A JSON column is never required, because its document can be `null`.
             required: node.defined_at.is_none() && node.kind != Type::Json,
-            ..Column::new(
-                field.name(),
-                (!node.has_only_nulls).then(|| node.kind.clone()),
-            )
+            ..Column::new(field.name(), node.kind.clone())
         };
+        let columns = || root.get_fields().iter().zip(nodes);
+        let only_nulls = columns()
+            .filter(|(_, (_, node))| node.has_only_nulls)
+            .map(|(field, _)| field.name().to_owned());
+        let schema = Schema::from_iter(columns().map(column));
         Ok(Self {
-            schema: root.get_fields().iter().zip(nodes).map(column).collect(),
+            schema: schema.with_only_nulls(only_nulls.collect()),
             row,
             meanings: leaves.meanings,
         })

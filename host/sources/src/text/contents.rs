@@ -5,6 +5,7 @@
 //! has one part for each member, and any other file is one part. Offsets count the bytes of all
 //! parts, so they do not depend on which members the source selects.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::os::unix::fs::FileExt;
@@ -206,7 +207,13 @@ impl Contents {
 /// Guesses the legacy encoding of bytes that are not UTF-8. They may end within a character.
 pub(super) fn guess_encoding(bytes: &[u8]) -> &'static encoding_rs::Encoding {
     let mut detector = chardetng::EncodingDetector::new(chardetng::Iso2022JpDetection::Deny);
-    detector.feed(bytes, false);
+    // A table repeats some values in every row. Each counts once, or one short word that happens to
+    // look Cyrillic would outweigh a Korean header. No legacy character contains these separators.
+    let mut seen = BTreeSet::new();
+    let fields = bytes.split_inclusive(|byte| b",;\t\r\n".contains(byte));
+    for field in fields.filter(|field| !field.is_ascii() && seen.insert(*field)) {
+        detector.feed(field, false);
+    }
     match detector.guess(None, chardetng::Utf8Detection::Deny) {
         // GBK is a subset of GB18030.
         guess if guess == encoding_rs::GBK => encoding_rs::GB18030,

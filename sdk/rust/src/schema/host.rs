@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use weir_formats::types::Details;
 
-use super::table::facts;
+use super::table::{facts, files};
 use super::{Column, Schema};
 use bindings::weir::schema::columns;
 
@@ -56,6 +56,7 @@ pub fn in_hand() -> Vec<Option<Rc<Schema>>> {
             .map(column)
             .collect::<Schema>()
             .with_details(&Details::new(key, bits))
+            .with_only_nulls(files::only_nulls(index))
     };
     KNOWN.with_borrow_mut(|known| {
         if known.len() > SCHEMAS_KEPT {

@@ -5,6 +5,7 @@
 
 pub use crate::export::look::exports::weir::table::look::Fit;
 pub(super) use bindings::weir::table::facts;
+pub(super) use input_bindings::weir::input::files;
 
 use super::Schema;
 use crate::{Batch, Error, Rejection};
@@ -27,8 +28,8 @@ mod bindings {
     clippy::all,
     reason = "generated"
 )]
-mod csv_bindings {
-    wit_bindgen::generate!({ path: "../../wit/csv/since-v0.1.0", world: "imports" });
+mod input_bindings {
+    wit_bindgen::generate!({ path: "../../wit/input/since-v0.1.0", world: "imports" });
 }
 
 fn ask<T: Default>(host: impl FnOnce() -> T) -> T {
@@ -83,7 +84,7 @@ pub fn header() -> Option<Vec<String>> {
 /// Returns the separator in the source's CSV files, or `None` if the source reads none. The rows
 /// that a sink receives always have commas.
 pub fn separator() -> Option<char> {
-    ask(csv_bindings::weir::csv::dialect::separator)
+    ask(files::separator)
 }
 
 /// Sets a display name for the target, if the profile's `target` is hard to read. The name must not

@@ -466,13 +466,13 @@ mod with_parquet {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_column_of_only_nulls_stops_until_it_has_a_type() {
+    async fn a_column_of_only_nulls_keeps_its_earlier_type() {
         let sink = "out: { plugin: file, config: { directory: out, prefix: o, format: parquet } }";
         let job = Job::new(PARQUET, sink, "lanes: 1");
-        write(&job, "a", "pa.table({'id': [1], 'score': [None]})");
-        says(&job.run(STOPPED).await, &["score", "only nulls"]);
-        job.edit("weir.yaml", "lanes: 1", "types: { score: long }");
+        write(&job, "a", "pa.table({'id': [1], 'score': [7]})");
+        write(&job, "b", "pa.table({'id': [2], 'score': [None]})");
         job.run(0).await;
+        // Another type would have begun a second file.
         assert_eq!(job.files("out").len(), 1);
     }
 }

@@ -2,7 +2,6 @@
 //! so `types` must declare each column on which the files differ.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use weir_records::schema::{self, Schema, Type};
 use weir_steps::guess::Column;
@@ -10,16 +9,28 @@ use weir_steps::guess::Column;
 /// The distinct schemas of a source's files.
 #[derive(Default)]
 pub(super) struct FileSchemas {
-    schemas: Vec<Arc<Schema>>,
+    /// A column that has only nulls in a file has no type in that file's schema.
+    schemas: Vec<Schema>,
+    /// The ids that the source has given to these schemas.
+    ids: BTreeSet<u64>,
     /// The time columns that have a value with nanoseconds.
     fine_times: BTreeSet<String>,
 }
 
 impl FileSchemas {
-    pub(super) fn add(&mut self, schema: &Arc<Schema>) {
-        if self.schemas.iter().all(|known| known.id() != schema.id()) {
-            self.schemas.push(schema.clone());
+    pub(super) fn add(&mut self, schema: &Schema) {
+        if !self.ids.insert(schema.id()) {
+            return;
         }
+        let column = |column: &schema::Column| schema::Column {
+            kind: column
+                .kind
+                .clone()
+                .filter(|_| !schema.has_only_nulls(&column.name)),
+            ..column.clone()
+        };
+        self.schemas
+            .push(schema.columns().iter().map(column).collect());
     }
 
     /// Notes whether a field of a record is a time that microseconds cannot hold.
@@ -41,7 +52,7 @@ impl FileSchemas {
 
     /// All columns of the files, each with whether `types` must declare it.
     pub(super) fn columns(&self) -> Vec<(Column, bool)> {
-        let merge = |all: Schema, next: &Arc<Schema>| all.merged(next);
+        let merge = |all: Schema, next: &Schema| all.merged(next);
         let forward = self.schemas.iter().fold(Schema::default(), merge);
         forward
             .columns()

@@ -31,6 +31,16 @@ const TEXTS: [(&str, &str); 7] = [
     ("windows-1251", "номер,город\n1,Москва\n2,Новосибирск\n"),
 ];
 
+#[test]
+fn a_word_in_every_row_does_not_outweigh_the_header() {
+    let text = format!(
+        "번호,도시,평균기온,최고기온\n{}",
+        "1,서울,13.5,20.7\n".repeat(3000)
+    );
+    let detected = detect_encoding(&encode("euc-kr", &text));
+    assert_eq!(detected.as_deref(), Some("euc-kr"));
+}
+
 #[tokio::test]
 async fn each_encoding_is_detected_and_arrives_as_utf8() {
     for (name, text) in TEXTS {

@@ -106,6 +106,7 @@ impl Follower {
             .filter(is_written)
             .map(|column| Column::new(&column.name, column.kind.clone()))
             .collect();
+        let own = own.with_only_nulls(schema.details().only_nulls.clone());
         let mut latest = self
             .table
             .latest

@@ -87,6 +87,7 @@ pub fn compare(
     } else {
         Answer::Fits
     };
+    comparer.warn_of_null_columns(&answer);
     Comparison {
         answer,
         differences: comparer.differences,
@@ -213,6 +214,26 @@ impl<'a> SchemaComparer<'a> {
                  {column:?} to {field:?}, and remove the entry",
                 self.relation()
             ));
+        }
+    }
+
+    /// Warns of each new column whose type is a guess, because its field has only nulls so far.
+    fn warn_of_null_columns(&mut self, answer: &Answer) {
+        for FieldMatch { field, name, .. } in self.pairs.clone() {
+            let is_new = match answer {
+                Answer::Create(table) => table.column(name).is_some(),
+                Answer::Change { add, .. } => add.iter().any(|it| it.new.name == name),
+                Answer::Fits | Answer::Stop(_) => false,
+            };
+            if is_new && self.schema.has_only_nulls(&field.name) {
+                self.differences.push(format!(
+                    "the field {:?} has only nulls so far, so {} gets a text column for it. If \
+                     later files have numbers or times there, declare the field in the pipeline's \
+                     `types`, and change the type of the column",
+                    field.name,
+                    self.relation()
+                ));
+            }
         }
     }
 

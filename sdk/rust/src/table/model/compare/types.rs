@@ -61,6 +61,7 @@ impl SchemaComparer<'_> {
             && column.domain.contains(&Scalar::is_number)
             && !column.domain.contains(&is_time);
         let kind = match &field.kind {
+            Some(_) if self.schema.has_only_nulls(&field.name) => return rule.if_needed(),
             Some(kind) if !rule.keeps_numeric_times => kind,
             _ => return rule.if_needed(),
         };
