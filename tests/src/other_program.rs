@@ -27,6 +27,10 @@ busy, _, _ = ledger.execute('PRAGMA wal_checkpoint(TRUNCATE)').fetchone()
 ledger.close()
 sys.exit(busy)
 ";
+const RUN: &str = "
+import sqlite3, sys
+sqlite3.connect(sys.argv[1], isolation_level=None).execute(sys.argv[2])
+";
 
 /// Holds a lock of a ledger until it is dropped.
 #[derive(Debug)]
@@ -80,6 +84,14 @@ pub fn into_one_file(ledger: &Path) {
         python(CHECKPOINT, ledger).status().unwrap().success(),
         "the log of {} cannot be moved",
         ledger.display()
+    );
+}
+
+/// Runs one statement in an idle ledger.
+pub fn run(ledger: &Path, sql: &str) {
+    assert!(
+        python(RUN, ledger).arg(sql).status().unwrap().success(),
+        "{sql}"
     );
 }
 

@@ -205,9 +205,13 @@ impl Point {
             (LedgerStep::SaveScanState, Some(_)) => notes.has_scan_state().await.unwrap() == done,
             // A heartbeat changes no fact, so only the output after the restart judges this crash.
             (LedgerStep::Heartbeat, Some(_)) => true,
-            (LedgerStep::Resolve | LedgerStep::WriteNotes | LedgerStep::WritePause, Some(_)) => {
-                false
-            }
+            (
+                LedgerStep::Resolve
+                | LedgerStep::WriteNotes
+                | LedgerStep::WritePause
+                | LedgerStep::SaveSchemaHistory,
+                Some(_),
+            ) => false,
         }
     }
 }

@@ -57,8 +57,8 @@ impl Case {
                 Step::Effect(
                     Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool,
                 ) => continue,
-                // The Kafka sink has no timer.
-                Step::Effect(Effect::Tick) | Step::Ledger(_) => continue,
+                // The Kafka sink has no timer, and keeps no copy of a table.
+                Step::Effect(Effect::Tick | Effect::Migrate) | Step::Ledger(_) => continue,
             };
             cases.extend(passes.iter().flat_map(|&pass| {
                 step.points().map(|point| Self {

@@ -128,7 +128,8 @@ fn every_step_has_a_scenario() -> Result<(), String> {
             || deferred::passes(step)
             // `end_to_end/pause.rs` of the system tests crashes commands around this step.
             || step == Step::Ledger(weir_ledger::Step::WritePause)
-            // `tables/migrations.rs` of the system tests crashes around these steps.
+            // `tables/migrations.rs` and `tables/resync.rs` of the system tests crash around these
+            // steps.
             || step == Step::Ledger(weir_ledger::Step::SaveSchemaHistory)
             || step == Step::Effect(weir_pipeline::effect::Effect::Migrate)
     };

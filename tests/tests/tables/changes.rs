@@ -6,8 +6,8 @@ use weir_tests::kafka::Record;
 use weir_tests::sql::with;
 
 use super::cases::{self, outcome, plain, text};
-use super::job::Job;
-use super::source::{Field, events};
+use super::job::{Job, needs_resync};
+use super::source::{Field, events, snapshot};
 use super::target::{Kind, Row};
 
 /// A schema, with a value for each field.
@@ -25,7 +25,22 @@ impl Shape {
     }
 
     fn insert(&self, id: i32) -> Vec<Record> {
-        events("c", &self.0, &with(&self.1, &json!({ "id": id })))
+        events("c", &self.0, &self.row(id))
+    }
+
+    fn row(&self, id: i32) -> Value {
+        with(&self.1, &json!({ "id": id }))
+    }
+
+    /// Adds the new fields of `after` that have a default, as the source does for its stored rows.
+    fn with_defaults_of(mut self, after: &Self) -> Self {
+        for field in &after.0 {
+            if let Some(default) = &field.default {
+                self.1[&field.column] = default.clone();
+                self.0.push(field.clone());
+            }
+        }
+        self
     }
 
     fn is_in(&self, rows: &[Row], id: i32) -> bool {
@@ -98,16 +113,33 @@ async fn try_change(
     let stop = job.run().await;
     if let Some(message) = &stop {
         // A deferred sink keeps both records in its spool.
-        if sql.is_empty() && !kind.is_deferred() && !before.is_in(&job.target.rows(), 2) {
+        if sql.is_empty() && !kind.is_deferred() && job.target.rows().len() != 2 {
             return Err("the older record is not committed".into());
+        }
+        if needs_resync(message) {
+            job.resync().await?;
+            job.send(snapshot(&after.0, &[0, 1, 2, 4].map(|id| after.row(id))));
+            job.run().await.map_or(Ok(()), Err)?;
+            return compare(job, &after, &after).map(|()| "resync");
         }
         job.obey(message).await?;
     }
     job.send(before.insert(1));
     job.run().await.map_or(Ok(()), Err)?;
+    compare(job, &before.with_defaults_of(&after), &after)?;
+    Ok(match (stop, job.marks().await.is_empty()) {
+        (Some(_), _) => "stopped",
+        (None, false) => "warned",
+        (None, true) => "equal",
+    })
+}
+
+/// Checks the rows 0 to 2, which the source wrote before the change, and the newer row 4.
+fn compare(job: &Job, older: &Shape, newer: &Shape) -> Result<(), String> {
     let rows = job.target.rows();
-    if rows.len() != 4 || !after.is_in(&rows, 4) || !(0..3).all(|id| before.is_in(&rows, id)) {
-        return Err(format!("{rows:?}"));
+    if rows.len() == 4 && newer.is_in(&rows, 4) && (0..3).all(|id| older.is_in(&rows, id)) {
+        Ok(())
+    } else {
+        Err(format!("{rows:?}"))
     }
-    Ok(if stop.is_some() { "stopped" } else { "equal" })
 }

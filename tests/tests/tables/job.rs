@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
-use weir_tests::host::{Host, eventually, weir};
-use weir_tests::kafka::{Kafka, Record};
+use weir_tests::host::{CommandEnd, Host, eventually, weir};
+use weir_tests::kafka::{Kafka, Record, unique_name};
 use weir_tests::paths;
 use weir_tests::project::Project;
 use weir_tests::sql::with;
@@ -13,6 +13,7 @@ use super::target::{Kind, Target};
 
 /// The value of a new key column in the rows that are older.
 pub(super) const OLD_VALUE: &str = "0";
+pub(super) const RESYNC: &str = "weir resync copy --yes";
 /// A deferred sink does not end the run. It tries again.
 const STALLED: &str = "commit failed";
 
@@ -20,7 +21,7 @@ pub(super) struct Job {
     pub(super) target: Target,
     /// Of all runs.
     pub(super) log: String,
-    project: Project,
+    pub(super) project: Project,
     is_deferred: bool,
     topic: String,
 }
@@ -38,7 +39,7 @@ impl Job {
         lanes: u32,
     ) -> Self {
         let project = Project::default();
-        let topic = Kafka::shared().topic(2);
+        let topic = Kafka::shared().create(&format!("{}.public.t", unique_name()), 2, &[]);
         let target = open(&project);
         let usual = if kind.applies_changes() {
             json!({ "mode": "upsert", "deleted": "__deleted", "version": "__version" })
@@ -102,20 +103,20 @@ impl Job {
         self.log = Host::start_to_crash(&self.config(), point).wait().await.log;
     }
 
+    /// Runs the statement of a message, and then its `weir rewind`. If it has neither, runs its
+    /// first `weir migration`.
     pub(super) async fn obey(&mut self, message: &str) -> Result<(), String> {
-        let sql = message.rsplit_once("run: ").map(|(_, sql)| sql);
+        let sql = statement(message);
         if let Some(sql) = sql {
-            let end = [" (target", " [", " sink="]
-                .iter()
-                .filter_map(|behind| sql.find(behind))
-                .min();
-            self.target
-                .run(&sql[..end.unwrap_or(sql.len())].replace("OLD_VALUE", OLD_VALUE));
+            self.target.run(&sql.replace("OLD_VALUE", OLD_VALUE));
         }
-        let Some(command) = message
-            .split('`')
-            .find(|quoted| quoted.starts_with("weir rewind"))
-        else {
+        let command = commands(message, "rewind")
+            .next()
+            .map(|it| format!("{it} --yes"));
+        let explanation = commands(message, "migration")
+            .next()
+            .filter(|_| sql.is_none());
+        let Some(command) = command.as_deref().or(explanation) else {
             return sql
                 .map(drop)
                 .ok_or_else(|| format!("no remedy in {message}"));
@@ -124,19 +125,76 @@ impl Job {
             self.run().await.map_or(Ok(()), Err)?;
             self.target.run("DROP TABLE @");
         }
-        let end = weir(
-            &self.config(),
-            &Vec::from_iter(command.split(' ').skip(1).chain(["--yes"])),
-        )
-        .await;
-        if end.code == Some(0) {
-            Ok(())
-        } else {
-            Err(format!("{command}: {}", end.stderr))
+        self.succeed(command).await.map(drop)
+    }
+
+    /// Runs a command such as `weir status`, whose words need no quotes.
+    pub(super) async fn command(&self, command: &str) -> CommandEnd {
+        weir(&self.config(), &Vec::from_iter(command.split(' ').skip(1))).await
+    }
+
+    pub(super) async fn succeed(&self, command: &str) -> Result<CommandEnd, String> {
+        let end = self.command(command).await;
+        match end.code {
+            Some(0) => Ok(end),
+            _ => Err(format!("{command}: {}", end.stderr)),
         }
     }
 
-    fn config(&self) -> PathBuf {
+    /// Runs the first `weir resync`, and the statement that it prints.
+    pub(super) async fn move_table_aside(&self) -> Result<(), String> {
+        let refusal = self.command(RESYNC).await.stderr;
+        let line = refusal
+            .lines()
+            .find(|line| line.contains("in the target of sink"));
+        self.target.run(line.and_then(statement).ok_or(&refusal)?);
+        Ok(())
+    }
+
+    /// Begins a resync. The caller must send the snapshot.
+    pub(super) async fn resync(&self) -> Result<(), String> {
+        self.move_table_aside().await?;
+        self.succeed(RESYNC).await.map(drop)
+    }
+
+    /// The columns in which Weir says that the copy may differ. The whole table is the empty name.
+    pub(super) async fn marks(&self) -> Vec<String> {
+        let shown = self.command("weir migration copy --json").await.json();
+        let marks = shown["may_differ"].as_array().unwrap().iter();
+        marks
+            .map(|mark| mark["column"].as_str().unwrap_or_default().to_owned())
+            .collect()
+    }
+
+    /// Replaces text in the configuration.
+    pub(super) fn edit(&self, old: &str, new: &str) {
+        let text = std::fs::read_to_string(self.config()).unwrap();
+        assert!(text.contains(old), "{old} is not in {text}");
+        self.project.write("weir.yaml", text.replacen(old, new, 1));
+    }
+
+    pub(super) fn config(&self) -> PathBuf {
         self.project.join("weir.yaml")
     }
+}
+
+/// The SQL that a message tells the user to run.
+pub(super) fn statement(message: &str) -> Option<&str> {
+    let (_, sql) = message.rsplit_once("run: ")?;
+    let ends = [" (target", " [", " sink="].map(|behind| sql.find(behind));
+    Some(&sql[..ends.into_iter().flatten().min().unwrap_or(sql.len())])
+}
+
+/// The commands `weir NAME …` that a message quotes.
+pub(super) fn commands<'a>(message: &'a str, name: &str) -> impl Iterator<Item = &'a str> {
+    let start = format!("weir {name} ");
+    message
+        .split('`')
+        .filter(move |quoted| quoted.starts_with(&start))
+}
+
+/// Whether `weir resync` is the only remedy in a message.
+pub(super) fn needs_resync(message: &str) -> bool {
+    let has = |name| commands(message, name).next().is_some();
+    has("resync") && !has("migration") && !has("rewind") && statement(message).is_none()
 }

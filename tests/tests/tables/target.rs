@@ -66,10 +66,7 @@ impl Kind {
 
     /// The others keep a log of changes.
     pub(super) fn applies_changes(self) -> bool {
-        matches!(
-            self,
-            Self::Doris | Self::Decoupled | Self::Postgres | Self::MySql
-        )
+        !matches!(self, Self::Parquet | Self::Iceberg)
     }
 
     pub(super) fn is_deferred(self) -> bool {
@@ -95,12 +92,14 @@ impl Target {
     pub(super) fn sink(&self, keys: &Value) -> String {
         let keys = with(&json!({ "create": true, "add_columns": true }), keys);
         let in_sql = with(&json!({ "table": "t" }), &keys);
+        let mut elsewhere = keys.clone();
+        elsewhere
+            .as_object_mut()
+            .unwrap()
+            .retain(|key, _| key != "mode" && key != "widen");
         match self {
             Self::Doris(table) => {
-                let mut keys = with(&json!({ "time_zone": "UTC" }), &keys);
-                keys.as_object_mut()
-                    .unwrap()
-                    .retain(|key, _| key != "mode" && key != "widen");
+                let keys = with(&json!({ "time_zone": "UTC" }), &elsewhere);
                 let set_aside = (table.plugin == doris::DECOUPLED)
                     .then(|| format!(", set_aside: {{ folder: ./{LETTERS} }}"));
                 table.sink(&keys) + &set_aside.unwrap_or_default()
@@ -111,7 +110,7 @@ impl Target {
                 let address = &CLICKHOUSE.address;
                 let config = with(
                     &json!({ "url": format!("http://{address}"), "table": table, "user": "weir", "password": PASSWORD }),
-                    &keys,
+                    &elsewhere,
                 );
                 format!(
                     "plugin: clickhouse, config: {config}, grant: {{ http: ['{address}'] }}, \
@@ -182,7 +181,7 @@ impl Target {
             ),
             Self::MySql(db) => of_mysql(db),
             Self::ClickHouse(table) => CLICKHOUSE.sql(&format!(
-                "SELECT * FROM {table} SETTINGS output_format_json_quote_decimals = 1, \
+                "SELECT * FROM {table} SETTINGS final = 1, output_format_json_quote_decimals = 1, \
                  output_format_json_quote_denormals = 1, output_format_json_quote_64bit_floats = \
                  1 FORMAT JSONEachRow"
             )),

@@ -7,36 +7,32 @@ use serde_json::{Value, json};
 use weir_tests::kafka::Record;
 
 use crate::tables::cases::{plain, text};
-use crate::tables::source::{Field, events};
+use crate::tables::source::{Field, events, snapshot};
 use crate::tables::target::Row;
 
-const COLUMNS: [&str; 4] = ["a", "b", "c", "d"];
-/// A column can get any later type.
-const TYPES: [&str; 6] = [
-    "int",
-    "long",
-    "decimal(21,2)",
-    "decimal(24,2)",
-    "decimal(30,4)",
-    "string",
-];
-const SHOP: &str = "shop";
+pub(super) const SHOP: &str = "shop";
 
 /// The columns `id` and `shop`. The second is 0 until it joins the key.
-type Key = [i32; 2];
+pub(super) type Key = [i32; 2];
 
 pub(super) struct Model {
     pub(super) sent: usize,
-    draw: Rng,
-    fields: Vec<Field>,
-    rows: BTreeMap<Key, Value>,
+    pub(super) draw: Rng,
+    pub(super) fields: Vec<Field>,
+    pub(super) rows: BTreeMap<Key, Value>,
+    /// Whether migrations may rename columns and rewrite their values. Only a copy follows those.
+    pub(super) rewrites: bool,
+    /// Each rename, as `OLD=NEW`.
+    pub(super) renames: BTreeSet<String>,
+    /// The columns whose values a migration has changed.
+    pub(super) rewritten: BTreeSet<String>,
     /// The cells that a new column has filled, and that no event has told since.
-    untold: BTreeSet<(Key, String)>,
+    pub(super) untold: BTreeSet<(Key, String)>,
     records: Vec<Record>,
 }
 
 impl Model {
-    pub(super) fn new(mut draw: Rng) -> Self {
+    pub(super) fn new(mut draw: Rng, rewrites: bool) -> Self {
         let fields = ["id int key required", "a int", "b decimal(21,2) required"]
             .into_iter()
             .chain(draw.bool().then_some("shop int required"));
@@ -45,6 +41,9 @@ impl Model {
             draw,
             fields: fields.map(Field::parse).collect(),
             rows: BTreeMap::new(),
+            rewrites,
+            renames: BTreeSet::new(),
+            rewritten: BTreeSet::new(),
             untold: BTreeSet::new(),
             records: Vec::new(),
         }
@@ -54,7 +53,7 @@ impl Model {
     pub(super) fn live(&mut self, changes: usize) -> Vec<Record> {
         self.change_rows();
         for _ in 0..changes {
-            self.change_schema();
+            self.migrate();
             self.change_rows();
         }
         self.sent += self.records.len();
@@ -93,76 +92,36 @@ impl Model {
         }
     }
 
-    fn change_schema(&mut self) {
-        let column = self
-            .draw
-            .choice(["a", SHOP].into_iter().chain(COLUMNS).collect::<Vec<_>>())
-            .unwrap();
-        let Some(at) = self.fields.iter().position(|field| field.column == column) else {
-            return self.add(column);
-        };
-        let field = &mut self.fields[at];
-        match self.draw.u8(0..7) {
-            _ if column == SHOP => field.is_key = true,
-            0 => drop(self.fields.remove(at)),
-            1 => {
-                field.name = if field.name == column {
-                    column.to_uppercase()
-                } else {
-                    column.into()
-                }
-            }
-            2 => {
-                field.is_required = false;
-                self.fields[at..].rotate_left(1);
-            }
-            3 | 4 => {
-                field.kind = TYPES[self
-                    .draw
-                    .usize(TYPES.iter().position(|kind| *kind == field.kind).unwrap()..TYPES.len())]
-                .into()
-            }
-            _ => field.kind = "string".into(),
-        }
-        if self
-            .fields
+    /// The events of a new snapshot. They replace all that earlier migrations have done.
+    pub(super) fn snapshot(&mut self) -> Vec<Record> {
+        self.renames.clear();
+        self.rewritten.clear();
+        snapshot(&self.fields, &Vec::from_iter(self.rows.values().cloned()))
+    }
+
+    /// Whether a command such as `weir migration copy --renamed a=b` tells the whole truth.
+    pub(super) fn confirms(&self, command: &str) -> bool {
+        let rename = command.strip_prefix("weir migration copy --renamed ");
+        rename.is_some_and(|rename| self.renames.contains(&rename.to_lowercase()))
+    }
+
+    /// Whether a migration has changed the values of a column that a message names.
+    pub(super) fn has_rewritten_a_column_of(&self, message: &str) -> bool {
+        let message = message.to_lowercase();
+        self.rewritten
             .iter()
-            .any(|field| field.column == column && field.kind == "string")
-        {
-            self.rows
-                .values_mut()
-                .for_each(|row| row[column] = json!(text(&row[column])));
-        }
+            .any(|column| message.contains(&format!("{column:?}")))
     }
 
-    fn add(&mut self, column: &str) {
-        let kind = if column == SHOP {
-            "int key"
-        } else {
-            self.draw.choice(TYPES).unwrap()
-        };
-        let field = Field {
-            is_required: column == SHOP || self.draw.bool(),
-            ..Field::parse(&format!("{column} {kind}"))
-        };
-        for (key, row) in &mut self.rows {
-            if column != SHOP {
-                row[column] = if field.is_required {
-                    value(&mut self.draw, &field)
-                } else {
-                    Value::Null
-                };
-            }
-            self.untold.insert((*key, column.into()));
-        }
-        self.fields.push(field);
+    pub(super) fn is_untold(&self, key: &Key, column: &str) -> bool {
+        self.untold.contains(&(*key, column.to_owned()))
     }
 
-    /// A warning excuses only the cells that the source has never sent.
+    /// Compares every cell of the target with the source, except those that are excused.
     pub(super) fn compare(
         &self,
         rows: &[Row],
-        is_named: impl Fn(&str) -> bool,
+        is_excused: impl Fn(&Key, &str) -> bool,
     ) -> Result<(), String> {
         let stored: BTreeMap<_, _> = rows.iter().map(|row| (super::key(row), row)).collect();
         if rows.len() != stored.len() || !stored.keys().eq(self.rows.keys()) {
@@ -183,8 +142,7 @@ impl Model {
                 .map(|(_, cell)| cell.clone());
             let [found, due] =
                 [cell, text(&row[column])].map(|shown| Some(plain("decimal", &shown?)));
-            if found != due && !(self.untold.contains(&(*key, column.clone())) && is_named(column))
-            {
+            if found != due && !is_excused(key, column) {
                 return Err(format!(
                     "{column} of {key:?} is {found:?}, and {due:?} at the source"
                 ));
@@ -194,7 +152,7 @@ impl Model {
     }
 }
 
-fn value(draw: &mut Rng, field: &Field) -> Value {
+pub(super) fn value(draw: &mut Rng, field: &Field) -> Value {
     let small = draw.i64(-99..100);
     match (&*field.kind, draw.u8(0..4)) {
         (_, 0) if !field.is_required => Value::Null,

@@ -11,7 +11,7 @@ use crate::schema::{self, Schema};
 use crate::table::ddl::Rules;
 
 /// A target whose column types have the names of the schema's types. It widens only to `long`.
-struct Plain;
+pub(super) struct Plain;
 
 impl Target for Plain {
     fn column(&self, name: &str, kind: &Type, _: &[&Type]) -> Column {
@@ -30,13 +30,21 @@ impl Target for Plain {
         format!("ALTER {} {}", change.new.name, change.new.sql)
     }
 
+    fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
+        Some(format!("ADD {} DEFAULT {}", column.name, default.text()))
+    }
+
+    fn rename_column(&self, _: &Table, old: &str, new: &str) -> Option<String> {
+        Some(format!("RENAME {old} TO {new}"))
+    }
+
     fn widens(&self, change: &Change) -> bool {
         change.new.sql == "long"
     }
 }
 
 /// Parses a schema from `NAME TYPE; …`. A star before a name marks a key field.
-fn fields(text: &str) -> Schema {
+pub(super) fn fields(text: &str) -> Schema {
     let field = |(name, kind): (&str, &str)| schema::Column {
         key: name.starts_with('*'),
         ..schema::Column::new(name.trim_matches('*'), kind.parse::<Type>().unwrap())
