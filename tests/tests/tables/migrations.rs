@@ -85,11 +85,33 @@ async fn the_printed_cast_keeps_times(kind: Kind, set_zone: &str) {
     assert_eq!(times, ["2026-07-01 12:00:00"; 2]);
 }
 
+/// Names match whatever their underscores are, but `deleted` is not the marker `__deleted`.
+async fn a_new_column_may_be_called_deleted(kind: Kind) {
+    let mut job = Job::new(kind, &json!({}), 1);
+    job.send(inserts("n int", &[json!({ "id": 0, "n": 1 })]));
+    assert_eq!(job.run().await, None);
+    let schema = "n int; deleted int; version int";
+    let row = |id| json!({ "id": id, "n": 1, "deleted": 1, "version": 5 });
+    job.send(inserts(schema, &[row(2), row(4)]));
+    assert_eq!(job.run().await, None);
+    job.send(events("d", &fields(schema), &row(4)));
+    assert_eq!(job.run().await, None);
+    assert_eq!(
+        [column(&job, "deleted"), column(&job, "version")],
+        [["-", "1"], ["-", "5"]]
+    );
+}
+
 macro_rules! suite {
     ($kind:ident, $set_zone:literal) => {
         #[tokio::test(flavor = "multi_thread")]
         async fn crashes_leave_a_rename_and_a_default_right() {
             super::crashes_leave_a_rename_and_a_default_right(Kind::$kind).await;
+        }
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn a_new_column_may_be_called_deleted() {
+            super::a_new_column_may_be_called_deleted(Kind::$kind).await;
         }
 
         #[tokio::test(flavor = "multi_thread")]

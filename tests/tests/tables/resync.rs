@@ -52,7 +52,13 @@ mod on_postgres {
         job.send(events);
         assert_eq!(job.run().await, None);
         assert_eq!(job.marks().await, [""]);
+        // A second resync begins again, so the rest of the first snapshot does not end it.
+        job.resync().await.unwrap();
         job.send(last);
+        job.send(new_snapshot().split_off(1));
+        assert_eq!(job.run().await, None);
+        assert_eq!(job.marks().await, [""]);
+        job.send(new_snapshot());
         assert_eq!(job.run().await, None);
         assert_eq!(column(&job, "n"), ["one", "two", "three"]);
         assert_eq!(job.marks().await, [""; 0]);
@@ -113,6 +119,8 @@ mod on_postgres {
                     .unwrap();
             }
             assert_eq!(job.run().await, None);
+            // A replay needs soft deletes.
+            job.target.run("ALTER TABLE @ ADD COLUMN __deleted boolean");
             let replay = job.command("weir replay copy").await;
             let found = [column(&job, "m").join(" "), column(&job, "k").join(" ")];
             let due = if resyncs {
@@ -121,6 +129,7 @@ mod on_postgres {
                 ["1 200 3", "7 7 1"]
             };
             assert_eq!(found, due, "{replay:?}");
+            assert_eq!(replay.code, Some(0), "{replay:?}");
         }
     }
 

@@ -114,10 +114,14 @@ pub(super) fn match_fields<'a>(
 ) -> Vec<FieldMatch<'a>> {
     let (names, fields): (Vec<_>, Vec<_>) = options.fields(schema).into_iter().unzip();
     let renamed = &options.keys.renamed;
+    // The column for the delete marker `__deleted` must not take a source's own field `deleted`.
+    let is_for_marker = |name: &String| {
+        options.rules.deleted.as_ref() == Some(name) && !names.contains(&name.as_str())
+    };
     let columns: Vec<_> = table
         .columns
         .iter()
-        .filter(|column| !options.rules.omit.contains(&column.name))
+        .filter(|column| !options.rules.omit.contains(&column.name) && !is_for_marker(&column.name))
         .collect();
     let matcher = Matcher::new(columns.iter().map(|column| &*column.name))
         .with_renamed(&table.renamed)

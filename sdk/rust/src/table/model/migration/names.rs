@@ -107,6 +107,8 @@ impl<'a> MigrationPlanner<'a> {
         let predecessor = before.filter_map(|old| continuation(old, fields)).last();
         if let Some(field) = predecessor.map(|it| it.new.field)
             && field.kind == lost.field.kind
+            // A key is often followed by a foreign key, and is rarely replaced with the same type.
+            && !field.key
             && !self.request.kept.contains(&field.name)
         {
             let reason = format!(

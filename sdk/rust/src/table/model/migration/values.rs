@@ -146,7 +146,12 @@ impl<'a> MigrationPlanner<'a> {
 
     /// The statement that gives a column its new type and keeps its values. Returns `None` if there
     /// is no such statement, if the column already has that type, or if it is part of the key.
-    fn exact_cast(&self, Conversion { column, to, .. }: &Conversion<'_>) -> Option<String> {
+    fn exact_cast(
+        &self,
+        Conversion {
+            column, from, to, ..
+        }: &Conversion<'_>,
+    ) -> Option<String> {
         let change = retyped(self.target, column, to, &[]);
         let is_time = |column: &Column| matches!(column.domain.scalar(), Some(Scalar::Time(..)));
         // A number and a text can be the same value, but a time and a text cannot.
@@ -154,7 +159,9 @@ impl<'a> MigrationPlanner<'a> {
             && change.new.domain != column.domain
             && is_time(column) == is_time(&change.new)
             && !self.table.key.contains(&column.name);
-        (is_useful && self.target.keeps_values(&change))
+        // Not every text is JSON, but the stored ones are if the source has kept them.
+        let is_parsed = **from == Type::String && matches!(to, Type::Json | Type::Uuid);
+        (is_useful && (is_parsed || self.target.keeps_values(&change)))
             .then(|| self.target.alter(self.table, &change))
     }
 }
