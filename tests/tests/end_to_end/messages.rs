@@ -9,16 +9,15 @@ use weir_tests::project::Project;
 use crate::end_to_end::as_saved::utf16;
 use crate::end_to_end::fixture::{files_config, files_show};
 
-/// The output of `echo '{}' | gzip`.
-const GZIP: &[u8] =
-    b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\xab\xae\xe5\x02\x00\x06\xb0\xa1\xdd\x03\x00\x00\x00";
+/// The first bytes of an `.xls` workbook.
+const WORKBOOK: &[u8] = b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\n\0";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_kind_of_file_and_a_bad_record_are_named() {
     let (pretty, list) = ("{\n  \"id\": 1\n}\n", "[{\"id\":1},{\"id\":2}]");
     for (format, data, code, message) in [
-        ("json", GZIP.to_vec(), 5, "a name that ends in `.gz`"),
-        ("csv", GZIP.to_vec(), 5, "a name that ends in `.gz`"),
+        ("json", WORKBOOK.to_vec(), 5, "save the sheet as CSV"),
+        ("csv", WORKBOOK.to_vec(), 5, "save the sheet as CSV"),
         ("json", pretty.into(), 5, "JSON that spans several lines"),
         ("json", utf16(pretty), 5, "JSON that spans several lines"),
         ("json", list.into(), 0, "the first line is a JSON list"),

@@ -356,7 +356,7 @@ async fn a_refusal_writes_nothing_and_shows_no_password() {
             ["init-no-table", "more than 1000 fields"],
         ),
         (
-            b"PK\x03\x04",
+            b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\n\0",
             "parquet:out",
             ["source-wrong-kind", "save the sheet as CSV"],
         ),

@@ -4,9 +4,10 @@ use std::fs;
 use std::io::Write as _;
 
 use flate2::write::GzEncoder;
+use weir_tests::host::says;
 
 use super::{between, stops_with};
-use crate::end_to_end::job::{JSON, Job, OUT, orders};
+use crate::end_to_end::job::{JSON, Job, OUT, STOPPED, orders};
 
 fn rows(ids: std::ops::RangeInclusive<u32>) -> String {
     ids.map(|id| format!("{id},a\n")).collect()
@@ -239,7 +240,7 @@ async fn the_pattern_matches_a_folder() {
 async fn no_csv_file_matches() {
     let job = Job::new("file: { path: 'in/*', format: csv }", OUT, "");
     job.write("new/a", String::from("id,note\n") + &rows(1..=5));
-    stops_with(&job, "source-no-files").await;
+    says(&job.run(STOPPED).await, &["source-no-files"]);
     job.edit("weir.yaml", "'in/*'", "'new/*'");
     job.delivers(&rows(1..=5)).await;
     // A day without a file is no error once the pipeline knows its columns.
