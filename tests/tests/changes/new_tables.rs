@@ -117,7 +117,7 @@ async fn old_records_leave_a_newer_column<P: Product>(db: Database<P>) {
     let config = typed.configure(
         CHANGES,
         &db.sink(&of_changes(json!({ "mode": "upsert" }))),
-        "",
+        "on_migration: continue",
     );
     typed.send(0, "gone", Value::Null);
     typed.send(0, "a", json!({ "n:int32": 1, "first:string": "kept" }));

@@ -141,6 +141,12 @@ pub trait Sink: Send + Sync {
         None
     }
 
+    /// Whether this is the adapter of a deferred sink without `set_aside`, so that a part that the
+    /// sink refuses must wait.
+    fn keeps_refused_parts(&self) -> bool {
+        false
+    }
+
     /// The limits of a part, if this is the adapter of a deferred sink and a committer has opened.
     fn part_limits(&self) -> Option<PartLimits> {
         None

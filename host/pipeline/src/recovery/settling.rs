@@ -110,16 +110,10 @@ impl Settling {
     fn end_at_unfit_record(&self, error: &PluginError) -> Result<(), Stop> {
         let id = &self.handle.transaction.sink;
         let is_unfit = error.code() == codes::PART_REFUSED && error.target_code().is_none();
-        if !is_unfit || !self.context.has_bounded_source {
-            return Ok(());
-        }
-        let sink = self
-            .context
-            .sinks
-            .get(id)
-            .cloned()
-            .and_then(|sink| sink.deferred());
-        if sink.is_some_and(|sink| sink.set_aside().is_none()) {
+        if is_unfit
+            && self.context.has_bounded_source
+            && self.context.sink(id)?.keeps_refused_parts()
+        {
             return Err(Stop::from_plugin(id, error.clone()));
         }
         Ok(())

@@ -222,6 +222,10 @@ impl Sink for Adapter {
         false
     }
 
+    fn keeps_refused_parts(&self) -> bool {
+        self.0.sink.set_aside().is_none()
+    }
+
     fn part_limits(&self) -> Option<PartLimits> {
         self.0.profile.get().map(PartLimits::of)
     }
