@@ -25,7 +25,7 @@ const DEFAULT_SCHEMA: &str = "public";
 #[schemars(extend("x-weir-first-config" = { "url": "postgres://loader:${DB_PASSWORD}@localhost/shop", "table": "NAME" }))]
 #[schemars(extend("x-weir-url" = {
     "config": { "url": "URL", "password": "PASSWORD", "table": "TABLE", "mode": "staged", "create": true }, "renames": "columns",
-    "upsert": { "mode": "upsert", "key": "KEY" }, "other_headers": { "missing_fields": "set_null" },
+    "upsert": { "mode": "upsert", "key": "KEY" }, "other_headers": { "add_columns": true, "missing_fields": "set_null" },
 }))]
 #[schemars(title = "PostgreSQL sink", extend("x-weir-needs-fields" = true))]
 #[schemars(extend("if" = { "required": ["url"] }, "else" = { "required": ["host", "database", "user"] }))]

@@ -29,7 +29,7 @@ const URL_START: &str = "^https?://";
         "fe": ["SERVER"], "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "TABLE",
         "create": true, "create_database": true, "exact": true, "time_zone": "cluster",
     },
-    "ports": [8030, 8050], "upsert": { "key": "KEY" }, "other_headers": {},
+    "ports": [8030, 8050], "upsert": { "key": "KEY" }, "other_headers": { "add_columns": true },
     "servers": {
         "path": "/api/backends", "list": "/data/backends", "host": "ip", "port": "http_port",
         "enough": 3, "otherwise": { "table_properties": { "replication_num": "1" } },
