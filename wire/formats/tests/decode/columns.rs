@@ -98,3 +98,28 @@ fn endless_and_multiplying_schemas_end_in_json() {
             < 300_000
     );
 }
+
+#[test]
+fn a_default_is_spelled_as_a_value_of_its_field() {
+    let price = json!({ "type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2 });
+    let day = json!({ "type": "int", "connect.name": "io.debezium.time.Date" });
+    let row = json!({ "type": "record", "name": "Row", "fields": [
+        { "name": "none", "type": ["null", "int"], "default": null },
+        { "name": "text", "type": ["string", "null"], "default": "a \"b\"" },
+        { "name": "large", "type": "long", "default": 9_007_199_254_740_993_i64 },
+        { "name": "price", "type": price, "default": "\u{7}\u{cf}" },
+        { "name": "day", "type": day, "default": 1 },
+    ] });
+    let after = json!({ "name": "after", "type": ["null", row] });
+    let envelope = json!({ "type": "record", "name": "Envelope", "fields": [after] });
+    let schema = avro::Schema::parse(&envelope.to_string(), &[]).unwrap();
+    let defaults = Datum::Avro(&schema, &[]).defaults(Some("after"));
+    let shown = Vec::from_iter(defaults.iter().map(|(name, it)| format!("{name} {it}")));
+    let expected = [
+        r#"text "a \"b\"""#,
+        "large 9007199254740993",
+        r#"price "19.99""#,
+        r#"day "1970-01-02""#,
+    ];
+    assert_eq!(shown, expected);
+}
