@@ -16,8 +16,8 @@ use crate::spelling::list;
 use crate::{codes, each, passwords, short_source, yaml};
 
 /// The keys of a pipeline that are accepted for Flink. `time` and `state` are listed because they
-/// need a window, and the error is reported at the window. `spool` and `on_migration` have no effect in a
-/// worker.
+/// need a window, and the error is reported at the window. `spool` and `on_migration` have no
+/// effect in a worker.
 const PIPELINE_KEYS: &[&str] = &[
     "source",
     "steps",

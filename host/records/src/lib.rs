@@ -3,7 +3,8 @@
 //!
 //! In reading order: [`batch`] holds records, [`schema`] has their types, [`source`] reads them,
 //! [`step`] changes them, and [`sink`] enforces the order of a sink's calls. [`migration`] has the
-//! messages about a source's schema migrations. [`error`] and [`codes`] describe plugin failures, and [`text`] sanitizes plugin output.
+//! messages about a source's schema migrations. [`error`] and [`codes`] describe plugin failures,
+//! and [`text`] sanitizes plugin output.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 

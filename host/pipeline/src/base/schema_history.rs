@@ -1,8 +1,12 @@
 //! The schemas that a pipeline's change events have had, and the reasons why its copies may differ
 //! from their source. The ledger stores this history as one JSON document for each pipeline.
 //! docs/internals/design/migrations.md has the rules and the sequences.
+//!
+//! This file orders the versions. `schema` compares two of them, `doubts` keeps the reasons, and
+//! `answers` checks what the operator says about a migration.
 
 mod answers;
+mod doubts;
 mod schema;
 #[cfg(test)]
 mod tests;
@@ -14,13 +18,11 @@ use weir_ledger::{Ledger, LedgerError, LedgerReader};
 use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId, SplitId};
 use weir_records::migration::{Answers, Applied, NewNames, SnapshotRows, TableColumns};
 
+pub use doubts::Doubt;
 pub(crate) use schema::StoredSchema;
 
 /// The most schemas that a history keeps. An older one counts as unknown if it returns.
 const VERSIONS_KEPT: usize = 100;
-const INCOMPLETE: &str = "it is incomplete until the snapshot of `weir resync` has arrived";
-const RETURNED: &str = "the source has returned to an earlier schema, which is harmless if that was \
-                        a repeat of older events, or a second writer that lags behind";
 
 /// Everything that a pipeline remembers about the schemas of its change events.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,48 +105,6 @@ pub(crate) struct Resync {
     pub(crate) topics: BTreeMap<String, SnapshotRows>,
 }
 
-/// A reason why a sink's copy may differ from its source.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Doubt {
-    /// The sink that keeps the copy.
-    pub sink: SinkId,
-    /// The source's column, or `None` if the reason concerns the whole table.
-    pub column: Option<String>,
-    /// The reason, as a clause without a full stop.
-    pub reason: String,
-}
-
-impl std::fmt::Display for Doubt {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(
-            f,
-            "the copy of sink {} may differ from its source",
-            self.sink
-        )?;
-        if let Some(column) = &self.column {
-            write!(f, " in the column {column:?}")?;
-        }
-        write!(f, ": {}", self.reason)
-    }
-}
-
-impl Doubt {
-    /// What the operator can do about it. Backticks mark commands.
-    pub fn advice(&self, pipeline: &PipelineId) -> String {
-        match self.column {
-            Some(_) => format!(
-                "To load the table again from a new snapshot, run `weir resync {pipeline}`. If you \
-                 have checked or corrected the column, run `weir migration {pipeline} --clear`"
-            ),
-            None => format!(
-                "Send Debezium the signal that `weir resync` has printed. If the source's table is \
-                 empty, or the events do not mark the snapshot's end, run `weir migration \
-                 {pipeline} --clear` once the snapshot has arrived"
-            ),
-        }
-    }
-}
-
 impl PendingMigration {
     /// Whether a table may already differ from the previous schema, so that no record may be
     /// written until the migration is finished.
@@ -209,34 +169,6 @@ impl SchemaHistory {
     pub(crate) fn to_stored(&self) -> Vec<u8> {
         // All keys of the maps are strings, so this cannot fail.
         serde_json::to_vec(self).unwrap_or_default()
-    }
-
-    /// All reasons why a copy may differ from its source.
-    pub fn doubts(&self) -> Vec<Doubt> {
-        let incomplete = self
-            .resync
-            .iter()
-            .flat_map(|resync| &resync.sinks)
-            .map(|sink| Doubt {
-                sink: sink.clone(),
-                column: None,
-                reason: INCOMPLETE.to_owned(),
-            });
-        incomplete.chain(self.doubts.iter().cloned()).collect()
-    }
-
-    /// Forgets the doubts about these columns, or all doubts if no column is named. An interrupted
-    /// resync stays.
-    pub fn clear_doubts(&mut self, columns: &[String]) {
-        self.doubts.retain(|doubt| {
-            !columns.is_empty()
-                && doubt
-                    .column
-                    .as_ref()
-                    .is_none_or(|own| !columns.contains(own))
-        });
-        self.resync
-            .take_if(|resync| columns.is_empty() && resync.has_offsets);
     }
 
     /// The message of the migration at which the pipeline has stopped.
@@ -506,59 +438,5 @@ impl SchemaHistory {
             .skip_while(move |own| own.number != version)
             .skip(1);
         later.filter_map(move |own| own.applied.get(sink))
-    }
-
-    /// Doubts each column that was converted after the schema of a record that arrives now.
-    fn doubt_unconverted(&mut self, sinks: &[SinkId], version: u32) {
-        for sink in sinks {
-            let converted = Vec::from_iter(
-                self.later(sink, version)
-                    .flat_map(|it| it.converted.clone()),
-            );
-            for field in converted {
-                let reason = "records from before the change of its type have arrived after that \
-                              change, with values that nobody has converted";
-                self.doubt(std::slice::from_ref(sink), &field, reason);
-            }
-        }
-    }
-
-    /// A partition has returned from the schema `from` to the known schema `to`. That is either no
-    /// migration, or one that has undone an earlier one. Doubts what the latter would leave wrong.
-    fn doubt_return(&mut self, sinks: &[SinkId], from: u32, to: u32) {
-        let (Some(from), Some(to)) = (self.version(from), self.version(to)) else {
-            return;
-        };
-        let mut doubts = Vec::new();
-        for field in to.schema.differences(&from.schema) {
-            if to.schema.has(&field) {
-                let reason = format!("{RETURNED}. Otherwise the older rows have outdated values");
-                doubts.push((field, reason));
-            } else if let Some(before) = from.schema.predecessor_of_same_type(&field) {
-                let reason = format!(
-                    "{RETURNED}, or if it has only dropped {field:?}. But it may have dropped \
-                     {before:?}, and renamed {field:?} to {before:?}"
-                );
-                doubts.push((before.to_owned(), reason));
-            }
-        }
-        for (field, reason) in doubts {
-            self.doubt(sinks, &field, &reason);
-        }
-    }
-
-    /// Adds a doubt about a column for each sink that has none about it.
-    fn doubt(&mut self, sinks: &[SinkId], column: &str, reason: &str) {
-        for sink in sinks {
-            let is_same =
-                |doubt: &Doubt| doubt.sink == *sink && doubt.column.as_deref() == Some(column);
-            if !self.doubts.iter().any(is_same) {
-                self.doubts.push(Doubt {
-                    sink: sink.clone(),
-                    column: Some(column.to_owned()),
-                    reason: reason.to_owned(),
-                });
-            }
-        }
     }
 }

@@ -3,8 +3,8 @@
 //!
 //! `metadata` adds fields. A record with a schema, or a change, goes through `convert`. `unpack`
 //! finds its schema, perhaps in the `registry`, `describe` names its columns, and `halt` says why
-//! it stops the pipeline. `snapshots` notes the rows of snapshots. `relayed` takes the records of Flink, and `supplied` those of
-//! `weir test`.
+//! it stops the pipeline. `snapshots` notes the rows of snapshots. `relayed` takes the records of
+//! Flink, and `supplied` those of `weir test`.
 
 pub(super) mod convert;
 mod describe;
