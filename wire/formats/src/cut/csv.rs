@@ -63,8 +63,13 @@ impl CsvCutter {
     pub(super) fn cut(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
         let bytes = window.bytes;
         if self.dialect.trailing_separator.is_none() {
-            self.dialect.trailing_separator =
-                trailing::in_first_row(bytes, window.last, self.fields, &self.dialect);
+            self.dialect.trailing_separator = trailing::in_first_row(
+                &mut self.rows,
+                bytes,
+                window.last,
+                self.fields,
+                &self.dialect,
+            );
         }
         let mut found = Taken::default();
         let mut held = window.held;

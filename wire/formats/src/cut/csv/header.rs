@@ -147,7 +147,7 @@ fn find(
                 // A row without a line end may still grow, so it decides nothing here.
                 let below = bytes.get(length..).unwrap_or_default();
                 let trailing_separator =
-                    trailing::in_first_row(below, false, names.len(), &dialect);
+                    trailing::in_first_row(&mut rows, below, false, names.len(), &dialect);
                 return Ok(HeaderFound::Header(Header {
                     names,
                     length,

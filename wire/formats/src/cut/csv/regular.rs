@@ -2,7 +2,7 @@
 //! csv-core.
 //!
 //! A row is regular if it has the expected number of fields, holds a value, opens quotes only where
-//! RFC 4180 does, and has no blank after a closing quote. Then a byte is within quotes exactly if
+//! RFC 4180 does, and has no text after a closing quote. Then a byte is within quotes exactly if
 //! an odd number of quotes lies before it.
 
 use fearless_simd::prelude::*;
@@ -39,28 +39,39 @@ fn find_with<S: Simd>(simd: S, bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) 
     // Carried from one vector to the next: all ones within quotes, and 1 if a quote may open at its
     // first byte.
     let (mut within, mut may_open) = (0_u64, 1_u64);
-    for (index, vector) in bytes.as_chunks::<WIDTH>().0.iter().enumerate() {
+    let single_line = if shape.multiline { 0 } else { u64::MAX };
+    let mut vectors = bytes.as_chunks::<WIDTH>().0.iter();
+    let mut offset = 0;
+    while let Some(vector) = vectors.next() {
         let vector = u8x64::from_slice(simd, vector);
         let quotes = vector.simd_eq(b'"').to_bitmask();
         let mut feeds = vector.simd_eq(b'\n').to_bitmask();
         let mut separators = vector.simd_eq(shape.separator).to_bitmask();
         let bounds = quotes | feeds | separators;
-        let mut irregular = 0;
         if quotes | within != 0 {
             let quoted = odd_prefixes(quotes) ^ within;
-            irregular = quotes & quoted & !(bounds << 1 | may_open)
-                | if shape.multiline { 0 } else { feeds & quoted };
-            let doubtful = quotes & !quoted & !(bounds >> 1);
-            if doubtful != 0 && doubtful & !(vector.simd_eq(b'\r').to_bitmask() >> 1) != 0 {
-                irregular |= before_blanks(doubtful, bytes, index * WIDTH, shape.separator);
+            let misplaced = quoted & (quotes & !(bounds << 1 | may_open) | feeds & single_line);
+            // The closing quotes that no separator, line feed or quote follows in this vector.
+            let doubtful = quotes & !(quoted | bounds >> 1);
+            if misplaced | doubtful != 0 {
+                let next = bytes.get(offset + WIDTH);
+                let is_blank = matches!(next, Some(b' ' | b'\t')) && next != Some(&shape.separator);
+                let before_returns = vector.simd_eq(b'\r').to_bitmask() >> 1;
+                let harmless = before_returns | u64::from(!is_blank) << (WIDTH - 1);
+                let irregular = misplaced | doubtful & !harmless;
+                if irregular != 0 {
+                    // The rows before that byte are the last ones.
+                    feeds &= below_lowest(irregular);
+                    vectors = [].iter();
+                }
             }
-            feeds &= !quoted & below_lowest(irregular);
+            feeds &= !quoted;
             separators &= !quoted;
             within = (quoted >> (WIDTH - 1)).wrapping_neg();
         }
         may_open = bounds >> (WIDTH - 1);
         while feeds != 0 {
-            let feed = index * WIDTH + feeds.trailing_zeros() as usize;
+            let feed = offset + feeds.trailing_zeros() as usize;
             let line = bytes.get(start..feed).unwrap_or_default();
             let mut row = line;
             while let [shorter @ .., b'\r'] = row {
@@ -68,8 +79,7 @@ fn find_with<S: Simd>(simd: S, bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) 
             }
             fields += (separators & below_lowest(feeds)).count_ones() as usize;
             // csv-core skips a byte order mark in front of any row.
-            let is_regular =
-                fields == shape.fields && row.len() >= fields && !row.starts_with(BYTE_ORDER_MARK);
+            let is_regular = fields == shape.fields && row.len() >= fields && !has_mark(row);
             if !is_regular || line.len() >= shape.row_bytes || ends.len() == shape.rows {
                 return has_returns;
             }
@@ -78,25 +88,10 @@ fn find_with<S: Simd>(simd: S, bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) 
             separators &= !below_lowest(feeds);
             feeds &= feeds - 1;
         }
-        if irregular != 0 {
-            break;
-        }
         fields += separators.count_ones() as usize;
+        offset += WIDTH;
     }
     has_returns
-}
-
-/// Those of the `bits` whose bytes a blank follows. Bit 0 stands for the byte at `offset`.
-#[cold]
-fn before_blanks(mut bits: u64, bytes: &[u8], offset: usize, separator: u8) -> u64 {
-    let mut found = 0;
-    while bits != 0 {
-        let bit = bits.trailing_zeros();
-        let next = bytes.get(offset + bit as usize + 1);
-        found |= u64::from(matches!(next, Some(b' ' | b'\t')) && next != Some(&separator)) << bit;
-        bits &= bits - 1;
-    }
-    found
 }
 
 /// Bit i is set if an odd number of the bits 0 to i are.
@@ -111,4 +106,10 @@ fn odd_prefixes(bits: u64) -> u64 {
 #[inline(always)]
 fn below_lowest(bits: u64) -> u64 {
     !bits & bits.wrapping_sub(1)
+}
+
+/// Whether a row begins with a byte order mark. One byte decides that for nearly every row.
+#[inline(always)]
+fn has_mark(row: &[u8]) -> bool {
+    row.first() == BYTE_ORDER_MARK.first() && row.starts_with(BYTE_ORDER_MARK)
 }

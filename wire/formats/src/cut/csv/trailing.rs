@@ -11,8 +11,9 @@ use super::{blank_lines, content};
 const MAX_ROW_BYTES: usize = 1024 * 1024;
 
 /// Whether the first row in `bytes` has an empty field after the header's `fields`. `None`: more
-/// bytes are needed.
+/// bytes are needed. `rows` is the caller's parser, because a new one is expensive.
 pub(super) fn in_first_row(
+    rows: &mut Rows,
     bytes: &[u8],
     last: bool,
     fields: usize,
@@ -25,7 +26,7 @@ pub(super) fn in_first_row(
     let line = memchr::memchr(dialect.line_end(), rest).filter(|_| !dialect.multiline);
     let most = line.map_or(MAX_ROW_BYTES, |end| MAX_ROW_BYTES.min(end + 1));
     let reach = rest.get(..most).unwrap_or(rest);
-    match Rows::new(dialect).next(reach, last && reach.len() == rest.len()) {
+    match rows.next(reach, last && reach.len() == rest.len()) {
         Row::Whole {
             length,
             fields: found,
