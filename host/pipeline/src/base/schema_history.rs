@@ -56,7 +56,7 @@ pub struct SchemaHistory {
 struct SchemaVersion {
     number: u32,
     schema: StoredSchema,
-    /// The Kafka timestamp of its first record.
+    /// The Kafka timestamp of the first record that had this schema.
     since: i64,
     /// What each sink has done to follow the migration to this version.
     applied: BTreeMap<SinkId, Applied>,

@@ -32,7 +32,7 @@ const WORKBOOK_MEMBERS: [&str; 3] = [
     "META-INF/manifest.xml",
 ];
 
-/// What to do with a spreadsheet's own format.
+/// The end of the error message for a workbook, which says how to save it as CSV.
 pub(super) const WORKBOOK: &str = "it is a workbook of a spreadsheet, such as `.xlsx` or `.xls`. \
                                    Open it, and save the sheet as CSV: in Excel, choose File > \
                                    Save As, and then the type \"CSV UTF-8\". Each sheet needs its \

@@ -53,7 +53,7 @@ fn read(mut cutter: Cutter, file: &[u8], step: usize) -> Vec<Found> {
     found
 }
 
-/// Each encoding, characters that it has, and bytes that are invalid in it.
+/// The name of each tested encoding, a text that it can encode, and bytes that it cannot decode.
 const ENCODINGS: [(&str, &str, &[u8]); 7] = [
     ("gb18030", "a0東😀ä€", b"\x81\x30\x81"),
     ("shift_jis", "a0表ソｱ①", b"\x81"),
