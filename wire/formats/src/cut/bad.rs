@@ -68,6 +68,9 @@ impl Format {
         let start = self.start(window, at);
         let rest = window.bytes.get(start..).unwrap_or_default();
         let line_end = self.line_end();
+        if let Self::Csv(csv) = self {
+            csv.note_bad_row();
+        }
         let length = match (&problem.kind, &mut *self) {
             (
                 ProblemKind::Fields { .. }

@@ -60,6 +60,12 @@ impl CsvCutter {
         self.dialect.line_end()
     }
 
+    /// Notes that a row cannot be read. If that is the first row, no later one may decide about a
+    /// trailing separator in its place.
+    pub(super) fn note_bad_row(&mut self) {
+        self.dialect.trailing_separator.get_or_insert(false);
+    }
+
     pub(super) fn cut(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
         let bytes = window.bytes;
         if self.dialect.trailing_separator.is_none() {

@@ -34,6 +34,11 @@ async fn the_first_row_decides_about_a_trailing_separator() {
         read(csv.clone(), "a,b\n1,x,\r\n2,,\t\n3,y\n4,y,z\n5,z,").await,
         ["1,x", "2,", "3,y", bad, "5,z"]
     );
+    // A first row that cannot be read does not leave the decision to the second one.
+    assert_eq!(
+        read(csv.clone(), "a,b\n\"x\n1,y,\n2,z\n").await,
+        [codes::CSV_QUOTE.text, bad, "2,z"]
+    );
     assert_eq!(
         read(csv, "name,note\nAda,\nSmith, John,\n").await,
         ["Ada,", bad]

@@ -144,10 +144,11 @@ fn find(
                 let data = if dialect.has_quotes() { start } else { before };
                 let length = if dialect.header { start + length } else { data };
                 let lines = line_feeds(bytes.get(..length).unwrap_or(bytes));
-                // A row without a line end may still grow, so it decides nothing here.
+                // A line without its end may still grow, so it decides nothing here.
                 let below = bytes.get(length..).unwrap_or_default();
+                let is_final = last && below.trim_ascii_start().contains(&dialect.line_end());
                 let trailing_separator =
-                    trailing::in_first_row(&mut rows, below, false, names.len(), &dialect);
+                    trailing::in_first_row(&mut rows, below, is_final, names.len(), &dialect);
                 return Ok(HeaderFound::Header(Header {
                     names,
                     length,
