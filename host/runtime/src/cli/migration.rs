@@ -14,16 +14,13 @@ use weir_records::migration::Answers;
 
 use super::Failure;
 use super::access::with_pipeline;
-use super::args::{ConfigArgs, EngineArgs};
 use super::ledger::{history, ledger_failure, open_read_only};
 use super::output::Output;
-use super::pause::{PauseRequest, end_pause, is_paused, living_host};
+use super::pause::{PauseArgs, end_pause, is_paused, living_host};
 use crate::error::{Exit, code};
 
 #[derive(Debug, Args)]
 pub(super) struct MigrationArgs {
-    /// The name of the pipeline
-    pipeline: PipelineId,
     /// The source has renamed this column, so Weir renames it in the copy; may be given several
     /// times
     #[arg(long, value_name = "OLD=NEW", value_parser = rename)]
@@ -38,13 +35,8 @@ pub(super) struct MigrationArgs {
     /// Clear the warnings that the copy may differ: those about these columns, or else all
     #[arg(long, value_name = "COLUMN", num_args = 0..)]
     clear: Option<Vec<String>>,
-    /// How long to wait for the pause of a running pipeline
-    #[arg(long, value_name = "TIME", default_value = "2m")]
-    timeout: humantime::Duration,
     #[command(flatten)]
-    config: ConfigArgs,
-    #[command(flatten)]
-    engine: EngineArgs,
+    pause: PauseArgs,
 }
 
 fn rename(text: &str) -> Result<(String, String), &'static str> {
@@ -68,7 +60,7 @@ impl MigrationArgs {
     fn apply(&self, history: &mut SchemaHistory) -> Result<(), Failure> {
         let refuse = |why: String| Failure::Coded {
             code: code::MIGRATION_ANSWER,
-            message: format!("pipeline {}: {why}", self.pipeline),
+            message: format!("pipeline {}: {why}", self.pause.pipeline),
             exit: Exit::NotPossible,
         };
         if let Some(answers) = self.answers() {
@@ -90,8 +82,8 @@ impl MigrationArgs {
 }
 
 pub(super) async fn migration(args: MigrationArgs, output: Output) -> Result<Exit, Failure> {
-    let id = &args.pipeline;
-    let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
+    let id = &args.pause.pipeline;
+    let config = Draft::read(&args.pause.config.config, &ProcessVariables)?.ledger()?;
     let reader = open_read_only(&config).await?;
     history(&*reader, id).await?;
     let mut schemas = SchemaHistory::read(&*reader, id)
@@ -106,13 +98,7 @@ pub(super) async fn migration(args: MigrationArgs, output: Output) -> Result<Exi
     let was_paused = is_paused(&*reader, id).await?;
     let is_running = !was_paused && living_host(&*reader).await?.is_some();
     if is_running {
-        let request = PauseRequest {
-            pipeline: id,
-            timeout: *args.timeout,
-            config: &args.config,
-            engine: &args.engine,
-        };
-        request.complete().await?;
+        args.pause.complete().await?;
     }
     let recorded = record(&args, &config).await;
     if is_running {
@@ -139,7 +125,7 @@ pub(super) async fn migration(args: MigrationArgs, output: Output) -> Result<Exi
 
 /// Changes the history in the ledger while no host can run the pipeline, and returns it.
 async fn record(args: &MigrationArgs, config: &LedgerConfig) -> Result<SchemaHistory, Failure> {
-    let id = &args.pipeline;
+    let id = &args.pause.pipeline;
     let work = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
         let facts = history(&*open_read_only(config).await?, id).await?;
         let mut schemas = SchemaHistory::load(&**ledger, id)

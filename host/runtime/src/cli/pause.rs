@@ -26,18 +26,19 @@ use crate::error::Exit;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+// Each command that pauses a pipeline has these arguments.
 #[derive(Debug, Args)]
 pub(super) struct PauseArgs {
     /// The name of the pipeline
-    pipeline: PipelineId,
+    pub(super) pipeline: PipelineId,
     /// How long to wait until the pause is complete, such as `30s`; the pause stays in force after
     /// a timeout
     #[arg(long, value_name = "TIME", default_value = "2m")]
     timeout: humantime::Duration,
     #[command(flatten)]
-    config: ConfigArgs,
+    pub(super) config: ConfigArgs,
     #[command(flatten)]
-    engine: EngineArgs,
+    pub(super) engine: EngineArgs,
 }
 
 #[derive(Debug, Args)]
@@ -48,20 +49,11 @@ pub(super) struct ResumeArgs {
     config: ConfigArgs,
 }
 
-/// A pause that a command asks for.
-pub(super) struct PauseRequest<'a> {
-    pub(super) pipeline: &'a PipelineId,
-    /// How long to wait until the pause is complete.
-    pub(super) timeout: Duration,
-    pub(super) config: &'a ConfigArgs,
-    pub(super) engine: &'a EngineArgs,
-}
-
-impl PauseRequest<'_> {
+impl PauseArgs {
     /// Records the pause, and waits until the pipeline's transactions are committed or aborted.
     pub(super) async fn complete(&self) -> Result<(), Failure> {
-        let id = self.pipeline;
-        let (config, reader) = open_for(self.config, id).await?;
+        let id = &self.pipeline;
+        let (config, reader) = open_for(&self.config, id).await?;
         let ledger = open(&config).await?;
         ledger.pause(id).await.map_err(ledger_failure)?;
         let is_complete = with_notice(id, wait_for_host(self, &*reader)).await?;
@@ -91,13 +83,7 @@ pub(super) async fn end_pause(config: &LedgerConfig, id: &PipelineId) -> Result<
 
 pub(super) async fn pause(args: PauseArgs, output: Output) -> Result<Exit, Failure> {
     let id = &args.pipeline;
-    let request = PauseRequest {
-        pipeline: id,
-        timeout: *args.timeout,
-        config: &args.config,
-        engine: &args.engine,
-    };
-    request.complete().await?;
+    args.complete().await?;
     if output.json {
         output.data(&json!({ "pipeline": id, "paused": true }).to_string());
     } else {
@@ -162,12 +148,9 @@ pub(super) async fn living_host(reader: &dyn LedgerReader) -> Result<Option<Hold
 }
 
 /// Waits until the host has completed the pause. Returns `false` if no host is running.
-async fn wait_for_host(
-    args: &PauseRequest<'_>,
-    reader: &dyn LedgerReader,
-) -> Result<bool, Failure> {
-    let id = args.pipeline;
-    let deadline = clock::now() + args.timeout;
+async fn wait_for_host(args: &PauseArgs, reader: &dyn LedgerReader) -> Result<bool, Failure> {
+    let id = &args.pipeline;
+    let deadline = clock::now() + *args.timeout;
     loop {
         let Some(pause) = reader.pauses().await.map_err(ledger_failure)?.remove(id) else {
             return Err(ledger_failure(weir_ledger::LedgerError::NotPaused {
@@ -193,16 +176,16 @@ async fn wait_for_host(
 
 /// Does a host's part of the pause in this process.
 async fn complete_without_host(
-    args: &PauseRequest<'_>,
+    args: &PauseArgs,
     config: &LedgerConfig,
     reader: &dyn LedgerReader,
 ) -> Result<(), Failure> {
-    let id = args.pipeline;
+    let id = &args.pipeline;
     with_pipeline(config, id, async |access| {
         if pending(reader, id).await?.is_empty() {
             return Ok(());
         }
-        let errors = settle(access, &args.config.config, args.engine, id).await?;
+        let errors = settle(access, &args.config.config, &args.engine, id).await?;
         match pending(reader, id).await? {
             none if none.is_empty() => Ok(()),
             pending => Err(incomplete(id, &pending, &errors)),

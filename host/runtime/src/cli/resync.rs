@@ -23,13 +23,12 @@ use weir_steps::position::all_of_source;
 
 use super::Failure;
 use super::access::{PipelineAccess, with_pipeline};
-use super::args::{ConfigArgs, EngineArgs};
 use super::confirm::confirm;
 use super::ledger::{history, ledger_failure, open_read_only};
 use super::load::load;
 use super::offsets::{KafkaPipeline, source_failure};
 use super::output::Output;
-use super::pause::{PauseRequest, end_pause, living_host};
+use super::pause::{PauseArgs, end_pause, living_host};
 use super::rewind::offsets::new_positions;
 use super::rewind::{facts_to_rewind, not_done};
 use crate::error::{Exit, code};
@@ -37,29 +36,22 @@ use signal::Signal;
 
 #[derive(Debug, Args)]
 pub(super) struct ResyncArgs {
-    /// The name of the pipeline
-    pipeline: PipelineId,
     /// The source's table, as in public.orders. Default: the last two parts of the topic's name
     #[arg(long, value_name = "SCHEMA.TABLE")]
     source_table: Option<String>,
     /// The table that Debezium's setting `signal.data.collection` names
     #[arg(long, value_name = "TABLE", default_value = "debezium_signal")]
     signal_table: String,
-    /// How long to wait for the pause of the pipeline
-    #[arg(long, value_name = "TIME", default_value = "2m")]
-    timeout: humantime::Duration,
     /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
-    config: ConfigArgs,
-    #[command(flatten)]
-    engine: EngineArgs,
+    pause: PauseArgs,
 }
 
 pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Failure> {
-    let id = &args.pipeline;
-    let (config, plugins) = load(&args.config.config, &args.engine).await?;
+    let id = &args.pause.pipeline;
+    let (config, plugins) = load(&args.pause.config.config, &args.pause.engine).await?;
     let kafka = KafkaPipeline::of(&config, id)?;
     let endpoints = ConfiguredPipeline::new(id, kafka.pipeline, &config, &plugins);
     let reader = open_read_only(&config.ledger).await?;
@@ -116,14 +108,8 @@ pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Fai
 
 /// Pauses the pipeline. No older transaction may be pending, because it would reach the new table.
 async fn pause(args: &ResyncArgs) -> Result<(), Failure> {
-    let id = &args.pipeline;
-    let request = PauseRequest {
-        pipeline: id,
-        timeout: *args.timeout,
-        config: &args.config,
-        engine: &args.engine,
-    };
-    request.complete().await.map_err(|failure| match failure {
+    let id = &args.pause.pipeline;
+    args.pause.complete().await.map_err(|failure| match failure {
         Failure::Coded {
             code,
             message,
@@ -170,7 +156,7 @@ async fn skip_older_events(
     access: &PipelineAccess,
     topics: BTreeSet<String>,
 ) -> Result<(), Failure> {
-    let id = &args.pipeline;
+    let id = &args.pause.pipeline;
     let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
         let facts = facts_to_rewind(access, id).await?;
         confirm(

@@ -27,7 +27,7 @@ pub(super) fn for_topics(
     topics: &BTreeSet<String>,
     time: i64,
 ) -> Result<Vec<Signal>, Failure> {
-    let id = &args.pipeline;
+    let id = &args.pause.pipeline;
     if topics.is_empty() {
         return Err(not_possible(id, "none of its topics exists"));
     }
