@@ -113,7 +113,21 @@ mod on_postgres {
         );
     }
 
-    /// The first attempt has no types, and so checks as little as 0.4.0 did.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_field_without_a_type_keeps_its_leading_zero_out_of_a_numeric_column() {
+        let project = Project::default();
+        let target = Kind::Postgres.open(&project);
+        target.run("create table @ (zip int)");
+        project.write("in/a", r#"{"zip":"01067"}"#);
+        project.quick_config(SOURCE, &target.sink(&json!({ "create": false })), "");
+        says(&project.run(5).await, &["leading zero", "`round`"]);
+        let rounding = target.sink(&json!({ "create": false, "round": ["zip"] }));
+        project.quick_config(SOURCE, &rounding, "");
+        project.run(0).await;
+        assert_eq!(json!(target.rows()), json!([{ "zip": "1067" }]));
+    }
+
+    /// The first attempt has no types, and may round.
     #[tokio::test(flavor = "multi_thread")]
     async fn a_repair_takes_what_its_first_attempt_took() {
         let project = Project::default();
@@ -123,7 +137,8 @@ mod on_postgres {
         db.sql("create table t (id text, zip int)");
         project.write("in/a", r#"{"id":"none","zip":"01067"}"#);
         let sink = target.sink(&json!({ "mode": "prepared" }));
-        project.quick_config(SOURCE, &sink, "");
+        let rounding = target.sink(&json!({ "mode": "prepared", "round": ["zip"] }));
+        project.quick_config(SOURCE, &rounding, "");
         project.crash_at("sink.commit.before").await;
         db.roll_back_by_hand().await;
         project.quick_config(SOURCE, &sink, "types: { id: uuid, zip: string }");

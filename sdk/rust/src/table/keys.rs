@@ -146,20 +146,9 @@ impl Keys {
         }
     }
 
-    /// Returns the guard for text in a column of the type `scalar`. It checks nothing unless the
-    /// pipeline's `types` declare the column's field.
+    /// Returns the guard for text in a column of the type `scalar`.
     pub fn guard(&self, column: &String, scalar: super::model::Scalar) -> super::number::Guard {
-        let field = super::names::bare(self.columns.get(column).unwrap_or(column));
-        let is_declared = || {
-            crate::schema::table::declared()
-                .iter()
-                .any(|name| super::names::bare(name) == field)
-        };
-        if scalar.is_number() && is_declared() {
-            super::number::Guard::new(scalar, self.round.contains(column), self.decimal_mark)
-        } else {
-            super::number::Guard::default()
-        }
+        super::number::Guard::new(scalar, self.round.contains(column), self.decimal_mark)
     }
 
     /// Whether `null` is stored as a JSON document in a `NOT NULL` JSON column. A change stream

@@ -34,8 +34,8 @@ const AMBIGUOUS: &str = "in a file with semicolons, the point in a value such as
                          decimal separator or a thousands separator; set `decimal_mark` to comma \
                          or point, or put the column in `round` to read a decimal point";
 
-/// Rejects text that `weir init` would not take for a number of a declared type, although the
-/// column could parse it. A repair accepts such text, as the first attempt did.
+/// Rejects text that `weir init` would not take for a number, although the column could parse it.
+/// A repair accepts such text, as the first attempt did.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Guard {
     rejects_codes: bool,

@@ -218,7 +218,7 @@ impl Checker<'_> {
     }
 
     fn check_scalar(&self, scalar: Scalar, value: &Value<'_>, text: &[u8], round: bool) -> Checked {
-        if self.is_declared && matches!(value, Value::Text(_)) {
+        if matches!(value, Value::Text(_)) {
             number::Guard::new(scalar, round, self.spelling.decimal_mark).check(text, false)?;
         }
         match (scalar, value) {

@@ -73,27 +73,28 @@ impl SchemaComparer<'_> {
         } else {
             &column.domain
         };
-        // Records hold bytes in base64, so a sink would store that spelling as text, or would
-        // decode real text.
-        let swaps_text_and_bytes = match (kind, column.domain.scalar()) {
-            (Type::Bytes, Some(Scalar::Text(_))) => wanted.domain.scalar() == Some(Scalar::Bytes),
-            (Type::String, Some(Scalar::Bytes)) => true,
-            _ => false,
-        };
-        if swaps_text_and_bytes && options.follows() && !options.is_declared(&field.name) {
-            let (verb, declared) = if *kind == Type::Bytes {
+        let target_has_bytes = wanted.domain.contains(&|scalar| scalar == Scalar::Bytes);
+        if let Some(part) = swapped_text_and_bytes(kind, &column.domain, target_has_bytes)
+            && !options.is_declared(&field.name)
+        {
+            let (verb, declared) = if *part == Type::Bytes {
                 ("decode", "string")
             } else {
                 ("encode", "bytes")
             };
-            rule.mismatch = Some(format!(
+            let message = format!(
                 "the column {name:?} is {}, and would change the value of a record, whose field \
                  is {kind}. Records hold bytes in base64. Either {verb} the field in a `map` \
-                 step, or use its base64 text as it is; in both cases, declare it as `{declared}` \
-                 in `types`",
+                 step, or use its base64 text as it is; in both cases, declare it with \
+                 `{declared}` in `types`",
                 column.sql
-            ));
-            return Some(rule);
+            );
+            if options.follows() {
+                rule.mismatch = Some(message);
+                return Some(rule);
+            }
+            // The user has made this table, and may want the base64 text.
+            self.differences.push(message);
         }
         let location = ColumnLocation {
             outer: Vec::new(),
@@ -387,6 +388,28 @@ fn numerals(kind: &Type, domain: &Domain) -> Domain {
                 .collect(),
         ),
         _ => Domain::default(),
+    }
+}
+
+/// Finds a part of `kind` that is bytes for a text column, or text for a binary column. Records hold
+/// bytes in base64, so a sink would store that spelling as text, or would decode real text.
+/// `target_has_bytes` is false if the target itself keeps bytes as text.
+fn swapped_text_and_bytes<'a>(
+    kind: &'a Type,
+    domain: &Domain,
+    target_has_bytes: bool,
+) -> Option<&'a Type> {
+    let within = |kind, part: &Column| swapped_text_and_bytes(kind, &part.domain, target_has_bytes);
+    match (kind, domain) {
+        (Type::Bytes, Domain::Single(Scalar::Text(_))) if target_has_bytes => Some(kind),
+        (Type::String, Domain::Single(Scalar::Bytes)) => Some(kind),
+        (Type::List(inner), Domain::List(part)) | (Type::Map(inner), Domain::Map(part)) => {
+            within(inner, part)
+        }
+        (Type::Struct(fields), Domain::Struct(parts)) => fields
+            .iter()
+            .find_map(|(name, inner)| within(inner, parts.iter().find(|part| part.name == *name)?)),
+        _ => None,
     }
 }
 
