@@ -271,6 +271,16 @@ impl Target for Statements {
         }
     }
 
+    /// The query gives up on a table that is too large to read within the time limit of a call.
+    fn try_cast(&self, Change { new, .. }: &Change) -> Option<String> {
+        Some(format!(
+            "set statement_timeout = '10s'; select count({}::{}) from {}",
+            name(&new.name),
+            new.sql,
+            self.0
+        ))
+    }
+
     fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
         let value = match default {
             Constant::Time(Clock::Utc, time) => format!("{time}+00"),

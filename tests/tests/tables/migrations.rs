@@ -183,6 +183,35 @@ mod on_postgres {
         assert_eq!(job.marks().await, ["at"]);
     }
 
+    /// Debezium reports no default for an array, so only the first event can show that there is none.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_array_is_marked_only_if_its_first_event_has_a_value() {
+        let mut job = Job::new(Kind::Postgres, &json!({}), 1);
+        job.send(inserts("n int", &[json!({ "id": 0, "n": 1 })]));
+        let rows = [json!({ "id": 2 }), json!({ "id": 4, "a": [1] })];
+        job.send(inserts("n int; a list", &rows));
+        assert_eq!(job.run().await, None);
+        assert_eq!(job.marks().await, [""; 0]);
+        let row = json!({ "id": 6, "b": [] });
+        job.send(inserts("n int; a list; b list", &[row]));
+        assert_eq!(job.run().await, None);
+        assert_eq!(job.marks().await, ["b"]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_cast_to_json_is_printed_only_if_it_runs() {
+        for (stored, is_printed) in [("[1]", true), ("plain words", false)] {
+            let mut job = Job::new(Kind::Postgres, &json!({}), 1);
+            job.send(inserts("d string", &[json!({ "id": 0, "d": stored })]));
+            job.send(inserts("d json", &[json!({ "id": 2, "d": "[2]" })]));
+            let stop = job.run().await.unwrap();
+            assert_eq!(statement(&stop).is_some(), is_printed, "{stop}");
+            job.obey(&stop).await.unwrap();
+            assert_eq!(job.run().await, None);
+            assert_eq!(column(&job, "d"), [stored, "[2]"]);
+        }
+    }
+
     #[tokio::test(flavor = "multi_thread")]
     async fn a_boolean_fills_a_numeric_column() {
         let mut job = Job::new(Kind::Postgres, &json!({}), 1);

@@ -138,7 +138,8 @@ mod on_postgres {
         let mut job = Job::new(Kind::Postgres, &json!({}), 1);
         let archive = "archive: { plugin: file, config: { directory: /out, prefix: a }, grant: { \
                        folders: { /out: ./out } } }, ";
-        job.project.folder("out");
+        let out = job.project.folder("out");
+        let config = std::fs::read_to_string(job.config()).unwrap();
         job.edit("sinks: { ", &format!("sinks: {{ {archive}"));
         job.send(inserts("n int", &[json!({ "id": 0, "n": 1 })]));
         assert_eq!(job.run().await, None);
@@ -150,6 +151,26 @@ mod on_postgres {
         job.send(inserts("n int", &[json!({ "id": 2, "n": 2 })]));
         assert_eq!(job.run().await, None);
         assert_eq!(column(&job, "n"), ["1", "2"]);
+
+        // Follow the advice: the archive stays, and the copy gets a new pipeline and a new table.
+        let copy = config
+            .lines()
+            .find(|line| line.contains("copy: {"))
+            .unwrap();
+        let (source, _) = copy.split_once("sinks: { ").unwrap();
+        let new = copy
+            .replace("copy: {", "new: {")
+            .replace("follow: false", "follow: false, start: latest");
+        let split = format!("{source}sinks: {{ {archive}}} }}\n{new}");
+        job.project.write("weir.yaml", config.replace(copy, &split));
+        job.target.run("ALTER TABLE @ RENAME TO old_copy");
+        assert_eq!(job.run().await, None);
+        job.send(snapshot(&fields("n int"), &[json!({ "id": 2, "n": 20 })]));
+        assert_eq!(job.run().await, None);
+        assert_eq!(column(&job, "n"), ["20"]);
+        let files = std::fs::read_dir(out).unwrap().map(|it| it.unwrap().path());
+        let archived = files.filter_map(|path| std::fs::read_to_string(path).ok());
+        assert_eq!(String::from_iter(archived).matches("\"n\":").count(), 3);
     }
 
     #[tokio::test(flavor = "multi_thread")]

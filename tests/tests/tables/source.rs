@@ -40,6 +40,7 @@ impl Field {
         let mut schema = match Vec::from_iter(self.kind.split(['(', ',', ')']))[..] {
             ["int"] => json!({ "type": "int32" }),
             ["long"] => json!({ "type": "int64" }),
+            ["list"] => json!({ "type": "array", "items": { "type": "int32" } }),
             ["json"] => json!({ "type": "string", "name": "io.debezium.data.Json" }),
             ["uuid"] => json!({ "type": "string", "name": "io.debezium.data.Uuid" }),
             ["timestamp"] => json!({ "type": "string", "name": "io.debezium.time.ZonedTimestamp" }),

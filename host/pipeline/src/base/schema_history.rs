@@ -77,6 +77,7 @@ struct PartitionVersion {
 pub(crate) struct NewSchema {
     pub(crate) schema: StoredSchema,
     pub(crate) defaults: Vec<(String, String)>,
+    pub(crate) null_at_first: Vec<String>,
     pub(crate) split: SplitId,
     pub(crate) record: u64,
     pub(crate) timestamp: i64,

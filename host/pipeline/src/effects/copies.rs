@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use weir_protocol::SinkId;
 use weir_records::Batch;
 use weir_records::batch::UNKNOWN_TIMESTAMP;
-use weir_records::migration::{NewNames, field_names, with_new_names};
+use weir_records::migration::{NewNames, field_names, null_in_first_row, with_new_names};
 use weir_records::schema::Schema;
 
 use crate::base::schema_history::{NewSchema, SchemaHistory, StoredSchema};
@@ -69,6 +69,7 @@ impl CopyTracker {
             return Some(NewSchema {
                 schema: StoredSchema::of(schema),
                 defaults: schema.details().defaults.clone(),
+                null_at_first: null_in_first_row(batch),
                 split: batch.split.clone(),
                 record: batch.first,
                 timestamp: timestamp.copied().unwrap_or(UNKNOWN_TIMESTAMP),

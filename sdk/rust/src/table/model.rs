@@ -182,6 +182,12 @@ pub trait Target {
         column.is_exact()
     }
 
+    /// Returns a query that changes nothing, and fails if a stored text cannot be cast to the
+    /// column's new type. Without such a query, Weir prints no statement for that cast.
+    fn try_cast(&self, _column: &Change) -> Option<String> {
+        None
+    }
+
     /// Returns the statement that adds a column with a default, so that the stored rows get that
     /// value. Returns `None` if the target cannot give the column this default.
     fn add_with_default(&self, _column: &Column, _default: &Constant) -> Option<String> {

@@ -171,6 +171,7 @@ async fn migrate_sink(
     let request = Request {
         number: history.next_number(),
         defaults: pending.new.defaults.clone(),
+        null_at_first: pending.new.null_at_first.clone(),
         removed_earlier: history.removed.iter().cloned().collect(),
         may_stop: context.settings.stops_at_migrations && !may_be_passed,
         answers: pending.answers.clone(),

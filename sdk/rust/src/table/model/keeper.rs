@@ -252,12 +252,14 @@ impl Keeper {
 
     /// Follows the migration between the schemas in hand, and implements
     /// [`Migrate::migrate`](crate::migration::Migrate::migrate). Call [`Keeper::see`] with the
-    /// table's current definition first. `run` must run one DDL statement.
+    /// table's current definition first. `run` must run one SQL statement.
     pub fn migrate(
         &self,
         request: &Request,
-        mut run: impl FnMut(&str) -> Result<(), Error>,
+        run: impl FnMut(&str) -> Result<(), Error>,
     ) -> Result<Outcome, Error> {
+        let run = RefCell::new(run);
+        let run = |sql: &str| run.borrow_mut()(sql);
         let schemas = schema::all_in_hand();
         let (previous, new) = match schemas.as_slice() {
             [previous, new] => (Some(&**previous), new),
@@ -270,6 +272,7 @@ impl Keeper {
             &self.table,
             &self.options,
             &*self.target,
+            &|query| run(query).is_ok(),
         );
         let MigrationPlan {
             statements,

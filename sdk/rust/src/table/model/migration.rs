@@ -1,5 +1,5 @@
 //! Compares a schema with the previous one, and plans what the stored rows of a copy need. This
-//! module does no I/O. docs/internals/design/migrations.md gives the reasons for its rules.
+//! module changes no table. docs/internals/design/migrations.md gives the reasons for its rules.
 //!
 //! `names` finds the previous field behind each field of the new schema. `values` then checks the
 //! types and the key, and `columns` plans the statements that rename and fill columns. A plan
@@ -40,11 +40,13 @@ struct MigrationPlanner<'a> {
     table: &'a Table,
     options: &'a Options,
     target: &'a dyn Target,
+    succeeds: &'a dyn Fn(&str) -> bool,
     plan: MigrationPlan,
 }
 
 /// Plans the migration from the schema `previous` to `schema`, which needs nothing if the table
-/// does not exist. Without a previous schema, the table's columns stand in for it.
+/// does not exist. Without a previous schema, the table's columns stand in for it. `succeeds` runs a
+/// query that changes nothing.
 ///
 /// On failure, returns the message with which the pipeline stops.
 pub(super) fn plan(
@@ -53,6 +55,7 @@ pub(super) fn plan(
     table: &Table,
     options: &Options,
     target: &dyn Target,
+    succeeds: &dyn Fn(&str) -> bool,
 ) -> Result<MigrationPlan, String> {
     let of_source = |schema| {
         let mut fields = match_fields(schema, table, options);
@@ -65,6 +68,7 @@ pub(super) fn plan(
         table,
         options,
         target,
+        succeeds,
         plan: MigrationPlan {
             statements: Vec::new(),
             applied: Applied {

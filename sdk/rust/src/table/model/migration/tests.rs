@@ -9,6 +9,7 @@ fn request() -> Request {
     Request {
         number: 2,
         defaults: Vec::new(),
+        null_at_first: Vec::new(),
         removed_earlier: Vec::new(),
         may_stop: true,
         renamed: Vec::new(),
@@ -50,6 +51,7 @@ fn planned(request: &Request, [table, old, new]: [&str; 3]) -> Result<String, St
         &table,
         &options,
         &Plain,
+        &|_| true,
     )?;
     let doubts = plan
         .applied
@@ -159,6 +161,17 @@ fn a_column_that_returns_does_not_get_its_old_values() {
     };
     let plan = planned(&request, ["*id int; n int", "*id int", "*id int; n int"]);
     assert_eq!(plan.unwrap(), "RENAME n TO n_replaced_2");
+}
+
+#[test]
+fn a_new_array_is_doubted_unless_its_first_value_is_null() {
+    let schemas = ["*id int", "*id int", "*id int; n list<int>"];
+    assert_eq!(planned(&request(), schemas).unwrap(), "doubt n");
+    let null = Request {
+        null_at_first: vec!["n".to_owned()],
+        ..request()
+    };
+    assert_eq!(planned(&null, schemas).unwrap(), "");
 }
 
 #[test]

@@ -159,9 +159,13 @@ impl<'a> MigrationPlanner<'a> {
             && change.new.domain != column.domain
             && is_time(column) == is_time(&change.new)
             && !self.table.key.contains(&column.name);
-        // Not every text is JSON, but the stored ones are if the source has kept them.
-        let is_parsed = **from == Type::String && matches!(to, Type::Json | Type::Uuid);
-        (is_useful && (is_parsed || self.target.keeps_values(&change)))
+        // Not every text is JSON or a UUID, so the cast must be tried on the stored values.
+        let can_be_parsed = || {
+            let is_parsed = **from == Type::String && matches!(to, Type::Json | Type::Uuid);
+            let trial = self.target.try_cast(&change).filter(|_| is_parsed);
+            trial.is_some_and(|query| (self.succeeds)(&query))
+        };
+        (is_useful && (self.target.keeps_values(&change) || can_be_parsed()))
             .then(|| self.target.alter(self.table, &change))
     }
 }
