@@ -122,7 +122,7 @@ fn is_zero(value: &u64) -> bool {
 pub enum RowFormat {
     /// One JSON object a row.
     Json,
-    /// The same for a partial update of these columns.
+    /// The same for a partial update of these columns. Without any, each row updates those that it has.
     Partial(Vec<String>),
     /// Delimited fields.
     Csv(CsvShape),

@@ -21,8 +21,8 @@
 //! | | `needs` | lists the host interfaces that the sinks import |
 //! | `encode` | `plan` | chooses how records are sent to the table |
 //! | | `names` | compares the input's field names with the columns |
-//! | | `zone` | chooses a load's time zone |
 //! | | `encoder` | writes records as JSON lines, value by value |
+//! | | `zone` | chooses a load's time zone |
 //! | | `record_reader` | assigns a record's fields to the columns |
 //! | | `value`, `scalar`, `time` | check values, and rewrite them for Doris |
 //! | | `objects` | finds unknown keys and trailing text in JSON lines |

@@ -44,6 +44,8 @@ pub(crate) struct Rules {
     pub(crate) names_sequence: bool,
     /// Whether Doris is from before 2025.
     pub(crate) is_old: bool,
+    /// Whether a backslash protects a quote in a nested value, as since apache/doris#61995.
+    pub(crate) reads_escaped_quotes: bool,
 }
 
 /// The outcome for a valid row.
@@ -68,6 +70,8 @@ pub(crate) enum PlanError {
     MissingSequence(String),
     #[error("Only unique key merge on write support partial update")]
     NoPartialUpdates,
+    #[error("Flexible partial update can only support table with skip bitmap hidden column")]
+    NoSkipBitmap,
     #[error("Partial update should include all key columns, missing: {0}")]
     MissingKey(String),
     #[error("can not cast from origin type VARCHAR to target type BITMAP")]
@@ -109,6 +113,13 @@ impl Checker {
         if matches!(format, RowFormat::Partial(_)) {
             if spec.key_type != KeyType::Unique || !spec.merge_on_write {
                 return Err(PlanError::NoPartialUpdates);
+            }
+            let skips = spec
+                .clauses
+                .properties
+                .get("enable_unique_key_skip_bitmap_column");
+            if rules.columns.is_empty() && skips.is_none_or(|it| it != "true") {
+                return Err(PlanError::NoSkipBitmap);
             }
             if let Some(key) = spec.keys.iter().find(|key| is_left_out(key)) {
                 return Err(PlanError::MissingKey(key.clone()));
@@ -217,10 +228,12 @@ impl Checker {
         if !self.spec.columns.is_empty() && !self.spec.columns.iter().any(has) {
             return Err("All fields is null, this is a invalid row.".to_owned());
         }
+        let keeps_others = matches!(&self.format, RowFormat::Partial(listed) if listed.is_empty());
         for column in Vec::from_iter(
             self.spec
                 .columns
                 .iter()
+                .filter(|_| !keeps_others)
                 .filter(|column| (!column.nullable || column.default.is_some()) && !has(column)),
         ) {
             let default = column

@@ -44,6 +44,7 @@ fn checker(table: Arc<TableSpec>, format: RowFormat, strict: bool) -> Result<Che
             string_bytes: 10 << 20,
             names_sequence: false,
             is_old: false,
+            reads_escaped_quotes: true,
         },
     )
 }

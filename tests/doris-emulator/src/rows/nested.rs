@@ -14,9 +14,13 @@ pub(super) fn cast(text: &str, column: &Column, rules: &Rules) -> Option<String>
     } else {
         ['{', '}']
     };
-    let pieces = split(text.strip_prefix(open)?.strip_suffix(close)?, ',');
+    let pieces = split(text.strip_prefix(open)?.strip_suffix(close)?, ',', rules);
     let part = |(index, piece): (usize, &&str)| {
-        let (key, value) = match (column.kind, column.parts.as_slice(), &split(piece, ':')[..]) {
+        let (key, value) = match (
+            column.kind,
+            column.parts.as_slice(),
+            &split(piece, ':', rules)[..],
+        ) {
             (ColumnType::Array, [kind], _) => return Some(item(piece, kind, rules)),
             (ColumnType::Map, [_, kind], [key, value]) => (unquote(key), item(value, kind, rules)),
             (ColumnType::Struct, fields, [key, value]) if fields.len() == pieces.len() => (
@@ -50,7 +54,12 @@ fn item(written: &str, column: &Column, rules: &Rules) -> String {
     } else {
         unquote(written)
     };
+    // Before apache/doris#54027, a nested time is read without a zone.
+    let has_zone = text
+        .get("YYYY-MM-DD".len()..)
+        .is_some_and(|it| it.contains(['Z', '+', '-']));
     let stored = match super::cast::cast(&text, true, column, rules) {
+        _ if rules.is_old && column.kind == ColumnType::Datetime && has_zone => None,
         Cast::Same => Some(text),
         Cast::Changed(other) | Cast::Cut(other) => Some(other),
         Cast::Invalid => None,
@@ -58,11 +67,16 @@ fn item(written: &str, column: &Column, rules: &Rules) -> String {
     as_json(stored.filter(|_| written != "null"), column.kind)
 }
 
-fn unquote(written: &str) -> String {
-    let inside = ['"', '\'']
+fn trim_quotes(written: &str) -> &str {
+    ['"', '\'']
         .iter()
-        .find_map(|quote| written.strip_prefix(*quote)?.strip_suffix(*quote));
-    let mut letters = inside.unwrap_or(written).chars();
+        .find_map(|quote| written.strip_prefix(*quote)?.strip_suffix(*quote))
+        .unwrap_or(written)
+}
+
+/// Doris trims quotes twice.
+fn unquote(written: &str) -> String {
+    let mut letters = trim_quotes(trim_quotes(written)).chars();
     std::iter::from_fn(|| {
         letters.next().and_then(|letter| {
             if letter == '\\' {
@@ -75,12 +89,12 @@ fn unquote(written: &str) -> String {
     .collect()
 }
 
-fn split(text: &str, separator: char) -> Vec<&str> {
+fn split<'a>(text: &'a str, separator: char, rules: &Rules) -> Vec<&'a str> {
     let (mut depth, mut quote, mut is_escaped) = (0, None, false);
     let pieces = text.trim().split_terminator(|letter| {
         match (quote, letter) {
             _ if std::mem::take(&mut is_escaped) => {}
-            (_, '\\') => is_escaped = true,
+            (_, '\\') => is_escaped = rules.reads_escaped_quotes,
             (Some(open), _) => quote = quote.filter(|_| open != letter),
             (None, '"' | '\'') => quote = Some(letter),
             (None, '[' | '{') => depth += 1,

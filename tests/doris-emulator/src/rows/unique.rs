@@ -107,12 +107,13 @@ impl<'a> Row<'a> {
     }
 }
 
-/// A partial update replaces the listed columns, also those that its row lacks.
+/// A partial update replaces the listed columns, also those that its row lacks, and those that its
+/// row has.
 pub(super) fn updated(old: &[u8], new: &[u8], listed: &[String]) -> Vec<u8> {
-    let kept = members(old)
-        .into_iter()
-        .filter(|(name, _)| !listed.iter().any(|one| is_same(one, name)));
-    object(members(new).into_iter().chain(kept))
+    let (new, mut kept) = (members(new), members(old));
+    let replaced = || listed.iter().chain(new.iter().map(|(name, _)| name));
+    kept.retain(|(name, _)| !replaced().any(|one| is_same(one, name)));
+    object(new.into_iter().chain(kept))
 }
 
 fn members(row: &[u8]) -> Vec<(String, &RawValue)> {

@@ -34,6 +34,8 @@ pub(crate) enum Role {
 pub(crate) struct Head {
     pub(crate) method: Method,
     pub(crate) uri: Uri,
+    /// The path's parts between slashes, percent-decoded.
+    segments: Vec<String>,
     pub(crate) headers: HeaderMap,
     pub(crate) framing: Framing,
     pub(crate) peer: IpAddr,
@@ -42,7 +44,7 @@ pub(crate) struct Head {
 impl Head {
     /// The path's parts between slashes; empty ones are kept.
     pub(crate) fn path(&self) -> Vec<&str> {
-        self.uri.path().trim_start_matches('/').split('/').collect()
+        self.segments.iter().map(String::as_str).collect()
     }
 
     /// A query parameter, percent-decoded.
@@ -54,7 +56,7 @@ impl Head {
             .filter_map(|pair| pair.split_once('=').or(Some((pair, ""))));
         pairs
             .filter(|(key, _)| *key == name)
-            .map(|(_, value)| percent_decode(value))
+            .map(|(_, value)| percent_decode(&value.replace('+', " ")))
             .next()
     }
 
@@ -85,7 +87,7 @@ fn percent_decode(text: &str) -> String {
                 rest = after.get(2..).unwrap_or_default();
             }
             _ => {
-                decoded.push(if byte == b'+' { b' ' } else { byte });
+                decoded.push(byte);
                 rest = after;
             }
         }
@@ -146,7 +148,9 @@ async fn request_on(
     role: Role,
 ) -> Answer {
     let (parts, body) = request.into_parts();
+    let segments = parts.uri.path().trim_start_matches('/').split('/');
     let head = Head {
+        segments: segments.map(percent_decode).collect(),
         method: parts.method,
         uri: parts.uri,
         headers: parts.headers,

@@ -14,12 +14,11 @@ use crate::rows::{DELETE_SIGN, Layout, Rules, offset};
 use crate::types::{CsvShape, RowFormat};
 
 /// Headers that Doris knows and the emulator does not, unless they say `false`.
-const NOT_EMULATED: [&str; 14] = [
+const NOT_EMULATED: [&str; 13] = [
     "where",
     "jsonpaths",
     "json_root",
     "fuzzy_parse",
-    "unique_key_update_mode",
     "partial_update_new_key_behavior",
     "delete",
     "partitions",
@@ -78,6 +77,9 @@ impl LoadRequest {
             .ok_or("[NOT_AUTHORIZED]no valid Basic authorization".to_owned())?;
         let (format, layout) = read_format(head, settings)?;
         let format = match (flag(head, "partial_columns")?, format, read_columns(head)?) {
+            (_, format, _) if head.header("unique_key_update_mode").is_some() => {
+                read_update_mode(head, &format, settings.dialect)?
+            }
             (Some(true), RowFormat::Json, columns) if !columns.is_empty() => {
                 RowFormat::Partial(columns)
             }
@@ -111,6 +113,35 @@ impl LoadRequest {
             max_filter_ratio: number(head, "max_filter_ratio")?.unwrap_or(0.0),
             timeout_s: number(head, "timeout")?,
         })
+    }
+}
+
+/// Reads the header `unique_key_update_mode`, which Doris has since version 3.1.
+fn read_update_mode(
+    head: &Head,
+    format: &RowFormat,
+    dialect: Dialect,
+) -> Result<RowFormat, String> {
+    if head.header("unique_key_update_mode") != Some("UPDATE_FLEXIBLE_COLUMNS")
+        || !dialect.is_newest()
+    {
+        return Err(not_emulated(
+            "the header unique_key_update_mode, but for flexible updates",
+        ));
+    }
+    if *format != RowFormat::Json {
+        return Err(
+            "[INVALID_ARGUMENT]flexible partial update only support json format as input \
+                    file currently"
+                .to_owned(),
+        );
+    }
+    let excluded = ["columns", "hidden_columns", "function_column.sequence_col"];
+    match excluded.iter().find(|name| head.header(name).is_some()) {
+        Some(name) => Err(format!(
+            "[INVALID_ARGUMENT]Don't support flexible partial update when '{name}' is specified"
+        )),
+        None => Ok(RowFormat::Partial(Vec::new())),
     }
 }
 
@@ -222,7 +253,7 @@ fn read_rules(head: &Head, settings: &Settings) -> Result<Rules, String> {
         return Err(not_emulated("hidden columns other than the delete sign"));
     }
     let (reads_delete_sign, names_sequence) = (
-        hidden.any(|name| name == DELETE_SIGN),
+        hidden.any(|name| name == DELETE_SIGN) || head.header("unique_key_update_mode").is_some(),
         head.header("function_column.sequence_col").is_some(),
     );
     // Before apache/doris#56365, a load did not use the cluster's zone.
@@ -231,7 +262,10 @@ fn read_rules(head: &Head, settings: &Settings) -> Result<Rules, String> {
     } else {
         "Asia/Shanghai"
     };
-    let zone = head.header("timezone").unwrap_or(default);
+    let zone = head
+        .header("timezone")
+        .or(head.header("time_zone"))
+        .unwrap_or(default);
     let is_old = !settings.dialect.is_newest();
     // Before June 2025, a named zone had its offset of January 1970.
     let zone = if is_old && zone == "Europe/Berlin" {
@@ -251,6 +285,7 @@ fn read_rules(head: &Head, settings: &Settings) -> Result<Rules, String> {
         string_bytes,
         names_sequence,
         is_old,
+        reads_escaped_quotes: matches!(settings.dialect, Dialect::V4_1 | Dialect::Cloud),
     })
 }
 

@@ -32,6 +32,9 @@ const BUSY: &str = "Task java.util.concurrent.FutureTask@1[Not completed] reject
 const NO_ADMIN: &str =
     "Access denied; you need (at least one of) the Admin_priv privilege(s) for this operation";
 
+const NO_BACK_END: &str = "No backend available as scan node, please check the status of your \
+                           backends.[10002: not alive]";
+
 /// A result, or the detail of an error.
 type Outcome<T = Value> = Result<T, String>;
 
@@ -123,6 +126,13 @@ impl Session<'_> {
             return Err(format!("Unknown database '{}'", self.db));
         }
         match parse::statement(self.db, sql)? {
+            // Since version 4, even a variable is selected by a back end.
+            Statement::Variable(_)
+                if self.at.settings.dialect.is_newest() && self.state.back_ends().0 == 0 =>
+            {
+                Err(NO_BACK_END.to_owned())
+            }
+            Statement::ShowZone => Ok(show::zone(self.at.settings)),
             Statement::Variable(name) => show::variable(&name, self.at.settings),
             Statement::CreateDatabase(name) => self.as_owner("CREATE", |own| {
                 own.manager
@@ -145,6 +155,7 @@ impl Session<'_> {
             Action::ShowCreate => Ok(show::create(spec)),
             Action::ShowColumns => Ok(show::columns(spec)),
             Action::ShowJobs => Ok(self.state.statements.show(spec, self.at)),
+            Action::AnyRow => self.any_row(spec),
             Action::Select(columns) => self.select(spec, &columns),
             Action::Insert(columns, from) => {
                 self.as_owner("LOAD", |own| own.insert(spec, &columns, &from))

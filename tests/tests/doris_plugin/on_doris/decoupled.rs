@@ -67,7 +67,10 @@ async fn a_label_that_doris_may_have_forgotten_stops_the_pipeline() {
         ),
         ("label_num_threshold", "sink.send.before", "lost"),
     ] {
-        let job = job();
+        // An empty table would prove that the load has not arrived.
+        let mut job = job();
+        job.project.run(0).await;
+        job.add_file(json!({ "id": 2 }));
         job.project.crash_at(point).await;
         job.set(json!({ limit: 0 }));
         let stored = job.column("id");
@@ -89,7 +92,7 @@ async fn a_label_that_doris_may_have_forgotten_stops_the_pipeline() {
         )
         .await;
         job.project.run(0).await;
-        assert_eq!(job.column("id"), ["1"]);
+        assert_eq!(job.column("id"), ["1", "2"]);
     }
 }
 

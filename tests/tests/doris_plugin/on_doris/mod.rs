@@ -4,6 +4,7 @@ mod decoupled;
 mod new_tables;
 mod remedies;
 mod values;
+mod versions;
 
 use std::path::PathBuf;
 

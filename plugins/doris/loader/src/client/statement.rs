@@ -112,6 +112,10 @@ pub(crate) fn failure(reply: &DorisReply) -> Error {
             "to run a SQL statement, the frontend authenticates the user again from 127.0.0.1, so \
              the user must also exist for that address"
         }
+        StatementAnswer::BadTableName => {
+            "choose a `table` that begins with an ASCII letter, and has only ASCII letters, digits, \
+             `_` and `-`"
+        }
         StatementAnswer::BadName => {
             "rename the field, or set Doris's variable `enable_unicode_name_support`"
         }

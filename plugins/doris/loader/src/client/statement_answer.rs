@@ -21,6 +21,8 @@ pub(crate) enum StatementAnswer {
     LoginFailed,
     /// Doris does not accept the name of a column.
     BadName,
+    /// Doris does not accept the name of the table.
+    BadTableName,
     /// Doris has parsed the statement, and refuses it for another reason.
     Wrong,
     /// The statement has succeeded, or the request failed before it reached Doris's SQL parser.
@@ -38,6 +40,8 @@ const PHRASES: &[(&str, StatementAnswer)] = &[
     ("table not found", StatementAnswer::NoTable),
     ("does not exist", StatementAnswer::NoTable),
     ("incorrect column name", StatementAnswer::BadName),
+    ("incorrect table name", StatementAnswer::BadTableName),
+    ("no backend available", StatementAnswer::Transient),
     ("no available be nodes", StatementAnswer::Transient),
     ("available backend num is 0", StatementAnswer::Transient),
     ("replication num", StatementAnswer::TooFewBackEnds),

@@ -17,6 +17,11 @@ use crate::client::reply::{DorisLoadReply, DorisReply};
 pub(crate) const NEEDS_SEQUENCE: &str =
     "`version` needs a table that was created with the property `function_column.sequence_col`";
 
+const TOO_MANY_PARTITIONS: &str = "drop old partitions, or raise the frontend's \
+                                   `max_auto_partition_num`. A refused load can leave empty \
+                                   partitions behind. For a new table, choose a longer `unit` in \
+                                   `partition_by`";
+
 /// The meaning of Doris's reply to a commit, by label or by transaction id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum DorisCommitAnswer {
@@ -334,6 +339,8 @@ pub(crate) fn load_failure(load: &DorisLoadReply) -> Error {
             let has = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
             if has(BAD_DATA_PHRASES) {
                 bad_data(message)
+            } else if text.contains("max_auto_partition_num") {
+                refused(message).with_advice(TOO_MANY_PARTITIONS)
             } else if has(TRANSIENT_PHRASES) {
                 unavailable(message)
             } else if text.contains("no sequence column") {

@@ -49,6 +49,7 @@ pub(crate) struct DorisConfig {
     pub(crate) round: Vec<String>,
     pub(crate) spelling: Spelling,
     pub(crate) time_zone: ZoneChoice,
+    pub(crate) reads_escaped_quotes: bool,
     pub(crate) compression: Compression,
     pub(crate) load_headers: Vec<(String, String)>,
     pub(crate) unknown_fields: UnknownFields,
@@ -80,7 +81,7 @@ impl DorisConfig {
         } else {
             UnknownFields::Warn
         };
-        let config = Self {
+        let mut config = Self {
             fe: endpoints("fe", &raw.fe)?,
             be: endpoints("be", &raw.be)?,
             addresses: addresses(&raw.addresses)?,
@@ -113,6 +114,7 @@ impl DorisConfig {
                 decimal_mark: raw.decimal_mark,
             },
             time_zone: ZoneChoice::of(raw.time_zone).ok_or(DorisConfigError::Zone)?,
+            reads_escaped_quotes: raw.reads_escaped_quotes,
             compression: raw.compression,
             strict: raw.strict,
             max_filter_ratio: raw.max_filter_ratio,
@@ -126,6 +128,7 @@ impl DorisConfig {
             labels_kept_s: raw.labels_kept,
             cluster: raw.cluster,
         };
+        config.respell_zone_header();
         config.check_together()?;
         Ok(config)
     }
@@ -213,6 +216,7 @@ impl DorisConfig {
         NOT_FOR_CHANGES
             .iter()
             .flat_map(|(names, _)| *names)
+            .chain(&["partial_columns", "unique_key_update_mode"])
             .any(|name| self.gives_header(name))
     }
 
@@ -227,6 +231,22 @@ impl DorisConfig {
             .iter()
             .find(|(given, _)| given.eq_ignore_ascii_case(name))
             .map(|(_, value)| value.trim())
+    }
+
+    /// Doris also reads a load's zone from the header `time_zone`, but prefers `timezone`. So the
+    /// first gets the name of the second, unless it only repeats the key `time_zone`.
+    fn respell_zone_header(&mut self) {
+        let Some(zone) = self.header("time_zone").map(str::to_owned) else {
+            return;
+        };
+        if !self.gives_header("timezone") && self.time_zone != ZoneChoice::Named(zone.clone()) {
+            self.load_headers.push(("timezone".to_owned(), zone));
+        }
+    }
+
+    /// Whether loads are partial updates of the columns that each row has.
+    pub(crate) fn updates_flexible_columns(&self) -> bool {
+        self.has_header("unique_key_update_mode", "UPDATE_FLEXIBLE_COLUMNS")
     }
 
     /// Whether `load_headers` sets the header `name` to `value`, ignoring case.

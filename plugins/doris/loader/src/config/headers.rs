@@ -72,10 +72,6 @@ pub(super) const NOT_FOR_CHANGES: &[(&[&str], &str)] = &[
         "use the option `version` to specify the sequence column",
     ),
     (
-        &["partial_columns", "unique_key_update_mode"],
-        "each change event must contain the whole row",
-    ),
-    (
         &["where"],
         "it could drop a delete; mark unwanted rows as deleted in a `map` step",
     ),

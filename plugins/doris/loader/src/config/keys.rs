@@ -136,6 +136,10 @@ pub struct Keys {
     /// The time zone of DATETIME columns: `cluster`, `UTC`, an offset, or a name such as
     /// Europe/Berlin.
     pub(super) time_zone: Option<String>,
+    /// Whether Doris reads a quote behind a backslash inside an ARRAY, a MAP or a STRUCT, as it does
+    /// since apache/doris#61995. Otherwise the sink rejects a nested text with both kinds of quotes.
+    #[serde(default)]
+    pub(super) reads_escaped_quotes: bool,
     /// Compress each load. If Doris cannot read compressed JSON, the sink sends it uncompressed.
     #[serde(default)]
     #[schemars(extend("default" = "none"))]

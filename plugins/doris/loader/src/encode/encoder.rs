@@ -15,6 +15,7 @@ use crate::encode::record_reader::{ColumnSlot, ParsedRecord, RecordReader};
 use crate::encode::rows::{EncodedRows, NO_VALUE};
 use crate::encode::scalar::{Strictness, ValueWriter};
 use crate::encode::time::TimeWriter;
+use crate::encode::zone;
 use crate::table::definition::{DELETE_SIGN, DorisColumn, DorisTable};
 
 /// Converts JSON or CSV records into JSON lines for one definition of the table.
@@ -25,6 +26,8 @@ pub(crate) struct JsonRowEncoder {
     schema: Option<u64>,
     /// The load's time zone, if it is a named zone, whose offset can change over the year.
     zone: Option<TimeZone>,
+    /// The load's time zone of any kind, if the sink knows it.
+    load_zone: Option<TimeZone>,
 }
 
 impl JsonRowEncoder {
@@ -32,8 +35,10 @@ impl JsonRowEncoder {
         table: &DorisTable,
         config: &DorisConfig,
         zone: Option<&str>,
+        cluster_zone: Option<&str>,
     ) -> Result<Self, Error> {
         let reader = RecordReader::new(table, config)?;
+        let load_zone = zone.or(cluster_zone.filter(|_| !zone::is_uncertain(cluster_zone)));
         let zone = zone
             .filter(|name| name.contains('/'))
             .and_then(|name| name.parse().ok());
@@ -41,6 +46,7 @@ impl JsonRowEncoder {
             reader,
             schema: None,
             zone,
+            load_zone: load_zone.and_then(|name| name.parse().ok()),
         })
     }
 
@@ -181,7 +187,9 @@ impl JsonRowEncoder {
             spelling: config.spelling,
             round: &config.round,
             strictness,
+            reads_escaped_quotes: config.reads_escaped_quotes,
             times: TimeWriter {
+                load_zone: self.load_zone.as_ref(),
                 zone: self.zone.as_ref(),
                 is_local,
             },

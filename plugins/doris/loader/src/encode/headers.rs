@@ -101,7 +101,10 @@ pub(crate) fn load_headers(
     }
     let mut columns = columns(config, format, header)?;
     refuse_ignored_headers(config, columns.as_deref())?;
-    if config.deleted.is_some() {
+    // A flexible partial update finds the delete sign and the version in each row, and Doris
+    // refuses the headers that name them (BE `stream_load.cpp`).
+    let is_flexible = config.updates_flexible_columns();
+    if config.deleted.is_some() && !is_flexible {
         // Doris ignores `hidden_columns` if `columns` names a field.
         match columns
             .as_mut()
@@ -112,7 +115,7 @@ pub(crate) fn load_headers(
             None => add("hidden_columns", DELETE_SIGN),
         }
     }
-    if let Some(version) = &config.version {
+    if let Some(version) = config.version.as_ref().filter(|_| !is_flexible) {
         // Doris orders rows by the table's own sequence column, whatever this header names. The
         // header only makes Doris refuse a table without one.
         add("function_column.sequence_col", version);

@@ -36,8 +36,7 @@ impl DorisTable {
             return listed.into_iter().chain(marks).map(str::to_owned).collect();
         }
         let has_hidden = self.model == KeyModel::Unique
-            && (format.is_csv()
-                || config.has_header("unique_key_update_mode", "UPDATE_FLEXIBLE_COLUMNS"));
+            && (format.is_csv() || config.updates_flexible_columns());
         let own_hidden: &[&str] = if has_hidden { &HIDDEN_COLUMNS } else { &[] };
         let listed_hidden = field_names(config.header("hidden_columns").unwrap_or_default());
         let hidden = own_hidden.iter().copied().chain(listed_hidden);

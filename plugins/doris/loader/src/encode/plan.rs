@@ -88,7 +88,7 @@ impl LoadPlan {
         let has_hidden = !config.takes_changes() && header.iter().any(|name| is_hidden(name));
         let has_encoder = can_encode(format, config) && !table.columns.is_empty() && !has_hidden;
         let encoder = has_encoder
-            .then(|| JsonRowEncoder::new(table, config, zone))
+            .then(|| JsonRowEncoder::new(table, config, zone, cluster.as_deref()))
             .transpose()?;
         let names = table.respell(header, config);
         let has_nested = table.columns.iter().any(|column| column.kind.is_nested())

@@ -35,6 +35,8 @@ pub(crate) struct ValueWriter<'a> {
     /// The columns and nested fields whose values may be rounded: the key `round`.
     pub(crate) round: &'a [String],
     pub(crate) strictness: Strictness,
+    /// The key of this name.
+    pub(crate) reads_escaped_quotes: bool,
     /// The rules for the column's dates and times.
     pub(crate) times: TimeWriter<'a>,
 }
@@ -59,7 +61,12 @@ impl ValueWriter<'_> {
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };
         let Err(why) = self.check(kind, scalar, value, self.round.iter().any(is_within)) else {
-            return Ok(self.respell(kind, scalar, value, text));
+            let times = if is_item {
+                self.times.for_item(path, kind, text)
+            } else {
+                self.times
+            };
+            return Ok(self.respell(kind, scalar, (value, text), times));
         };
         let is_valid = self.check(kind, scalar, value, true).is_ok();
         let rejects = match (self.strictness, scalar) {
@@ -121,8 +128,8 @@ impl ValueWriter<'_> {
         &self,
         kind: &DorisType,
         scalar: Scalar,
-        value: &Value<'_>,
-        text: &str,
+        (value, text): (&Value<'_>, &str),
+        times: TimeWriter<'_>,
     ) -> Option<String> {
         let is_json = || json::check(text.as_bytes(), json::Depth::Any).is_ok();
         match (scalar, value) {
@@ -134,8 +141,7 @@ impl ValueWriter<'_> {
                 Some(serde_json::Value::from(text).to_string())
             }
             (Scalar::Time(clock, decimals), _) => {
-                self.times
-                    .rewrite(kind, clock, decimals, self.spelling, text.as_bytes())
+                times.rewrite(kind, clock, decimals, self.spelling, text.as_bytes())
             }
             (Scalar::Boolean, _) if !matches!(text, "true" | "false" | "0" | "1") => {
                 boolean(text.as_bytes()).map(|it| it.to_string())

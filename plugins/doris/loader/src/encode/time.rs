@@ -6,17 +6,40 @@ use weir_sdk::schema::Clock;
 use weir_sdk::table::model::Spelling;
 use weir_sdk::table::time::{Shape, infinity, without_zone_of_day};
 
+use crate::client::messages::warn_once;
 use crate::table::kind::DorisType;
 
 /// Rewrites the dates and times of one column.
+#[derive(Clone, Copy)]
 pub(crate) struct TimeWriter<'a> {
     /// The load's time zone, if it is a named zone, whose offset can change over the year.
     pub(crate) zone: Option<&'a TimeZone>,
+    /// The load's time zone of any kind, if the sink knows it.
+    pub(crate) load_zone: Option<&'a TimeZone>,
     /// Whether the column's values are wall-clock times, so that a zone in their text is dropped.
     pub(crate) is_local: bool,
 }
 
 impl TimeWriter<'_> {
+    /// The rules for the value `text` inside an ARRAY, a MAP or a STRUCT. Before
+    /// apache/doris#54027, Doris stores NULL for a time with a zone there, so the sink converts it.
+    pub(super) fn for_item(self, path: &str, kind: &DorisType, text: &str) -> Self {
+        if self.load_zone.is_none()
+            && !self.is_local
+            && kind.is_datetime()
+            && Parts::parse(text.as_bytes()).is_none_or(|time| time.zone.is_some())
+        {
+            warn_once(format!(
+                "Doris before version 4 stores NULL for the times in {path}, because they have a \
+                 time zone. Set `time_zone`, so that the sink can convert them"
+            ));
+        }
+        Self {
+            zone: self.load_zone,
+            ..self
+        }
+    }
+
     /// Rewrites the value of a date or time column. Returns `None` if the text should be sent
     /// unchanged.
     pub(super) fn rewrite(

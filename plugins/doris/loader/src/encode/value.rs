@@ -6,7 +6,6 @@
 use weir_sdk::formats::{Number, Value, json};
 use weir_sdk::table::model::Scalar;
 
-use crate::client::statement::quote_literal;
 use crate::encode::scalar::{Strictness, ValueWriter, text_of};
 use crate::table::kind::{DorisType, TypeShape};
 
@@ -46,8 +45,8 @@ impl ValueWriter<'_> {
         let mut spelled = String::new();
         match document.map(|text| self.part(column, kind, text, &mut spelled)) {
             // Control characters need escapes, which Doris decodes only in a JSON string. So send
-            // the whole value as a string.
-            Some(Ok(())) if spelled.contains(|letter| letter < ' ') => {
+            // the whole value as a string. The same holds for single quotes, which JSON lacks.
+            Some(Ok(())) if spelled.contains(|letter| letter < ' ' || letter == '\'') => {
                 json::write_text(&spelled, out)
             }
             Some(Ok(())) => out.extend_from_slice(spelled.as_bytes()),
@@ -140,7 +139,7 @@ impl ValueWriter<'_> {
                 .iter()
                 .position(|(given, _)| given.eq_ignore_ascii_case(name))
                 .map(|at| members.remove(at).1);
-            quote(name, out);
+            self.quote(path, name, out)?;
             out.push(':');
             self.part(
                 &format!("{path}.{name}"),
@@ -184,8 +183,35 @@ impl ValueWriter<'_> {
             (Some(text), Value::Number(_) | Value::Boolean(_)) if other.is_none() => {
                 out.push_str(text)
             }
-            (Some(text), _) => quote(text, out),
+            (Some(text), _) => self.quote(path, text, out)?,
         }
+        Ok(())
+    }
+
+    /// Appends a text in quotes. Before apache/doris#61995, Doris ends an item at the next quote of
+    /// the same kind, even behind a backslash. So the text gets the kind that it does not contain.
+    fn quote(&self, path: &str, text: &str, out: &mut String) -> Result<(), String> {
+        let mark = match (text.contains('"'), text.contains('\'')) {
+            (true, false) => '\'',
+            (true, true) if !self.reads_escaped_quotes && self.strictness != Strictness::None => {
+                return Err(format!(
+                    "column {path}: a text has both kinds of quotes, which most versions of Doris \
+                     split wrongly in a nested value; use a JSON column, or set \
+                     `reads_escaped_quotes: true` if your Doris has the fix apache/doris#61995"
+                ));
+            }
+            _ => '"',
+        };
+        out.push(mark);
+        for (at, letter) in text.char_indices() {
+            // Doris removes a second pair of quotes too, unless a backslash comes first.
+            let is_first_quote = at == 0 && matches!(letter, '"' | '\'');
+            if letter == '\\' || letter == mark || is_first_quote {
+                out.push('\\');
+            }
+            out.push(letter);
+        }
+        out.push(mark);
         Ok(())
     }
 }
@@ -206,8 +232,4 @@ fn enclose<P>(
     }
     out.push(close);
     Ok(())
-}
-
-fn quote(text: &str, out: &mut String) {
-    out.push_str(&quote_literal(text));
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use weir_sdk::deferred::{DeferredSink, Part};
 use weir_sdk::error::{Cause, refused, unavailable};
-use weir_sdk::http::{Endpoint, Transport as _, WasiHttp};
+use weir_sdk::http::{Endpoint, WasiHttp};
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::{Error, ErrorKind, Profile, Role, Setup, Wishes};
 
@@ -37,6 +37,14 @@ pub struct Decoupled {
     client: DorisClient<WasiHttp>,
     writer: TableWriter,
     marker_loads: MarkerLoads,
+}
+
+/// What is proven about an earlier request for a part.
+enum EarlierAttempt {
+    Stored,
+    NotStored,
+    /// The table holds no row, and so none of this part.
+    TableIsEmpty,
 }
 
 impl DeferredSink for Decoupled {
@@ -152,45 +160,47 @@ impl Decoupled {
         self.writer.set_input(part.input, &self.client.config)?;
         self.writer.refresh(&mut self.client, deadline)?;
         // If the table does not exist, no earlier attempt can have stored the part.
-        let is_new = self.writer.catalogue.missing.is_some();
-        if !is_new
-            && let Some(first_sent) = first_sent
-            && self.has_arrived(key, first_sent, deadline)?
-        {
-            return Ok(None);
+        let mut is_new = self.writer.catalogue.missing.is_some();
+        if !is_new && let Some(first_sent) = first_sent {
+            match self.earlier_attempt(key, first_sent, deadline)? {
+                EarlierAttempt::Stored => return Ok(None),
+                EarlierAttempt::NotStored => {}
+                EarlierAttempt::TableIsEmpty => is_new = true,
+            }
         }
         let headers = self.writer.prepare(&mut self.client, deadline)?;
         self.marker_loads.renew(&mut self.client, is_new, deadline);
         LoadBody::of(part, headers, &mut self.writer, &mut self.client, deadline).map(Some)
     }
 
-    /// Whether an earlier request has stored the part with the label `key`. Returns false only with
-    /// proof, and fails if Doris may have forgotten the label. A request that is still in flight is
-    /// harmless, because Doris accepts the label only once.
-    fn has_arrived(
+    /// Finds out whether an earlier request has stored the part with the label `key`. Fails if Doris
+    /// may have forgotten the label. A request that is still in flight is harmless, because Doris
+    /// accepts the label only once.
+    fn earlier_attempt(
         &mut self,
         key: &str,
         first_sent: Duration,
         deadline: CallDeadline,
-    ) -> Result<bool, Error> {
-        // Check twice: another lane may have just created the table, and not yet sent its marker
-        // load.
-        for pause_ms in [0, 2_000] {
-            self.client.transport.pause(pause_ms);
-            // Query the part first and the marker load second. If Doris still knows the older
-            // marker load, it had not forgotten the part at the time of the first query.
-            match self.final_state(key, deadline)? {
-                LabelState::Visible => return Ok(true),
-                LabelState::Aborted => return Ok(false),
-                _ if self
-                    .marker_loads
-                    .exists_before(&mut self.client, first_sent, deadline)? =>
-                {
-                    return Ok(false);
-                }
-                _ => {}
-            }
+    ) -> Result<EarlierAttempt, Error> {
+        // Query the part first and the marker load second. If Doris still knows the older marker
+        // load, it had not forgotten the part at the time of the first query.
+        match self.final_state(key, deadline)? {
+            LabelState::Visible => return Ok(EarlierAttempt::Stored),
+            LabelState::Aborted => return Ok(EarlierAttempt::NotStored),
+            _ => {}
         }
+        let (client, marker_loads) = (&mut self.client, &self.marker_loads);
+        let is_empty = client.is_table_empty(deadline);
+        if is_empty == Ok(true) {
+            return Ok(EarlierAttempt::TableIsEmpty);
+        }
+        if marker_loads.exists_before(client, first_sent, deadline)?
+            // Another lane may have found the table empty during the search.
+            || marker_loads.exists_for_new_table(client, deadline)?
+        {
+            return Ok(EarlierAttempt::NotStored);
+        }
+        is_empty?;
         Err(refused(
             "Doris remembers neither the label of this load nor an older label of this sink, so \
              the sink cannot tell whether the records are already loaded",

@@ -32,9 +32,11 @@ impl<T: Transport> DorisClient<T> {
         if self.config.ddl.are_set()
             && let Err(error) = self.check_statements(deadline)
         {
-            match writer.pending_statement(&self.config)? {
-                Some(statement) => return statement.report(Err(error)),
-                None => weir_sdk::warn!(
+            match writer.pending_statement(&self.config) {
+                Ok(Some(statement)) => return statement.report(Err(error)),
+                // No statement can be planned before the first records, but one will be needed.
+                Err(_) => return Err(error),
+                Ok(None) => weir_sdk::warn!(
                     "the pipeline will stop when the table has to change: {}",
                     error.message
                 ),

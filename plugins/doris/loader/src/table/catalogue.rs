@@ -22,6 +22,8 @@ use crate::table::definition::DorisTable;
 
 /// The longest wait for the statements that describe the table, if the sink can work without them.
 const SHORT_WAIT_MS: u64 = 2_000;
+/// Asks for the cluster's time zone. Unlike `SELECT @@time_zone`, it needs no back end.
+const SHOW_ZONE: &str = "SHOW VARIABLES LIKE 'time_zone'";
 
 /// What Doris has most recently reported about the target table.
 #[derive(Default)]
@@ -126,6 +128,11 @@ impl TableCatalogue {
             {
                 return self.note_missing(client, &reply);
             }
+            Err(DescribeError::Answer(reply))
+                if is_needed && statement_answer(&reply) == StatementAnswer::Transient =>
+            {
+                return Err(failure(&reply));
+            }
             Err(DescribeError::Answer(reply)) => failure(&reply),
             Err(DescribeError::Unreadable) => {
                 refused("the sink cannot read this table's definition")
@@ -168,7 +175,7 @@ impl TableCatalogue {
             reply => Err(DescribeError::Answer(reply)),
         };
         if self.zone.is_none() {
-            self.zone = cell(rows("SELECT @@time_zone")?, "@@time_zone");
+            self.zone = cell(rows(SHOW_ZONE)?, "Value");
         }
         let definition =
             cell(rows(&format!("SHOW CREATE TABLE {table}"))?, "Create Table").unwrap_or_default();
@@ -208,8 +215,24 @@ impl<T: Transport> DorisClient<T> {
 
     /// Runs a trivial statement, to check that the user is allowed to run SQL over HTTP.
     pub(crate) fn check_statements(&mut self, deadline: CallDeadline) -> Result<(), Error> {
-        self.run_statement(SYSTEM_DATABASE, "SELECT @@time_zone", deadline)
+        self.run_statement(SYSTEM_DATABASE, SHOW_ZONE, deadline)
             .map(drop)
+    }
+
+    /// Whether Doris confirms that the table has no row.
+    pub(crate) fn is_table_empty(&mut self, deadline: CallDeadline) -> Result<bool, Error> {
+        let sql = format!("SELECT 1 FROM {} LIMIT 1", quote_name(&self.config.table));
+        let reply = self.send_statement(&self.config.database.clone(), &sql, deadline)?;
+        Ok(match reply {
+            DorisReply::Entity { code: 0, data, .. } => data
+                .get("data")
+                .and_then(Value::as_array)
+                .is_some_and(Vec::is_empty),
+            _ if statement_answer(&reply) == StatementAnswer::Transient => {
+                return Err(failure(&reply));
+            }
+            _ => false,
+        })
     }
 
     /// Whether Doris is running a schema change job on the table. Doris acknowledges

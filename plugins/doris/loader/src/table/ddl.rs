@@ -122,16 +122,18 @@ impl Target for DdlBuilder {
             "JSON"
         };
         let own = DorisType::parse(self.sql_type(kind).as_deref().unwrap_or(document));
-        let is_key = !key.is_empty()
-            || layout
-                .sort_by
-                .iter()
-                .chain(&layout.distribute_by)
-                .any(|column| column == name);
+        let is_placing = layout
+            .sort_by
+            .iter()
+            .chain(&layout.distribute_by)
+            .any(|column| column == name);
+        let is_key = !key.is_empty() || is_placing;
+        // A unique key only tells rows apart, so any value may be text there.
+        let may_be_text = !key.is_empty() || self.sql_type(kind).as_deref() == Some("STRING");
         let mut column = match kind {
             // Doris can never widen a key column or a sequence column, so start with BIGINT.
             Type::Int if is_key || version.as_deref() == Some(name) => DorisType::parse("BIGINT"),
-            _ if is_key && !own.can_be_key() => DorisType::parse(KEY_TEXT),
+            _ if is_key && may_be_text && !own.can_be_key() => DorisType::parse(KEY_TEXT),
             _ => own,
         }
         .to_model(name);

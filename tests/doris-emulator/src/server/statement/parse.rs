@@ -8,6 +8,7 @@ const DEFAULT_BUCKETS: usize = 10;
 
 pub(super) enum Statement {
     Variable(String),
+    ShowZone,
     CreateDatabase(String),
     Create(Box<TableSpec>),
     /// With the name of a table that must exist.
@@ -16,6 +17,7 @@ pub(super) enum Statement {
 
 pub(super) enum Action {
     ShowCreate,
+    AnyRow,
     ShowColumns,
     ShowJobs,
     /// These columns, each cast to STRING.
@@ -58,6 +60,10 @@ impl Parser<'_> {
     fn statement(&mut self) -> Outcome<Statement> {
         Ok(match () {
             () if self.skip("SELECT @@") => Statement::Variable(self.name()?),
+            () if self.skip("SHOW VARIABLES LIKE 'time_zone'") => Statement::ShowZone,
+            () if self.skip("SELECT 1 FROM") => {
+                Statement::On(self.before("LIMIT 1", Self::table)?, Action::AnyRow)
+            }
             () if self.skip("CREATE DATABASE IF NOT EXISTS") => {
                 Statement::CreateDatabase(self.name()?)
             }

@@ -32,6 +32,12 @@ impl Session<'_> {
         ))
     }
 
+    pub(super) fn any_row(&mut self, spec: &TableSpec) -> Outcome {
+        let rows = self.rows(&spec.table, &[])?;
+        let first = rows.iter().take(1).map(|_| serde_json::json!([1]));
+        Ok(show::result(["1"], "TINYINT", first))
+    }
+
     pub(super) fn insert(
         &mut self,
         spec: &TableSpec,

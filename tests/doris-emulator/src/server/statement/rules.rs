@@ -6,6 +6,14 @@ use crate::options::Settings;
 use crate::table::{Column, ColumnType, KeyType, TableSpec};
 
 pub(super) fn check_table(spec: &TableSpec, settings: &Settings) -> Outcome<()> {
+    let table = &spec.table;
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+    require(
+        settings.dialect.is_newest()
+            || table.starts_with(|it: char| it.is_ascii_alphabetic())
+                && table.chars().all(is_plain),
+        &format!("Incorrect table name '{table}'. Table name regex is '^[a-zA-Z][a-zA-Z0-9-_]*$'"),
+    )?;
     let mut seen = std::collections::BTreeSet::new();
     for Column { name, .. } in &spec.columns {
         check_name(name, settings)?;

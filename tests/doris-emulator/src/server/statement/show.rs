@@ -29,6 +29,12 @@ pub(super) fn variable(name: &str, settings: &Settings) -> Outcome {
     Ok(result([&*format!("@@{name}")], "VARCHAR", [json!([value])]))
 }
 
+pub(super) fn zone(settings: &Settings) -> Value {
+    let zone = &settings.time_zone;
+    let names = ["Variable_name", "Value", "Default_Value", "Changed"];
+    result(names, "CHAR", [json!(["time_zone", zone, zone, "0"])])
+}
+
 pub(super) fn columns(spec: &TableSpec) -> Value {
     let word = |holds: bool| if holds { "YES" } else { "NO" };
     let row = |column: &Column| {

@@ -8,6 +8,7 @@
 use std::time::{Duration, SystemTime};
 
 use weir_sdk::Error;
+use weir_sdk::error::unavailable;
 use weir_sdk::http::Transport;
 
 use crate::client::cluster::DorisClient;
@@ -82,7 +83,7 @@ impl MarkerLoads {
     }
 
     /// Sends the marker loads that are due, at most once a minute. Call this before each load.
-    /// `is_new` says that the table has just been created.
+    /// `is_new` says that the table has just been created, or is still empty.
     pub(super) fn renew<T: Transport>(
         &mut self,
         client: &mut DorisClient<T>,
@@ -130,6 +131,12 @@ impl MarkerLoads {
             .into_iter()
             .chain(SEARCH_PERIODS.into_iter().flat_map(of_period))
         {
+            if client.transport.now_ms() >= deadline.work_until_ms() {
+                return Err(unavailable(
+                    "the frontend (FE) answers too slowly to tell whether it has stored an earlier \
+                     load; if that lasts, raise the sink's `limits.call`",
+                ));
+            }
             // Only a visible marker load counts. An aborted one may have ended much later than it
             // began.
             if client.label_state(&database, &label, deadline)? == LabelState::Visible {
@@ -137,6 +144,15 @@ impl MarkerLoads {
             }
         }
         Ok(false)
+    }
+
+    /// Whether Doris knows the marker load that was sent before the table's first row.
+    pub(super) fn exists_for_new_table<T: Transport>(
+        &self,
+        client: &mut DorisClient<T>,
+        deadline: CallDeadline,
+    ) -> Result<bool, Error> {
+        self.exists_before(client, Duration::ZERO, deadline)
     }
 
     /// Sends one marker load for the current period of each length in `periods`, in seconds.
@@ -164,7 +180,7 @@ impl MarkerLoads {
         format!("{}-{length}s-{number}", self.prefix)
     }
 
-    /// The label of the marker load that is sent right after the sink has created the table. That
+    /// The label of the marker load that is sent while the table is new or empty. That
     /// marker load is older than every part in the table.
     fn new_table_label(&self) -> String {
         format!("{}-new", self.prefix)

@@ -7,6 +7,7 @@ use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::table::model;
 
+use crate::client::messages::warn_once;
 use crate::client::statement::{quote_literal, quote_name, quote_names};
 use crate::config::keys::Partitions;
 use crate::config::layout::TableLayout;
@@ -15,6 +16,10 @@ use crate::table::definition::DorisColumn;
 
 const NEEDS_VERSION: &str = "a new CDC table needs a sequence column; add `metadata: { version: \
                              __version }` to the source, and `version: __version` to the sink";
+
+const HOURLY_PARTITIONS: &str = "with `unit: hour` in `partition_by`, the table reaches Doris's \
+                                 default limit of 2,000 automatic partitions after 83 days; drop \
+                                 old partitions, or raise the frontend's `max_auto_partition_num`";
 
 impl DdlBuilder {
     /// The `CREATE TABLE` statement for the columns and the key of `table`.
@@ -36,6 +41,9 @@ impl DdlBuilder {
             (true, true) => (Vec::new(), Some("enable_duplicate_without_keys_by_default")),
         };
         if let Some(Partitions { column, unit }) = &layout.partition_by {
+            if json!(unit) == "hour" {
+                warn_once(HOURLY_PARTITIONS.to_owned());
+            }
             for own in &mut columns {
                 if own.name == *column {
                     own.is_nullable = Some(false);
@@ -53,6 +61,9 @@ impl DdlBuilder {
             .chain(["light_schema_change"])
             .map(|switch| (switch, "true"))
             .collect();
+        if self.config.updates_flexible_columns() {
+            properties.insert("enable_unique_key_skip_bitmap_column", "true");
+        }
         for (key, value) in &layout.properties {
             properties.insert(key, value);
         }
@@ -111,6 +122,9 @@ impl DdlBuilder {
             let needed = match key {
                 "version" if !is_time && !kind.is_integer() => "an integer or a time",
                 "partition_by" if !is_time => "a date or a timestamp",
+                "sort_by" | "distribute_by" if !kind.can_be_key() => {
+                    "an integer, a decimal, a time or a text"
+                }
                 "partition_by" | "distribute_by"
                     if !unique_key.is_empty() && !unique_key.contains(name) =>
                 {
