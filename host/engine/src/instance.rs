@@ -8,10 +8,10 @@
 //! connection and waits for every file operation. After that, only requests already in the network
 //! can change the target, and the profile's settle time covers those.
 
+mod runtime;
+
 use std::future::{Future, poll_fn};
-use std::io;
-use std::panic::AssertUnwindSafe;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -25,8 +25,6 @@ use weir_records::{
 };
 
 use async_trait::async_trait;
-use tokio::runtime::{Handle, Runtime};
-use tokio::task::JoinHandle;
 use wasmtime::Store;
 use weir_protocol::{Label, Transaction, Verdict};
 
@@ -43,13 +41,14 @@ use crate::imports::schema::Schemas;
 use crate::imports::tcp::Sockets;
 use crate::kind::Kind;
 use crate::limits::{
-    CLOSE_LIMIT, Limits, MAX_BLOCKING_THREADS, MAX_MESSAGE_BYTES, MAX_RETRY_AFTER,
-    MAX_TARGET_CODE_BYTES,
+    CLOSE_LIMIT, Limits, MAX_MESSAGE_BYTES, MAX_RETRY_AFTER, MAX_TARGET_CODE_BYTES,
 };
 use crate::store::{Opened, State, new_store};
 use crate::trap;
 use weir_records::secrets::hide;
 use weir_records::text::clean;
+
+use runtime::InstanceRuntime;
 
 /// An instance, alive or dead.
 pub(crate) struct Instance<G = Guest> {
@@ -108,10 +107,7 @@ impl<G: Exports> Instance<G> {
             })?,
             // A step has no grants and so no I/O. It needs no threads of its own.
             Kind::Step => (
-                InstanceRuntime {
-                    handle: Handle::current(),
-                    runtime: None,
-                },
+                InstanceRuntime::of_caller(),
                 tokio::task::spawn_blocking(open),
             ),
         };
@@ -697,164 +693,5 @@ impl Drop for CloseUnlessReturned<'_> {
         if !self.returned {
             self.gate.close();
         }
-    }
-}
-
-/// Runs a plugin's I/O, with one thread for connections and timers and a few for file operations.
-struct InstanceRuntime {
-    handle: Handle,
-    runtime: Option<Runtime>,
-}
-
-impl InstanceRuntime {
-    /// Starts it with its first file operation.
-    fn new<T: Send + 'static>(
-        first: impl FnOnce() -> T + Send + 'static,
-    ) -> io::Result<(Self, JoinHandle<T>)> {
-        let start = || {
-            let mut builder = tokio::runtime::Builder::new_multi_thread();
-            builder
-                .worker_threads(1)
-                .max_blocking_threads(MAX_BLOCKING_THREADS)
-                .thread_name("weir-plugin")
-                .enable_io()
-                .enable_time();
-            let runtime = builder.build()?;
-            let first = runtime.spawn_blocking(first);
-            Ok((
-                Self {
-                    handle: runtime.handle().clone(),
-                    runtime: Some(runtime),
-                },
-                first,
-            ))
-        };
-        // tokio panics if the system has no thread left. That is a transient error, not a bug.
-        std::panic::catch_unwind(AssertUnwindSafe(start))
-            .unwrap_or_else(|_| Err(io::Error::other("the operating system has no threads left")))
-    }
-
-    /// Polls a future in this runtime's context.
-    async fn run<T>(&self, mut future: Pin<&mut impl Future<Output = T>>) -> T {
-        poll_fn(|cx| {
-            let _inside = self.handle.enter();
-            future.as_mut().poll(cx)
-        })
-        .await
-    }
-
-    /// Shuts the runtime down. Returns false if work may still be running after `limit`.
-    async fn close(&mut self, limit: Duration) -> bool {
-        let Some(runtime) = self.runtime.take() else {
-            return true;
-        };
-        let (ended, wait) = tokio::sync::oneshot::channel();
-        let (give, taken) = std::sync::mpsc::channel::<Runtime>();
-        // Dropping a runtime waits for its file operations, which must not hold up a thread of the
-        // caller's.
-        let waiter = std::thread::Builder::new()
-            .name("weir-plugin-end".to_owned())
-            .spawn(move || {
-                drop(taken.recv());
-                let _ = ended.send(());
-            });
-        if waiter.is_err() {
-            runtime.shutdown_background();
-            return false;
-        }
-        let _ = give.send(runtime);
-        matches!(tokio::time::timeout(limit, wait).await, Ok(Ok(())))
-    }
-}
-
-impl Drop for InstanceRuntime {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_background();
-        }
-    }
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
-mod tests {
-    use std::pin::pin;
-    use std::sync::Arc;
-    use std::sync::atomic::{AtomicBool, Ordering};
-    use std::sync::mpsc;
-    use std::time::Duration;
-
-    use super::InstanceRuntime;
-
-    /// A file operation that its caller gave up, as a dropped call leaves it behind.
-    async fn given_up(runtime: &InstanceRuntime) -> (mpsc::Sender<()>, Arc<AtomicBool>) {
-        let (release, released) = mpsc::channel::<()>();
-        let done = Arc::new(AtomicBool::new(false));
-        let (started, wait) = tokio::sync::oneshot::channel();
-        let job = {
-            let done = done.clone();
-            move || {
-                let _ = started.send(());
-                let _ = released.recv();
-                std::thread::sleep(Duration::from_millis(100)); // long enough for a close that does not wait to be over
-                done.store(true, Ordering::SeqCst);
-            }
-        };
-        runtime
-            .run(pin!(async { drop(tokio::task::spawn_blocking(job)) }))
-            .await;
-        wait.await.unwrap();
-        (release, done)
-    }
-
-    #[tokio::test]
-    async fn closing_waits_for_file_operations_that_were_given_up() {
-        let (mut runtime, _) = InstanceRuntime::new(|| ()).unwrap();
-        let (release, done) = given_up(&runtime).await;
-        release.send(()).unwrap();
-        assert!(runtime.close(Duration::from_secs(30)).await);
-        assert!(
-            done.load(Ordering::SeqCst),
-            "closed while a file operation was under way"
-        );
-    }
-
-    #[tokio::test]
-    async fn a_system_without_threads_is_an_error_and_no_panic() {
-        // No system has room for such a stack. Only another process can be told so.
-        const STACK: (&str, &str) = ("RUST_MIN_STACK", "100000000000000");
-        if std::env::var(STACK.0).as_deref() != Ok(STACK.1) {
-            let name = "instance::tests::a_system_without_threads_is_an_error_and_no_panic";
-            let test = std::env::current_exe().unwrap();
-            let child = std::process::Command::new(test)
-                .args(["--exact", name, "--test-threads=1"])
-                .env(STACK.0, STACK.1)
-                .output()
-                .unwrap();
-            let said = String::from_utf8_lossy(&child.stdout);
-            assert!(
-                child.status.success() && said.contains("1 passed"),
-                "{said}"
-            );
-            return;
-        }
-        assert!(InstanceRuntime::new(|| ()).is_err());
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .build()
-            .unwrap();
-        let mut runtime = InstanceRuntime {
-            handle: runtime.handle().clone(),
-            runtime: Some(runtime),
-        };
-        assert!(!runtime.close(Duration::from_secs(30)).await);
-    }
-
-    #[tokio::test]
-    async fn closing_does_not_wait_for_ever() {
-        let (mut runtime, _) = InstanceRuntime::new(|| ()).unwrap();
-        let (release, done) = given_up(&runtime).await;
-        assert!(!runtime.close(Duration::from_millis(50)).await);
-        assert!(!done.load(Ordering::SeqCst));
-        drop(release);
     }
 }

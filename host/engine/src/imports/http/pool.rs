@@ -3,9 +3,11 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use hyper::client::conn::http1::SendRequest;
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -24,6 +26,8 @@ pub(super) struct Endpoint {
 pub(super) struct Pool {
     idle: Mutex<HashMap<Endpoint, Vec<Idle>>>,
     reached: Mutex<HashMap<Endpoint, IpAddr>>,
+    /// Whether [`close_expired`] runs. It changes only under the lock of `idle`.
+    is_watched: AtomicBool,
 }
 
 struct Idle {
@@ -31,11 +35,37 @@ struct Idle {
     since: Instant,
 }
 
+impl Idle {
+    fn is_usable(&self) -> bool {
+        self.since.elapsed() <= HTTP_IDLE_LIMIT && !self.sender.is_closed()
+    }
+}
+
+/// Closes the connections that no request would use any more, until the pool is empty.
+async fn close_expired(pool: Weak<Pool>) {
+    loop {
+        tokio::time::sleep(HTTP_IDLE_LIMIT).await;
+        let Some(pool) = pool.upgrade() else {
+            return;
+        };
+        let mut idle = pool.lock();
+        idle.retain(|_, same| {
+            same.retain(Idle::is_usable);
+            !same.is_empty()
+        });
+        if idle.is_empty() {
+            pool.is_watched.store(false, Ordering::Relaxed);
+            return;
+        }
+    }
+}
+
 impl Pool {
     pub(super) fn new() -> Arc<Self> {
         Arc::new(Self {
             idle: Mutex::default(),
             reached: Mutex::default(),
+            is_watched: AtomicBool::new(false),
         })
     }
 
@@ -59,7 +89,7 @@ impl Pool {
     pub(super) async fn take(&self, endpoint: &Endpoint) -> Option<SendRequest<SentBody>> {
         loop {
             let idle = self.lock().get_mut(endpoint)?.pop()?;
-            if idle.since.elapsed() > HTTP_IDLE_LIMIT || idle.sender.is_closed() {
+            if !idle.is_usable() {
                 continue;
             }
             let mut sender = idle.sender;
@@ -105,11 +135,16 @@ impl Lease {
         if request_is_over && !self.sender.is_closed() {
             let mut idle = self.pool.lock();
             let same = idle.entry(self.endpoint).or_default();
-            same.retain(|idle| idle.since.elapsed() <= HTTP_IDLE_LIMIT && !idle.sender.is_closed());
             same.push(Idle {
                 sender: self.sender,
                 since: Instant::now(),
             });
+            // A response may be dropped with its instance, outside of any runtime.
+            if let Ok(runtime) = Handle::try_current()
+                && !self.pool.is_watched.swap(true, Ordering::Relaxed)
+            {
+                runtime.spawn(close_expired(Arc::downgrade(&self.pool)));
+            }
         }
     }
 }
