@@ -131,6 +131,14 @@ impl<'a> Datum<'a> {
         }
     }
 
+    /// Like [`Datum::record_name`], but also gives the name of a Kafka Connect schema.
+    pub fn schema_name(self) -> Option<&'a str> {
+        match self {
+            Self::Connect(schema, _) => schema.name.as_deref(),
+            other => other.record_name(),
+        }
+    }
+
     /// Equal numbers mean equal columns. It is 0 without a schema.
     pub fn schema_id(&self) -> u64 {
         match self {

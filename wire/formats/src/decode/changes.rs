@@ -1,5 +1,7 @@
 //! Turns a change event into a flat row with the field [`DELETED`].
 
+pub mod binlog;
+mod mysql_types;
 mod placeholder;
 mod row;
 
@@ -182,6 +184,14 @@ impl Rows {
         };
         Ok(shaping.write_members(members, envelope, out)?)
     }
+}
+
+/// The JSON of the field `source` in one of Debezium's events. It is empty if there is none.
+pub fn source_of(event: Datum<'_>) -> Vec<u8> {
+    let mut picked = Vec::new();
+    let place = event.pick(["source"], &mut picked).map(|[place]| place);
+    let source = place.ok().and_then(|place| picked.get(place));
+    source.unwrap_or_default().to_vec()
 }
 
 /// All of `first`, and then the other fields of `second`.

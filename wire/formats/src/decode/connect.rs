@@ -4,6 +4,7 @@
 mod columns;
 
 use std::borrow::Cow;
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use data_encoding::BASE64;
@@ -13,18 +14,24 @@ use super::temporal::Temporal;
 use super::{Bytes, Datum, MAX_OUTPUT_BYTES, TOO_LARGE, checked_json, parse_schema, scalar};
 use crate::{Value, json};
 
-/// A topic rarely mixes more schemas.
-const SCHEMAS_KEPT: usize = 8;
+/// The most bytes of schemas that a reader keeps. A topic may mix the schemas of all tables of a
+/// database. A full cache is cleared.
+const SCHEMA_BYTES_KEPT: usize = 16 * 1024 * 1024;
 
-/// The schemas of the last records, each with its text. Every record repeats its schema.
+/// The schemas of earlier records, each with its text. Every record repeats its schema.
 #[derive(Debug, Default)]
-pub struct Schemas(Vec<Schema>, Bytes);
+pub struct Schemas {
+    /// Sorted by their text.
+    known: Vec<Schema>,
+    bytes: Bytes,
+}
 
 /// A record's `schema`.
 #[derive(Debug)]
 pub struct Schema {
     pub(super) id: u64,
     pub(super) root: Type,
+    pub(super) name: Option<String>,
     text: String,
     bytes: Bytes,
 }
@@ -59,17 +66,15 @@ enum Kind {
 impl Schemas {
     /// With another spelling of bytes.
     pub fn spelling(bytes: Bytes) -> Self {
-        Self(Vec::new(), bytes)
+        Self {
+            known: Vec::new(),
+            bytes,
+        }
     }
 
     /// A record's payload with its type. `None` if the record is not such an envelope.
     pub fn open<'a>(&'a mut self, record: &'a [u8]) -> Result<Option<Datum<'a>>, String> {
-        let found = self
-            .0
-            .iter()
-            .enumerate()
-            .find_map(|(index, Schema { text, .. })| Some((index, behind_schema(record, text)?)));
-        let (index, payload) = match found {
+        let (index, payload) = match self.find(record) {
             Some(found) => found,
             None => {
                 let Some((schema, payload)) = split(record) else {
@@ -83,37 +88,57 @@ impl Schemas {
             }
         };
         Ok(self
-            .0
+            .known
             .get(index)
             .map(|schema| Datum::Connect(schema, payload)))
     }
 
-    fn learn(&mut self, text: &str) -> Result<usize, String> {
-        if let Some(index) = self.0.iter().position(|known| known.text == text) {
-            return Ok(index);
+    /// Finds a known schema and the payload without parsing. The payload is checked later, so a
+    /// record with a third field is refused on this way, too.
+    fn find<'a>(&self, record: &'a [u8]) -> Option<(usize, &'a [u8])> {
+        let rest = record.strip_prefix(br#"{"schema":"#)?;
+        let (mut low, mut high) = (0, self.known.len());
+        // The standard library's search would compare the matching text, which is long, twice.
+        while low < high {
+            let middle = low.midpoint(high);
+            let text = self.known.get(middle)?.text.as_bytes();
+            let (start, behind) = rest.split_at(text.len().min(rest.len()));
+            match text.cmp(start) {
+                Ordering::Less => low = middle + 1,
+                Ordering::Greater => high = middle,
+                Ordering::Equal => {
+                    let payload = behind.strip_prefix(br#","payload":"#)?.strip_suffix(b"}")?;
+                    return Some((middle, payload));
+                }
+            }
         }
-        self.0.insert(
-            0,
-            Schema {
-                id: super::describe::id(text),
-                root: Type::parse(&parse_schema(text)?, self.1)?,
-                text: text.to_owned(),
-                bytes: self.1,
-            },
-        );
-        self.0.truncate(SCHEMAS_KEPT);
-        Ok(0)
+        None
     }
-}
 
-/// Finds the payload by one comparison. It is checked later, so a record with a third field is
-/// refused on this way, too.
-fn behind_schema<'a>(record: &'a [u8], schema: &str) -> Option<&'a [u8]> {
-    record
-        .strip_prefix(br#"{"schema":"#)?
-        .strip_prefix(schema.as_bytes())?
-        .strip_prefix(br#","payload":"#)?
-        .strip_suffix(b"}")
+    fn learn(&mut self, text: &str) -> Result<usize, String> {
+        let mut index = match self.known.binary_search_by(|it| it.text.as_str().cmp(text)) {
+            Ok(index) => return Ok(index),
+            Err(index) => index,
+        };
+        let parsed = parse_schema(text)?;
+        let schema = Schema {
+            id: super::describe::id(text),
+            root: Type::parse(&parsed, self.bytes)?,
+            name: parsed.get("name").and_then(Json::as_str).map(str::to_owned),
+            text: text.to_owned(),
+            bytes: self.bytes,
+        };
+        let kept = self
+            .known
+            .iter()
+            .map(|it| it.text.len() + size_of::<Schema>());
+        if kept.sum::<usize>() > SCHEMA_BYTES_KEPT {
+            self.known.clear();
+            index = 0;
+        }
+        self.known.insert(index, schema);
+        Ok(index)
+    }
 }
 
 /// The schema and the payload, in either order.

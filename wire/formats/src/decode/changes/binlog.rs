@@ -1,0 +1,357 @@
+//! Turns the messages of Canal and Maxwell, which both read MySQL's binary log, into flat rows.
+//!
+//! One message can give several rows: Canal packs the rows of a statement together, and an update
+//! of the primary key also deletes the old row.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashMap};
+
+use super::mysql_types::MysqlType;
+use super::{DELETE, Envelope, Members, Shaping, UPDATE};
+use crate::decode::{MAX_OUTPUT_BYTES, TOO_LARGE, describe, quoted};
+use crate::json;
+use crate::types::Column;
+
+const CREATE: &[u8] = br#""c""#;
+const SNAPSHOT: &[u8] = br#""r""#;
+/// The most table definitions that a reader keeps. A full cache is cleared.
+const TABLES_KEPT: usize = 4096;
+
+/// The program that has written the messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Producer {
+    /// Canal with `canal.mq.flatMessage`, or a program that writes its format.
+    Canal,
+    /// Maxwell's daemon.
+    Maxwell,
+}
+
+/// Reads messages, and keeps the definitions of their tables.
+#[derive(Debug)]
+pub struct Messages {
+    producer: Producer,
+    tables: HashMap<u64, Table>,
+}
+
+/// What a message says about its table's columns.
+#[derive(Debug, Default)]
+pub struct Table {
+    /// Equal numbers mean equal columns and keys.
+    pub id: u64,
+    /// The columns with their types. Maxwell names none.
+    pub columns: Vec<Column>,
+    /// The names of the primary key's columns. It is empty if the table has no key.
+    pub key: Vec<String>,
+    types: BTreeMap<String, MysqlType>,
+}
+
+/// One message.
+#[derive(Debug)]
+pub struct Message<'a> {
+    /// The message's database, table and time, as in the field `source` of Debezium's events.
+    pub source: Vec<u8>,
+    /// What has happened.
+    pub event: Event<'a>,
+}
+
+/// What a message reports.
+#[derive(Debug)]
+pub enum Event<'a> {
+    /// Rows were inserted, updated or deleted.
+    Rows(RowChanges<'a>),
+    /// The table was emptied.
+    Truncate,
+    /// No row has changed. The message is a DDL statement, a heartbeat or a mark.
+    Other,
+}
+
+/// The rows that one message changes.
+#[derive(Debug)]
+pub struct RowChanges<'a> {
+    /// Their table.
+    pub table: &'a Table,
+    op: &'static [u8],
+    /// Each row, and for an update the old values of its changed columns.
+    rows: Vec<(&'a str, Option<&'a str>)>,
+}
+
+/// The JSON of a message's fields. That of a missing or null field is empty.
+#[derive(Default)]
+struct Fields<'a> {
+    kind: &'a str,
+    database: &'a str,
+    table: &'a str,
+    data: &'a str,
+    old: &'a str,
+    key_names: &'a str,
+    types: &'a str,
+    is_ddl: &'a str,
+    event_time: &'a str,
+    time: &'a str,
+}
+
+impl Messages {
+    /// Creates a reader for the messages of one producer.
+    pub fn new(producer: Producer) -> Self {
+        Self {
+            producer,
+            tables: HashMap::new(),
+        }
+    }
+
+    /// Reads a message. `key` is its record's key, in which Maxwell names the primary key.
+    pub fn read<'a>(&'a mut self, value: &'a [u8], key: &[u8]) -> Result<Message<'a>, String> {
+        let fields = Fields::of(value)?;
+        let source = fields.source(self.producer);
+        let other = |event| {
+            Ok(Message {
+                source: source.clone(),
+                event,
+            })
+        };
+        let op = match (self.producer, fields.kind.trim_matches('"')) {
+            (Producer::Canal, "TRUNCATE") => return other(Event::Truncate),
+            (Producer::Canal, _) if fields.is_ddl == "true" => return other(Event::Other),
+            (Producer::Canal, "INSERT") | (Producer::Maxwell, "insert") => CREATE,
+            (Producer::Canal, "INIT") | (Producer::Maxwell, "bootstrap-insert") => SNAPSHOT,
+            (Producer::Canal, "UPDATE") | (Producer::Maxwell, "update") => UPDATE,
+            (Producer::Canal, "DELETE") | (Producer::Maxwell, "delete") => DELETE,
+            (_, kind) if !kind.is_empty() && ["", "{}", "[]"].contains(&fields.data) => {
+                return other(Event::Other);
+            }
+            _ => return Err(self.no_message(&fields)),
+        };
+        let rows = match self.producer {
+            Producer::Canal if fields.data.starts_with('[') => {
+                let mut old = json::items(fields.old.as_bytes()).into_iter().flatten();
+                let rows = json::items(fields.data.as_bytes())?;
+                rows.map(|row| (row, old.next())).collect()
+            }
+            Producer::Maxwell if fields.data.starts_with('{') => {
+                vec![(fields.data, Some(fields.old))]
+            }
+            _ => return Err(self.no_message(&fields)),
+        };
+        let table = self.table(&fields, key)?;
+        Ok(Message {
+            source,
+            event: Event::Rows(RowChanges { table, op, rows }),
+        })
+    }
+
+    fn table(&mut self, fields: &Fields<'_>, record_key: &[u8]) -> Result<&Table, String> {
+        let key = match (fields.key_names, self.producer) {
+            ("", Producer::Canal) => Vec::new(),
+            ("", Producer::Maxwell) => as_in_row(maxwell_key(record_key), fields.data),
+            (names, _) => serde_json::from_str(names)
+                .map_err(|_| "the names of its primary key are not a list of strings")?,
+        };
+        let id = describe::id((fields.types, &key));
+        if self.tables.len() == TABLES_KEPT && !self.tables.contains_key(&id) {
+            self.tables.clear();
+        }
+        Ok(self
+            .tables
+            .entry(id)
+            .or_insert_with(|| Table::new(id, fields.types, key)))
+    }
+
+    #[cold]
+    fn no_message(&self, fields: &Fields<'_>) -> String {
+        let (name, shape) = match self.producer {
+            Producer::Canal => ("Canal", "a list of rows"),
+            Producer::Maxwell => ("Maxwell", "a row"),
+        };
+        let why = match fields.kind.trim_matches('"') {
+            "" => "it has no `type`".to_owned(),
+            kind => format!(
+                "its `type` {} is unknown, or its `data` is not {shape}",
+                quoted(kind)
+            ),
+        };
+        format!("it is not one of {name}'s messages: {why}; check the source's option `changes`")
+    }
+}
+
+impl<'a> Fields<'a> {
+    fn of(message: &'a [u8]) -> Result<Self, String> {
+        let mut fields = Self::default();
+        for (name, written) in json::members(message)?.filter(|(_, it)| *it != "null") {
+            match &*name {
+                "type" => fields.kind = written,
+                "database" => fields.database = written,
+                "table" => fields.table = written,
+                "data" => fields.data = written,
+                "old" => fields.old = written,
+                "pkNames" | "primary_key_columns" => fields.key_names = written,
+                "mysqlType" => fields.types = written,
+                "isDdl" => fields.is_ddl = written,
+                "es" => fields.event_time = written,
+                "ts" => fields.time = written,
+                _ => {}
+            }
+        }
+        Ok(fields)
+    }
+
+    fn source(&self, producer: Producer) -> Vec<u8> {
+        let millis = match producer {
+            Producer::Canal => self.event_time.parse::<i64>().ok(),
+            Producer::Maxwell => self
+                .time
+                .parse()
+                .ok()
+                .and_then(|it: i64| it.checked_mul(1000)),
+        };
+        let millis = millis.map(|it| it.to_string()).unwrap_or_default();
+        let mut source = vec![b'{'];
+        for (name, written) in [
+            ("db", self.database),
+            ("table", self.table),
+            ("ts_ms", &millis),
+        ] {
+            if !written.is_empty() {
+                json::write_name(name, &mut source);
+                source.extend_from_slice(written.as_bytes());
+            }
+        }
+        source.push(b'}');
+        source
+    }
+}
+
+impl Table {
+    fn new(id: u64, mysql_types: &str, key: Vec<String>) -> Self {
+        let mut table = Self {
+            id,
+            key,
+            ..Self::default()
+        };
+        for (name, written) in json::members(mysql_types.as_bytes()).into_iter().flatten() {
+            let declared = json::unescape(written.as_bytes()).unwrap_or_default();
+            let kind = MysqlType::parse(&declared);
+            table.columns.push(Column {
+                required: table.key.iter().any(|key| *key == name),
+                ..Column::new(&name, kind.kind.clone())
+            });
+            table.types.insert(name.into_owned(), kind);
+        }
+        table
+    }
+}
+
+impl RowChanges<'_> {
+    /// Calls `take` with each flat row and its operation, in the order in which they apply.
+    pub fn write<E: From<String>>(
+        &self,
+        shaping: &Shaping,
+        mut take: impl FnMut(&[u8], &'static [u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut bytes = 0;
+        let mut give = |members: &Members<'_>, op| {
+            let row = self.flat_row(members, op, shaping)?;
+            bytes += row.len();
+            if bytes > MAX_OUTPUT_BYTES {
+                return Err(TOO_LARGE.to_owned().into());
+            }
+            take(&row, op)
+        };
+        for (row, old) in &self.rows {
+            let new: Members<'_> = json::members(row.as_bytes())?.collect();
+            if let Some(old) = old.and_then(|old| self.replaced_row(&new, old)) {
+                give(&old, DELETE)?;
+            }
+            give(&new, self.op)?;
+        }
+        Ok(())
+    }
+
+    /// The row before an update, if the new row does not have the same key. Without a known key,
+    /// any column may be part of the target's key.
+    fn replaced_row<'a>(&self, new: &Members<'a>, old: &'a str) -> Option<Members<'a>> {
+        let old = json::members(old.as_bytes())
+            .ok()
+            .filter(|_| self.op == UPDATE)?;
+        let mut old: BTreeMap<Cow<'_, str>, &str> = old.collect();
+        let key = &self.table.key;
+        let changes_key = |(name, value): &(Cow<'_, str>, &str)| {
+            (key.is_empty() || key.iter().any(|it| it == name))
+                && old.get(name).is_some_and(|before| before != value)
+        };
+        if !new.iter().any(changes_key) {
+            return None;
+        }
+        let before = |(name, value): &(Cow<'a, str>, &'a str)| {
+            (name.clone(), old.remove(name).unwrap_or(value))
+        };
+        Some(new.iter().map(before).collect())
+    }
+
+    /// Writes one row on one line.
+    fn flat_row(
+        &self,
+        members: &Members<'_>,
+        op: &'static [u8],
+        shaping: &Shaping,
+    ) -> Result<Vec<u8>, String> {
+        let mut typed = vec![b'{'];
+        for (name, written) in members {
+            json::write_name(name, &mut typed);
+            match self.table.types.get(&**name) {
+                Some(kind) => kind.write(written, &mut typed),
+                None => typed.extend_from_slice(written.as_bytes()),
+            }
+        }
+        typed.push(b'}');
+        let envelope = Envelope {
+            op: Some(op),
+            ..Envelope::default()
+        };
+        let mut row = Vec::with_capacity(typed.len() + 32);
+        if let super::Change::Incomplete(field) = shaping.write_image(&typed, envelope, &mut row)? {
+            return Err(format!("its field {field} holds Debezium's placeholder"));
+        }
+        // In JSON, a line break can only be white space.
+        for byte in row.iter_mut().filter(|byte| matches!(byte, b'\n' | b'\r')) {
+            *byte = b' ';
+        }
+        Ok(row)
+    }
+}
+
+/// Spells the columns as `row` does, because Maxwell writes them in lower case in a record key.
+fn as_in_row(mut columns: Vec<String>, row: &str) -> Vec<String> {
+    for (name, _) in json::members(row.as_bytes()).into_iter().flatten() {
+        let lower = name.to_lowercase();
+        if let Some(column) = columns.iter_mut().find(|column| **column == lower) {
+            *column = name.into_owned();
+        }
+    }
+    columns
+}
+
+/// The columns that a record key of Maxwell names: `{"pk.id":1}`, or `["db","table",[{"id":1}]]`.
+fn maxwell_key(key: &[u8]) -> Vec<String> {
+    let names = |object| {
+        json::members(object)
+            .into_iter()
+            .flatten()
+            .map(|(name, _)| name)
+    };
+    if let Ok(parts) = json::items(key) {
+        let columns = parts
+            .last()
+            .and_then(|list| json::items(list.as_bytes()).ok());
+        let columns = columns
+            .into_iter()
+            .flatten()
+            .flat_map(|it| names(it.as_bytes()));
+        return columns
+            .map(Cow::into_owned)
+            .filter(|name| name != "_uuid")
+            .collect();
+    }
+    names(key)
+        .filter_map(|name| Some(name.strip_prefix("pk.")?.to_owned()))
+        .collect()
+}

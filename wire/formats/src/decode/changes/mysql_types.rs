@@ -1,0 +1,136 @@
+//! The column types that Canal's field `mysqlType` names, and the conversion of Canal's values.
+//! Canal writes every value as a string.
+
+use crate::decode::{Bytes, describe, scalar};
+use crate::json;
+use crate::types::{Clock, Type};
+
+/// The digits of the largest unsigned 64-bit integer.
+const UNSIGNED_LONG: Type = Type::Decimal(20, 0);
+
+/// The type of one column in MySQL.
+#[derive(Clone, Debug)]
+pub(super) struct MysqlType {
+    pub(super) kind: Type,
+    labels: Labels,
+}
+
+/// The labels of an `ENUM` or a `SET`, for which the binary log has only numbers.
+#[derive(Clone, Debug)]
+enum Labels {
+    None,
+    /// A value is the position of its label, counted from 1.
+    Enum(Vec<String>),
+    /// A value has one bit for each of its labels.
+    Set(Vec<String>),
+}
+
+impl MysqlType {
+    /// Parses a declaration such as `decimal(10,2) unsigned`. An unknown type is text.
+    pub(super) fn parse(declared: &str) -> Self {
+        let name_end = declared.find(['(', ' ']).unwrap_or(declared.len());
+        let (name, rest) = declared.split_at(name_end);
+        let (arguments, modifiers) = rest
+            .strip_prefix('(')
+            .and_then(|rest| rest.rsplit_once(')'))
+            .unwrap_or(("", rest));
+        let is_unsigned = modifiers.to_ascii_lowercase().contains("unsigned");
+        let mut numbers = arguments.split(',').map(|it| it.trim().parse::<i64>().ok());
+        let (length, scale) = (numbers.next().flatten(), numbers.next().flatten());
+        let name = name.to_ascii_lowercase();
+        let kind = match name.as_str() {
+            "int" | "integer" if is_unsigned => Type::Long,
+            "tinyint" | "smallint" | "mediumint" | "int" | "integer" | "year" => Type::Int,
+            "bigint" if is_unsigned => UNSIGNED_LONG,
+            "bit" if length.is_none_or(|bits| bits >= 64) => UNSIGNED_LONG,
+            "bigint" | "bit" => Type::Long,
+            "float" => Type::Float,
+            "double" | "real" => Type::Double,
+            "decimal" | "numeric" if length.is_none() => Type::AnyDecimal,
+            "decimal" | "numeric" => describe::decimal(length, scale.unwrap_or(0)),
+            "date" => Type::time(Clock::Date),
+            "time" => Type::time(Clock::TimeOfDay),
+            // Canal writes a `TIMESTAMP` in the zone of its own process, which it does not name.
+            "datetime" | "timestamp" => Type::time(Clock::Local),
+            "json" => Type::Json,
+            "binary" | "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob"
+            | "geometry" | "point" | "linestring" | "polygon" | "multipoint"
+            | "multilinestring" | "multipolygon" | "geometrycollection" | "geomcollection" => {
+                Type::Bytes
+            }
+            _ => Type::String,
+        };
+        let labels = match name.as_str() {
+            _ if arguments.is_empty() => Labels::None,
+            "enum" => Labels::Enum(parse_labels(arguments)),
+            "set" => Labels::Set(parse_labels(arguments)),
+            _ => Labels::None,
+        };
+        Self { kind, labels }
+    }
+
+    /// Appends a value of this type, given as the JSON that Canal has written. A value that does
+    /// not fit the type stays as it is, so that the sink can reject it.
+    pub(super) fn write(&self, written: &str, out: &mut Vec<u8>) {
+        let Some(crate::Value::Text(text)) = json::value(written) else {
+            return out.extend_from_slice(written.as_bytes());
+        };
+        if let Some(labels) = self.labels.of(&text) {
+            return json::write_text(&labels, out);
+        }
+        match self.kind {
+            Type::Int | Type::Long | Type::Float | Type::Double if is_number(&text) => {
+                out.extend_from_slice(text.as_bytes());
+            }
+            Type::Time(Clock::Local, _) => json::write_text(&text.replacen(' ', "T", 1), out),
+            Type::Json => scalar::write_document(&text, out),
+            Type::Bytes => {
+                // Canal decodes bytes as ISO 8859-1. Only real text has other characters.
+                let bytes: Result<Vec<u8>, _> = text.chars().map(u8::try_from).collect();
+                Bytes::Base64.write(bytes.as_deref().unwrap_or(text.as_bytes()), out);
+            }
+            _ => out.extend_from_slice(written.as_bytes()),
+        }
+    }
+}
+
+impl Labels {
+    /// The labels that a number stands for, as MySQL shows them.
+    fn of(&self, text: &str) -> Option<String> {
+        match self {
+            Self::None => None,
+            // MySQL stores 0 for an invalid value, and shows it as empty text.
+            Self::Enum(labels) => match text.parse::<usize>().ok()?.checked_sub(1) {
+                Some(index) => labels.get(index).cloned(),
+                None => Some(String::new()),
+            },
+            Self::Set(labels) => {
+                let bits = text.parse::<i128>().ok()?;
+                let members = (0..64).zip(labels).filter(|(bit, _)| bits >> bit & 1 == 1);
+                Some(Vec::from_iter(members.map(|(_, label)| label.as_str())).join(","))
+            }
+        }
+    }
+}
+
+/// Parses a list such as `'a','it''s'`.
+fn parse_labels(list: &str) -> Vec<String> {
+    let mut labels = Vec::new();
+    let mut letters = list.chars().peekable();
+    while letters.any(|letter| letter == '\'') {
+        let mut label = String::new();
+        while let Some(letter) = letters.next() {
+            if letter == '\'' && letters.next_if_eq(&'\'').is_none() {
+                break;
+            }
+            label.push(letter);
+        }
+        labels.push(label);
+    }
+    labels
+}
+
+fn is_number(text: &str) -> bool {
+    text.starts_with(|first: char| first == '-' || first.is_ascii_digit())
+        && json::check(text.as_bytes(), json::Depth::Any).is_ok()
+}
