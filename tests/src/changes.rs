@@ -6,6 +6,7 @@ pub mod job;
 pub mod replica;
 pub mod round_trip;
 pub mod types;
+pub mod whole_database;
 pub mod workload;
 
 use std::io::{BufRead as _, BufReader};

@@ -21,7 +21,8 @@ impl Draft {
         let lease = self.read_lease();
         let plugins = self.read_plugins_folder();
         let admin = self.read_admin();
-        let pipelines = self.read_pipelines(ledger.as_ref(), catalog).await;
+        let mut pipelines = self.read_pipelines(ledger.as_ref(), catalog).await;
+        let patterns = self.take_patterns(&mut pipelines);
         match (ledger, lease, plugins) {
             (Some(ledger), Some(lease), Some(plugins)) if self.errors.is_empty() => {
                 let has_default_ledger = self.root.get("ledger").is_none();
@@ -34,6 +35,7 @@ impl Draft {
                     plugins,
                     admin,
                     pipelines,
+                    patterns,
                 })
             }
             _ => Err(Report::new(&self.file, &self.text, self.errors)),

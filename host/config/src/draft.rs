@@ -1,7 +1,7 @@
 //! Defines [`Draft`], a parsed configuration file with the errors found so far. Its methods read
 //! the value at a path and record errors, and the other modules build their checks on them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
@@ -13,8 +13,9 @@ use crate::catalog::{Catalog, PluginFacts};
 use crate::node::{FileLocation, PathSegment, YamlNode, descend, path_text};
 use crate::report::{ConfigError, Report};
 use crate::schema::{CompiledSchema, SchemaOwner, file_schema};
+use crate::topic_pattern::{Copies, may_be_copy};
 use crate::variables::{Variables, resolve, secret_files};
-use crate::{codes, each, passwords, raw, short_source, steps, yaml};
+use crate::{codes, each, passwords, raw, route, short_source, steps, yaml};
 
 /// The maximum size of a configuration file.
 const MAX_FILE_BYTES: u64 = 1024 * 1024;
@@ -35,6 +36,10 @@ pub struct Draft {
     secret_files: Vec<PathBuf>,
     /// The parsed file with `each` expanded, but with its variables as they are written.
     pub(crate) unexpanded: YamlNode,
+    /// The pipelines whose `each` is a pattern. In the trees, each has a sample copy under its name.
+    pub(crate) patterns: BTreeMap<String, each::WrittenPattern>,
+    /// The copies that those pipelines were given.
+    pub(crate) copies: Copies,
 }
 
 impl Draft {
@@ -64,12 +69,23 @@ impl Draft {
         variables: &dyn Variables,
         schema: &serde_json::Value,
     ) -> Result<Self, Report> {
+        Self::parse(file, folder, text, variables, (schema, Copies::new()))
+    }
+
+    fn parse(
+        file: &Path,
+        folder: PathBuf,
+        text: String,
+        variables: &dyn Variables,
+        (schema, copies): (&serde_json::Value, Copies),
+    ) -> Result<Self, Report> {
         let mut errors = Vec::new();
         let Some(mut root) = yaml::parse(&text, &mut errors) else {
             return Err(Report::new(file, &text, errors));
         };
         short_source::expand(&mut root);
-        each::expand(&mut root, &mut errors);
+        let patterns = each::expand(&mut root, &copies, &mut errors);
+        route::mark_templates(&mut root);
         let secret_files = secret_files(&root)
             .into_iter()
             .map(|path| folder.join(path))
@@ -95,6 +111,8 @@ impl Draft {
             errors,
             secret_files,
             unexpanded,
+            patterns,
+            copies,
         })
     }
 
@@ -159,11 +177,18 @@ impl Draft {
 
     /// Parses the same text again, with the present contents of its secret files.
     pub fn with_current_secrets(&self, variables: &dyn Variables) -> Result<Self, Report> {
-        Self::from_text(
+        self.with_copies(self.copies.clone(), variables)
+    }
+
+    /// Parses the same text again, and gives the pipelines with a pattern these copies.
+    pub fn with_copies(&self, copies: Copies, variables: &dyn Variables) -> Result<Self, Report> {
+        let (folder, text) = (self.folder.clone(), self.text.clone());
+        Self::parse(
             &self.file,
-            self.folder.clone(),
-            self.text.clone(),
+            folder,
+            text,
             variables,
+            (&file_schema(), copies),
         )
     }
 
@@ -201,9 +226,22 @@ impl Draft {
             .to_string()
     }
 
-    /// The names of all pipelines, including invalid ones.
+    /// The names of all pipelines, including invalid ones. A pipeline with a pattern appears under
+    /// its own name, although only its copies run.
     pub fn pipeline_names(&self) -> Vec<String> {
         keys(self.root.get("pipelines"))
+    }
+
+    /// Whether the file has this pipeline, or a pattern that could have made it.
+    pub fn may_have(&self, pipeline: &str) -> bool {
+        self.root
+            .get("pipelines")
+            .and_then(|all| all.get(pipeline))
+            .is_some()
+            || self
+                .patterns
+                .keys()
+                .any(|template| may_be_copy(pipeline, template))
     }
 
     /// The node at a path, whether or not it has errors.

@@ -1,41 +1,56 @@
-//! Expands a pipeline with the key `each` into one pipeline for each name in its list.
+//! Expands a pipeline with the key `each` into one pipeline for each name in its list, or
+//! for each topic that its pattern has matched.
 //!
 //! The expansion runs before variables are resolved, and removes `each` from the copies. Adding a
 //! name to the list therefore does not change the other copies, and a reload leaves them running.
 
-use std::collections::BTreeSet;
+mod pattern;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use weir_protocol::Code;
 
 use crate::codes;
 use crate::node::{FileLocation, MapEntry, PathSegment, YamlNode, YamlValue, descend_mut};
 use crate::report::ConfigError;
+use crate::topic_pattern::Copies;
+pub(crate) use pattern::{SAMPLE_NAME, WrittenPattern};
 
 const KEY: &str = "each";
 /// The maximum number of names in all `each` lists of a file together.
-const MAX_NAMES: usize = 1000;
+pub(crate) const MAX_NAMES: usize = 1000;
 
-/// Replaces each pipeline that has the key `each` with its copies.
-pub(crate) fn expand(root: &mut YamlNode, errors: &mut Vec<ConfigError>) {
+/// Replaces each pipeline that has the key `each` with its copies, and returns those that have a
+/// pattern. Such a pipeline gets the copies in `found`, and keeps a sample copy under its own name.
+pub(crate) fn expand(
+    root: &mut YamlNode,
+    found: &Copies,
+    errors: &mut Vec<ConfigError>,
+) -> BTreeMap<String, WrittenPattern> {
     let Some(YamlNode {
         value: YamlValue::Map(pipelines),
         ..
     }) = descend_mut(root, &[PathSegment::Key("pipelines".to_owned())])
     else {
-        return;
+        return BTreeMap::new();
     };
+    let templates = pipelines.iter().filter(|it| it.node.get(KEY).is_some());
     let plain = pipelines
         .iter()
         .filter(|pipeline| pipeline.node.get(KEY).is_none());
     let mut expansion = EachExpansion {
         taken: plain.map(|pipeline| pipeline.key.clone()).collect(),
+        templates: templates.map(|pipeline| pipeline.key.clone()).collect(),
         names: 0,
+        found,
+        patterns: BTreeMap::new(),
         errors,
     };
     *pipelines = std::mem::take(pipelines)
         .into_iter()
         .flat_map(|pipeline| expansion.copies(pipeline))
         .collect();
+    expansion.patterns
 }
 
 /// The state of the expansion across all pipelines of a file.
@@ -44,6 +59,10 @@ struct EachExpansion<'a> {
     taken: BTreeSet<String>,
     /// The number of names in the `each` lists so far, which [`MAX_NAMES`] limits.
     names: usize,
+    /// The names of the configured pipelines that have `each`.
+    templates: Vec<String>,
+    found: &'a Copies,
+    patterns: BTreeMap<String, WrittenPattern>,
     errors: &'a mut Vec<ConfigError>,
 }
 
@@ -60,15 +79,18 @@ impl EachExpansion<'_> {
         else {
             return vec![template];
         };
+        if list.node.is_map() || list.node.text().is_some_and(|it| it.text.contains('*')) {
+            return self.copies_of_pattern(template, &list);
+        }
         // If the list is invalid, one sample copy remains, so that the other keys are still
         // checked.
         let mut sample = template.clone();
-        let is_used = substitute(&mut sample.node, KEY);
+        let is_used = insert_name(&mut sample.node, KEY);
         self.names += list.node.item_count();
         let problem = match list.node.item_count() {
             0 => Some((
-                "`each` takes a list of names",
-                "write one such as `each: [items, stock]`",
+                "`each` takes a list of names, or a pattern of topics with `*`",
+                "write `each: [items, stock]`, or `each: \"shop.public.*\"`",
             )),
             _ if self.names > MAX_NAMES => Some((
                 "the lists of `each` have more than 1,000 names",
@@ -159,7 +181,7 @@ impl EachExpansion<'_> {
         if let Some(overrides) = overrides {
             merge(&mut node, overrides);
         }
-        substitute(&mut node, name);
+        insert_name(&mut node, name);
         Some(MapEntry {
             key,
             key_location: item.location,
@@ -204,14 +226,19 @@ fn merge(node: &mut YamlNode, overrides: &YamlNode) {
     }
 }
 
-/// Replaces `${each}` and `${each.lower}` in every string value, unless they are escaped as `$${`.
-/// Returns whether any string changed.
-fn substitute(node: &mut YamlNode, name: &str) -> bool {
+fn insert_name(node: &mut YamlNode, name: &str) -> bool {
+    substitute(node, KEY, [name, &name.to_ascii_lowercase()])
+}
+
+/// Replaces `${KEY}` and `${KEY.lower}` with the two `names` in every string value, unless they are
+/// escaped as `$${`. Returns whether any string changed.
+pub(crate) fn substitute(node: &mut YamlNode, key: &str, names: [&str; 2]) -> bool {
     match &mut node.value {
         YamlValue::Text(text) => {
+            let [exact, lower] = names;
             let replace = |part: &str| {
-                part.replace("${each}", name)
-                    .replace("${each.lower}", &name.to_ascii_lowercase())
+                part.replace(&format!("${{{key}}}"), exact)
+                    .replace(&format!("${{{key}.lower}}"), lower)
             };
             let replaced = text
                 .text
@@ -224,14 +251,14 @@ fn substitute(node: &mut YamlNode, name: &str) -> bool {
         YamlValue::List(items) => {
             let mut changed = false;
             for item in items {
-                changed |= substitute(item, name);
+                changed |= substitute(item, key, names);
             }
             changed
         }
         YamlValue::Map(entries) => {
             let mut changed = false;
             for entry in entries {
-                changed |= substitute(&mut entry.node, name);
+                changed |= substitute(&mut entry.node, key, names);
             }
             changed
         }

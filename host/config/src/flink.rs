@@ -49,6 +49,7 @@ const SUBSCRIPTION_KEYS: &str = "topics pattern start follow";
 const CHECKPOINT_KEYS: &[&str] = &["interval"];
 const SOURCE_KEYS: &[&str] = &["kafka"];
 const DELIVERIES: &[&str] = &["exactly-once", "at-least-once"];
+const CHANGES: &[&str] = &["debezium", "upsert"];
 const STEP_KEYS: &[&str] = &[
     "filter", "map", "format", "plugin", "sha256", "config", "limits",
 ];
@@ -84,6 +85,12 @@ impl Draft {
     pub fn refuse_for_flink(&mut self, pipeline: &PipelineId) {
         let at = &pipeline_path(pipeline);
         self.refuse_other_keys(at, &[PIPELINE_KEYS], REMOVE_HELP);
+        if self.patterns.contains_key(pipeline.as_str()) {
+            let message = "a pattern in `each` cannot run on Flink".to_owned();
+            let help = "list the names under `each`, and submit one job for each pipeline";
+            self.refuse::<()>(at, codes::CONFIG_NOT_ON_FLINK, message, help);
+        }
+        self.refuse_other_values(&under(&under(at, "source"), "kafka"), "changes", CHANGES);
         self.refuse_other_keys(
             &under(at, "checkpoint"),
             &[CHECKPOINT_KEYS],
@@ -156,6 +163,7 @@ impl Draft {
             REMOVE_HELP,
         );
         self.refuse_other_values(at, "delivery", DELIVERIES);
+        self.refuse_other_values(&under(at, "kafka"), "changes", CHANGES);
     }
 
     /// Refuses each key of the mapping at `at` that is in none of the `known` lists.
@@ -207,7 +215,7 @@ impl Draft {
         // The file is parsed again, because the draft's own tree has its variables expanded.
         let mut unexpanded_root = yaml::parse(&self.text, &mut Vec::new())?;
         short_source::expand(&mut unexpanded_root);
-        each::expand(&mut unexpanded_root, &mut Vec::new());
+        each::expand(&mut unexpanded_root, &self.copies, &mut Vec::new());
         let (written, _) = descend(&unexpanded_root, &at)?;
         let source = self.node(&at)?.get("source")?.get("kafka")?;
         // A worker resolves variables again, so a `${` in an expanded value must be escaped.
@@ -402,7 +410,12 @@ mod tests {
             );
             names.retain(|name| !known.contains(name));
             if !names.is_empty() {
-                table += &format!("| `{path}` | `{}` |\n", Vec::from_iter(names).join("`, `"));
+                let under = if path.is_empty() {
+                    "pipelines.NAME"
+                } else {
+                    path
+                };
+                table += &format!("| `{under}` | `{}` |\n", Vec::from_iter(names).join("`, `"));
             }
         }
         let manual = std::fs::read_to_string("../../docs/reference/flink.md").unwrap();

@@ -29,6 +29,7 @@
 //! | [`catalog`], [`hints`], [`reach`] | describe the plugins, and what their keys mean |
 //! | `check`, `pipeline` | read the top-level keys and each pipeline into a [`Config`] |
 //! | `steps`, `sinks`, [`pin`] | check steps and sinks against their plugins |
+//! | `route`, [`topic_pattern`] | make sinks for routed tables, and pipelines for matching topics |
 //! | `state`, `state_location`, `deferred` | find where state files and spools are stored |
 //! | `changes`, `own_output` | refuse pipelines that would lose deletes or read their own output |
 //! | `report`, [`codes`] | format the errors, and define their codes |
@@ -68,6 +69,7 @@ mod raw;
 pub mod reach;
 pub mod reference;
 mod report;
+mod route;
 mod schema;
 mod schema_errors;
 pub mod short_source;
@@ -76,6 +78,7 @@ mod spelling;
 mod state;
 mod state_location;
 mod steps;
+pub mod topic_pattern;
 mod variables;
 pub mod verify;
 pub mod worker;
@@ -128,8 +131,10 @@ pub struct Config {
     pub plugins: PathBuf,
     /// The address of the admin server, or `None` if it is off.
     pub admin: Option<SocketAddr>,
-    /// The pipelines by name. There is at least one.
+    /// The pipelines by name. There is at least one, unless a pattern has no topic yet.
     pub pipelines: BTreeMap<PipelineId, PipelineConfig>,
+    /// The configured pipelines whose `each` is a pattern. Their copies are among `pipelines`.
+    pub patterns: BTreeMap<PipelineId, topic_pattern::TopicPattern>,
 }
 
 /// The location of the ledger, the database that stores the progress of all pipelines.
@@ -172,8 +177,11 @@ pub struct PipelineConfig {
     pub source: SourceConfig,
     /// The pipeline's settings that depend on neither the source nor the sink plugins.
     pub settings: Settings,
-    /// The sinks by name, without the dead-letter sink. There is at least one.
+    /// The sinks by name, without the dead-letter sink. With `route`, these are the templates, or
+    /// the sinks that [`PipelineConfig::set_tables`] has made of them.
     pub sinks: BTreeMap<SinkId, SinkConfig>,
+    /// With `route`, the configured sinks, from which each table gets its own. Otherwise empty.
+    pub templates: BTreeMap<SinkId, SinkConfig>,
     /// The sink for undecodable or rejected records. Without it, such a record stops the pipeline.
     pub dead_letter: Option<SinkConfig>,
     /// Where the window's state files are stored. `None` if the pipeline has no window.

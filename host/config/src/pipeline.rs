@@ -2,11 +2,13 @@
 //! and the pipeline's own settings, and calls the checks for steps, sinks and state.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use weir_pipeline::Settings;
 use weir_pipeline::settings::{CheckpointConfig, RestartConfig};
 use weir_protocol::{Abandoned, Delivery, Epoch, Hash, PipelineId, SinkId};
 use weir_sources::{Contradiction, SourceConfig};
+use weir_steps::rows::RowsOfEvents;
 
 use crate::catalog::Catalog;
 use crate::draft::{Draft, keys, under};
@@ -16,6 +18,18 @@ use crate::{
     LedgerConfig, PipelineConfig, SinkConfig, changes, codes, own_output, passwords, raw, sinks,
     variables,
 };
+
+/// The keys in which two Kafka sources must agree to share their connections.
+const CONNECTION_KEYS: [&str; 8] = [
+    "brokers",
+    "client_id",
+    "tls",
+    "ca_file",
+    "cert_file",
+    "key_file",
+    "sasl",
+    "timeout",
+];
 
 impl Draft {
     /// Reads all pipelines, and returns the valid ones. `ledger` is `None` if that key has an
@@ -49,6 +63,7 @@ impl Draft {
         ];
         let mut source = self.read_source(&under(at, "source"));
         own_output::check(self, at, source.as_mut(), catalog);
+        let route = self.read_route(at, source.as_mut());
         let lanes = self.value_or(at, "lanes", 1);
         let checkpoint = self.read_checkpoint(&under(at, "checkpoint"));
         let restart = self.read_restart(&under(at, "restart"));
@@ -58,7 +73,7 @@ impl Draft {
         let input = source.as_ref().map(|source| source.kind().input());
         // The steps are read before the sinks, because a sink's advice on `delivery` would be wrong
         // for a pipeline with a window.
-        let (steps, step_plugins) = StepsReader {
+        let (mut steps, step_plugins) = StepsReader {
             draft: self,
             catalog,
             pipeline: name,
@@ -67,6 +82,9 @@ impl Draft {
         }
         .read()
         .await;
+        if matches!(&source, Some(SourceConfig::Kafka(kafka)) if kafka.has_rows_in_lines()) {
+            steps.before.insert(0, Arc::new(RowsOfEvents));
+        }
         let state = match ledger {
             Some(ledger) if steps.window.is_some() => self.read_state_location(at, ledger),
             _ => None,
@@ -80,6 +98,11 @@ impl Draft {
             && sinks.values().all(|sink| needs_fields(sink, catalog))
         {
             file.detect_by_default();
+        }
+        if let Some(Some(route)) = &route {
+            let input = source.as_ref().map(|source| source.kind().input());
+            self.check_route(at, route, (&mut steps, input), &sinks, catalog)
+                .await;
         }
         let dead_letter = sinks::read_dead_letter(self, at, delivery, catalog);
         let record_ids = self.value_or(at, "record_ids", raw::RecordIdsName::default());
@@ -97,11 +120,16 @@ impl Draft {
             (!plugin.is_built_in()).then(|| plugin.digest())
         });
         let plugin_files: Vec<Hash> = sink_plugins.chain(step_plugins.iter().copied()).collect();
+        let (route, omitted_field) = route?.unzip();
         Some(PipelineConfig {
+            templates: route.iter().flat_map(|_| sinks.clone()).collect(),
             source: source?,
             settings: Settings {
                 lanes: lanes?,
                 steps,
+                route,
+                omitted_field: omitted_field.flatten(),
+                template: None,
                 checkpoint: checkpoint?,
                 delivery: delivery?,
                 restart: restart?,
@@ -147,7 +175,12 @@ impl Draft {
     }
 
     fn read_source(&mut self, at: &[PathSegment]) -> Option<SourceConfig> {
-        let source: SourceConfig = self.value_at(at)?;
+        let mut source: SourceConfig = self.value_at(at)?;
+        if let SourceConfig::Kafka(kafka) = &mut source {
+            let written = self.node(&under(at, "kafka"))?;
+            let keys = CONNECTION_KEYS.map(|key| written.get(key).map(YamlNode::to_json));
+            kafka.connection_keys = Some(Hash::of(serde_json::json!(keys).to_string().as_bytes()));
+        }
         let Some(Contradiction {
             key,
             code,

@@ -102,8 +102,8 @@ pub(crate) struct AdminAccess {
     pub(crate) remote: bool,
 }
 
-/// A pipeline reads one source and writes to one or more sinks. Every sink receives every record,
-/// and each checkpoint covers all sinks of the pipeline.
+/// A pipeline reads one source and writes to one or more sinks. Without `route`, every sink receives every record.
+/// Each checkpoint covers all sinks of the pipeline.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
@@ -111,11 +111,14 @@ pub(crate) struct Pipeline {
     /// Creates one copy of the pipeline for each name in the list, typically one per table. With
     /// the name `items`, the pipeline `shop` becomes `shop-items`. In every string of that copy,
     /// Weir replaces `${each}` with `items`. To override options for one copy, write its entry as a
-    /// mapping, such as `items: { lanes: 2 }`. See docs/reference/cdc.md.
+    /// mapping, such as `items: { lanes: 2 }`. Instead of a list, you can write a pattern of topics,
+    /// such as `"shop.public.*"`, or a mapping with `pattern`, `except` and `overrides`. Each
+    /// matching topic then gets its copy, also if it appears later. See docs/reference/routing.md.
     #[serde(default, skip_serializing)]
-    #[schemars(extend(
-        "title" = "a list of names",
-        "examples" = [["items", "stock"]],
+    #[schemars(with = "serde_json::Value", extend(
+        "title" = "a list of names, or a pattern of topics",
+        "type" = ["array", "string", "object"],
+        "examples" = [["items", "stock"], "shop.public.*"],
         "items" = { "type": ["string", "object"] },
     ))]
     each: Vec<String>,
@@ -134,6 +137,12 @@ pub(crate) struct Pipeline {
     #[serde(default, skip_serializing)]
     #[schemars(extend("examples" = [{ "id": "long key", "price": "decimal(12,2)", "born": "date(days)" }]))]
     types: BTreeMap<String, String>,
+    /// Sends each record to the table that it names, and reads the source only once. In each sink's
+    /// `config`, write `${route}` where the table's name belongs. For change events, `route: {}`
+    /// uses the name of their source table. See docs/reference/routing.md.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "Route")]
+    route: Option<Route>,
     /// The field that holds a record's event time. A pipeline with a `window` step requires this
     /// option. Write the field's name, or a mapping with `field`, `zone` and `unit`. `zone` is the
     /// time zone of timestamps that have no offset; its default is the window's `zone`, or else
@@ -202,6 +211,44 @@ pub(crate) struct Pipeline {
     /// renamed, use `same_target` instead.
     #[serde(default)]
     abandon: Vec<Abandoned>,
+}
+
+/// Weir creates one copy of each sink for each table that the records name. One checkpoint covers
+/// all tables.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Route {
+    /// The field that holds the table's name, after the steps. For the change events of Debezium,
+    /// Canal and Maxwell, the default is the name of their source table.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "String", length(min = 1), extend("examples" = ["kind"]))]
+    pub(crate) field: Option<String>,
+    /// Whether the sinks receive that field. Only a top-level field of JSON records can be removed.
+    #[serde(default = "yes")]
+    pub(crate) keep_field: bool,
+    /// A regular expression that a table's whole name must match. A record with another name is a
+    /// bad record. Whatever the pattern, a name may contain only letters, digits, `_` and `-`.
+    #[serde(default = "default_route_pattern")]
+    pub(crate) pattern: String,
+    /// The tables whose records Weir leaves out.
+    #[serde(default)]
+    pub(crate) skip: Vec<String>,
+    /// The maximum number of tables. A record that names one more stops the pipeline.
+    #[serde(default = "default_max_tables")]
+    #[schemars(range(min = 1, max = 10_000))]
+    pub(crate) max_tables: usize,
+    /// The memory in which each lane keeps the records of an epoch. When it is full, Weir takes a
+    /// checkpoint.
+    #[serde(default = "default_route_buffer")]
+    pub(crate) buffer: Size,
+    /// The types of single tables, by the table's name. They add to the pipeline's `types`.
+    #[serde(default, skip_serializing)]
+    #[schemars(extend("examples" = [{ "clicks": { "id": "long key", "url": "string" } }]))]
+    #[expect(
+        dead_code,
+        reason = "read key by key, so that an error names its field"
+    )]
+    types: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 /// Each entry has the old name and the new name of one renamed target.
@@ -478,7 +525,8 @@ pub(crate) struct SetAside {
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Grant {
     /// The servers that the plugin may send HTTP requests to, each as `host:port`. Write the same
-    /// host name or address that the plugin uses in its requests.
+    /// host name or address that the plugin uses in its requests. For servers that come and go, write
+    /// a wildcard such as `*.doris.example:8040`, or an address range such as `10.0.3.0/24:8040`.
     #[schemars(extend("examples" = [["127.0.0.1:8030", "doris.example:443"]]))]
     pub(crate) http: Vec<String>,
     /// The servers that the plugin may connect to over TCP, each as `host:port`. Before the colon,
@@ -565,6 +613,18 @@ pub(crate) fn default_ledger() -> String {
 
 fn default_plugins() -> String {
     DEFAULT_PLUGINS.to_owned()
+}
+
+fn default_route_pattern() -> String {
+    "[A-Za-z0-9_-]+".to_owned()
+}
+
+fn default_max_tables() -> usize {
+    500
+}
+
+fn default_route_buffer() -> Size {
+    Size(128 << 20)
 }
 
 fn default_lanes() -> u32 {

@@ -149,7 +149,7 @@ impl NamedResources {
                 .iter()
                 .any(|grant| grant.covers_port(address.port))
         };
-        let has_http_grant = |address: &HostPort| grants.http.contains(address);
+        let has_http_grant = |address: &HostPort| grants.allows_http(&address.host, address.port);
         let misses_http = !self.http.is_empty() && !self.http.iter().any(has_http_grant);
         let misses_tcp = !self.tcp.is_empty() && !self.tcp.iter().any(has_port);
         misses_http || misses_tcp

@@ -195,10 +195,14 @@ impl Draft {
     /// Reads the key `types` of the mapping at `at` into a schema. Columns with an error are left
     /// out.
     pub(crate) fn types(&mut self, at: &[PathSegment]) -> Schema {
-        let at = under(at, "types");
-        keys(self.node(&at))
+        self.types_at(&under(at, "types"))
+    }
+
+    /// Reads the mapping of types at `at` into a schema.
+    pub(crate) fn types_at(&mut self, at: &[PathSegment]) -> Schema {
+        keys(self.node(at))
             .iter()
-            .filter_map(|name| self.read_column(&under(&at, name), name))
+            .filter_map(|name| self.read_column(&under(at, name), name))
             .collect()
     }
 

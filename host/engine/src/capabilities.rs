@@ -6,7 +6,7 @@ mod tcp;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::path::PathBuf;
 use std::str::FromStr;
 use weir_records::{Description, codes};
@@ -24,6 +24,9 @@ pub use tcp::TcpGrant;
 pub struct Grants {
     /// Addresses for HTTP and HTTPS, checked at each request.
     pub http: Vec<HostPort>,
+    /// Patterns of names and ranges of addresses for HTTP and HTTPS. A range covers only a request
+    /// that names an address.
+    pub http_ranges: Vec<TcpGrant>,
     /// Addresses for TCP, checked at each connect.
     pub tcp: Vec<TcpGrant>,
     /// Folders.
@@ -77,10 +80,18 @@ impl Grants {
     }
 
     /// Whether a request to that host and port may be sent.
-    pub(crate) fn allows_http(&self, host: &str, port: u16) -> bool {
-        self.http
-            .iter()
-            .any(|granted| granted.port == port && granted.host.eq_ignore_ascii_case(host))
+    pub fn allows_http(&self, host: &str, port: u16) -> bool {
+        let is_exact = |it: &HostPort| it.port == port && it.host.eq_ignore_ascii_case(host);
+        let is_in_range = |range: &TcpGrant| match host.parse::<IpAddr>() {
+            Ok(address) => range.covers_address((address, port).into()),
+            Err(_) => range.covers_port(port) && range.covers_name(&host.to_ascii_lowercase()),
+        };
+        self.http.iter().any(is_exact) || self.http_ranges.iter().any(is_in_range)
+    }
+
+    /// Whether any HTTP request may be sent.
+    pub fn has_http(&self) -> bool {
+        !self.http.is_empty() || !self.http_ranges.is_empty()
     }
 }
 
@@ -265,7 +276,7 @@ fn remedy(interface: &str, grants: &Grants) -> Option<Remedy> {
         .map_or(interface, |(package, _)| package);
     match package {
         _ if interface == ORDERED_EPOCHS => None,
-        "wasi:http" if grants.http.is_empty() => {
+        "wasi:http" if !grants.has_http() => {
             Some(Remedy::Add("grant: { http: [\"HOST:PORT\"] }".to_owned()))
         }
         "wasi:filesystem" if grants.folders.is_empty() => Some(Remedy::Add(folder::ANY.to_owned())),

@@ -104,6 +104,10 @@ pub struct PipelineSummary {
 
 /// The known outcome of a decision.
 #[derive(Debug)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "the large variant is the usual one"
+)]
 pub enum Decided {
     /// The decision is durable. An identical stored decision also counts as made, because the
     /// answer to an earlier try was lost. This holds even if another generation has decided more

@@ -169,6 +169,7 @@ impl Rights {
             seeks: Default::default(),
             finished: Vec::new(),
             state: None,
+            routed: Default::default(),
         };
         self.decide(&decision, &[])
     }
@@ -191,6 +192,7 @@ impl Claim {
             rejected: Vec::new(),
             dead_letters: Vec::new(),
             piece: None,
+            routed: None,
         };
         self.before
             .copy()

@@ -10,5 +10,6 @@ pub(crate) mod ids;
 pub(crate) mod monitor;
 pub(crate) mod parked;
 pub(crate) mod reread;
+pub(crate) mod router;
 pub mod schemas;
 pub(crate) mod spools;

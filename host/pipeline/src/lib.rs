@@ -18,6 +18,7 @@
 //! | | `transaction_reader` | reads the contents of a prepared transaction again |
 //! | | `filled` | remembers the tables that have received records |
 //! | | `reconfigured`, `missing` | compare the configuration with the ledger |
+//! | | `routed` | chooses the tables for which a routed pipeline has sinks |
 //! | | `configurations` | tells a standby that its configuration has been replaced |
 //! | | `restored` | warns if a restored ledger could go unnoticed |
 //! | | `unsettled` | words the errors for obligations that cannot be settled |
@@ -37,6 +38,7 @@
 //! | | `parked` | holds the splits that wait for a table to change |
 //! | | `schemas` | chooses the schema that each sink sees |
 //! | | `copies` | finds the schemas that are migrations, and renames the fields of older records |
+//! | | `router` | finds the table of each record in a routed pipeline |
 //! | | `ids` | tracks the ids and the undecided records that idempotent sinks get |
 //! | `ports` | `endpoints` | defines the traits for a pipeline's source and sinks |
 //! | | `part_limits`, `server` | limit the parts of deferred sinks, and a server's connections |
@@ -63,7 +65,7 @@ mod running;
 pub use running::{host, moving, pause, resync, rewind};
 
 mod recovery;
-pub use recovery::{configurations, filled, ids, missing, reconfigured};
+pub use recovery::{configurations, filled, ids, missing, reconfigured, routed};
 
 mod writing;
 pub use writing::{dead_letters, deferred, window};

@@ -9,6 +9,7 @@ pub(crate) mod repair;
 pub(crate) mod restored;
 pub(crate) mod transaction_reader;
 
+pub mod routed;
 pub(crate) mod settling;
 pub(crate) mod sweep;
 mod unsettled;

@@ -7,7 +7,7 @@ use crate::facts::{DeadLetter, PreparedHandle, Slice};
 use crate::ids::{SinkId, SplitId};
 
 /// A record's split, and its number in that split.
-type Record<'a> = (&'a SplitId, u64);
+pub(crate) type Record<'a> = (&'a SplitId, u64);
 
 /// The records that one lane read, and the handles that hold them.
 #[derive(Debug, Default)]
@@ -66,7 +66,7 @@ impl<'a> Holdings<'a> {
     }
 
     /// Checks that each dead letter was read, is listed once, and has valid refusals.
-    fn check_letters(
+    pub(crate) fn check_letters(
         &self,
         handle: &PreparedHandle,
         sinks: &BTreeSet<&SinkId>,
@@ -179,7 +179,10 @@ fn check_held(prepared: &PreparedHandle) -> Result<(), String> {
 }
 
 /// Checks that a sink's rejected records are exactly the dead letters that apply to it.
-fn check_rejected(handle: &PreparedHandle, refused: &BTreeSet<Record<'_>>) -> Result<(), String> {
+pub(crate) fn check_rejected(
+    handle: &PreparedHandle,
+    refused: &BTreeSet<Record<'_>>,
+) -> Result<(), String> {
     if !handle.dead_letters.is_empty() {
         return Err("it holds dead letters, but is given every record".to_owned());
     }

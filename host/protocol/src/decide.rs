@@ -12,6 +12,7 @@ use crate::facts::{
     Confirmation, Decision, MAX_HANDLE_BYTES, Manifest, Positions, PreparedHandle, Slice, Verdict,
 };
 use crate::ids::{Generation, Lane, PipelineId, SinkId, SplitId, Transaction};
+use crate::routed::{LaneRoutes, Routes};
 use crate::state::PipelineState;
 use crate::window::WindowState;
 
@@ -39,6 +40,8 @@ pub struct LaneEpoch {
     /// Each sink's handle. A sink is absent if nothing was read, or if it refused every record. The
     /// dead-letter sink is present if there are dead letters.
     pub prepared: BTreeMap<SinkId, PreparedHandle>,
+    /// Present if the pipeline has `route`, and the lane has read a record.
+    pub routes: Option<LaneRoutes>,
 }
 
 /// Combines the lanes' parts of an epoch into a decision.
@@ -87,6 +90,7 @@ impl EpochDraft<'_> {
         }
         let mut positions = Positions::new();
         let mut handles = Vec::new();
+        let mut routed = Routes::new();
         for number in 0..self.manifest.lanes {
             let lane = Lane(number);
             let wrong = |sink: &SinkId, problem: String| ProtocolError::WrongContents {
@@ -111,17 +115,8 @@ impl EpochDraft<'_> {
                     split: (*split).clone(),
                 });
             }
-            let holdings = self.holdings(&part);
-            let sinks = self
-                .manifest
-                .sinks
-                .iter()
-                .filter(|sink| self.manifest.feeds(lane, sink))
-                .map(|sink| &sink.sink)
-                .collect();
-            holdings
-                .check(&sinks)
-                .map_err(|(sink, problem)| wrong(&sink, problem))?;
+            self.check_holdings(lane, &part)?;
+            routed.extend(part.routes.map(|routes| (lane, routes)));
             for (sink, prepared) in part.prepared {
                 let transaction = &prepared.transaction;
                 let is_due = transaction.sink == sink
@@ -156,6 +151,7 @@ impl EpochDraft<'_> {
             }
         }
         if handles.is_empty()
+            && routed.is_empty()
             && state.is_none()
             && positions
                 .iter()
@@ -189,6 +185,7 @@ impl EpochDraft<'_> {
             rewound_to: None,
             seeks: Default::default(),
             finished: Vec::new(),
+            routed,
             state: state.or_else(|| {
                 self.manifest
                     .window
@@ -197,6 +194,33 @@ impl EpochDraft<'_> {
                     .map(WindowState::repeated)
             }),
         }))
+    }
+
+    /// Checks that a lane's handles and dead letters account for each record that it has read.
+    fn check_holdings(&self, lane: Lane, part: &LaneEpoch) -> Result<(), ProtocolError> {
+        let epoch = self.state.head().epoch.next();
+        let holdings = self.holdings(part);
+        let tables = &self.manifest.past.tables;
+        if let Some(routes) = &part.routes {
+            let tables = tables.iter().map(|(sink, table)| (sink, table.as_str()));
+            return routes
+                .check(&holdings, &tables.collect())
+                .map_err(|problem| ProtocolError::WrongRoutes {
+                    epoch,
+                    lane,
+                    problem,
+                });
+        }
+        let sinks = self.manifest.sinks.iter();
+        let sinks = sinks.filter(|sink| self.manifest.feeds(lane, sink));
+        holdings
+            .check(&sinks.map(|sink| &sink.sink).collect())
+            .map_err(|(sink, problem)| ProtocolError::WrongContents {
+                epoch,
+                sink,
+                lane,
+                problem,
+            })
     }
 
     /// Groups a lane's handles. Skips sinks that are not in the manifest.
@@ -228,7 +252,8 @@ pub fn check_replacement(
     let same_place = then.sink == now.sink && then.lane == now.lane && then.epoch == now.epoch;
     let same_records = lost.rejected == replacement.rejected
         && lost.dead_letters == replacement.dead_letters
-        && lost.piece == replacement.piece;
+        && lost.piece == replacement.piece
+        && lost.routed == replacement.routed;
     let problem = if same_place && same_records {
         check_contents(replacement, &lost.slices)
     } else {

@@ -160,6 +160,16 @@ pub enum ProtocolError {
         /// Describes the mismatch, with both figures.
         problem: String,
     },
+    /// The transactions of a lane's tables do not add up to the records that were read (EO-6).
+    #[error("EO-6: epoch {epoch}: lane {lane}: {problem}")]
+    WrongRoutes {
+        /// The epoch.
+        epoch: Epoch,
+        /// The lane.
+        lane: Lane,
+        /// Describes the mismatch.
+        problem: String,
+    },
     /// A lane's positions do not match its slices (EO-3).
     #[error(
         "EO-3: epoch {epoch}: lane {lane} read split {split} to one position but resumes at \

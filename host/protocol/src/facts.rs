@@ -15,6 +15,7 @@ use crate::ids::{
 use crate::past::Past;
 use crate::permit::{AbortPermit, Durable};
 use crate::pieces::Piece;
+use crate::routed::{RoutedShare, Routes};
 use crate::window::{WindowManifest, WindowState};
 
 /// Largest handle that a plugin may return, in bytes.
@@ -187,12 +188,18 @@ pub struct PreparedHandle {
     /// Present if it holds only some of those records, because it replaces a larger transaction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub piece: Option<Piece>,
+    /// Present if its sink gets only the records of one table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routed: Option<Box<RoutedShare>>,
 }
 
 impl PreparedHandle {
     /// How many records were read for it, rejected ones included.
     pub fn records_read(&self) -> u64 {
-        self.slices.iter().map(|slice| slice.records).sum()
+        match &self.routed {
+            Some(share) => share.records,
+            None => self.slices.iter().map(|slice| slice.records).sum(),
+        }
     }
 
     /// How many records or dead letters its slices give to its sink.
@@ -215,7 +222,7 @@ impl PreparedHandle {
 /// An epoch's positions, handles and state, written in one step (EO-3). After this write the epoch
 /// is certain to commit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, remote = "Self")]
 pub struct Decision {
     /// The pipeline.
     pub pipeline: PipelineId,
@@ -254,6 +261,9 @@ pub struct Decision {
     /// table, so that a later snapshot can leave them out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub finished: Vec<SplitId>,
+    /// In a pipeline with `route`, where each lane's records have gone.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub routed: Routes,
 }
 
 /// The move of one split, in the source's record numbers.

@@ -46,6 +46,7 @@ pub mod pieces;
 pub mod record_ids;
 pub mod requested;
 pub mod rewrite;
+pub mod routed;
 pub mod state;
 #[cfg(test)]
 mod tests;

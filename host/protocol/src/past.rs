@@ -41,6 +41,9 @@ pub struct Past {
     /// Whether idempotent sinks see the pipeline's name before each split's.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub own_ids: bool,
+    /// In a pipeline with `route`, the table of each sink.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tables: BTreeMap<SinkId, String>,
 }
 
 /// What the way back needs to know of a move to Flink.
@@ -292,7 +295,12 @@ impl Manifest {
                 };
                 let back = left.iter().position(is_back).map(|at| left.remove(at));
                 let had = back.as_ref().map_or(Epoch::GENESIS, |back| back.last);
-                if had >= read {
+                // A new table has had no earlier records.
+                let is_new_table = back.is_none()
+                    && self.past.tables.get(&now.sink).is_some_and(|table| {
+                        before.past.tables.values().all(|known| known != table)
+                    });
+                if had >= read || is_new_table {
                     back.and_then(|back| back.joined)
                 } else {
                     let instead_of = || {

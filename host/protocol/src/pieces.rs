@@ -77,7 +77,8 @@ impl PreparedHandle {
             let to = from.saturating_add(records);
             let own: Vec<_> = spans
                 .iter()
-                .filter(|(_, span)| span.start < to && from < span.end)
+                // A routed handle does not say how many of its records each slice has.
+                .filter(|(_, span)| self.routed.is_some() || (span.start < to && from < span.end))
                 .collect();
             let skipped = own
                 .first()
@@ -133,6 +134,7 @@ impl PreparedHandle {
                 .cloned()
                 .collect(),
             piece: Some(piece),
+            routed: self.routed.clone(),
             slices,
         }
     }

@@ -90,6 +90,7 @@ fn prepared(transaction: Transaction, slices: Vec<Slice>) -> PreparedHandle {
         rejected: vec![],
         dead_letters: vec![],
         piece: None,
+        routed: None,
     }
 }
 
@@ -164,6 +165,7 @@ fn lane(sinks: &[&str], generation: u64, epoch: u64, first: u64, end: u64) -> La
         positions: [(split("s"), position(end))].into(),
         prepared: sinks.iter().map(hold).collect(),
         read,
+        routes: None,
     }
 }
 

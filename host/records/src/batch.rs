@@ -1,6 +1,7 @@
 //! Records as they go from a source to the sinks.
 
 mod build;
+mod gather;
 mod part;
 
 use std::sync::Arc;
@@ -80,6 +81,9 @@ pub struct Batch {
     pub source_records: Option<Arc<[u64]>>,
     /// The columns of all its records, if they are known and wanted.
     pub schema: Option<Arc<Schema>>,
+    /// The schema of each record, in place of `schema`. Only a source that may
+    /// [mix schemas](crate::source::Source::mix_schemas) gives them, and no sink gets such a batch.
+    pub schemas: Option<Arc<[Option<Arc<Schema>>]>>,
     /// Its CSV header, if that differs from the [`Input`]'s.
     pub header: Option<Header>,
 }
@@ -108,6 +112,7 @@ impl Batch {
             headers: None,
             source_records: None,
             schema: None,
+            schemas: None,
             header: None,
         }
     }
@@ -123,6 +128,15 @@ impl Batch {
             .copied()
             .unwrap_or((0, self.first));
         first + u64::from(index - start)
+    }
+
+    /// A record's timestamp, or [`UNKNOWN_TIMESTAMP`].
+    pub fn timestamp(&self, index: u32) -> i64 {
+        let known = self
+            .timestamps
+            .as_ref()
+            .and_then(|all| all.get(index as usize));
+        known.copied().unwrap_or(UNKNOWN_TIMESTAMP)
     }
 
     /// One entry of [`Batch::source_records`].

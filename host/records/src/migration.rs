@@ -106,16 +106,16 @@ pub fn field_names(record: &[u8]) -> Vec<String> {
     members.map(|(name, _)| name.into_owned()).collect()
 }
 
-/// The fields that are null in the batch's first change that is no delete. A delete may lack values
-/// that its row has had.
-pub fn null_in_first_row(batch: &Batch) -> Vec<String> {
+/// The fields that are null in the first of these changes that is no delete. A delete may lack
+/// values that its row has had.
+pub fn null_in_first_row<'a>(mut changes: impl Iterator<Item = &'a [u8]>) -> Vec<String> {
     let names_with = |record: &[u8], value: &str| {
         let members = json::members(record).into_iter().flatten();
         let found = members.filter(|(_, written)| *written == value);
         Vec::from_iter(found.map(|(name, _)| name.into_owned()))
     };
     let is_delete = |record: &[u8]| names_with(record, "true").iter().any(|it| it == DELETED);
-    let first = batch.values().flatten().find(|record| !is_delete(record));
+    let first = changes.find(|record| !is_delete(record));
     first.map_or_else(Vec::new, |record| names_with(record, "null"))
 }
 

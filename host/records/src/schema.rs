@@ -116,7 +116,8 @@ pub fn of_header(schema: &Schema, header: &[String]) -> Schema {
 pub struct Memo(BTreeMap<u64, Option<Arc<Schema>>>);
 
 impl Memo {
-    const CAPACITY: usize = 64;
+    /// A routed pipeline has a schema for each of its tables, and one for their tombstones.
+    const CAPACITY: usize = 4096;
 
     /// `derive` must always give the same for the same input.
     pub fn get(

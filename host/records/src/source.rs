@@ -160,11 +160,15 @@ pub trait Source: Send + Sync {
     /// `open`.
     fn describe_records(&self, _wanted: crate::schema::Wanted) {}
 
+    /// Lets a batch continue where the schema changes, with [`Batch::schemas`]. A topic that mixes
+    /// tables would otherwise give a batch for each record. Called before `open`.
+    fn mix_schemas(&self) {}
+
     /// Makes the source note the rows of Debezium's snapshots that it reads. Called before `open`.
     fn watch_snapshots(&self) {}
 
     /// The rows of snapshots that the source has read from each topic, after
-    /// [`Source::watch_snapshots`].
+    /// [`Source::watch_snapshots`]. A pipeline that routes by the source's table gets them by table.
     fn snapshots(&self) -> BTreeMap<String, SnapshotRows> {
         BTreeMap::new()
     }

@@ -98,6 +98,7 @@ mod rewrite;
 mod run;
 mod status;
 mod test;
+mod topics;
 mod transactions;
 mod verify;
 mod watch;
@@ -134,6 +135,9 @@ pub fn start_with(natives: Natives) -> ExitCode {
         args.engine.natives = natives;
     }
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    // Blocking work goes to each waiting thread in turn. With tokio's ten seconds, a few requests a
+    // second would keep all threads of an earlier burst alive.
+    runtime.thread_keep_alive(std::time::Duration::from_secs(2));
     if let Command::Worker(_) = cli.command {
         crate::tunables::apply();
         // A machine runs many workers, and each makes one call at a time.

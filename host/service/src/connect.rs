@@ -167,6 +167,10 @@ pub async fn try_sinks(endpoints: &ConfiguredPipeline) -> Result<(), Stop> {
     let sinks = endpoints
         .config
         .all_sinks()
+        // A template names no real table, so it can be opened only if it would create one.
+        .filter(|(id, config)| {
+            config.creates_table() || !endpoints.config.templates.contains_key(id)
+        })
         .filter_map(|(id, config)| endpoints.sink(id, config, &inputs));
     let tried = sinks.map(async |sink| {
         let opened_and_closed = async { sink.open_committer().await?.close().await };

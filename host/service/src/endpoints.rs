@@ -118,11 +118,13 @@ impl ConfiguredPipeline {
     pub fn replaying(&self, source: QueueSource) -> Option<Self> {
         let mut config = self.config.clone();
         config.sinks.retain(|id, _| *id == source.queue.sink);
-        if config.sinks.is_empty() {
+        // The sink of a routed table is made when the replay starts.
+        if config.sinks.is_empty() && config.templates.is_empty() {
             return None;
         }
         let types = config.settings.steps.declared_for(&source.queue.sink);
         config.settings.lanes = 1;
+        config.settings.route = None;
         config.settings.steps = Steps {
             types,
             ..Steps::default()
@@ -140,6 +142,7 @@ impl ConfiguredPipeline {
     pub(crate) fn has_types(&self) -> bool {
         let steps = &self.config.settings.steps;
         steps.types.id() != 0
+            || !steps.table_types.is_empty()
             || steps.window.is_some()
             || (self.queue.is_none() && self.config.source.kind().has_schemas())
     }
@@ -217,6 +220,20 @@ impl Endpoints for ConfiguredPipeline {
             .collect()
     }
 
+    fn is_routed(&self) -> bool {
+        !self.config.templates.is_empty()
+    }
+
+    fn sinks_of_table(&self, inputs: &Inputs, table: &str) -> Vec<Arc<dyn Sink>> {
+        let is_needed = |id: &SinkId| self.queue.iter().all(|source| source.queue.sink == *id);
+        let configs = self
+            .config
+            .sinks_of_table(table)
+            .filter(|(id, _)| is_needed(id));
+        let sinks = configs.filter_map(|(id, config)| self.sink(id, &config, inputs));
+        sinks.map(|sink| Arc::new(sink) as Arc<dyn Sink>).collect()
+    }
+
     fn state_store(&self, ledger: LedgerId) -> Arc<dyn StateStore> {
         // The default is never used: only a pipeline with a window uses the store, and such a
         // pipeline always has a `state`.
@@ -244,6 +261,10 @@ impl Endpoints for ConfiguredPipeline {
 
     fn gives_changes(&self) -> bool {
         self.config.source.kind().gives_changes()
+    }
+
+    fn hides_defaults(&self) -> bool {
+        self.config.source.kind().hides_defaults()
     }
 
     fn replayed_pipeline(&self) -> Option<&PipelineId> {

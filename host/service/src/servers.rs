@@ -11,6 +11,8 @@ use crate::endpoints::Plugins;
 /// The connections that one lane can hold: one for each of its two writers, and one for a
 /// committer.
 const CONNECTIONS_PER_LANE: u32 = 3;
+/// The number of tables that a pipeline with `route` is assumed to write in one epoch.
+const ROUTED_TABLES: u32 = 100;
 
 /// Identifies the database server of a table sink by its granted TCP addresses. Returns `None` for
 /// any other sink.
@@ -24,12 +26,17 @@ pub(crate) fn address(sink: &SinkConfig, plugins: &Plugins) -> Option<String> {
 pub(crate) fn wanted(config: &Config, plugins: &Plugins) -> BTreeMap<String, u32> {
     let mut wanted = BTreeMap::new();
     for pipeline in config.pipelines.values() {
+        let tables = if pipeline.settings.route.is_some() {
+            ROUTED_TABLES
+        } else {
+            1
+        };
         for address in pipeline
             .all_sinks()
             .filter_map(|(_, sink)| address(sink, plugins))
         {
             *wanted.entry(address).or_default() +=
-                CONNECTIONS_PER_LANE * pipeline.settings.all_lanes();
+                CONNECTIONS_PER_LANE * tables * pipeline.settings.all_lanes();
         }
     }
     wanted

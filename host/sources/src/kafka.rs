@@ -12,12 +12,14 @@
 //! | `decode` | turns one record into a value, and knows no broker |
 //! | `partitions` | keeps the state of topics and partitions up to date, and knows no record |
 //! | `read` | fetches one partition, and makes batches |
+//! | `discovery` | lists the topics for a pattern of `each` |
 //! | `probe`, `handover`, `seek` | serve `weir check --connect`, a move to Flink, and `weir rewind` |
 
 mod brokers;
 pub mod codes;
 mod config;
 mod decode;
+mod discovery;
 mod handover;
 mod network;
 mod partitions;
@@ -50,6 +52,7 @@ use decode::Decoder;
 use decode::registry::Registry;
 pub(crate) use decode::registry::Schemas;
 pub use decode::relayed::{BatchDecoder, Decoded};
+pub use discovery::topics_in;
 pub use handover::{Handover, Reached, Subscription};
 pub use network::{Socket, Sockets};
 use partitions::state::HELD_AFTER;
@@ -108,6 +111,10 @@ impl SourceKind for KafkaSourceConfig {
 
     fn has_schemas(&self) -> bool {
         self.converts()
+    }
+
+    fn hides_defaults(&self) -> bool {
+        self.has_rows_in_lines()
     }
 
     fn gives_changes(&self) -> bool {
@@ -248,6 +255,8 @@ impl Source for KafkaSource {
         if let Some(memory) = scan_state.and_then(|bytes| serde_json::from_slice(bytes).ok()) {
             state.memory = memory;
         }
+        let databases = std::mem::take(&mut state.memory.databases);
+        self.readers.decoder.databases.recall(databases);
         state.memory.handover = state
             .memory
             .handover
@@ -256,7 +265,11 @@ impl Source for KafkaSource {
     }
 
     fn scan_state(&self) -> Option<Vec<u8>> {
-        Some(self.shared.state().scan_state())
+        Some(
+            self.shared
+                .state()
+                .scan_state(self.readers.decoder.databases.all()),
+        )
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {
@@ -277,7 +290,9 @@ impl Source for KafkaSource {
                 self.tasks
                     .spawn(refresh::keep_refreshing(self.shared.clone()));
             }
-            self.tasks.spawn(group::keep_reporting(self.shared.clone()));
+            if self.shared.config.group.is_some() {
+                self.tasks.spawn(group::keep_reporting(self.shared.clone()));
+            }
             // A window must know the empty partitions too, because they hold its time back.
             if self.shared.config.is_following() {
                 return Ok(self
@@ -348,6 +363,11 @@ impl Source for KafkaSource {
 
     fn describe_records(&self, wanted: weir_records::schema::Wanted) {
         self.readers.decoder.describes.get_or_init(|| wanted);
+    }
+
+    fn mix_schemas(&self) {
+        let mixes = &self.readers.decoder.mixes_schemas;
+        mixes.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
     fn watch_snapshots(&self) {

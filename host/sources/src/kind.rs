@@ -85,6 +85,11 @@ pub trait SourceKind: Debug + Send + Sync {
         false
     }
 
+    /// Whether the schemas of its change events lack the defaults of all columns.
+    fn hides_defaults(&self) -> bool {
+        false
+    }
+
     /// Whether the source can attach a schema with typed columns to its records.
     fn has_schemas(&self) -> bool {
         false

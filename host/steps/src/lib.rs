@@ -17,6 +17,8 @@ mod missing_fields;
 pub mod output;
 pub mod position;
 mod record;
+pub mod route;
+pub mod rows;
 mod source;
 pub mod window;
 
@@ -25,5 +27,6 @@ pub use fields::mentions;
 pub use list::{AtEnd, BeforeEnd, Inputs, Steps, WindowStep};
 pub use missing_fields::{MissingFields, RECORDS_BEFORE_WARNING};
 pub use record::check_record;
+pub use rows::RowsOfEvents;
 pub use source::{Intake, Stepped};
 pub use weir_formats::{Mark, csv, guess, json, names, time::Order};

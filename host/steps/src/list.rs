@@ -1,5 +1,6 @@
 //! The steps of one pipeline.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +23,8 @@ pub struct Steps {
     pub window: Option<WindowStep>,
     /// The pipeline's `types`.
     pub types: Schema,
+    /// The types of the sinks whose routed table has its own.
+    pub table_types: BTreeMap<SinkId, Schema>,
 }
 
 /// A window, and the settings that may change while its windows are open.
@@ -93,7 +96,7 @@ impl Steps {
     /// The `types` of what a sink gets. They can name fields on both sides of a window.
     pub fn declared_for(&self, sink: &SinkId) -> Schema {
         let Some(WindowStep { window, late, .. }) = &self.window else {
-            return self.types.clone();
+            return self.table_types.get(sink).unwrap_or(&self.types).clone();
         };
         let (rows, is_late) = (
             window.schema(&Schema::default()),

@@ -76,6 +76,9 @@ impl Chains {
         };
         let applied = chain.apply(&input.column()).await?;
         input.schema = chain.schema(input.schema.as_deref());
+        if let Some(all) = &mut input.schemas {
+            *all = all.iter().map(|it| chain.schema(it.as_deref())).collect();
+        }
         self.idle
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

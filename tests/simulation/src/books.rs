@@ -12,6 +12,7 @@ use weir_protocol::{
 
 use crate::plan::Plan;
 use crate::records::Record;
+use crate::routing::Routing;
 
 /// A record, and a sink that it is for.
 pub(crate) type Given = (SinkId, SplitId, u64);
@@ -24,6 +25,8 @@ pub(crate) type Problem = (&'static str, String);
 pub(crate) struct Books {
     /// The sinks that get every record, unless a generation leaves one out.
     sinks: Vec<SinkId>,
+    /// Present if each sink gets only the records of its table.
+    routing: Option<Routing>,
     made: BTreeSet<Hash>,
     /// What each generation delivers; the newest is the one that runs.
     deliveries: BTreeMap<Generation, Delivery>,
@@ -73,9 +76,10 @@ pub(crate) struct Balance {
 }
 
 impl Books {
-    pub(crate) fn new(sinks: Vec<SinkId>) -> Self {
+    pub(crate) fn new(sinks: Vec<SinkId>, routing: Option<Routing>) -> Self {
         Self {
             sinks,
+            routing,
             made: BTreeSet::new(),
             deliveries: BTreeMap::new(),
             leaving_out: BTreeMap::new(),
@@ -97,7 +101,7 @@ impl Books {
         let left_out = self
             .sinks
             .iter()
-            .filter(|sink| manifest.sink(sink).is_none())
+            .filter(|sink| self.routing.is_none() && manifest.sink(sink).is_none())
             .cloned()
             .collect();
         self.leaving_out.insert(generation, left_out);
@@ -252,7 +256,14 @@ impl Books {
     /// How often a sink must get a record: once, plus once for each deliberate re-read. Reads by a
     /// generation that leaves the sink out do not count.
     fn due(&self, given: &Given) -> usize {
-        let (_, split, number) = given;
+        let (sink, split, number) = given;
+        if self
+            .routing
+            .iter()
+            .any(|it| !it.concerns(sink, split, *number))
+        {
+            return 0;
+        }
         let read = 1 + self
             .again
             .get(&(split.clone(), *number))
@@ -496,6 +507,11 @@ impl Books {
             });
             return read
                 .filter(|record| !rejected.contains(record))
+                .filter(|(split, number)| {
+                    self.routing
+                        .iter()
+                        .all(|it| it.is_in_table(sink, split, *number))
+                })
                 .skip(first)
                 .take(records)
                 .map(|(split, number)| (sink.clone(), split.clone(), number))

@@ -25,6 +25,7 @@ use crate::host::Host;
 use crate::kinds::Kind;
 use crate::plan::{SinkPlan, name};
 use crate::records::{Reader, Reading};
+use crate::routing::Routing;
 use crate::sink::HostSink;
 use crate::time::{LONG_AFTER_MS, TimeOfDay};
 
@@ -75,6 +76,9 @@ impl Ends {
             record_ids: Default::default(),
             settles_only: false,
             stops_at_migrations: true,
+            route: plan.routing.as_ref().map(Routing::settings),
+            omitted_field: None,
+            template: None,
         }
     }
 }
@@ -88,7 +92,7 @@ impl Endpoints for Ends {
     }
 
     fn input(&self) -> Input {
-        self.host.world.plan.flow.input()
+        self.host.world.plan.input()
     }
 
     fn sinks(&self, _inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>> {
@@ -108,6 +112,14 @@ impl Endpoints for Ends {
             )
         })
         .collect()
+    }
+
+    fn is_routed(&self) -> bool {
+        self.host.world.plan.routing.is_some()
+    }
+
+    fn sinks_of_table(&self, inputs: &Inputs, table: &str) -> Vec<Arc<dyn Sink>> {
+        Vec::from_iter(self.sinks(inputs).remove(&name(table)))
     }
 
     fn state_store(&self, _ledger: LedgerId) -> Arc<dyn StateStore> {
@@ -150,7 +162,7 @@ impl Source for MadeUp {
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {
-        Ok(self.host.world.plan.flow.input())
+        Ok(self.host.world.plan.input())
     }
 
     fn finishes_splits(&self) -> bool {

@@ -88,17 +88,6 @@ impl Flow {
     pub(crate) fn has_stateless_steps(&self) -> bool {
         self.drops_one_in + self.most_copies > 0
     }
-
-    pub(crate) fn input(&self) -> Input {
-        Input {
-            format: if self.window.is_some() {
-                Format::Json
-            } else {
-                Format::Lines
-            },
-            columns: Vec::new(),
-        }
-    }
 }
 
 impl WindowPlan {
@@ -123,6 +112,18 @@ impl Order {
 }
 
 impl Plan {
+    pub(crate) fn input(&self) -> Input {
+        let has_fields = self.flow.window.is_some() || self.routing.is_some();
+        Input {
+            format: if has_fields {
+                Format::Json
+            } else {
+                Format::Lines
+            },
+            columns: Vec::new(),
+        }
+    }
+
     /// How many records the stateless steps make of one; `None` if it becomes a dead letter.
     pub(crate) fn copies(&self, split: &SplitId, number: u64) -> Option<u64> {
         let is = |one_in, reason| is_one_in(split, number, one_in, reason);
@@ -155,6 +156,9 @@ impl Plan {
 impl World {
     /// A record as the source gives it, without its line feed.
     pub(crate) fn line(&self, record: &Record) -> String {
+        if let Some(routing) = &self.plan.routing {
+            return routing.line(record);
+        }
         let Some(mut order) = self
             .plan
             .flow
@@ -201,7 +205,7 @@ impl World {
     }
 }
 
-fn id_in(line: &str) -> &str {
+pub(crate) fn id_in(line: &str) -> &str {
     line.split('"').nth(3).unwrap_or(line)
 }
 

@@ -14,7 +14,8 @@
 //! its requests), [`nemesis`] (external faults), [`sabotage`] (deliberate bugs in hosts). For steps
 //! and windows: [`flow`] and [`step`] (the steps), [`folder`] (state files), [`sums`] (the model),
 //! and `scripts` (tests that play chosen events in the same world). Some runs also have a
-//! [`deferred`] sink, some are [`limited`], and some have [`operators`] who pause the pipeline.
+//! [`deferred`] sink, some are [`limited`], some have [`routing`], and some have [`operators`] who
+//! pause the pipeline.
 
 #![allow(
     clippy::unwrap_used,
@@ -39,6 +40,7 @@ mod nemesis;
 mod operators;
 mod plan;
 mod records;
+mod routing;
 mod sabotage;
 #[cfg(test)]
 mod scripts;
@@ -115,7 +117,7 @@ fn runtime(seed: u64) -> tokio::runtime::Runtime {
 
 /// Plays one seed to its end, or to its first failure. A seed that ends in 7 has a deferred sink,
 /// and one that ends in 3 has targets with a limit. In one that ends in 5 or 6, operators pause the
-/// pipeline.
+/// pipeline, and one that ends in 8 routes its records to tables.
 pub fn run(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Report {
     let runtime = runtime(seed);
     let _inside = runtime.enter();
@@ -125,6 +127,9 @@ pub fn run(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Report {
     let has_limit = sabotage.map_or(seed % 10 == 3, Sabotage::needs_a_limit);
     if (has_deferred || has_limit) && sabotage.is_none() {
         plan.promise_exactly_once();
+    }
+    if sabotage.is_none() && seed % 10 == 8 {
+        plan.route();
     }
     plan.has_pauses = sabotage.is_none() && matches!(seed % 10, 5 | 6);
     if plan.has_pauses {

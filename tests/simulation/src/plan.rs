@@ -10,6 +10,7 @@ use weir_protocol::{Delivery, SinkId, SplitId};
 use crate::Sabotage;
 use crate::dice::Dice;
 use crate::flow::{Flow, LATE_SINK};
+use crate::routing::Routing;
 use crate::time::Millis;
 
 /// One run's circumstances.
@@ -52,6 +53,7 @@ pub(crate) struct Plan {
     pub(crate) acts: Vec<Act>,
     pub(crate) rates: Rates,
     pub(crate) flow: Flow,
+    pub(crate) routing: Option<Routing>,
 }
 
 /// One sink and its target.
@@ -259,6 +261,7 @@ impl Plan {
             acts,
             rates: Rates::draw(dice),
             flow: Flow::default(),
+            routing: None,
         }
     }
 }

@@ -8,6 +8,7 @@ use weir_protocol::{Hash, Position, SinkId, SplitId};
 use weir_records::{Batch, Framing};
 use weir_steps::position::of_source;
 
+use crate::flow::id_in;
 use crate::plan::{Plan, split};
 
 /// How many records before it a position looks at.
@@ -102,7 +103,7 @@ impl Record {
                 refusals: Vec::new(),
             });
             let refused_by: Vec<_> = refusals.into_iter().map(|refusal| refusal.sink).collect();
-            if value.starts_with('{') {
+            if value.starts_with('{') && plan.routing.is_none() {
                 return Self {
                     refused_by,
                     changed: value.contains('!'),
@@ -111,7 +112,7 @@ impl Record {
                     ..Self::new(&batch.split, number)
                 };
             }
-            let record = Self::plain(&value);
+            let record = Self::plain(id_in(&value));
             // A dead letter that no sink got holds the input of the steps.
             let number = if refused_by == [None] {
                 plan.first_output(&record.split, record.number)

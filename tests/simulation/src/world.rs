@@ -149,6 +149,7 @@ impl World {
                     .filter(|(_, sink)| !sink.dead_letters)
                     .map(|(id, _)| id.clone())
                     .collect(),
+                plan.routing.clone(),
             )),
             sums: Shared::default(),
             folder: Shared::default(),

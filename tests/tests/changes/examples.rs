@@ -13,7 +13,7 @@ use weir_tests::kafka::{Kafka, Record, unique_name};
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-const STOCK: [&str; 3] = ["east|1|1", "east|2|2", "north|1|6"];
+pub(super) const STOCK: [&str; 3] = ["east|1|1", "east|2|2", "north|1|6"];
 
 fn place(project: &Project, example: &str) -> PathBuf {
     std::os::unix::fs::symlink(paths::steps(), project.join("plugins")).unwrap();
@@ -146,10 +146,10 @@ async fn debezium_avro_and_canal_to_postgres() {
         &String::from_utf8_lossy(&test.stdout),
         &["3 passed, 0 failed"],
     );
-    let moved = json!({ "isDdl": false, "type": "UPDATE", "data": [{ "id": "9", "v": "moved" }], "old": [{ "id": "1" }] });
-    let deleted = json!({ "isDdl": false, "type": "DELETE", "data": [{ "id": "2", "v": "gone" }], "old": null });
+    let moved = json!({ "table": "notes", "pkNames": ["id"], "type": "UPDATE", "data": [{ "id": "9", "v": "moved" }], "old": [{ "id": "1" }] });
+    let deleted = json!({ "table": "notes", "pkNames": ["id"], "type": "DELETE", "data": [{ "id": "2", "v": "gone" }], "old": null });
     kafka.write(
-        &kafka.create(&format!("{prefix}.notes"), 1, &[]),
+        &kafka.create(&format!("{prefix}.canal"), 1, &[]),
         [moved, deleted].map(Record::of),
     );
     Host::start_as("example", &config, &[], &variables)

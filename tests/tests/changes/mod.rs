@@ -4,7 +4,9 @@ mod attacks;
 mod commands;
 mod examples;
 mod new_tables;
+mod one_topic;
 mod parquet;
+mod patterns;
 mod traps;
 mod typed;
 mod types;
@@ -14,11 +16,13 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 use weir_tests::changes::job::Job;
 use weir_tests::changes::replica::Postgres;
+use weir_tests::changes::whole_database::{self, Topics};
 use weir_tests::database::Database;
 use weir_tests::emulator::Emulator;
 use weir_tests::kafka::{Kafka, Record};
 use weir_tests::paths;
 use weir_tests::project::Project;
+use weir_tests::soak::size;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_real_debezium_gives_equal_tables_through_kills_and_lost_transactions() {
@@ -32,6 +36,22 @@ async fn a_real_debezium_gives_equal_tables_through_kills_and_lost_transactions(
         }
         .run(&[&Postgres::default(), &doris])
         .await
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_whole_database_with_a_topic_for_each_table_is_equal_through_kills() {
+    println!(
+        "{}",
+        whole_database::run(Topics::OnePerTable, size(3, 20)).await
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_whole_database_in_one_topic_is_equal_through_kills() {
+    println!(
+        "{}",
+        whole_database::run(Topics::OneForAll, size(3, 20)).await
     );
 }
 

@@ -8,9 +8,10 @@
 //! Modules in reading order: [`point`] lists the points, and the scenarios that pass each;
 //! [`scenario`] is what leads up to the crash; [`case`] is one crash with its restart; [`rig`] the
 //! pipeline and its two targets; [`found`] what a crash leaves, and [`expect`] what it must;
-//! [`kafka`] the same for Kafka, and [`deferred`] for a deferred sink; [`notes`] what a ledger
-//! holds besides its facts; [`window`] the input and files of a window; [`table`] the results;
-//! [`sources`] reads the sources, so that no step is without points and no point without a step.
+//! [`kafka`] the same for Kafka, [`routed`] for many tables, and [`deferred`] for a deferred sink;
+//! [`notes`] what a ledger holds besides its facts; [`window`] the input and files of a window;
+//! [`table`] the results; [`sources`] reads the sources, so that no step is without points and no
+//! point without a step.
 
 #![allow(
     clippy::unwrap_used,
@@ -27,6 +28,7 @@ mod kafka;
 mod notes;
 mod point;
 mod rig;
+mod routed;
 mod s3;
 mod scenario;
 mod sources;
@@ -79,6 +81,7 @@ fn main() {
         .chain(on_sql)
         .chain(on_webhook)
         .chain(on_s3)
+        .chain(routed::trials(&runtime, &rows))
         .chain(sources::trials());
     let conclusion = libtest_mimic::run(&arguments, all.collect());
     let mut rows = std::mem::take(&mut *rows.lock().unwrap());

@@ -44,6 +44,7 @@ mod reload;
 mod repair;
 mod replay;
 mod reset;
+mod routing;
 mod running_host;
 mod secret_files;
 mod sharing;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use weir_engine::{Folder, Grants, Remedy};
+use weir_engine::{Folder, Grants, HostPort, Remedy, TcpGrant};
 
 use crate::catalog::PluginFacts;
 use crate::draft::{Draft, keys, under};
@@ -13,10 +13,35 @@ use crate::node::PathSegment;
 use crate::reach::NamedResources;
 use crate::{codes, raw};
 
+/// One entry of `grant.http`.
+enum HttpGrant {
+    One(HostPort),
+    Range(TcpGrant),
+}
+
+impl FromStr for HttpGrant {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        text.parse()
+            .map(Self::One)
+            .or_else(|_| text.parse().map(Self::Range))
+    }
+}
+
 /// Reads the mapping `grant` at `at`. Returns `None` if any of its keys has an error.
 pub(super) fn read_grants(draft: &mut Draft, at: &[PathSegment]) -> Option<Grants> {
+    let examples = "`127.0.0.1:8030`, `*.doris.example:8040` or `10.0.3.0/24:8040`";
+    let (mut http, mut http_ranges) = (Vec::new(), Vec::new());
+    for entry in read_hosts(draft, &under(at, "http"), examples) {
+        match entry {
+            HttpGrant::One(address) => http.push(address),
+            HttpGrant::Range(range) => http_ranges.push(range),
+        }
+    }
     let grants = Grants {
-        http: read_hosts(draft, &under(at, "http"), "`127.0.0.1:8030`"),
+        http,
+        http_ranges,
         tcp: read_hosts(
             draft,
             &under(at, "tcp"),

@@ -1,4 +1,4 @@
-//! One entry of `grant.tcp`.
+//! One entry of `grant.tcp`, or an entry of `grant.http` that covers several servers.
 
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
@@ -134,6 +134,25 @@ impl FromStr for TcpGrant {
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_http_grant_can_cover_names_and_addresses_that_come_later() {
+        let ranges = ["*.be.example:8040", "127.0.3.0/24:8040-8041"];
+        let grants = crate::Grants {
+            http_ranges: ranges.map(|range| range.parse().unwrap()).into(),
+            ..Default::default()
+        };
+        for (host, port, is_allowed) in [
+            ("BE-7.be.example", 8040, true),
+            ("be-7.be.example", 8041, false),
+            ("be.example", 8040, false),
+            ("be-7.be.example.org", 8040, false),
+            ("127.0.3.9", 8041, true),
+            ("127.0.4.9", 8041, false),
+        ] {
+            assert_eq!(grants.allows_http(host, port), is_allowed, "{host}:{port}");
+        }
+    }
 
     #[test]
     fn a_grant_covers_its_names_addresses_and_ports_and_no_others() {

@@ -73,6 +73,7 @@ async fn draft(ledger: &SqliteLedger, to: u8) -> Decision {
         seeks: Default::default(),
         finished: Vec::new(),
         state: None,
+        routed: Default::default(),
     }
 }
 

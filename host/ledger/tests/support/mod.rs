@@ -98,6 +98,7 @@ pub fn handle(transaction: Transaction, first: u64) -> PreparedHandle {
         rejected: vec![],
         dead_letters: vec![],
         piece: None,
+        routed: None,
     }
 }
 
@@ -169,6 +170,7 @@ impl Host {
             positions: [(split(), position(first + RECORDS))].into(),
             read: handle.slices.clone(),
             prepared: [(sink(), handle)].into(),
+            routes: None,
         };
         let draft = EpochDraft {
             pipeline: &self.pipeline,

@@ -6,6 +6,12 @@ weir_protocol::codes! {
         "Undo the change to the input or the steps, and correct only the rejected records, without adding or removing any. Or delete the listed records from the sink's target, and run `weir resolve PIPELINE ids --as lost`.";
     RECORD_IDS_SHARED = "record-ids-shared", User, Never, "Two pipelines would write different records with the same id to an idempotent sink.",
         "Set `record_ids: pipeline` in one of the two pipelines. If the sink does not store records by their ids, set `record_ids: source` in both.";
+    ROUTE_MISSING = "route-missing", User, Never, "A record does not name a valid table for `route`.",
+        "Correct `route.field` or `route.pattern`, or give the record a valid name in a `map` step. To continue past such records, add a `dead_letter` sink.";
+    ROUTE_LIMIT = "route-limit", User, Never, "The records name more tables than `route.max_tables` allows.",
+        "Raise `route.max_tables`, or leave tables out with `route.skip` or `route.pattern`.";
+    ROUTE_SAME_TABLE = "route-same-table", User, Never, "Two routed tables could be the same table in the target.",
+        "Give them clearly different names in a `map` step, or leave one out with `route.skip`.";
     TRANSACTION_LOST = "transaction-lost", Target, Never, "A target lost the same records of a completed checkpoint several times.";
     RANGE_GONE = "range-gone", User, Never, "The source no longer has records that Weir must read again.";
     RANGE_CHANGED = "range-changed", User, Never, "Records that Weir must read again have changed in the source.";

@@ -62,14 +62,17 @@ pub(crate) enum ExceededLimit {
 }
 
 impl LetterCount {
-    /// Counts the records and dead letters of an epoch. Every sink gets all records, so one sink's
-    /// count is enough.
+    /// Counts the records and dead letters of an epoch. Without `route`, every sink gets all
+    /// records, so one sink's count is enough.
     pub(crate) fn of(decision: &Decision) -> Self {
         let mut lanes: BTreeMap<Lane, Self> = BTreeMap::new();
         for handle in decision.prepared() {
             let lane = lanes.entry(handle.transaction.lane).or_default();
             lane.records = lane.records.max(handle.records_read());
             lane.letters += handle.dead_letters.len() as u64;
+        }
+        for (lane, routes) in &decision.routed {
+            lanes.entry(*lane).or_default().records = routes.read.iter().map(|it| it.records).sum();
         }
         let mut counted = lanes.into_values().fold(Self::default(), Self::and);
         // No handle holds the records that a window takes in.

@@ -50,6 +50,13 @@ pub struct SchemaHistory {
     resynced_after: Option<Epoch>,
     /// The last epoch before the newest migration that may have converted values.
     converted_after: Option<Epoch>,
+    /// After the resync of a routed table, the source's number of the first record that the table
+    /// takes from each split.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) starts: BTreeMap<SplitId, u64>,
+    /// In a pipeline with `route`, the history of each table. The other fields are empty then.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    tables: BTreeMap<String, SchemaHistory>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,6 +82,8 @@ struct PartitionVersion {
 /// The first record of a partition with a schema that the history lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NewSchema {
+    /// The routed table, or nothing.
+    pub(crate) table: String,
     pub(crate) schema: StoredSchema,
     pub(crate) defaults: Vec<(String, String)>,
     pub(crate) null_at_first: Vec<String>,
@@ -102,7 +111,10 @@ pub(crate) struct Resync {
     /// Whether the command has finished. Until then, the pipeline must not read.
     pub(crate) has_offsets: bool,
     pub(crate) sinks: Vec<SinkId>,
-    /// The rows of the snapshot that were read from each topic.
+    /// For a routed table, the time of the command in milliseconds since 1970. The source still
+    /// reads the older snapshots, whose rows must not count.
+    pub(crate) since: Option<i64>,
+    /// The rows of the snapshot that were read from each topic, or for a routed table.
     pub(crate) topics: BTreeMap<String, SnapshotRows>,
 }
 
@@ -172,9 +184,38 @@ impl SchemaHistory {
         serde_json::to_vec(self).unwrap_or_default()
     }
 
-    /// The message of the migration at which the pipeline has stopped.
-    pub fn stop(&self) -> Option<&str> {
-        self.pending.as_ref()?.stop.as_deref()
+    /// The history of a routed table. The empty name gives that of a pipeline without `route`.
+    pub fn of_table(&self, table: &str) -> Option<&Self> {
+        if table.is_empty() {
+            Some(self)
+        } else {
+            self.tables.get(table)
+        }
+    }
+
+    /// Like [`SchemaHistory::of_table`], but begins an empty history for an unknown table.
+    pub fn of_table_mut(&mut self, table: &str) -> &mut Self {
+        if table.is_empty() {
+            self
+        } else {
+            self.tables.entry(table.to_owned()).or_default()
+        }
+    }
+
+    /// Each name for [`SchemaHistory::of_table`], with its history.
+    pub fn all_tables(&self) -> impl Iterator<Item = (&str, &Self)> {
+        let routed = self.tables.iter().map(|(name, it)| (name.as_str(), it));
+        std::iter::once(("", self)).chain(routed)
+    }
+
+    /// The table at whose migration the pipeline has stopped, and the message. Of several routed
+    /// tables, it is the one whose migration is the newest.
+    pub fn stop(&self) -> Option<(&str, &str)> {
+        let stops = self.all_tables().filter_map(|(table, history)| {
+            let pending = history.pending.as_ref()?;
+            Some((pending.new.timestamp, table, pending.stop.as_deref()?))
+        });
+        stops.max().map(|(_, table, message)| (table, message))
     }
 
     /// The last epoch whose records went to a table that a resync has replaced.

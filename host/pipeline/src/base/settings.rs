@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use weir_protocol::window::OUTPUT_LANES;
-use weir_protocol::{Abandoned, Delivery, Hash};
+use weir_protocol::{Abandoned, Delivery, Hash, PipelineId};
 use weir_records::source::SplitOrder;
 use weir_steps::Steps;
+use weir_steps::route::Route;
 
 use crate::base::letter_limits::Limits;
 
@@ -21,6 +22,10 @@ pub struct Settings {
     pub lanes: u32,
     /// What happens to records between the source and the sinks.
     pub steps: Steps,
+    /// Present if each record goes only to the sinks of the table that it names.
+    pub route: Option<Route>,
+    /// A field that Weir removes from the records before the sinks get them.
+    pub omitted_field: Option<String>,
     /// When an epoch ends.
     pub checkpoint: CheckpointConfig,
     /// The delivery guarantee. Every sink supports it.
@@ -40,6 +45,8 @@ pub struct Settings {
     /// A hash of the pipeline as that file has it, and of its plugin files. It covers neither
     /// passwords nor the values of variables, so it is the same on all hosts that share the file.
     pub definition: Hash,
+    /// For a pipeline that `each` has made from a pattern of topics, the name of the configured one.
+    pub template: Option<PipelineId>,
     /// Whether the record ids that idempotent sinks see include the pipeline's name.
     pub record_ids: RecordIds,
     /// Whether the pipeline stops at a migration that may have changed the rows of its copies.
@@ -93,9 +100,9 @@ impl Settings {
         order != SplitOrder::Interleaved && self.passes_records_on()
     }
 
-    /// Whether the steps need to know where each record of a batch ends.
+    /// Whether the host needs to know where each record of a batch ends.
     pub(crate) fn needs_record_ends(&self) -> bool {
-        self.steps.window.is_some()
+        self.steps.window.is_some() || self.route.is_some()
     }
 }
 

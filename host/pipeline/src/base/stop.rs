@@ -38,6 +38,8 @@ pub struct Stop {
     pub then: Then,
     /// The cause of a writer's error, if its sink has named one, or of too many dead letters.
     pub(crate) cause: Option<Cause>,
+    /// The sink that cannot continue, if the error concerns only one.
+    pub(crate) sink: Option<SinkId>,
 }
 
 impl fmt::Display for Stop {
@@ -56,6 +58,15 @@ impl Stop {
             message,
             then,
             cause: None,
+            sink: None,
+        }
+    }
+
+    /// Notes that the error concerns only this sink.
+    pub(crate) fn of_sink(self, sink: &SinkId) -> Self {
+        Self {
+            sink: Some(sink.clone()),
+            ..self
         }
     }
 
@@ -156,6 +167,7 @@ impl Stop {
         };
         Self {
             cause,
+            sink: Some(sink.clone()),
             ..Self::new(
                 error.code(),
                 then,
@@ -233,7 +245,7 @@ impl Stop {
             "sink {sink} permanently rejects record {record} of {place}: {reason}. {advice}, and \
              start Weir again"
         );
-        Self::new(codes::RECORD_REJECTED, Then::EndPipeline, message)
+        Self::new(codes::RECORD_REJECTED, Then::EndPipeline, message).of_sink(sink)
     }
 
     /// The stop for a target that keeps losing a transaction after repeated repairs.
@@ -484,7 +496,9 @@ impl Stop {
 impl From<ProtocolError> for Stop {
     fn from(error: ProtocolError) -> Self {
         let code = match &error {
-            ProtocolError::WrongContents { .. } => codes::PREPARED_WRONG,
+            ProtocolError::WrongContents { .. } | ProtocolError::WrongRoutes { .. } => {
+                codes::PREPARED_WRONG
+            }
             ProtocolError::DecisionTooLarge { .. } => codes::DECISION_TOO_LARGE,
             _ => ledger_codes::INVARIANT_VIOLATED,
         };

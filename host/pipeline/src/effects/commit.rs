@@ -10,8 +10,10 @@ mod timer;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::stream::{self, StreamExt as _};
 use tokio::sync::Mutex;
 use weir_protocol::decide::{AbortAnswer, AfterAbort, after_abort};
 use weir_protocol::{
@@ -23,6 +25,7 @@ use crate::base::clock::{self, Backoff};
 use crate::base::settings::LONGEST_COMMIT_PAUSE;
 use crate::base::stop::{Stop, Then};
 use crate::effects::effect::{EffectError, Effects};
+use crate::effects::router::{OpenedSink, RouteMemory};
 use crate::ports::endpoints::Sink;
 
 pub(crate) use delivery::OnceOutcome;
@@ -34,6 +37,9 @@ pub(crate) use timer::Timers;
 pub(crate) const FIRST_PAUSE: Duration = Duration::from_millis(200);
 /// The longest pause that a plugin can ask for between attempts of a commit.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
+
+/// How many sinks of a routed pipeline are opened at one time.
+const ROUTED_OPENS_AT_ONCE: usize = 8;
 
 /// The committer instances of all sinks, for one generation.
 #[derive(Clone)]
@@ -101,24 +107,34 @@ struct SinkCommitters {
     refused: Option<Stop>,
     has_timer: bool,
     idle: Mutex<Vec<Committer>>,
+    /// Whether an instance was taken since the last [`Committers::close_unused`].
+    was_used: AtomicBool,
 }
 
 impl Committers {
     /// Opens one committer for each sink. If one fails and the last manifest names its target, the
     /// other sinks still commit, and its own commits are retried until it opens. A permanent
-    /// failure ends the start at once, unless another sink owes commits.
+    /// failure ends the start at once, unless another sink owes commits. A routed pipeline gives
+    /// its `memory`, and opens only the sinks that it has not opened before.
     pub(crate) async fn open(
         sinks: &BTreeMap<SinkId, Arc<dyn Sink>>,
         known: Option<&PipelineFacts>,
+        memory: Option<&RouteMemory>,
     ) -> Result<OpenedCommitters, Stop> {
         let mut opened = OpenedCommitters::default();
+        let calls = Vec::from_iter(sinks.values().map(|sink| open_first(&**sink, memory)));
+        let mut answers = stream::iter(calls).buffered(memory.map_or(1, |_| ROUTED_OPENS_AT_ONCE));
         for (id, sink) in sinks {
+            let Some(answer) = answers.next().await else {
+                break;
+            };
             let mut refused = None;
-            let (first, manifest) = match sink.open_committer().await {
-                Ok(first) => {
-                    let manifest = sink.manifest(first.profile());
-                    opened.profiles.insert(id.clone(), first.profile().clone());
-                    (Some(first), manifest)
+            let mut has_timer = false;
+            let (first, manifest) = match answer {
+                Ok((first, shown)) => {
+                    has_timer = shown.has_timer;
+                    opened.profiles.insert(id.clone(), shown.profile);
+                    (first, shown.manifest)
                 }
                 Err(error) => {
                     let before = known.and_then(|facts| facts.manifest.sink(id)).cloned();
@@ -135,7 +151,6 @@ impl Committers {
                 }
             };
             let target = manifest.clone();
-            let has_timer = first.as_ref().is_some_and(Committer::has_timer);
             opened.manifests.push(manifest);
             opened.committers.insert(
                 id.clone(),
@@ -145,6 +160,7 @@ impl Committers {
                     refused,
                     has_timer,
                     idle: Mutex::new(first.into_iter().collect()),
+                    was_used: AtomicBool::new(false),
                 },
             );
         }
@@ -187,6 +203,22 @@ impl Committers {
     /// open.
     pub(crate) fn profile(&self, id: &SinkId) -> Option<&Profile> {
         self.profiles.get(id)
+    }
+
+    /// Closes the instances of each sink that has had no call since the last time, so that a routed
+    /// table without records holds no connection. A sink with a timer keeps its instance, and so
+    /// does a deferred one, whose `open` may write to the target.
+    pub(crate) async fn close_unused(&self) {
+        for pool in self.sinks.values() {
+            let was_used = pool.was_used.swap(false, Ordering::Relaxed);
+            if was_used || pool.has_timer || pool.target.is_deferred() {
+                continue;
+            }
+            let idle = std::mem::take(&mut *pool.idle.lock().await);
+            for committer in idle {
+                pool.put_back(committer, false).await;
+            }
+        }
     }
 
     /// Makes one attempt to abort a transaction.
@@ -240,6 +272,7 @@ impl SinkCommitters {
     }
 
     async fn take(&self) -> Result<Result<Committer, PluginError>, Stop> {
+        self.was_used.store(true, Ordering::Relaxed);
         if let Some(idle) = self.idle.lock().await.pop() {
             return Ok(Ok(idle));
         }
@@ -268,6 +301,29 @@ impl SinkCommitters {
             tracing::debug!(sink = %self.sink.id(), %error, "a committer did not close in time");
         }
     }
+}
+
+/// Opens a sink's first committer, unless `memory` knows what it would show.
+async fn open_first(
+    sink: &dyn Sink,
+    memory: Option<&RouteMemory>,
+) -> Result<(Option<Committer>, OpenedSink), PluginError> {
+    if let Some(known) = memory.and_then(|it| it.lock().opened.get(sink.id()).cloned()) {
+        return Ok((None, known));
+    }
+    let first = sink.open_committer().await?;
+    let shown = OpenedSink {
+        manifest: sink.manifest(first.profile()),
+        profile: first.profile().clone(),
+        has_timer: first.has_timer(),
+    };
+    if let Some(memory) = memory {
+        memory
+            .lock()
+            .opened
+            .insert(sink.id().clone(), shown.clone());
+    }
+    Ok((Some(first), shown))
 }
 
 fn abort_failed(permit: &AbortPermit, error: PluginError) -> Result<AbortAnswer, Stop> {

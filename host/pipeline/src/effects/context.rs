@@ -23,6 +23,7 @@ use crate::effects::commit::{AbortOutcome, Committers};
 use crate::effects::effect::Effects;
 use crate::effects::parked::ParkedSplits;
 use crate::effects::reread::SliceReplayer;
+use crate::effects::router::Router;
 use crate::effects::spools::Spools;
 use crate::ports::endpoints::{Endpoints, Sink};
 use crate::status::progress::Publisher;
@@ -49,6 +50,8 @@ pub(crate) struct GenerationContext {
     pub(crate) spools: Option<Arc<Spools>>,
     pub(crate) effects: Effects,
     pub(crate) attempts: Attempts,
+    /// Present if the pipeline has `route`.
+    pub(crate) router: Option<Router>,
     pub(crate) parked: Arc<ParkedSplits>,
     pub(crate) ledger: Arc<dyn Ledger>,
     pub(crate) shutdown: Shutdown,

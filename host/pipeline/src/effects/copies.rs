@@ -7,18 +7,89 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::SinkId;
 use weir_records::Batch;
-use weir_records::batch::UNKNOWN_TIMESTAMP;
-use weir_records::migration::{NewNames, field_names, null_in_first_row, with_new_names};
+use weir_records::migration::{NewNames, field_names, with_new_names};
 use weir_records::schema::Schema;
+use weir_steps::route::SinkTables;
 
 use crate::base::schema_history::{NewSchema, SchemaHistory, StoredSchema};
 
 /// The most entries in each cache. A full cache is cleared.
 const CACHED_SCHEMAS: usize = 256;
 
-/// The schema history of a running generation.
+/// The schema histories of a running generation. The only table of a pipeline without `route` has
+/// the empty name.
+#[derive(Debug)]
+pub(crate) struct CopyTrackers {
+    /// The history that the generation has begun with. It also has the tables without a tracker.
+    pub(crate) stored: SchemaHistory,
+    by_table: BTreeMap<String, CopyTracker>,
+    tables: SinkTables,
+}
+
+impl CopyTrackers {
+    /// Tracks the tables of `sinks`, which all keep a copy. `is_unsaved` says that the ledger does
+    /// not have `stored` yet.
+    pub(crate) fn new(
+        sinks: Vec<SinkId>,
+        tables: SinkTables,
+        stored: SchemaHistory,
+        is_unsaved: bool,
+    ) -> Self {
+        let mut by_table = BTreeMap::new();
+        for sink in sinks {
+            let table = tables.get(&sink).cloned().unwrap_or_default();
+            let tracker = by_table.entry(table).or_insert_with_key(|table| {
+                let history = stored.of_table(table).cloned().unwrap_or_default();
+                CopyTracker::new(table, history, is_unsaved)
+            });
+            tracker.sinks.push(sink);
+        }
+        Self {
+            stored,
+            by_table,
+            tables,
+        }
+    }
+
+    pub(crate) fn of_table(&self, table: &str) -> Option<&CopyTracker> {
+        self.by_table.get(table)
+    }
+
+    pub(crate) fn of_sink(&self, sink: &SinkId) -> Option<&CopyTracker> {
+        self.of_table(self.tables.get(sink).map_or("", String::as_str))
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = &CopyTracker> {
+        self.by_table.values()
+    }
+
+    /// The table whose migration must be finished before the pipeline writes any record.
+    pub(crate) fn with_begun_migration(&self) -> Option<&CopyTracker> {
+        self.all()
+            .find(|it| it.read(SchemaHistory::has_begun_migration))
+    }
+
+    /// Returns the pipeline's history if it has changed since the last call. The caller must save
+    /// it.
+    pub(crate) fn take_unsaved(&self) -> Option<SchemaHistory> {
+        let mut has_changed = false;
+        for tracker in self.all() {
+            has_changed |= std::mem::take(&mut tracker.lock().is_unsaved);
+        }
+        has_changed.then(|| {
+            let mut whole = self.stored.clone();
+            for tracker in self.all() {
+                *whole.of_table_mut(&tracker.table) = tracker.read(SchemaHistory::clone);
+            }
+            whole
+        })
+    }
+}
+
+/// The schema history of one table.
 #[derive(Debug)]
 pub(crate) struct CopyTracker {
+    pub(crate) table: String,
     /// The sinks that keep a copy.
     pub(crate) sinks: Vec<SinkId>,
     state: Mutex<TrackerState>,
@@ -43,42 +114,46 @@ struct Translation {
 }
 
 impl CopyTracker {
-    /// `is_unsaved` says that the ledger does not have `history` yet.
-    pub(crate) fn new(sinks: Vec<SinkId>, history: SchemaHistory, is_unsaved: bool) -> Self {
+    fn new(table: &str, history: SchemaHistory, is_unsaved: bool) -> Self {
         let state = TrackerState {
             history,
             is_unsaved,
             ..TrackerState::default()
         };
         Self {
-            sinks,
+            table: table.to_owned(),
+            sinks: Vec::new(),
             state: Mutex::new(state),
         }
     }
 
-    /// Notes the schema of a batch that a lane has read. Returns that schema if it is new, so that
-    /// the batch must wait for a migration.
-    pub(crate) fn unknown_schema(&self, batch: &Batch) -> Option<NewSchema> {
+    /// Whether the copies cannot have rows yet, so that a schema needs no migration.
+    pub(crate) fn has_no_rows(&self) -> bool {
+        self.read(|history| history.is_empty() && history.adopted_at.is_none())
+    }
+
+    /// Notes the schema of a record that a lane has read. Returns that schema if it is new, so that
+    /// the record must wait for a migration. The caller must set its `null_at_first`.
+    pub(crate) fn unknown_schema(&self, batch: &Batch, index: u32) -> Option<NewSchema> {
         let schema = batch
-            .schema
-            .as_deref()
+            .schema_at(index)
             .filter(|it| !it.details().is_key_only)?;
+        let record = batch.number(index);
         let state = &mut *self.lock();
         let Some(version) = state.version_of(schema) else {
-            let timestamp = batch.timestamps.as_deref().and_then(<[i64]>::first);
             return Some(NewSchema {
+                table: self.table.clone(),
                 schema: StoredSchema::of(schema),
                 defaults: schema.details().defaults.clone(),
-                null_at_first: null_in_first_row(batch),
+                null_at_first: Vec::new(),
                 split: batch.split.clone(),
-                record: batch.first,
-                timestamp: timestamp.copied().unwrap_or(UNKNOWN_TIMESTAMP),
+                record,
+                timestamp: batch.timestamp(index),
             });
         };
-        state.is_unsaved |=
-            state
-                .history
-                .note_records(&self.sinks, &batch.split, batch.first, version);
+        state.is_unsaved |= state
+            .history
+            .note_records(&self.sinks, &batch.split, record, version);
         None
     }
 
@@ -148,12 +223,6 @@ impl CopyTracker {
         state.is_unsaved = true;
         state.versions.clear();
         state.translations.clear();
-    }
-
-    /// Returns the history if it has changed since the last call. The caller must save it.
-    pub(crate) fn take_unsaved(&self) -> Option<SchemaHistory> {
-        let state = &mut *self.lock();
-        std::mem::take(&mut state.is_unsaved).then(|| state.history.clone())
     }
 
     fn lock(&self) -> MutexGuard<'_, TrackerState> {

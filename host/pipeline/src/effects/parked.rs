@@ -30,10 +30,13 @@ struct ParkedState {
 pub(crate) struct ParkedSplit {
     pub(crate) id: SplitId,
     pub(crate) lane: Lane,
-    pub(crate) shape: BatchShape,
+    /// The batch's schema. It is `None` in a routed pipeline, whose sinks are not asked about it.
+    pub(crate) shape: Option<BatchShape>,
     pub(crate) fit: Fit,
-    /// The batch's schema, if the pipeline's copies must follow a migration to it first.
-    pub(crate) migration: Option<NewSchema>,
+    /// The batch's schemas to which the pipeline's copies must follow a migration first.
+    pub(crate) migrations: Vec<NewSchema>,
+    /// The timestamp up to which `migrations` has all new schemas of the split.
+    pub(crate) checked_until: i64,
 }
 
 impl ParkedSplits {
@@ -42,7 +45,7 @@ impl ParkedSplits {
     pub(crate) fn pass(&self, split: ParkedSplit) -> bool {
         let state = &mut *self.lock();
         let is_admitted =
-            split.migration.is_none() && state.admitted.as_ref() == Some(&split.shape);
+            split.migrations.is_empty() && split.shape.is_some() && state.admitted == split.shape;
         let passes = is_admitted || split.fit == Fit::Fits;
         state.is_unused &= !is_admitted;
         state.splits.retain(|other| other.id != split.id);
@@ -70,13 +73,17 @@ impl ParkedSplits {
     /// The new schemas for which the splits wait. The list is empty if any split waits for
     /// something else, because that split's records may be older.
     pub(crate) fn migrations(&self) -> Vec<NewSchema> {
-        let all = self
-            .lock()
-            .splits
-            .iter()
-            .map(|split| split.migration.clone())
-            .collect();
-        Option::unwrap_or_default(all)
+        let splits = &self.lock().splits;
+        if splits.iter().any(|split| split.migrations.is_empty()) {
+            return Vec::new();
+        }
+        splits.iter().flat_map(|it| it.migrations.clone()).collect()
+    }
+
+    /// The timestamp up to which [`ParkedSplits::migrations`] has the new schemas of all splits.
+    pub(crate) fn checked_until(&self) -> i64 {
+        let all = self.lock().splits.iter().map(|it| it.checked_until).min();
+        all.unwrap_or(i64::MAX)
     }
 
     /// Admits the schema of one parked split, and returns all parked splits so that they can try
@@ -87,9 +94,9 @@ impl ParkedSplits {
         state.admitted = state
             .splits
             .iter()
-            .filter(|split| split.migration.is_none())
+            .filter(|split| split.migrations.is_empty())
             .min_by_key(|split| split.fit)
-            .map(|split| split.shape.clone());
+            .and_then(|split| split.shape.clone());
         state.is_unused = state.admitted.is_some();
         self.is_due.store(false, Relaxed);
         std::mem::take(&mut state.splits)

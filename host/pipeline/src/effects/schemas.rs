@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::{Generation, SinkId};
+use weir_records::migration::{NewNames, with_new_names};
 use weir_records::schema::{self, Header, Memo, Schema};
 use weir_records::{Batch, Cause, Format, Input, PluginError};
 use weir_steps::{Inputs, Steps};
 
-use crate::effects::copies::CopyTracker;
+use crate::base::settings::DEAD_LETTER_SINK;
+use crate::effects::copies::CopyTrackers;
 
 /// The schema and the CSV header of a batch, which together determine its columns.
 #[derive(Clone, Debug)]
@@ -23,6 +25,13 @@ impl BatchShape {
         Self {
             schema: batch.schema.clone(),
             header: batch.header.clone(),
+        }
+    }
+
+    pub(crate) fn of_schema(schema: Arc<Schema>) -> Self {
+        Self {
+            schema: Some(schema),
+            header: None,
         }
     }
 }
@@ -103,6 +112,28 @@ impl AwaitedSchemas {
     }
 }
 
+/// A field that no sink of records gets.
+#[derive(Debug)]
+pub(crate) struct OmittedField {
+    names: Arc<NewNames>,
+    memo: Mutex<Memo>,
+}
+
+impl OmittedField {
+    pub(crate) fn new(name: &str) -> Self {
+        Self {
+            names: NewNames::from([(name.to_owned(), None)]).into(),
+            memo: Mutex::default(),
+        }
+    }
+
+    fn removed_from(&self, schema: &Schema) -> Option<Arc<Schema>> {
+        lock(&self.memo).get(schema, |schema| {
+            Some(schema.filtered(|name| !self.names.contains_key(name)))
+        })
+    }
+}
+
 /// Chooses the schemas that the sinks of one generation see.
 #[derive(Debug)]
 pub(crate) struct SinkSchemas {
@@ -111,7 +142,8 @@ pub(crate) struct SinkSchemas {
     pub(crate) fixed: BTreeMap<SinkId, Arc<Schema>>,
     pub(crate) awaited: Arc<AwaitedSchemas>,
     /// Present if a sink keeps a copy of the table whose changes the source delivers.
-    pub(crate) copies: Option<CopyTracker>,
+    pub(crate) copies: Option<CopyTrackers>,
+    pub(crate) omitted: Option<OmittedField>,
     pub(crate) generation: Generation,
     /// Whether any sink has asked for the schemas of the records.
     pub(crate) are_wanted: bool,
@@ -121,7 +153,8 @@ impl SinkSchemas {
     /// The schema with which a sink gets a batch: with the current names of an older schema's
     /// fields, and with the declared types.
     pub(crate) fn of(&self, sink: &SinkId, mut shape: BatchShape) -> Option<Arc<Schema>> {
-        if let Some((copies, schema)) = self.copies.as_ref().zip(shape.schema.as_ref()) {
+        let tracker = self.copies.as_ref().and_then(|all| all.of_sink(sink));
+        if let Some((copies, schema)) = tracker.zip(shape.schema.as_ref()) {
             shape.schema = copies.current_schema(sink, schema).or(shape.schema);
         }
         self.with_types(sink, shape)
@@ -129,11 +162,13 @@ impl SinkSchemas {
 
     /// Applies the declared types to a schema of change events.
     pub(crate) fn declared_over(&self, sink: &SinkId, schema: Schema) -> Option<Arc<Schema>> {
-        let shape = BatchShape {
-            schema: Some(schema.into()),
-            header: None,
-        };
-        self.with_types(sink, shape)
+        self.with_types(sink, BatchShape::of_schema(schema.into()))
+    }
+
+    fn omitted_for(&self, sink: &SinkId) -> Option<&OmittedField> {
+        self.omitted
+            .as_ref()
+            .filter(|_| sink.as_str() != DEAD_LETTER_SINK)
     }
 
     fn with_types(
@@ -141,6 +176,10 @@ impl SinkSchemas {
         sink: &SinkId,
         BatchShape { schema, header }: BatchShape,
     ) -> Option<Arc<Schema>> {
+        let schema = match self.omitted_for(sink) {
+            Some(omitted) => schema.and_then(|schema| omitted.removed_from(&schema)),
+            None => schema,
+        };
         match (self.declared.get(sink), header) {
             (None, _) => self.fixed.get(sink).cloned().or(schema),
             (Some(declared), None) => declared.over(schema.as_deref()),
@@ -152,11 +191,12 @@ impl SinkSchemas {
     /// is the batch itself.
     #[inline]
     pub(crate) fn declare(&self, sink: &SinkId, batch: &Batch) -> Option<Box<Batch>> {
-        let renamed = self
-            .copies
-            .as_ref()
-            .and_then(|it| it.with_current_names(sink, batch).map(Box::new));
-        if !self.declared.contains_key(sink) && !self.fixed.contains_key(sink) {
+        let tracker = self.copies.as_ref().and_then(|all| all.of_sink(sink));
+        let mut renamed = tracker.and_then(|it| it.with_current_names(sink, batch).map(Box::new));
+        if let Some(omitted) = self.omitted_for(sink) {
+            let whole = renamed.as_deref().unwrap_or(batch);
+            renamed = with_new_names(whole, |_| Some(omitted.names.clone())).map(Box::new);
+        } else if !self.declared.contains_key(sink) && !self.fixed.contains_key(sink) {
             return renamed;
         }
         let mut batch = renamed.unwrap_or_else(|| Box::new(batch.clone()));

@@ -53,8 +53,23 @@ pub trait Endpoints: Send + Sync {
         false
     }
 
+    /// Whether those events lack the defaults of all columns.
+    fn hides_defaults(&self) -> bool {
+        false
+    }
+
     /// Every sink for these formats, including the dead-letter sink.
     fn sinks(&self, inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>>;
+
+    /// Whether the configured sinks are templates for the sinks of routed tables.
+    fn is_routed(&self) -> bool {
+        false
+    }
+
+    /// The sinks of one routed table. They take the place of those in [`Endpoints::sinks`].
+    fn sinks_of_table(&self, _inputs: &Inputs, _table: &str) -> Vec<Arc<dyn Sink>> {
+        Vec::new()
+    }
 
     /// The store for a window's files. No other pipeline or ledger uses it.
     fn state_store(&self, ledger: LedgerId) -> Arc<dyn StateStore>;

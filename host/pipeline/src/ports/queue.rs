@@ -9,7 +9,7 @@ use weir_ledger::queues::Queue;
 use weir_protocol::{Hash, PipelineId, ProtocolError, SinkId};
 use weir_records::Input;
 
-pub use source::{QueueSource, encode};
+pub use source::{QueueSource, encode, table_of};
 
 const HASH_DIGITS: usize = 10;
 

@@ -23,7 +23,11 @@ pub struct ConfigurationVersion {
 impl ConfigurationVersion {
     /// Identifies the configuration that has these pipelines.
     pub fn of<'a>(pipelines: impl IntoIterator<Item = (&'a PipelineId, &'a Settings)>) -> Self {
-        let pipelines = BTreeMap::from_iter(pipelines);
+        // Two hosts with the same file may have found different topics for a pattern.
+        let as_configured = |(id, settings): (_, &'a Settings)| {
+            (settings.template.as_ref().unwrap_or(id), settings)
+        };
+        let pipelines = BTreeMap::from_iter(pipelines.into_iter().map(as_configured));
         let definitions: String = pipelines
             .iter()
             .map(|(id, settings)| format!("{id} {}\n", settings.definition))

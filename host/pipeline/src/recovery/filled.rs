@@ -17,8 +17,8 @@ use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 
 /// The sinks whose targets hold records, according to the decisions that the ledger still lists.
-/// The epochs up to `resynced_after` do not count, because their tables were moved aside.
-pub fn by_decisions(facts: &PipelineFacts, resynced_after: Option<Epoch>) -> BTreeSet<SinkId> {
+/// The epochs before a table's resync in `history` do not count, because it was moved aside.
+pub fn by_decisions(facts: &PipelineFacts, history: &SchemaHistory) -> BTreeSet<SinkId> {
     let Ok(state) = PipelineState::from_facts(facts) else {
         return BTreeSet::new();
     };
@@ -35,14 +35,18 @@ pub fn by_decisions(facts: &PipelineFacts, resynced_after: Option<Epoch>) -> BTr
             .joined
             .get(&transaction.sink)
             .is_some_and(|first| transaction.epoch < *first);
-        handle.records() > 0 && !is_unsent && !is_elsewhere
+        let table = handle.routed.as_ref().map_or("", |share| &share.table);
+        let resynced_after = history
+            .of_table(table)
+            .and_then(SchemaHistory::resynced_after);
+        let is_moved_aside = Some(transaction.epoch) <= resynced_after;
+        handle.records() > 0 && !is_unsent && !is_elsewhere && !is_moved_aside
     };
     let decisions = facts
         .decisions
         .iter()
         .rev()
-        .take_while(|decision| decision.rewound_to != Some(Epoch::GENESIS))
-        .filter(|decision| Some(decision.epoch) > resynced_after);
+        .take_while(|decision| decision.rewound_to != Some(Epoch::GENESIS));
     decisions
         .flat_map(|decision| decision.prepared())
         .filter(has_filled)
@@ -50,10 +54,17 @@ pub fn by_decisions(facts: &PipelineFacts, resynced_after: Option<Epoch>) -> BTr
         .collect()
 }
 
-/// Removes the notes of all filled tables. A rewind to the beginning and a resync call this.
-pub(crate) async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<(), LedgerError> {
+/// Removes the notes of the filled tables of these sinks, or of all. A rewind to the beginning and
+/// a resync call this.
+pub(crate) async fn forget(
+    ledger: &dyn Ledger,
+    facts: &PipelineFacts,
+    only: Option<&[SinkId]>,
+) -> Result<(), LedgerError> {
     let mut notes = ledger.notes(&facts.pipeline).await?;
-    notes.retain(|note| matches!(note, Note::Filled { .. }));
+    notes.retain(
+        |note| matches!(note, Note::Filled { sink, .. } if only.is_none_or(|it| it.contains(sink))),
+    );
     if notes.is_empty() {
         Ok(())
     } else {
@@ -114,10 +125,10 @@ impl UnfilledTables {
         }
         if *pipeline == context.pipeline {
             let copies = context.effects.schemas.copies.as_ref();
-            let resynced_after =
-                copies.and_then(|copies| copies.read(SchemaHistory::resynced_after));
+            let empty = SchemaHistory::default();
+            let history = copies.map_or(&empty, |copies| &copies.stored);
             unfilled
-                .note(context, &by_decisions(facts, resynced_after))
+                .note(context, &by_decisions(facts, history))
                 .await?;
         }
         Ok(unfilled)

@@ -4,27 +4,54 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use weir_protocol::{PreparedHandle, ProtocolError, SplitId, Transaction};
+use weir_records::source::BatchLimits;
 use weir_records::{Batch, Bounds, Profile, Size};
+use weir_steps::route::TableReader;
 
 use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 use crate::effects::reread::{ReplayCursor, SliceReplayer};
+use crate::effects::router::{Router, table_reader};
 use crate::writing::window;
 
 pub(super) struct TransactionReader<'a> {
     handle: &'a PreparedHandle,
     cursor: ReplayCursor<'a>,
     rejected: BTreeSet<(&'a SplitId, u64)>,
+    /// Present if the transaction holds only the records of one table.
+    table: Option<TableFilter<'a>>,
     waiting: VecDeque<Batch>,
     /// The number of the slices' records that this reader has returned or skipped.
     passed: u64,
+}
+
+/// Selects the records of a routed table, as the first read has done.
+struct TableFilter<'a> {
+    table: &'a str,
+    reader: TableReader,
+    router: &'a Router,
+    limits: BatchLimits,
+    spans_gaps: bool,
+}
+
+impl TableFilter<'_> {
+    fn select(&mut self, batch: &Batch) -> Vec<Batch> {
+        let is_own = |index: &u32| {
+            self.reader
+                .read_at(batch, *index, |name| name == self.table)
+                == Ok(true)
+                && !self.router.is_before_resync(self.table, batch, *index)
+        };
+        let own = (0..batch.count).filter(is_own).map(|index| (batch, index));
+        Batch::gather(own, self.limits, self.spans_gaps).collect()
+    }
 }
 
 impl<'a> TransactionReader<'a> {
     /// Opens a reader at the first record of `handle`. `profile` limits the size of batches of dead
     /// letters.
     pub(super) async fn open(
-        context: &GenerationContext,
+        context: &'a GenerationContext,
         replay: &'a SliceReplayer,
         handle: &'a PreparedHandle,
         profile: &Profile,
@@ -42,7 +69,18 @@ impl<'a> TransactionReader<'a> {
             .iter()
             .map(|one| (&one.split, one.record))
             .collect();
+        let table = match handle.routed.as_ref().zip(context.router.as_ref()) {
+            Some((share, router)) => Some(TableFilter {
+                table: &share.table,
+                reader: table_reader(&share.field, &context.inputs.sinks)?,
+                router,
+                limits: replay.limits,
+                spans_gaps: profile.gaps,
+            }),
+            None => None,
+        };
         let mut held = Self {
+            table,
             handle,
             cursor,
             rejected,
@@ -74,10 +112,15 @@ impl<'a> TransactionReader<'a> {
             let Some(batch) = self.cursor.next().await? else {
                 break;
             };
-            self.waiting = batch
-                .without(|record| self.rejected.contains(&(&batch.split, record)))
-                .ok_or_else(|| uncuttable(&batch))?
-                .into();
+            let own = match &mut self.table {
+                Some(filter) => filter.select(&batch),
+                None => vec![batch],
+            };
+            for batch in own {
+                let parts = batch.without(|record| self.rejected.contains(&(&batch.split, record)));
+                self.waiting
+                    .extend(parts.ok_or_else(|| uncuttable(&batch))?);
+            }
         }
         Ok(None)
     }

@@ -35,7 +35,6 @@ use weir_steps::Inputs;
 use crate::base::checkpoint::CheckpointRequests;
 use crate::base::clock;
 use crate::base::lease::Lease;
-use crate::base::schema_history::SchemaHistory;
 use crate::base::settings::Settings;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::{Stop, Then};
@@ -56,7 +55,7 @@ use phase::DriverPhase;
 use publish::SourceFigures;
 use scan_state::ScanStateSaver;
 use settle::Commits;
-use snapshot::SnapshotWait;
+use snapshot::SnapshotWaits;
 
 /// How long decided handles may take to commit once the pipeline is asked to stop.
 pub(crate) const COMMIT_GRACE: Duration = Duration::from_secs(30);
@@ -66,6 +65,14 @@ const SHOW_EVERY: Duration = Duration::from_millis(200);
 const CLOSE_WAIT: Duration = Duration::from_secs(15);
 /// How long an ending generation waits for the ledger to store a note or the source's scan state.
 const NOTE_WAIT: Duration = Duration::from_secs(5);
+
+/// The time until the next multiple of [`CONFIRM_EVERY`] on the wall clock. All idle pipelines thus
+/// wake together, which takes much less CPU time than a wake-up for each.
+fn until_next_confirmation(now_ms: i64) -> Duration {
+    let passed = u128::from(now_ms.unsigned_abs()) % CONFIRM_EVERY.as_millis();
+    let left = CONFIRM_EVERY.saturating_sub(Duration::from_millis(passed as u64));
+    left.max(SHOW_EVERY)
+}
 
 /// How a generation ended without a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,9 +84,9 @@ pub(crate) enum GenerationEnd {
     /// A shutdown was requested, and there was no time to finish the epoch or to commit it. The
     /// next start continues that work.
     Outstanding,
-    /// A sink has changed its table for a migration, so the pipeline needs new instances.
-    /// Everything read is visible.
-    Migrated,
+    /// The pipeline needs new instances, because a sink has changed its table for a migration, or
+    /// because the records name new tables. Everything read is visible.
+    TablesChanged,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,6 +117,7 @@ pub(crate) struct GenerationSetup<'a> {
     pub(crate) unused_for: Option<Duration>,
     pub(crate) purpose: GenerationPurpose,
     pub(crate) awaited: Arc<crate::effects::schemas::AwaitedSchemas>,
+    pub(crate) route_memory: Arc<crate::effects::router::RouteMemory>,
     pub(crate) epoch_limit: Arc<crate::base::epoch_limit::AdaptiveEpochLimit>,
 }
 
@@ -192,7 +200,7 @@ struct Driver<'a> {
     deliveries: Deliveries,
     sweeper: Sweeper,
     unfilled: UnfilledTables,
-    snapshot: SnapshotWait,
+    snapshots: SnapshotWaits,
     ages: Ages,
     scan_state: ScanStateSaver,
     figures: SourceFigures,
@@ -226,7 +234,7 @@ impl Driver<'_> {
             let ending = self.finished().await?;
             if self.purpose == GenerationPurpose::Run {
                 let is_at_end = ending == Some(GenerationEnd::EndOfInput);
-                self.snapshot
+                self.snapshots
                     .advance(&self.context, self.decisions.state(), is_at_end)
                     .await?;
             }
@@ -236,7 +244,7 @@ impl Driver<'_> {
             if self.may_fill() && self.undecided() == 0 {
                 self.decide_beginnings().await?;
             }
-            if self.may_fill() && self.is_all_visible() && Box::pin(self.migrate()).await {
+            if self.may_fill() && self.is_all_visible() && Box::pin(self.change_tables()).await {
                 continue;
             }
             if self.may_fill() {
@@ -269,7 +277,7 @@ impl Driver<'_> {
         let publish_after = if self.commits.are_running() || (is_filling && is_busy) {
             SHOW_EVERY
         } else {
-            CONFIRM_EVERY
+            until_next_confirmation(context.endpoints.wall_clock().now_ms())
         };
         // The order is: ends of the generation, operator requests, finished work, timers. The
         // earlier branches fire rarely, so they cannot starve the later ones.
@@ -340,7 +348,9 @@ impl Driver<'_> {
             && !self.commits.owe_repairs();
         let has_connections =
             self.undecided() == 0 || !self.context.effects.connections.is_rationed();
-        let may_change_tables = self.is_all_visible() || !self.context.parked.is_due();
+        // The sinks of a routed pipeline are not asked in advance, so any epoch may change a table.
+        let changes_tables = self.context.parked.is_due() || self.context.router.is_some();
+        let may_change_tables = self.is_all_visible() || !changes_tables;
         is_free
             && has_connections
             && may_change_tables
@@ -367,22 +377,21 @@ impl Driver<'_> {
             .next()
     }
 
-    /// Follows a migration of the source, if one is due. Returns whether the generation ends for it.
-    async fn migrate(&mut self) -> bool {
+    /// Follows a migration of the source or adds routed tables, if that is due. Returns whether the
+    /// generation ends for it.
+    async fn change_tables(&mut self) -> bool {
         let context = self.context.clone();
-        let Some(copies) = &context.effects.schemas.copies else {
-            return false;
+        let changed = match &context.router {
+            Some(router) if router.has_new_tables() => Ok(true),
+            _ => migrate::follow(&context, self.decisions.state().head().epoch).await,
         };
-        if !context.parked.is_due() && !copies.read(SchemaHistory::has_begun_migration) {
-            return false;
-        }
-        let epoch = self.decisions.state().head().epoch;
-        match migrate::follow(&context, context.parked.migrations(), epoch).await {
+        match changed {
             Ok(false) => return false,
             // The deadline spares the wait for pending aborts, which the next generation takes over.
-            Ok(true) => self
-                .phase
-                .close(GenerationEnd::Migrated, Some(clock::now() + COMMIT_GRACE)),
+            Ok(true) => self.phase.close(
+                GenerationEnd::TablesChanged,
+                Some(clock::now() + COMMIT_GRACE),
+            ),
             Err(stop) => self.phase.fail(stop),
         }
         true
@@ -391,6 +400,10 @@ impl Driver<'_> {
     async fn fill(&mut self) {
         if self.context.parked.is_due() && self.is_all_visible() {
             self.lanes.resume(self.context.parked.admit()).await;
+        }
+        if let Some(router) = &self.context.router {
+            router.begin_epoch();
+            self.context.committers.close_unused().await;
         }
         let epoch = self.next_epoch();
         self.ages.begun(epoch);

@@ -28,6 +28,9 @@ pub struct ResyncPlan {
     pub topics: BTreeSet<String>,
     /// The sinks that get new tables.
     pub sinks: Vec<SinkId>,
+    /// The routed table to resync, and the present time in milliseconds since 1970. The splits
+    /// then stay where they are, and only that table skips the records up to `seeks`.
+    pub table: Option<(String, i64)>,
 }
 
 /// Skips the older events, gives up the dead letters, and forgets the old tables. The pipeline
@@ -45,16 +48,27 @@ pub async fn resync(
     let mut resync = Resync {
         has_offsets: false,
         sinks: plan.sinks,
+        since: plan.table.as_ref().map(|(_, now)| *now),
         topics: topics.collect(),
     };
-    let mut history = SchemaHistory::of_resync(resync.clone(), facts.head.epoch);
+    let table = plan.table.as_ref().map_or("", |(table, _)| table);
+    let mut history = SchemaHistory::load(&**ledger, &facts.pipeline)
+        .await
+        .map_err(Stop::from_ledger)?;
+    let own = history.of_table_mut(table);
+    *own = SchemaHistory::of_resync(resync.clone(), facts.head.epoch);
+    if plan.table.is_some() {
+        let ends = plan.seeks.iter();
+        own.starts = ends.map(|(split, seek)| (split.clone(), seek.to)).collect();
+    }
     history
         .save(&**ledger, facts)
         .await
         .map_err(Stop::from_ledger)?;
-    if !plan.positions.is_empty() {
+    if plan.table.is_none() && !plan.positions.is_empty() {
         set_positions(ledger, lease, facts, &plan.positions, &plan.seeks).await?;
     }
+    let only = plan.table.as_ref().map(|_| resync.sinks.as_slice());
     let facts = ledger
         .peek(&facts.pipeline)
         .await
@@ -62,34 +76,41 @@ pub async fn resync(
     let facts =
         facts.ok_or_else(|| Stop::internal("the ledger has lost the pipeline".to_owned()))?;
     // This follows the move, which can reopen dead letters that an earlier rewind had marked.
-    drop_older_records(ledger, &facts, &resync.sinks)
+    drop_older_records(ledger, &facts, &resync.sinks, only)
         .await
         .map_err(Stop::from_ledger)?;
-    filled::forget(&**ledger, &facts)
+    filled::forget(&**ledger, &facts, only)
         .await
         .map_err(Stop::from_ledger)?;
     resync.has_offsets = true;
-    history.resync = Some(resync);
+    history.of_table_mut(table).resync = Some(resync);
     Ok(history
         .save(&**ledger, &facts)
         .await
         .map_err(Stop::from_ledger)?)
 }
 
-/// Empties the pipeline's replay queues, and discards its unresolved dead letters.
+/// Empties the pipeline's replay queues, and discards its unresolved dead letters. With `only`, the
+/// other sinks keep theirs.
 async fn drop_older_records(
     ledger: &Arc<dyn Ledger>,
     facts: &PipelineFacts,
     sinks: &[SinkId],
+    only: Option<&[SinkId]>,
 ) -> Result<(), LedgerError> {
-    skip_replays(ledger, &facts.pipeline).await?;
+    skip_replays(ledger, &facts.pipeline, only).await?;
     let Some(store) = ledger.clone().queues() else {
         return Ok(());
     };
     let mut discards = Vec::new();
     for ((name, refused_by), listed) in store.book(&facts.pipeline).await?.listed {
         let lacking = refused_by.as_ref().map_or(sinks, std::slice::from_ref);
-        for sink in lacking.iter().filter(|_| listed.state == State::Open) {
+        let is_resynced = |sink: &&SinkId| only.is_none_or(|only| only.contains(sink));
+        for sink in lacking
+            .iter()
+            .filter(|_| listed.state == State::Open)
+            .filter(is_resynced)
+        {
             discards.push(Discard {
                 letter: listed.key(&name),
                 name: name.clone(),

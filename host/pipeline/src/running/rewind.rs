@@ -8,7 +8,7 @@ use weir_ledger::{Decided, Ledger, LedgerError};
 use weir_protocol::decide::{CannotRewind, Rewind, rewind, seek};
 use weir_protocol::invariants::{Event, Monitor};
 use weir_protocol::{
-    Decision, Epoch, PipelineFacts, PipelineId, PipelineState, Positions, Seek, SplitId,
+    Decision, Epoch, PipelineFacts, PipelineId, PipelineState, Positions, Seek, SinkId, SplitId,
 };
 
 use crate::base::lease::Lease;
@@ -47,7 +47,7 @@ pub async fn set_back(
     let planned = rewind(history, to).map_err(RewindError::Cannot)?;
     let decision = record(ledger, lease, history, planned.decision).await?;
     if to == Epoch::GENESIS {
-        skip_replays(ledger, &history.pipeline)
+        skip_replays(ledger, &history.pipeline, None)
             .await
             .map_err(Stop::from_ledger)?;
     }
@@ -97,7 +97,7 @@ async fn record(
         ..planned
     };
     if decision.rewound_to == Some(Epoch::GENESIS) {
-        filled::forget(ledger.as_ref(), &history)
+        filled::forget(ledger.as_ref(), &history, None)
             .await
             .map_err(Stop::from_ledger)?;
         forget_schemas(ledger.as_ref(), &history)
@@ -175,6 +175,7 @@ pub async fn start_over(
 pub(super) async fn skip_replays(
     ledger: &Arc<dyn Ledger>,
     pipeline: &PipelineId,
+    only: Option<&[SinkId]>,
 ) -> Result<(), LedgerError> {
     let Some(queues) = ledger.clone().queues() else {
         return Ok(());
@@ -184,6 +185,7 @@ pub(super) async fn skip_replays(
         .await?
         .iter()
         .filter(|queue| queue.pipeline == *pipeline && !queue.waiting.is_empty())
+        .filter(|queue| only.is_none_or(|sinks| sinks.contains(&queue.sink)))
     {
         let state = ledger
             .peek(&queue.id)

@@ -18,6 +18,7 @@ use crate::base::epoch_limit::AdaptiveEpochLimit;
 use crate::base::lease::Lease;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::{Stop, Then};
+use crate::effects::router::RouteMemory;
 use crate::ports::endpoints::Pipeline;
 use crate::recovery::sweep::QuietTimes;
 use crate::running::driver::{
@@ -49,6 +50,7 @@ pub(crate) struct Supervisor {
     /// process may have crashed.
     pub(crate) timers_done: bool,
     pub(crate) awaited: Arc<crate::effects::schemas::AwaitedSchemas>,
+    pub(crate) route_memory: Arc<RouteMemory>,
     pub(crate) epoch_limit: Arc<AdaptiveEpochLimit>,
     pub(crate) rotation: RotationRetries,
 }
@@ -75,6 +77,7 @@ impl Supervisor {
             unused_for: None,
             timers_done: false,
             awaited: Arc::default(),
+            route_memory: Arc::default(),
             epoch_limit: Arc::default(),
             rotation: RotationRetries::new(clock::now()),
         }
@@ -122,8 +125,8 @@ impl Supervisor {
             let records = self.publisher.records();
             let began = clock::now();
             let mut stop = match self.generation(GenerationPurpose::Run).await {
-                Ok(GenerationEnd::Migrated) if !self.shutdown.asked() => continue,
-                Ok(GenerationEnd::Migrated) => return Ok(GenerationEnd::ShutDown),
+                Ok(GenerationEnd::TablesChanged) if !self.shutdown.asked() => continue,
+                Ok(GenerationEnd::TablesChanged) => return Ok(GenerationEnd::ShutDown),
                 Ok(ending) => return Ok(ending),
                 Err(stop) => stop,
             };
@@ -297,7 +300,9 @@ impl Supervisor {
     /// that end the pipeline or the host.
     async fn settle(&mut self) -> Result<(), Stop> {
         match Box::pin(self.generation(GenerationPurpose::SettleOnly)).await {
-            Ok(GenerationEnd::ShutDown | GenerationEnd::EndOfInput | GenerationEnd::Migrated) => {
+            Ok(
+                GenerationEnd::ShutDown | GenerationEnd::EndOfInput | GenerationEnd::TablesChanged,
+            ) => {
                 tracing::info!(
                     pipeline = %self.id,
                     "all transactions of earlier runs are committed or aborted"
@@ -428,10 +433,11 @@ impl Supervisor {
             unused_for: self.unused_for,
             purpose,
             awaited: self.awaited.clone(),
+            route_memory: self.route_memory.clone(),
             epoch_limit: self.epoch_limit.clone(),
         };
         let GenerationResult {
-            result,
+            mut result,
             generation,
             cut_off,
             timers_done,
@@ -440,7 +446,8 @@ impl Supervisor {
             self.quiet_times.add(generation, cut_off);
             self.timers_done = timers_done;
         }
-        if let Err(stop) = &result {
+        if let Err(stop) = &mut result {
+            self.route_memory.advise(stop);
             self.requests.failed(stop);
         }
         result

@@ -17,6 +17,9 @@ use crate::status::progress::{
 
 /// The shortest time between two writes of the host status.
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
+/// A host with many pipelines looks for changes less often, because each look visits all of them.
+const PAUSE_PER_PIPELINE: Duration = Duration::from_millis(5);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// The shortest time between two writes of the host status if only figures have changed, and no
 /// state.
 const FIGURES_WRITE_INTERVAL: Duration = Duration::from_secs(5);
@@ -190,7 +193,8 @@ pub async fn keep_writing(
             figures_due = clock::now() + FIGURES_WRITE_INTERVAL;
         }
         // The progress of 200 pipelines changes a thousand times a second.
-        clock::sleep(WRITE_INTERVAL).await;
+        let pause = PAUSE_PER_PIPELINE * written.0.len() as u32;
+        clock::sleep(pause.clamp(WRITE_INTERVAL, LONGEST_PAUSE)).await;
         // The order of the branches does not matter, because both lead to the same check.
         tokio::select! {
             biased;

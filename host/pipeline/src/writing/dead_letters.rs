@@ -291,11 +291,20 @@ impl EpochLetters {
 
     /// The records that this sink refused or the source could not decode.
     pub(crate) fn rejected_by(&self, sink: &SinkId) -> Vec<RejectedRecord> {
+        self.rejected_where(|by| by.is_none_or(|by| by == sink))
+    }
+
+    /// The records that a routed sink has got and rejected.
+    pub(crate) fn rejected_only_by(&self, sink: &SinkId) -> Vec<RejectedRecord> {
+        self.rejected_where(|by| by == Some(sink))
+    }
+
+    fn rejected_where(&self, applies: impl Fn(Option<&SinkId>) -> bool) -> Vec<RejectedRecord> {
         let mut rejected = Vec::new();
         for ((split, record), (_, refusals)) in &self.all {
             let by_it = refusals
                 .iter()
-                .find(|refusal| refusal.sink.as_ref().is_none_or(|by| by == sink));
+                .find(|refusal| applies(refusal.sink.as_ref()));
             rejected.extend(by_it.map(|refusal| RejectedRecord {
                 split: split.clone(),
                 record: *record,

@@ -6,7 +6,8 @@
 //! epoch is full. `gate` asks the sinks about a new schema, `output` takes each batch, `part` holds
 //! the lane's share of an epoch, and `write` calls the sinks. `ending` and `letters` prepare at the
 //! barrier, and `read_log` tracks the records read. `narrow` and `bisect` find records that a
-//! target refuses without naming them.
+//! target refuses without naming them. In a pipeline with `route`, `route_gate` takes the place of
+//! `gate`, and `routed` keeps the records until the barrier.
 
 mod bisect;
 mod bounded;
@@ -19,6 +20,8 @@ mod output;
 mod part;
 mod queue;
 mod read_log;
+mod route_gate;
+mod routed;
 mod write;
 
 use std::collections::BTreeMap;
@@ -38,8 +41,9 @@ use crate::base::clock;
 use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 use crate::effects::reread::SliceReplayer;
+use crate::effects::router::table_reader;
 
-use bounded::{BoundedReader, EpochBudget};
+use bounded::{BoundedReader, EpochBudget, Gate};
 pub(crate) use counts::{EpochCounters, ReadTotals};
 use ending::{PrepareResult, Preparer};
 use gate::SchemaGate;
@@ -47,6 +51,7 @@ pub(crate) use output::{Collector, LaneOutput};
 use part::EpochPart;
 use queue::SplitQueue;
 use read_log::TurnStart;
+use route_gate::RouteGate;
 use write::WriterState;
 pub(crate) use write::close;
 
@@ -174,6 +179,12 @@ impl LaneWorker {
             .iter()
             .filter(|sink| sink.dead_letters || context.manifest.feeds(*lane, sink))
         {
+            // A routed table gets its writer with its first records.
+            if context.router.is_some() && !sink.dead_letters {
+                let profile = context.committers.profile(&sink.sink);
+                bounds = bounds.and(profile.map(|it| it.bounds).unwrap_or_default());
+                continue;
+            }
             let writer = context.open_writer(&sink.sink, *lane).await?;
             match self.output.writers() {
                 Some(writers) if !sink.dead_letters => {
@@ -185,8 +196,15 @@ impl LaneWorker {
                 _ => self.preparer.letter_writer = Some((sink.sink.clone(), writer)),
             }
         }
-        self.budget = (self.setup.fills_epoch && (looks || !bounds.is_unbounded()))
-            .then(|| Arc::new(EpochBudget::new(bounds, looks.then(SchemaGate::default))));
+        let gate = match &context.router {
+            Some(router) => {
+                let reader = table_reader(&router.route.field, &context.inputs.sinks)?;
+                Some(Gate::Routes(Box::new(RouteGate::new(reader))))
+            }
+            None => looks.then(|| Gate::Schemas(SchemaGate::default())),
+        };
+        self.budget = (self.setup.fills_epoch && (gate.is_some() || !bounds.is_unbounded()))
+            .then(|| Arc::new(EpochBudget::new(bounds, gate)));
         Ok(())
     }
 
@@ -310,10 +328,7 @@ impl LaneWorker {
                 self.setup.counts.touch(part.epoch);
             }
         }
-        if let Some(gate) = self.budget.as_ref().and_then(|budget| budget.gate.as_ref())
-            && let Some((shape, writers)) = gate.take_new().zip(self.output.writers())
-            && !Box::pin(gate.ask(&self.setup, writers, &split, shape)).await?
-        {
+        if self.budget.is_some() && Box::pin(self.park_if_held(&split)).await? {
             self.is_parked = self.setup.context.keeps_order();
             end = if self.is_parked {
                 TurnEnd::More
@@ -328,6 +343,20 @@ impl LaneWorker {
             TurnEnd::SplitEnded => {}
         }
         Ok(())
+    }
+
+    /// Parks a split if its reader has held records back that cannot pass now. Returns whether it
+    /// has.
+    async fn park_if_held(&mut self, split: &SplitId) -> Result<bool, Stop> {
+        let gate = self.budget.as_ref().and_then(|budget| budget.gate.as_ref());
+        match (gate, &self.setup.context.router) {
+            (Some(Gate::Routes(gate)), Some(router)) => gate.park(&self.setup, router, split),
+            (Some(Gate::Schemas(gate)), _) => match gate.take_new().zip(self.output.writers()) {
+                Some((shape, writers)) => Ok(!gate.ask(&self.setup, writers, split, shape).await?),
+                None => Ok(false),
+            },
+            (Some(Gate::Routes(_)) | None, _) => Ok(false),
+        }
     }
 
     async fn open(&mut self, split: &SplitId) -> Result<Box<dyn SplitReader>, Stop> {
@@ -377,8 +406,9 @@ impl LaneWorker {
             shares += if is_fragment { 1 } else { FRAGMENTS_PER_BATCH };
             match read {
                 Read::Batch(batch) => {
+                    let gate = self.budget.as_ref().and_then(|budget| budget.route_gate());
                     self.output
-                        .take(&self.setup, part, &batch, start, times)
+                        .take(&self.setup, part, (&batch, gate), start, times)
                         .await?
                 }
                 Read::Undecodable(bad) => {
@@ -426,10 +456,11 @@ impl LaneWorker {
     fn is_full(&self) -> bool {
         self.setup.counts.is_full()
             || self.budget.as_ref().is_some_and(|budget| budget.is_full())
-            || self
-                .part
-                .as_ref()
-                .is_some_and(|part| part.letters.fill_an_epoch())
+            || self.part.as_ref().is_some_and(|part| {
+                let router = self.setup.context.router.as_ref();
+                part.letters.fill_an_epoch()
+                    || router.is_some_and(|it| part.routed.fill_an_epoch(it))
+            })
     }
 
     fn position(&self, split: &SplitId) -> Option<&Position> {
@@ -449,7 +480,7 @@ impl LaneWorker {
         self.finish_ending().await?;
         self.positions.extend(part.positions.clone());
         let writers = self.output.writers().into_iter().flatten();
-        let written = writers
+        let mut written: BTreeMap<_, _> = writers
             .map(|(id, writing)| {
                 (
                     id.clone(),
@@ -458,7 +489,15 @@ impl LaneWorker {
             })
             .collect();
         let spare = self.preparer.take_spare();
-        self.use_spare(spare);
+        if self.setup.context.router.is_some() {
+            written.extend(
+                spare
+                    .into_iter()
+                    .map(|(id, it)| (id, WriterState::Idle(it))),
+            );
+        } else {
+            self.use_spare(spare);
+        }
         self.preparer.begin(self.setup.clone(), part, written);
         // Let the new task start. It is queued on this thread.
         tokio::task::yield_now().await;

@@ -90,6 +90,7 @@ pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind
             .find(|decision| decision.epoch == to)
             .and_then(|then| Some(then.state.as_ref()?.repeated())),
         once: Vec::new(),
+        routed: Default::default(),
     };
     Ok(Rewind {
         decision,
@@ -125,6 +126,7 @@ pub fn seek(
         finished: Vec::new(),
         state: None,
         once: Vec::new(),
+        routed: Default::default(),
     })
 }
 

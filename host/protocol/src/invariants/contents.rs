@@ -20,7 +20,9 @@ pub(super) struct Contents {
     /// The sinks that this generation gives records to. Empty before its first decision with
     /// records.
     sinks: BTreeSet<SinkId>,
-    /// Takes the place of both in a pipeline with a window.
+    /// In a pipeline with `route`, the number of the next record of each split.
+    next_routed: BTreeMap<SplitId, u64>,
+    /// Takes the place of the other fields in a pipeline with a window.
     pub(super) window: Account,
 }
 
@@ -34,6 +36,9 @@ impl Contents {
         self.window.check(decision)?;
         if decision.state.is_some() {
             return Ok(());
+        }
+        if !decision.routed.is_empty() {
+            return self.check_routed(decision);
         }
         let lanes = by_lane(decision)?;
         lanes
@@ -71,6 +76,40 @@ impl Contents {
         Ok(())
     }
 
+    /// Checks a decision whose sinks each hold the records of one table.
+    fn check_routed(&self, decision: &Decision) -> Result<(), Violation> {
+        let mut lanes = by_lane(decision)?;
+        let tables = decision.prepared().filter_map(|handle| {
+            Some((
+                &handle.transaction.sink,
+                handle.routed.as_ref()?.table.as_str(),
+            ))
+        });
+        let tables = BTreeMap::from_iter(tables);
+        for (lane, routes) in &decision.routed {
+            check_ends(decision, &routes.read)?;
+            let mut holdings = lanes.remove(lane).unwrap_or_default();
+            holdings.read = &routes.read;
+            if let Err(problem) = routes.check(&holdings, &tables) {
+                let epoch = decision.epoch;
+                return broken("EO-6", format!("epoch {epoch}, lane {lane}: {problem}"));
+            }
+        }
+        if let Some(lane) = lanes.keys().next() {
+            return broken("EO-6", format!("lane {lane} has handles, but no routes"));
+        }
+        let read = decision.routed.values().flat_map(|routes| &routes.read);
+        for (split, (first, _)) in ranges(read)? {
+            if let Some(due) = self.next_routed.get(split).filter(|due| **due != first) {
+                return broken(
+                    "EO-6",
+                    format!("split {split} resumes at record {first}, but {due} is expected"),
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// Records a decision that was made.
     pub(super) fn count(&mut self, decision: &Decision) {
         self.window.count(decision);
@@ -80,6 +119,15 @@ impl Contents {
         // After a rewind, records are read again.
         if decision.is_rewind() {
             self.next_record.clear();
+        }
+        if decision.is_rewind() || (decision.routed.is_empty() && !decision.handles.is_empty()) {
+            self.next_routed.clear();
+        }
+        if !decision.routed.is_empty() {
+            let read = decision.routed.values().flat_map(|routes| &routes.read);
+            self.next_routed
+                .extend(read.map(|slice| (slice.split.clone(), slice.end())));
+            return self.next_record.clear();
         }
         let Ok(lanes) = by_lane(decision) else { return };
         let sinks = given(lanes.values());

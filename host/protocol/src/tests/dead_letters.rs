@@ -70,6 +70,7 @@ fn part() -> LaneEpoch {
         positions: [(split("s"), position(10))].into(),
         read,
         prepared,
+        routes: None,
     }
 }
 
@@ -408,6 +409,7 @@ fn after_an_epoch_that_nobody_can_decode_each_sink_goes_on_behind_it() {
             positions: [(split("s"), position(20))].into(),
             read: vec![slice(10, 20)],
             prepared: [(sink("dead"), dead)].into(),
+            routes: None,
         };
         for part in [
             lane(&["a", "b"], 1, 1, 0, 10),

@@ -277,6 +277,7 @@ impl World {
             positions: [(split("s"), position(first + 10))].into(),
             prepared: host.open.iter().map(hold).collect(),
             read,
+            routes: None,
         };
         let lanes = [(Lane(0), part)].into();
         let (pipeline, manifest) = (&self.ledger.pipeline, &self.ledger.manifest);

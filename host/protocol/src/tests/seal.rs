@@ -253,6 +253,7 @@ fn lanes_are_those_of_the_manifest_and_any_of_them_may_have_read_nothing() {
                 prepared: Default::default(),
                 read: vec![],
                 positions: [(split("s"), position(1))].into(),
+                routes: None,
             },
         )]
         .into();

@@ -83,6 +83,7 @@ fn output(lane: Lane, to: &str, records: u64) -> (Lane, LaneEpoch) {
             positions: [(file, position(records))].into(),
             prepared: [(sink(to), prepared(transaction, read.clone()))].into(),
             read,
+            routes: None,
         },
     )
 }

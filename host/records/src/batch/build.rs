@@ -166,11 +166,7 @@ impl Batch {
         });
         Some(Metadata {
             key: self.keys.as_ref().and_then(|keys| keys.value(index)),
-            timestamp: self
-                .timestamps
-                .as_ref()
-                .and_then(|all| all.get(index as usize).copied())
-                .unwrap_or(super::UNKNOWN_TIMESTAMP),
+            timestamp: self.timestamp(index),
             headers: headers.collect(),
         })
     }

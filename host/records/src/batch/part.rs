@@ -46,6 +46,11 @@ impl Batch {
             count: range.end - range.start,
             framing: self.framing,
             schema: self.schema.clone(),
+            schemas: self
+                .schemas
+                .as_ref()
+                .and_then(|all| all.get(range.start as usize..range.end as usize))
+                .map(Arc::from),
             header: self.header.clone(),
             bytes,
             ends: Some(shifted(self.ends.as_ref()?, &range)?),

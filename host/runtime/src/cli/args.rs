@@ -239,7 +239,8 @@ pub(super) struct InitArgs {
     #[command(flatten)]
     pub(super) config: FileArgs,
     /// The source: a path or glob pattern of files, s3://BUCKET/PATTERN for objects in a bucket, or
-    /// kafka://HOST:PORT/TOPIC
+    /// kafka://HOST:PORT/TOPIC. With 'kafka://HOST:PORT/PREFIX.*', the pipeline copies all tables
+    /// behind a Debezium connector
     #[arg(long, value_name = "SOURCE", requires = "to", value_parser = SourceArg::parse)]
     pub(super) from: Option<SourceArg>,
     /// The target: a URL that begins with postgres://, mysql://, clickhouse:// or doris://, or

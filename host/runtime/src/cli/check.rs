@@ -11,13 +11,19 @@ use weir_service::units::time;
 use super::Failure;
 use super::args::CheckArgs;
 use super::columns::guess_columns;
-use super::load::load;
+use super::load::load_with;
 use super::output::{Output, table};
+use super::topics::Discovery;
 use crate::error::Exit;
 
 /// Reports all errors, and lists the sinks of a valid configuration.
 pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failure> {
-    let (config, plugins) = load(args.config.path(), &args.engine).await?;
+    let discovery = if args.connect || args.columns {
+        Discovery::Brokers
+    } else {
+        Discovery::Sample
+    };
+    let (config, plugins) = load_with(args.config.path(), &args.engine, discovery).await?;
     if args.columns {
         return Ok(guess_columns(&config, args.all, output).await);
     }
@@ -26,6 +32,13 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
     } else {
         stay_offline(&config, &plugins).await
     };
+    let without_topic = config
+        .patterns
+        .iter()
+        .filter(|(_, it)| args.connect && it.copies.is_empty());
+    found.notes.extend(without_topic.map(|(id, _)| {
+        format!("pipeline {id}: no topic matches its pattern yet, so its targets were not checked")
+    }));
     for (id, pipeline) in &config.pipelines {
         // If connecting has found a problem, checking the sinks' configs would report it again.
         let has_problem = found

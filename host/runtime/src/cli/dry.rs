@@ -13,8 +13,9 @@ use weir_service::units::counted;
 
 use super::Failure;
 use super::args::RunArgs;
-use super::load::{load, selected};
+use super::load::{load_with, selected};
 use super::output::{Output, labelled};
+use super::topics::Discovery;
 use crate::error::Exit;
 
 /// How many records of each source are shown.
@@ -22,7 +23,7 @@ const RECORDS: usize = 10;
 const LABEL_WIDTH: usize = 8;
 
 pub(super) async fn dry_run(args: RunArgs, output: Output) -> Result<Exit, Failure> {
-    let (config, _) = load(args.config.path(), &args.engine).await?;
+    let (config, _) = load_with(args.config.path(), &args.engine, Discovery::Brokers).await?;
     let mut exit = Exit::Done;
     let mut pipelines = Map::new();
     for (id, pipeline) in selected(&config, &args.pipeline)? {

@@ -230,6 +230,13 @@ fn read_in(decision: &Decision) -> (u64, u64) {
             read.iter().map(|slice| slice.bytes).sum(),
         );
     }
+    if !decision.routed.is_empty() {
+        let read = || decision.routed.values().flat_map(|routes| &routes.read);
+        return (
+            read().map(|it| it.records).sum(),
+            read().map(|it| it.bytes).sum(),
+        );
+    }
     let mut by_sink = BTreeMap::new();
     for handle in decision.prepared() {
         let sums: &mut (u64, u64) = by_sink.entry(&handle.transaction.sink).or_default();

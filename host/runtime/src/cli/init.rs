@@ -16,6 +16,7 @@
 
 mod bucket;
 mod complete;
+mod database;
 mod files;
 mod footer;
 mod inference;

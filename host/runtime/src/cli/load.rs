@@ -14,18 +14,37 @@ use weir_records::codes;
 use super::Failure;
 use super::args::{DEFAULT_CONFIG, EngineArgs};
 use super::ledger::unknown_pipeline;
+use super::topics::{Discovery, add_routed_sinks, with_new_copies};
 use crate::built_in;
 use crate::error::Exit;
 
-/// Reads and checks a configuration, and loads the plugins that it names.
+/// Reads and checks a configuration, and loads the plugins that it names. Patterns and routes get
+/// the pipelines and the tables that the ledger knows.
 pub(super) async fn load(
     file: &Path,
     engine: &EngineArgs,
 ) -> Result<(Config, BTreeMap<String, Plugin>), Failure> {
+    load_with(file, engine, Discovery::Ledger).await
+}
+
+/// Like [`load`], with another origin of the topics for patterns.
+pub(super) async fn load_with(
+    file: &Path,
+    engine: &EngineArgs,
+    discovery: Discovery,
+) -> Result<(Config, BTreeMap<String, Plugin>), Failure> {
+    let loaded = load_draft(Draft::read(file, &ProcessVariables)?, engine).await?;
+    refuse_foreign_ledger(&loaded.config).await?;
     let LoadedConfig {
-        config, plugins, ..
-    } = load_draft(Draft::read(file, &ProcessVariables)?, engine).await?;
-    refuse_foreign_ledger(&config).await?;
+        mut config,
+        plugins,
+        ..
+    } = loaded.with_copies(discovery).await?;
+    if discovery != Discovery::Sample {
+        add_routed_sinks(&mut config)
+            .await
+            .map_err(super::ledger::ledger_failure)?;
+    }
     Ok((config, plugins))
 }
 
@@ -77,7 +96,14 @@ pub(super) struct LoadedConfig {
     /// The SHA-256 of each sink and step plugin that the configuration uses, by name.
     pub(super) digests: BTreeMap<String, Hash>,
     /// The file's contents and its plugins, with which a host can read only the secrets again.
-    pub(super) origin: Arc<(Draft, LoadedPlugins)>,
+    pub(super) origin: (Arc<Draft>, Arc<LoadedPlugins>),
+}
+
+impl LoadedConfig {
+    /// Adds the pipelines that the patterns of `each` make.
+    pub(super) async fn with_copies(self, discovery: Discovery) -> Result<Self, Failure> {
+        Ok(with_new_copies(&self, discovery).await?.unwrap_or(self))
+    }
 }
 
 /// Checks a configuration that was already read, and loads its plugins. Unlike [`load`], it does
@@ -104,7 +130,7 @@ pub(super) async fn load_draft_with(
         config,
         digests: catalog.digests(),
         plugins: catalog.sink_plugins(),
-        origin: Arc::new((draft, catalog)),
+        origin: (Arc::new(draft), Arc::new(catalog)),
     })
 }
 

@@ -35,6 +35,10 @@ pub(super) struct MigrationArgs {
     /// Clear the warnings that the copy may differ: those about these columns, or else all
     #[arg(long, value_name = "COLUMN", num_args = 0..)]
     clear: Option<Vec<String>>,
+    /// In a pipeline with `route`, the table that the flags are about. Default: the table that has
+    /// stopped the pipeline, or for --clear all tables
+    #[arg(long, value_name = "NAME")]
+    table: Option<String>,
     #[command(flatten)]
     pause: PauseArgs,
 }
@@ -63,8 +67,22 @@ impl MigrationArgs {
             message: format!("pipeline {}: {why}", self.pause.pipeline),
             exit: Exit::NotPossible,
         };
+        let stopped = history.stop().map(|(table, _)| table.to_owned());
+        let history = match &self.table {
+            Some(table) if history.of_table(table).is_none() => {
+                return Err(refuse(format!(
+                    "it keeps no copy of a routed table {table:?}"
+                )));
+            }
+            Some(table) => history.of_table_mut(table),
+            None => history,
+        };
         if let Some(answers) = self.answers() {
-            history.explain(answers).map_err(refuse)?;
+            let table = stopped.filter(|_| self.table.is_none()).unwrap_or_default();
+            history
+                .of_table_mut(&table)
+                .explain(answers)
+                .map_err(refuse)?;
         }
         if let Some(columns) = &self.clear {
             let doubts = history.doubts();
@@ -143,13 +161,12 @@ async fn record(args: &MigrationArgs, config: &LedgerConfig) -> Result<SchemaHis
 
 fn show(id: &PipelineId, schemas: &SchemaHistory, output: Output) {
     let doubts = schemas.doubts();
+    let stop = schemas.stop().map(|(_, message)| message);
     if output.json {
-        let data = json!({ "pipeline": id, "stop": schemas.stop(), "may_differ": doubts });
+        let data = json!({ "pipeline": id, "stop": stop, "may_differ": doubts });
         return output.data(&data.to_string());
     }
-    let stop = schemas
-        .stop()
-        .map(|message| format!("{id}: stopped at a migration: {message}"));
+    let stop = stop.map(|message| format!("{id}: stopped at a migration: {message}"));
     let doubts = doubts
         .iter()
         .map(|doubt| format!("{id}: {doubt}. {}", doubt.advice(id)));

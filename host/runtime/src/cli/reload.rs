@@ -1,6 +1,7 @@
 //! Reads the configuration again after SIGHUP or a change of its files, and sends the pipelines to
 //! the host.
 
+mod new_topics;
 mod rotation;
 mod standby;
 
@@ -9,6 +10,7 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 
 use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
 use weir_config::{Config, Draft, LedgerConfig, Report, StateLocation};
 use weir_pipeline::configurations::NewerConfiguration;
 use weir_pipeline::host::Pipelines;
@@ -22,6 +24,7 @@ use weir_service::rotation::{is_rejection, try_source};
 use super::Failure;
 use super::args::EngineArgs;
 use super::load::{LoadedConfig, load_draft};
+use super::topics::Discovery;
 use super::watch::ConfigWatcher;
 use crate::error::code;
 use rotation::{CurrentSecrets, RejectedReload};
@@ -40,6 +43,8 @@ pub(super) struct Reloader {
     rejected: Option<RejectedReload>,
     /// The configuration in force with newer secrets, once a pipeline has needed them.
     secrets: Option<CurrentSecrets>,
+    /// When the patterns of `each` last looked for new topics.
+    topics_listed: Instant,
 }
 
 /// What makes the reloader look at the configuration.
@@ -53,6 +58,8 @@ enum ReloadEvent {
     RetryDue,
     /// A pipeline needs the present contents of its secret files.
     SecretsNeeded,
+    /// It is time to look for new topics.
+    TopicsDue,
 }
 
 impl Reloader {
@@ -78,6 +85,7 @@ impl Reloader {
                 reporter,
                 rejected: None,
                 secrets: None,
+                topics_listed: weir_service::clock::now(),
             },
             received,
         )
@@ -105,6 +113,7 @@ impl Reloader {
                 files = self.watcher.changes() => ReloadEvent::Files(files),
                 () = self.retry_due() => ReloadEvent::RetryDue,
                 () = self.secrets_needed(&progress) => ReloadEvent::SecretsNeeded,
+                () = self.topics_due(&progress) => ReloadEvent::TopicsDue,
             };
             match event {
                 ReloadEvent::Signal => {
@@ -130,6 +139,10 @@ impl Reloader {
                 ReloadEvent::NewerConfiguration => {}
                 ReloadEvent::RetryDue => {
                     self.retry_rejected().await;
+                    continue;
+                }
+                ReloadEvent::TopicsDue => {
+                    self.add_new_topics().await;
                     continue;
                 }
                 ReloadEvent::SecretsNeeded => {
@@ -183,15 +196,18 @@ impl Reloader {
 
     async fn load(&self, draft: Result<Draft, Report>) -> Result<LoadedConfig, String> {
         let draft = draft.map_err(|report| report.plain())?;
-        match load_draft(draft, &self.engine).await {
+        let loaded = async {
+            let loaded = load_draft(draft, &self.engine).await?;
+            loaded.with_copies(Discovery::Patient).await
+        };
+        match loaded.await {
             Ok(next) if next.config.ledger == self.current.config.ledger => {
                 self.check_changed_sinks(&next).await.map(|()| next)
             }
             // The running host keeps its ledger. A new pipeline would record its progress there,
             // and write all records again after a restart with the new ledger.
             Ok(_) => Err("a change of `ledger` needs a restart".to_owned()),
-            Err(Failure::Config(report)) => Err(report.plain()),
-            Err(Failure::Coded { message, .. }) => Err(message),
+            Err(failure) => Err(reason_of(failure)),
         }
     }
 
@@ -305,6 +321,7 @@ impl Reloader {
             "reloaded the configuration"
         );
         self.current.config.pipelines = next.config.pipelines;
+        self.current.config.patterns = next.config.patterns;
         self.current.plugins = next.plugins;
         self.current.digests = next.digests;
         self.current.origin = next.origin;
@@ -351,5 +368,13 @@ impl Reloader {
             .get(plugin)
             .zip(next.digests.get(plugin))
             .is_some_and(|(old, new)| old != new)
+    }
+}
+
+/// The text with which a failure refuses a reload.
+fn reason_of(failure: Failure) -> String {
+    match failure {
+        Failure::Config(report) => report.plain(),
+        Failure::Coded { message, .. } => message,
     }
 }

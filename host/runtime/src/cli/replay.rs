@@ -33,7 +33,7 @@ use weir_config::{Config, Draft, PipelineConfig, ProcessVariables};
 use weir_ledger::letters::Discard;
 use weir_ledger::queues::{Queue, Queues, Taken};
 use weir_pipeline::schema_history::SchemaHistory;
-use weir_protocol::{Epoch, PipelineId, SinkId};
+use weir_protocol::{PipelineId, SinkId};
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::units::counted;
 
@@ -47,7 +47,7 @@ use super::output::Output;
 use crate::error::{Exit, code};
 use left_out::{LeftOut, LeftOutReason};
 pub(super) use list::list;
-use open::{OpenLetter, OpenLetters};
+use open::OpenLetters;
 use plan::ReplayPlan;
 
 /// The most dead letters in one write to the ledger. Writes are kept small, because a running
@@ -126,8 +126,7 @@ struct ReplayContext {
     store: Arc<dyn Queues>,
     letters: OpenLetters,
     left_out: LeftOut,
-    /// See [`SchemaHistory::last_outdated_epoch`].
-    last_outdated_epoch: Option<Epoch>,
+    schemas: SchemaHistory,
 }
 
 impl ReplayContext {
@@ -185,7 +184,7 @@ impl ReplayContext {
             store,
             letters,
             left_out,
-            last_outdated_epoch: schemas.last_outdated_epoch(),
+            schemas,
         })
     }
 }
@@ -218,10 +217,16 @@ async fn replay_with(
         store,
         mut letters,
         mut left_out,
-        last_outdated_epoch,
+        schemas,
     } = found;
-    leave_out_outdated(&mut letters, last_outdated_epoch, &mut left_out);
-    let plan = ReplayPlan::of(&endpoints, &store, args, &letters.open, &mut left_out).await?;
+    for open in letters
+        .open
+        .extract_if(.., |open| open.is_outdated(&schemas))
+    {
+        left_out.add(&LeftOutReason::Outdated, &open.location());
+    }
+    let pipeline = (&endpoints, &schemas);
+    let plan = ReplayPlan::of(pipeline, &store, args, &letters.open, &mut left_out).await?;
     let mut counts = BTreeMap::<SinkId, ReplayCounts>::new();
     for (sink, closed) in &letters.closed {
         counts.entry(sink.clone()).or_default().replayed_before = *closed;
@@ -251,22 +256,6 @@ async fn replay_with(
         }
     }
     report(args, &endpoints, &counts, &letters, &left_out, output)
-}
-
-/// Removes the dead letters up to `last_epoch`, which could bring an old row or an unconverted value
-/// back. The epoch of a record that a replay has refused again is unknown, so it is removed too.
-fn leave_out_outdated(
-    letters: &mut OpenLetters,
-    last_epoch: Option<Epoch>,
-    left_out: &mut LeftOut,
-) {
-    let Some(last_epoch) = last_epoch else { return };
-    let is_outdated = |open: &mut OpenLetter| {
-        open.earlier_queue.is_some() || open.epoch.is_none_or(|epoch| epoch <= last_epoch)
-    };
-    for open in letters.open.extract_if(.., is_outdated) {
-        left_out.add(&LeftOutReason::Outdated, &open.location());
-    }
 }
 
 /// The folders to which the pipeline writes dead letters: the folder of its `dead_letter` sink, and

@@ -36,6 +36,9 @@ use signal::Signal;
 
 #[derive(Debug, Args)]
 pub(super) struct ResyncArgs {
+    /// In a pipeline with `route`, the table to load again. The other tables keep their events
+    #[arg(long, value_name = "NAME")]
+    table: Option<String>,
     /// The source's table, as in public.orders. Default: the last two parts of the topic's name
     #[arg(long, value_name = "SCHEMA.TABLE")]
     source_table: Option<String>,
@@ -51,7 +54,10 @@ pub(super) struct ResyncArgs {
 
 pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Failure> {
     let id = &args.pause.pipeline;
-    let (config, plugins) = load(&args.pause.config.config, &args.pause.engine).await?;
+    let (mut config, plugins) = load(&args.pause.config.config, &args.pause.engine).await?;
+    if let Some(pipeline) = config.pipelines.get_mut(id) {
+        checks::keep_sinks_of_table(id, pipeline, args.table.as_deref())?;
+    }
     let kafka = KafkaPipeline::of(&config, id)?;
     let endpoints = ConfiguredPipeline::new(id, kafka.pipeline, &config, &plugins);
     let reader = open_read_only(&config.ledger).await?;
@@ -70,7 +76,17 @@ pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Fai
             .into_iter()
             .map(|it| it.topic),
     );
-    let signals = signal::for_topics(&args, &topics, time)?;
+    let (signals, topics) = match &args.table {
+        _ if kafka.source.has_rows_in_lines() => (
+            Vec::new(),
+            args.table.clone().map_or(topics, |it| [it].into()),
+        ),
+        Some(table) => (
+            vec![signal::for_routed_table(&args, table, time)?],
+            [table.clone()].into(),
+        ),
+        None => (signal::for_topics(&args, &topics, time)?, topics),
+    };
 
     pause(&args).await?;
     with_pipeline(&config.ledger, id, async |access| {
@@ -100,6 +116,15 @@ pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Fai
         "{id}: the older events are skipped. {next}. The copy is incomplete until a new snapshot \
          has arrived."
     ));
+    if signals.is_empty() {
+        let table = args.table.iter().map(|it| format!(" --table={it}"));
+        output.tell(&format!(
+            "Canal and Maxwell do not mark the end of a snapshot. Send all rows of the table again, \
+             for example with `maxwell-bootstrap`. When they have arrived, run `weir migration \
+             {id}{} --clear`.",
+            String::from_iter(table)
+        ));
+    }
     signals
         .iter()
         .for_each(|signal: &Signal| signal.print(output));
@@ -159,11 +184,12 @@ async fn skip_older_events(
     let id = &args.pause.pipeline;
     let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
         let facts = facts_to_rewind(access, id).await?;
+        let of_table = String::from_iter(args.table.iter().map(|it| format!(" of the table {it}")));
         confirm(
             &format!(
-                "Pipeline {id} will skip all events that Kafka has now, and discard its unresolved \
-                 dead letters. Its new tables stay incomplete until you have asked Debezium for a \
-                 snapshot, with the signal that this command prints next."
+                "Pipeline {id} will skip all events{of_table} that Kafka has now, and discard their \
+                 unresolved dead letters. Its new tables stay incomplete until you have asked for a \
+                 snapshot, as this command explains next."
             ),
             args.yes,
         )?;
@@ -180,6 +206,7 @@ async fn skip_older_events(
             positions,
             seeks,
             topics,
+            table: args.table.clone().map(|table| (table, clock::now_ms())),
             sinks: kafka.pipeline.sinks.keys().cloned().collect(),
         };
         let done = weir_pipeline::resync::resync(ledger, lease, &facts, plan).await;

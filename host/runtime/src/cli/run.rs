@@ -22,6 +22,7 @@ use super::display;
 use super::load::{load_draft, refuse_foreign_ledger, selected};
 use super::output::Output;
 use super::reload::Reloader;
+use super::topics::Discovery;
 use super::watch::ConfigWatcher;
 use crate::error::{Exit, code};
 use crate::signals::{self, Hangups};
@@ -35,8 +36,16 @@ pub(super) async fn run(
     let hangups = Hangups::listen().map_err(no_signals)?;
     let mut watcher = ConfigWatcher::new(args.config.path());
     let loaded = load_draft(watcher.read()?, &args.engine).await?;
+    refuse_foreign_ledger(&loaded.config).await?;
+    let loaded = loaded.with_copies(Discovery::Patient).await?;
     let config = &loaded.config;
-    refuse_foreign_ledger(config).await?;
+    for (id, _) in config
+        .patterns
+        .iter()
+        .filter(|(_, it)| it.copies.is_empty())
+    {
+        tracing::warn!(pipeline = %id, "no Kafka topic matches the pattern of `each` yet; waiting for one");
+    }
     let checkpoints = Checkpoints::new(selected(config, &args.pipeline)?.into_keys());
     let listener = match config.admin {
         Some(address) => Some(admin::listen(address).await?),

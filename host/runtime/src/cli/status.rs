@@ -23,8 +23,11 @@ use crate::error::{Exit, code};
 
 pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
-    let configured = draft.pipeline_names();
-    let reader = open_read_only(&draft.ledger()?).await?;
+    let reader = open_read_only(&draft.clone().ledger()?).await?;
+    let known = reader.pipelines().await.map_err(ledger_failure)?;
+    let mut configured = Vec::from_iter(known.iter().map(|it| it.pipeline.to_string()));
+    configured.retain(|name| draft.may_have(name));
+    configured.extend(draft.pipeline_names());
     let mut pipelines = pipelines(reader.as_ref(), args.pipeline.as_ref(), &configured).await?;
     let holder = reader.holder().await.map_err(ledger_failure)?;
     let here = Holder::this_process().map_err(|error| Failure::Coded {
@@ -398,7 +401,7 @@ impl PipelineReport {
                 ),
             });
         }
-        if let Some(message) = self.schemas.stop().filter(|_| self.live_status.is_none()) {
+        if let Some((_, message)) = self.schemas.stop().filter(|_| self.live_status.is_none()) {
             remarks.push(format!("{id}: stopped at a migration: {message}"));
         }
         for doubt in self.schemas.doubts() {

@@ -12,14 +12,15 @@ use weir_sources::Rehearsed;
 
 use super::Failure;
 use super::args::TestArgs;
-use super::load::{load, selected};
+use super::load::{load_with, selected};
 use super::output::{Output, labelled};
+use super::topics::Discovery;
 use crate::error::{Exit, code};
 
 const LABEL_WIDTH: usize = 10;
 
 pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure> {
-    let (config, _) = load(args.config.path(), &args.engine).await?;
+    let (config, _) = load_with(args.config.path(), &args.engine, Discovery::Sample).await?;
     let mut reports = Vec::new();
     let mut failed = 0;
     for (id, pipeline) in selected(&config, &args.pipeline)? {

@@ -21,10 +21,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
-    let configured = draft
-        .pipeline_names()
-        .iter()
-        .any(|name| name == args.pipeline.as_str());
+    let configured = draft.may_have(args.pipeline.as_str());
     let reader = open_read_only(&draft.ledger()?).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
     let times = reader.times(&args.pipeline).await.map_err(ledger_failure)?;

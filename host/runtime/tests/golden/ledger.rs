@@ -71,6 +71,7 @@ pub(super) fn decision(
             rejected: Vec::new(),
             dead_letters: Vec::new(),
             piece: None,
+            routed: None,
         }
     });
     Decision {
@@ -87,6 +88,7 @@ pub(super) fn decision(
         seeks: Default::default(),
         finished: Vec::new(),
         state: None,
+        routed: Default::default(),
     }
 }
 

@@ -18,7 +18,11 @@ pub(super) fn warnings(config: &Config, plugins: &Plugins, findings: &Findings) 
             let Some((address, spare)) = servers::address(sink_config, plugins).zip(spare) else {
                 continue;
             };
-            if let Some(wanted) = wanted.remove(&address).filter(|wanted| *wanted > spare) {
+            // Routed tables always take turns, so their number needs no warning.
+            let wanted = wanted
+                .remove(&address)
+                .filter(|_| pipeline.settings.route.is_none());
+            if let Some(wanted) = wanted.filter(|wanted| *wanted > spare) {
                 warnings.push(format!(
                     "the sinks at {address} could use {wanted} connections, but the server has \
                      only {spare} available. The pipelines therefore take turns, and records may \

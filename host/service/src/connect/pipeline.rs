@@ -43,7 +43,7 @@ impl StoredPipeline {
         };
         let history = SchemaHistory::read(reader, id).await?;
         Ok(Self {
-            filled: filled::by_decisions(&facts, history.resynced_after()),
+            filled: filled::by_decisions(&facts, &history),
             facts: Some((facts, reader.times(id).await?)),
             finished: sample::finished(reader, id).await?,
         })
@@ -80,7 +80,16 @@ pub(super) async fn check_pipeline(
         reads_all: plans,
     };
     decided.extend(sample::decided(known));
-    let (next, wanted) = match scan.by_sink(&decided, &mut findings.notes).await {
+    let is_routed = endpoints.is_routed();
+    let scanned = if is_routed {
+        findings.notes.push(format!(
+            "pipeline {id}: each routed table is checked against its records when they arrive"
+        ));
+        Ok(Default::default())
+    } else {
+        scan.by_sink(&decided, &mut findings.notes).await
+    };
+    let (next, wanted) = match scanned {
         Ok(next) => next,
         Err(error) => {
             return findings
@@ -131,7 +140,7 @@ async fn probe_sinks(
     let probes = config.all_sinks().filter_map(|(sink, sink_config)| {
         let next = next.remove(&sink).unwrap_or_default();
         let sink = endpoints.sink(sink, sink_config, inputs)?;
-        let records = if sink.takes_dead_letters() {
+        let records = if sink.takes_dead_letters() || endpoints.is_routed() {
             Vec::new()
         } else {
             trial.records()
@@ -189,6 +198,9 @@ fn compare_with_ledger(
     let ConfiguredPipeline { id, config, .. } = endpoints;
     let mut manifest = manifest(&config.settings, source.identity(), sinks);
     let mut known = facts.map(|(facts, _)| facts.clone());
+    if let Some(known) = known.as_ref().filter(|_| endpoints.is_routed()) {
+        manifest.past.tables.clone_from(&known.manifest.past.tables);
+    }
     if let Some(known) = &mut known {
         weir_pipeline::target_names::clean_facts(known, &manifest.sinks);
     }
@@ -250,6 +262,10 @@ async fn ask_source(
     };
     let steps = &endpoints.config.settings.steps;
     let mut inputs = steps.inputs(&input).await.map_err(Stop::from_discovery)?;
+    // The fields of a sample would mix all tables.
+    if endpoints.is_routed() {
+        return Ok((source, Some(inputs)));
+    }
     let warnings = keys::add(&mut inputs, source.as_mut(), steps).await;
     notes.extend(
         warnings

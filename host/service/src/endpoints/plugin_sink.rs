@@ -187,6 +187,7 @@ impl PluginSink {
     pub(crate) async fn open_without_network(&self) -> Result<Profile, PluginError> {
         let mut grants = Grants {
             http: Vec::new(),
+            http_ranges: Vec::new(),
             tcp: Vec::new(),
             is_offline: true,
             ..self.config.grants.clone()
@@ -232,7 +233,7 @@ impl PluginSink {
         reach
             .http_servers(&self.config.config_json.parse().unwrap_or_default())
             .into_iter()
-            .filter(|address| http.contains(address))
+            .filter(|address| self.config.grants.allows_http(&address.host, address.port))
             .collect()
     }
 

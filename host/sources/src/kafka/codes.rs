@@ -67,6 +67,8 @@ weir_protocol::codes! {
     REGISTRY_PROTOBUF = "registry-protobuf", User, Never,
         "A Protobuf record was written by Apicurio's serializer, whose wire format Weir cannot read.",
         "Let the producer use Confluent's serializer, or pass the bytes to the sinks unchanged with `format: opaque`.";
+    SAME_TABLE_NAME = "change-same-table-name", User, Never, "Two databases or schemas have a table of the same name, and `route` would merge them.",
+        "Add `source_schema: __schema` and `source_table: __table` to the source's `metadata`, and set `route.field`. Use `field: __table` to merge the tables, or join both names in a `map` step to keep them apart. `route.skip` leaves both out.";
     CHANGE_TRUNCATE = "change-truncate", User, Never,
         "A CDC event reports that the table was truncated in the source database.",
         "Add the entry from the message to `abandon`. Once the pipeline has caught up, remove the old rows as the message says.";

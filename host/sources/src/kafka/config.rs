@@ -6,6 +6,7 @@ pub(super) mod metadata;
 pub(super) mod own_output;
 pub(super) mod registry;
 pub(super) mod start;
+pub(super) mod tables;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use regex_lite::Regex;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use weir_kafka::{Address, Login, is_topic_name};
+use weir_protocol::Hash;
 use weir_records::source::SourceError;
 use weir_records::{Format, Input};
 
@@ -23,6 +25,7 @@ use self::metadata::MetadataConfig;
 use self::own_output::Output;
 use self::registry::RegistryConfig;
 use self::start::{Origin, Start};
+use self::tables::TableRouting;
 use super::codes;
 use crate::kind::Contradiction;
 use crate::values::{Count, Time};
@@ -81,9 +84,10 @@ pub struct KafkaSourceConfig {
     pub(super) registry: Option<RegistryConfig>,
     /// The format of the change events, if the topics contain change data capture (CDC).
     /// `debezium`: each record is a Debezium change event with its envelope. `upsert`: each record
-    /// is the new version of a row. Weir turns each record into a row with the extra field
-    /// `__deleted`, which marks deletes. In both formats, a record with a null value (a tombstone)
-    /// deletes the row that its record key identifies. See docs/reference/cdc.md.
+    /// is the new version of a row. `canal` and `maxwell`: each record is a JSON message of that
+    /// program. Weir turns each change into a row with the extra field `__deleted`, which marks
+    /// deletes. With `debezium` and `upsert`, a record with a null value (a tombstone) deletes the
+    /// row that its record key identifies. See docs/reference/cdc.md.
     #[serde(default, skip_serializing)]
     #[schemars(with = "Changes")]
     pub(super) changes: Option<Changes>,
@@ -189,6 +193,12 @@ pub struct KafkaSourceConfig {
     /// The pipeline's Kafka sinks.
     #[serde(skip)]
     pub(super) outputs: Vec<Output>,
+    /// Present if the pipeline routes the change events by their table.
+    #[serde(skip)]
+    pub(super) routing: Option<TableRouting>,
+    /// A hash of the keys that say how to connect. Sources with the same hash share connections.
+    #[serde(skip)]
+    pub connection_keys: Option<Hash>,
 }
 
 /// What Weir does with tombstones, which are records whose value is null.

@@ -3,9 +3,11 @@
 //!
 //! `metadata` adds fields. A record with a schema, or a change, goes through `convert`. `unpack`
 //! finds its schema, perhaps in the `registry`, `describe` names its columns, and `halt` says why
-//! it stops the pipeline. `snapshots` notes the rows of snapshots. `relayed` takes the records of
+//! it stops the pipeline. `binlog` converts the messages of Canal and Maxwell. `snapshots` notes the rows of snapshots, and
+//! `tables` finds the table of a change. `relayed` takes the records of
 //! Flink, and `supplied` those of `weir test`.
 
+mod binlog;
 pub(super) mod convert;
 mod describe;
 pub(super) mod halt;
@@ -15,8 +17,11 @@ pub(super) mod relayed;
 mod remarks;
 mod snapshots;
 mod supplied;
+mod tables;
 mod traps;
 mod unpack;
+
+use std::sync::atomic::AtomicBool;
 
 use serde::de::IgnoredAny;
 use weir_formats::decode::changes::next_version;
@@ -49,6 +54,9 @@ pub(crate) struct Decoder {
     /// What the sinks ask of schemas.
     pub(super) describes: std::sync::OnceLock<weir_records::schema::Wanted>,
     pub(super) snapshots: snapshots::Snapshots,
+    pub(super) databases: tables::Databases,
+    /// Whether a batch may hold records of several schemas.
+    pub(super) mixes_schemas: AtomicBool,
     traps: traps::Traps,
     has_registry: bool,
     has_versions: bool,
@@ -75,6 +83,8 @@ impl Decoder {
             traps: traps::Traps::default(),
             describes: Default::default(),
             snapshots: Default::default(),
+            databases: Default::default(),
+            mixes_schemas: AtomicBool::new(false),
             fields,
         }
     }

@@ -1,7 +1,7 @@
 //! Which partitions there are, and how far each is read. No module here knows a record.
 //!
-//! `state` holds that, and `refresh` keeps it up to date, with `topics`, `start`, `end` and
-//! `open_transaction`. `marks` are facts about topics in the ledger. `losses` handles `abandon`,
+//! `state` holds that, and `refresh` keeps it up to date, with `topics`, `start`, `end`,
+//! `waiting` and `open_transaction`. `marks` are facts about topics in the ledger. `losses` handles `abandon`,
 //! and `group` consumer groups.
 
 mod end;
@@ -13,6 +13,7 @@ pub(super) mod refresh;
 mod start;
 pub(super) mod state;
 pub(super) mod topics;
+mod waiting;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -30,6 +31,10 @@ pub(crate) struct Shared {
     pub(super) refreshed: Notify,
     /// Asks for a new list of the topics.
     pub(super) misses_a_topic: Notify,
+    /// Wakes the source while it is idle.
+    ends_changed: Notify,
+    /// Tells that a partition may have an outage or an open transaction.
+    needs_attention: Notify,
 }
 
 impl Shared {
@@ -40,6 +45,8 @@ impl Shared {
             state: Mutex::default(),
             refreshed: Notify::new(),
             misses_a_topic: Notify::new(),
+            ends_changed: Notify::new(),
+            needs_attention: Notify::new(),
         }
     }
 

@@ -84,6 +84,7 @@ impl SteppedReader {
             && passed.rejected.is_empty()
             && passed.values.absent.is_empty()
             && input.metadata(0).is_none()
+            && input.schemas.is_none()
         {
             let batch = Batch::new(
                 input.split,
@@ -165,6 +166,12 @@ impl SteppedReader {
                 Read::Undecodable(bad) => bad.source_record = Some(record),
                 Read::Skipped | Read::Idle | Read::End => {}
             }
+        }
+        if let (Read::Batch(batch), Some(_)) = (&mut read, &input.schemas) {
+            let schemas = left
+                .iter()
+                .map(|(origin, _)| input.schema_at(*origin).cloned());
+            batch.schemas = Some(schemas.take(count).collect());
         }
         let read = read.with_schema(input.schema.as_ref());
         self.next += count as u64;

@@ -124,6 +124,7 @@ impl World {
                 rejected: Vec::new(),
                 dead_letters: Vec::new(),
                 piece: None,
+                routed: None,
             };
             part.prepared.insert(sink.clone(), prepared);
         }

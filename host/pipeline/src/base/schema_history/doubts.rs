@@ -14,6 +14,9 @@ const RETURNED: &str = "the source has returned to an earlier schema, which is h
 pub struct Doubt {
     /// The sink that keeps the copy.
     pub sink: SinkId,
+    /// The sink's table, if the pipeline has `route`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub table: Option<String>,
     /// The source's column, or `None` if the reason concerns the whole table.
     pub column: Option<String>,
     /// The reason, as a clause without a full stop.
@@ -37,6 +40,10 @@ impl std::fmt::Display for Doubt {
 impl Doubt {
     /// What the operator can do about it. Backticks mark commands.
     pub fn advice(&self, pipeline: &PipelineId) -> String {
+        let pipeline = match &self.table {
+            Some(table) => format!("{pipeline} --table={table}"),
+            None => pipeline.to_string(),
+        };
         match self.column {
             Some(_) => format!(
                 "To load the table again from a new snapshot, run `weir resync {pipeline}`. If you \
@@ -54,16 +61,28 @@ impl Doubt {
 impl SchemaHistory {
     /// All reasons why a copy may differ from its source.
     pub fn doubts(&self) -> Vec<Doubt> {
+        let mut all = Vec::new();
+        for (table, history) in self.all_tables() {
+            all.extend(history.own_doubts().map(|doubt| Doubt {
+                table: (!table.is_empty()).then(|| table.to_owned()),
+                ..doubt
+            }));
+        }
+        all
+    }
+
+    fn own_doubts(&self) -> impl Iterator<Item = Doubt> {
         let incomplete = self
             .resync
             .iter()
             .flat_map(|resync| &resync.sinks)
             .map(|sink| Doubt {
                 sink: sink.clone(),
+                table: None,
                 column: None,
                 reason: INCOMPLETE.to_owned(),
             });
-        incomplete.chain(self.doubts.iter().cloned()).collect()
+        incomplete.chain(self.doubts.iter().cloned())
     }
 
     /// Forgets the doubts about these columns, or all doubts if no column is named. An interrupted
@@ -78,6 +97,9 @@ impl SchemaHistory {
         });
         self.resync
             .take_if(|resync| columns.is_empty() && resync.has_offsets);
+        for history in self.tables.values_mut() {
+            history.clear_doubts(columns);
+        }
     }
 
     /// Doubts each column that was converted after the schema of a record that arrives now.
@@ -127,6 +149,7 @@ impl SchemaHistory {
             if !self.doubts.iter().any(is_same) {
                 self.doubts.push(Doubt {
                     sink: sink.clone(),
+                    table: None,
                     column: Some(column.to_owned()),
                     reason: reason.to_owned(),
                 });

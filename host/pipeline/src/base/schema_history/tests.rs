@@ -12,6 +12,7 @@ fn sink() -> SinkId {
 fn new(fields: &str, split: &str, record: u64) -> NewSchema {
     let columns = fields.split(' ').map(|name| Column::new(name, Type::Int));
     NewSchema {
+        table: String::new(),
         null_at_first: Vec::new(),
         schema: StoredSchema::of(&Schema::from_iter(columns)),
         defaults: Vec::new(),

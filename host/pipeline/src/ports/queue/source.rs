@@ -11,6 +11,7 @@ use weir_records::batch::Metadata;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Stage};
 use weir_records::{Format, Input};
 use weir_steps::output::{self, Entry};
+use weir_steps::route::TableReader;
 
 use crate::base::codes;
 
@@ -28,6 +29,12 @@ pub fn encode(value: Option<&[u8]>, metadata: Option<Metadata<'_>>) -> Vec<u8> {
         Vec::new(),
     )
     .unwrap_or_default()
+}
+
+/// Reads the table's name from a record that [`encode`] has written.
+pub fn table_of(record: &[u8], reader: &mut TableReader) -> Result<String, String> {
+    let entry: Entry<'_> = postcard::from_bytes(record).map_err(|error| error.to_string())?;
+    reader.read(entry.value, || entry.metadata.as_ref()?.key, str::to_owned)
 }
 
 /// A source that reads a replay queue. It ends at the records that were waiting when it was

@@ -19,7 +19,7 @@ use crate::writing::dead_letters;
 use crate::writing::window::RunningWindow;
 
 use super::lanes::Preparing;
-use super::{Driver, SnapshotWait, migrate, out_of_time};
+use super::{Driver, migrate, out_of_time};
 
 /// How long a confirmation waits for a decision to carry it, before it gets a ledger write of its
 /// own.
@@ -40,7 +40,7 @@ impl Driver<'_> {
         let Some(sealed) = self.seal(preparing).await? else {
             return Ok(());
         };
-        SnapshotWait::note_rows(&context).await;
+        self.snapshots.note_rows(&context).await;
         migrate::save(&context).await?;
         let counted = LetterCount::of(&sealed);
         let shown = || {

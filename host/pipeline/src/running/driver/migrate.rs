@@ -2,26 +2,27 @@
 //! docs/internals/design/migrations.md has the protocol and the sequences.
 
 use weir_ledger::LedgerError;
-use weir_protocol::{Epoch, PipelineState, SinkId};
-use weir_records::migration::{Outcome, Request};
+use weir_protocol::{Epoch, PipelineFacts, PipelineState, SinkId};
+use weir_records::migration::{Applied, Outcome, Request};
 
 use crate::base::schema_history::{NewSchema, PendingMigration, SchemaHistory};
 use crate::base::stop::{Stop, Then};
 use crate::base::{ask, codes};
 use crate::effects::commit::OpenedCommitters;
 use crate::effects::context::GenerationContext;
-use crate::effects::copies::CopyTracker;
+use crate::effects::copies::{CopyTracker, CopyTrackers};
 use crate::status::progress::Publisher;
 
 use super::{GenerationPurpose, GenerationSetup, out_of_time};
 
 /// Reads the schema history, if a sink keeps a copy of the table whose changes the source delivers.
 /// A replay queue uses the history of its pipeline.
-pub(super) async fn tracker(
+pub(super) async fn trackers(
     setup: &GenerationSetup<'_>,
     opened: &OpenedCommitters,
+    facts: &PipelineFacts,
     state: &PipelineState,
-) -> Result<Option<CopyTracker>, Stop> {
+) -> Result<Option<CopyTrackers>, Stop> {
     if !setup.endpoints.gives_changes() {
         return Ok(None);
     }
@@ -37,12 +38,14 @@ pub(super) async fn tracker(
     if replayed.is_none() {
         publish(&setup.progress, &history);
     }
+    let is_interrupted = |it: &SchemaHistory| it.resync.as_ref().is_some_and(|it| !it.has_offsets);
     if setup.purpose == GenerationPurpose::Run
-        && history.resync.as_ref().is_some_and(|it| !it.has_offsets)
+        && let Some((table, _)) = history.all_tables().find(|(_, it)| is_interrupted(it))
     {
+        let flag = if table.is_empty() { "" } else { " --table=" };
         let message = format!(
             "`weir resync` was interrupted, so pipeline {pipeline} could write older events to \
-             its new tables; run `weir resync {pipeline}` again"
+             its new tables; run `weir resync {pipeline}{flag}{table}` again"
         );
         return Err(Stop::new(
             codes::RESYNC_INCOMPLETE,
@@ -61,20 +64,21 @@ pub(super) async fn tracker(
         .iter()
         .filter(|(id, sink)| !sink.takes_dead_letters() && keeps_copy(id));
     let sinks = Vec::from_iter(sinks.map(|(id, _)| id.clone()));
-    if stored.is_none() && !state.positions().is_empty() {
+    if stored.is_none() && !state.positions().is_empty() && !setup.endpoints.is_routed() {
         history.adopted_at = Some(setup.endpoints.wall_clock().now_ms());
     }
-    if history.resync.is_some() {
+    if history.all_tables().any(|(_, it)| it.resync.is_some()) {
         setup.source.watch_snapshots();
     }
-    Ok((!sinks.is_empty()).then(|| CopyTracker::new(sinks, history, stored.is_none())))
+    let tables = facts.manifest.past.tables.clone();
+    Ok((!sinks.is_empty()).then(|| CopyTrackers::new(sinks, tables, history, stored.is_none())))
 }
 
 /// Writes the history to the ledger if it has changed. Call this before each decision, because the
 /// records of that decision are not read again.
 pub(super) async fn save(context: &GenerationContext) -> Result<(), Stop> {
     let copies = context.effects.schemas.copies.as_ref();
-    let Some(history) = copies.and_then(CopyTracker::take_unsaved) else {
+    let Some(history) = copies.and_then(CopyTrackers::take_unsaved) else {
         return Ok(());
     };
     if context.endpoints.replayed_pipeline().is_some() {
@@ -114,18 +118,58 @@ fn publish(progress: &Publisher, history: &SchemaHistory) {
     progress.update(|progress| progress.doubts = doubts);
 }
 
-/// Follows the migration that has begun, or else the oldest one of `waiting`. `epoch` is the newest
-/// decided epoch, and all transactions must be committed. Returns whether a table has changed, so
-/// that the open instances may have an outdated view of it.
-pub(super) async fn follow(
+/// Follows the migration that has begun, or else the oldest one for which a split waits, if that is
+/// due. `epoch` is the newest decided epoch, and all transactions must be committed. Returns whether
+/// a table has changed, so that the open instances may have an outdated view of it.
+pub(super) async fn follow(context: &GenerationContext, epoch: Epoch) -> Result<bool, Stop> {
+    let all = context.effects.schemas.copies.as_ref();
+    let Some(all) = all.filter(|_| context.endpoints.replayed_pipeline().is_none()) else {
+        return Ok(false);
+    };
+    if let Some(copies) = all.with_begun_migration() {
+        return follow_table(context, copies, Vec::new(), epoch).await;
+    }
+    if !context.parked.is_due() {
+        return Ok(false);
+    }
+    let mut waiting = context.parked.migrations();
+    waiting.sort_by_key(|new| new.timestamp);
+    let of_table = |table: &str| {
+        let own = waiting.iter().filter(|new| new.table == table);
+        Vec::from_iter(own.cloned())
+    };
+    // The first schemas of many routed tables are recorded in one step. That ends where a split
+    // may have an older schema that no lane has seen yet.
+    let checked_until = context.parked.checked_until();
+    for (index, new) in waiting.iter().enumerate() {
+        let Some(copies) = all.of_table(&new.table) else {
+            continue;
+        };
+        if index == 0 && !copies.has_no_rows() {
+            return follow_table(context, copies, of_table(&new.table), epoch).await;
+        }
+        if copies.read(|history| history.find(&new.schema)).is_some() {
+            continue;
+        }
+        if index > 0 && (new.timestamp > checked_until || !copies.has_no_rows()) {
+            break;
+        }
+        copies.change(|history| {
+            if let Some(first) = history.oldest(of_table(&new.table)) {
+                history.add_newest(&first, Default::default(), epoch);
+            }
+        });
+    }
+    save(context).await.map(|()| false)
+}
+
+/// Like [`follow`], for the copies of one table that may have rows.
+async fn follow_table(
     context: &GenerationContext,
+    copies: &CopyTracker,
     waiting: Vec<NewSchema>,
     epoch: Epoch,
 ) -> Result<bool, Stop> {
-    let copies = context.effects.schemas.copies.as_ref();
-    let Some(copies) = copies.filter(|_| context.endpoints.replayed_pipeline().is_none()) else {
-        return Ok(false);
-    };
     let history = copies.read(SchemaHistory::clone);
     let begun = history
         .pending
@@ -142,9 +186,7 @@ pub(super) async fn follow(
         return save(context).await.map(|()| false);
     }
     let mut pending = history.resume_or_begin(new);
-    // The first schema of a new pipeline has no stored rows to change.
-    let has_rows = !history.is_empty() || history.adopted_at.is_some();
-    for sink in copies.sinks.iter().filter(|_| has_rows) {
+    for sink in &copies.sinks {
         if !pending.applied.contains_key(sink) {
             migrate_sink(context, copies, &history, &mut pending, sink).await?;
         }
@@ -191,7 +233,10 @@ async fn migrate_sink(
         .effects
         .migrate(context.sink(sink)?, schemas.collect(), request);
     match outcome.await.map_err(|error| error.stop(sink))? {
-        Outcome::Applied(applied) => {
+        Outcome::Applied(mut applied) => {
+            if context.endpoints.hides_defaults() {
+                doubt_new_columns(history, pending, sink, &mut applied);
+            }
             pending.applied.insert(sink.clone(), applied);
             Ok(())
         }
@@ -204,11 +249,27 @@ async fn migrate_sink(
             pending.stop = Some(message.clone());
             copies.change(|history| history.pending = Some(pending.clone()));
             save(context).await?;
-            Err(Stop::new(
-                codes::MIGRATION_UNCLEAR,
-                Then::EndPipeline,
-                message,
-            ))
+            Err(Stop::new(codes::MIGRATION_UNCLEAR, Then::EndPipeline, message).of_sink(sink))
+        }
+    }
+}
+
+/// Doubts each new column that has a value in its first event, because that may be a default.
+fn doubt_new_columns(
+    history: &SchemaHistory,
+    PendingMigration { new, answers, .. }: &PendingMigration,
+    sink: &SinkId,
+    applied: &mut Applied,
+) {
+    let Some(previous) = history.current_schema(sink) else {
+        return;
+    };
+    for name in new.schema.fields().map(|field| &field.name) {
+        let is_continued = previous.has(name) || applied.renamed.iter().any(|it| it.1 == *name);
+        if !is_continued && !new.null_at_first.contains(name) && !answers.kept.contains(name) {
+            let reason = "the events do not report defaults. The first one has a value for this \
+                          new column, and if that is a default, the older rows lack it";
+            applied.doubts.push((name.clone(), reason.to_owned()));
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Ends a resync when its snapshot has arrived in the targets.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -9,7 +10,7 @@ use weir_records::source::PartitionLag;
 use crate::base::clock;
 use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
-use crate::effects::copies::CopyTracker;
+use crate::effects::copies::{CopyTracker, CopyTrackers};
 
 use super::migrate;
 
@@ -17,9 +18,12 @@ use super::migrate;
 /// A producer writes to its partitions independently, and the source learns their ends later.
 const OTHER_PARTITIONS_WAIT: Duration = Duration::from_secs(3);
 
+/// The snapshots for which a generation waits, by table.
+pub(super) struct SnapshotWaits(BTreeMap<String, SnapshotWait>);
+
 /// How far the snapshot of a resync has come.
 #[derive(Default)]
-pub(super) enum SnapshotWait {
+enum SnapshotWait {
     /// The source has not read its last row.
     #[default]
     Reading,
@@ -31,15 +35,49 @@ pub(super) enum SnapshotWait {
     Decided(Epoch),
 }
 
+impl SnapshotWaits {
+    pub(super) fn new(context: &GenerationContext) -> Self {
+        let all = context.effects.schemas.copies.iter();
+        let resyncing = all
+            .flat_map(CopyTrackers::all)
+            .filter(|copies| copies.read(|history| history.resync.is_some()));
+        let waits = resyncing.map(|copies| (copies.table.clone(), SnapshotWait::default()));
+        Self(waits.collect())
+    }
+
+    /// Adds the snapshot rows that the source has read to the histories.
+    pub(super) async fn note_rows(&self, context: &GenerationContext) {
+        for table in self.0.keys() {
+            SnapshotWait::note_rows(context, table).await;
+        }
+    }
+
+    /// Takes the next step for each table, if one is due. `is_at_end` says that the source has
+    /// ended, and that all its records are committed.
+    pub(super) async fn advance(
+        &mut self,
+        context: &GenerationContext,
+        state: &PipelineState,
+        is_at_end: bool,
+    ) -> Result<(), Stop> {
+        for (table, wait) in &mut self.0 {
+            wait.advance(context, table, state, is_at_end).await?;
+        }
+        Ok(())
+    }
+}
+
 impl SnapshotWait {
-    /// Adds the snapshot rows that the source has read to the history. Returns the tracker if the
-    /// whole snapshot is among the rows so far.
-    pub(super) async fn note_rows(context: &GenerationContext) -> Option<&CopyTracker> {
-        let copies = context.effects.schemas.copies.as_ref()?;
+    /// Adds the snapshot rows that the source has read to a table's history. Returns its tracker if
+    /// the whole snapshot is among the rows so far.
+    async fn note_rows<'a>(context: &'a GenerationContext, table: &str) -> Option<&'a CopyTracker> {
+        let copies = context.effects.schemas.copies.as_ref()?.of_table(table)?;
         let known = copies.read(|history| history.resync.clone())?;
         let mut resync = known.clone();
-        for (topic, rows) in context.replay.source.read().await.snapshots() {
+        for (topic, mut rows) in context.replay.source.read().await.snapshots() {
             if let Some(all) = resync.topics.get_mut(&topic) {
+                rows.first.take_if(|time| Some(*time) < known.since);
+                rows.last.take_if(|time| Some(*time) < known.since);
                 all.add(rows);
             }
         }
@@ -50,15 +88,14 @@ impl SnapshotWait {
         is_whole.then_some(copies)
     }
 
-    /// Takes the next step, if one is due. `is_at_end` says that the source has ended, and that all
-    /// its records are committed.
-    pub(super) async fn advance(
+    async fn advance(
         &mut self,
         context: &GenerationContext,
+        table: &str,
         state: &PipelineState,
         is_at_end: bool,
     ) -> Result<(), Stop> {
-        let Some(copies) = Self::note_rows(context).await else {
+        let Some(copies) = Self::note_rows(context, table).await else {
             *self = Self::Reading;
             return Ok(());
         };

@@ -1,8 +1,9 @@
-//! Builds a driver from the ledger's facts. `raise` raises its generation, and `context` builds
-//! what its tasks share.
+//! Builds a driver from the ledger's facts. `tables` makes the sinks of routed tables, `raise`
+//! raises the generation, and `context` builds what its tasks share.
 
 mod context;
 mod raise;
+mod tables;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,8 +24,8 @@ use crate::base::{clock, codes};
 use crate::effects::commit::{Committers, OpenedCommitters};
 use crate::effects::spools::Spools;
 use crate::recovery::filled::UnfilledTables;
-use crate::recovery::reconfigured;
 use crate::recovery::sweep::Sweeper;
+use crate::recovery::{reconfigured, routed};
 use crate::status::budget::{self, Ages};
 use crate::writing::deferred::{self, AdapterSetup, NoteCache};
 
@@ -32,7 +33,7 @@ use super::delivery::Deliveries;
 use super::settle::Inherited;
 use super::{
     COMMIT_GRACE, Commits, Decisions, Driver, DriverPhase, GenerationEnd, GenerationPurpose,
-    GenerationSetup, Lanes, ScanStateSaver, SnapshotWait, SourceFigures, migrate,
+    GenerationSetup, Lanes, ScanStateSaver, SnapshotWaits, SourceFigures, migrate,
 };
 use context::{build_context, wanted_schemas};
 use raise::{raise, try_new_addresses};
@@ -50,18 +51,22 @@ impl<'a> Driver<'a> {
             .peek(setup.pipeline)
             .await
             .map_err(Stop::from_ledger)?;
+        let tables = tables::add_sinks(&mut setup, known.as_ref()).await?;
         let notes = Arc::new(NoteCache::new(setup.ledger.clone(), setup.pipeline.clone()));
         let AdapterSetup {
             spools,
             decided: ages,
             ..
         } = adapt_sinks(&mut setup, notes.clone())?;
-        let mut opened = Committers::open(&setup.sinks, known.as_ref()).await?;
-        let manifest = reconfigured::manifest(
+        let memory = setup.settings.route.as_ref().map(|_| &*setup.route_memory);
+        let mut opened = Committers::open(&setup.sinks, known.as_ref(), memory).await?;
+        let mut manifest = reconfigured::manifest(
             setup.settings,
             setup.source.identity(),
             std::mem::take(&mut opened.manifests),
         );
+        manifest.past.tables = tables;
+        routed::refuse_shared_targets(setup.settings, &manifest)?;
         try_new_addresses(&setup, known.as_ref(), &manifest).await?;
         let facts = raise(&setup, known, manifest).await?;
         setup
@@ -87,7 +92,7 @@ impl<'a> Driver<'a> {
             setup.source.note_new_pipeline(was_reset);
         }
         let scan_state = scan_state.filter(|stored| !stored.is_empty());
-        let copies = migrate::tracker(&setup, &opened, &state).await?;
+        let copies = migrate::trackers(&setup, &opened, facts.get(), &state).await?;
         let (mut setup, intake) = add_steps(setup, &opened, &state);
         recall_finished(&mut setup).await?;
         setup
@@ -124,7 +129,7 @@ impl<'a> Driver<'a> {
             decisions: Decisions::new(context.clone(), state),
             deliveries: Deliveries::new(context.clone(), facts.rights()),
             sweeper: Sweeper::start(context.clone(), facts, quiet_times),
-            snapshot: SnapshotWait::default(),
+            snapshots: SnapshotWaits::new(&context),
             ages: Ages::new(times),
             scan_state: ScanStateSaver::new(context.clone(), scan_state),
             figures: SourceFigures::new(intake, decided),
@@ -152,6 +157,9 @@ fn add_steps<'a>(
     let wanted = Some(wanted_schemas(opened))
         .filter(|wanted| *wanted != Wanted::Values || setup.settings.passes_records_on());
     setup.source.describe_records(wanted.unwrap_or_default());
+    if setup.settings.route.is_some() {
+        setup.source.mix_schemas();
+    }
     let intake;
     let takes_headers = takes_headers(&setup, opened);
     (setup.source, intake) = Stepped::around(
@@ -277,7 +285,7 @@ fn adapt_sinks(
 }
 
 /// Whether the source may deliver CSV files with differing headers. Every sink must accept them,
-/// and there must be no steps, because a step knows only the first header and would mix up the
+/// and there must be no steps and no `route`, which know only the first header and would mix up the
 /// columns of another.
 fn takes_headers(setup: &GenerationSetup<'_>, opened: &OpenedCommitters) -> bool {
     let mut sinks = setup
@@ -285,6 +293,7 @@ fn takes_headers(setup: &GenerationSetup<'_>, opened: &OpenedCommitters) -> bool
         .iter()
         .filter(|(_, sink)| !sink.takes_dead_letters());
     setup.settings.steps.is_empty()
+        && setup.settings.route.is_none()
         && sinks.all(|(id, _)| {
             opened
                 .profiles

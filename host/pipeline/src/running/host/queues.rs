@@ -97,6 +97,7 @@ pub(super) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
     };
     let settings = Settings {
         lanes: 1,
+        route: None,
         steps: Steps {
             types: all.steps.declared_for(&source.queue.sink),
             ..Steps::default()

@@ -197,7 +197,8 @@ impl<'a> RunningPipelines<'a> {
                         self.replay(source, &mut queues);
                     }
                 }
-                ended = self.tasks.join_next() => {
+                // A pattern of topics may have no pipeline until its first topic appears.
+                ended = self.tasks.join_next(), if finishing || !self.host.pipelines.borrow().is_empty() => {
                     let Some(ended) = ended else { return Ok(()) };
                     let (id, quiet_times, result) = ended.map_err(|error| Stop::internal(format!("a pipeline's task failed: {error}")))?;
                     self.quiet_times.insert(id.clone(), quiet_times);

@@ -35,7 +35,11 @@ impl SliceReplayer {
                 let Some(letter) = due.remove(&name) else {
                     continue;
                 };
-                value.stage = stage_in_repair(&read, &letter.refusals, has_window);
+                value.stage = match read {
+                    // `route` refuses a record after the steps, as a sink does.
+                    Reread::Batch(_) if context.router.is_some() => Stage::AfterSteps,
+                    _ => stage_in_repair(&read, &letter.refusals, has_window),
+                };
                 let split = &letter.split;
                 let place = match places.get(split) {
                     Some(place) => place,

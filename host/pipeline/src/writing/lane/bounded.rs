@@ -15,22 +15,36 @@ use weir_records::{Bounds, Size};
 use super::LaneSetup;
 use super::gate::SchemaGate;
 use super::read_log::TurnStart;
+use super::route_gate::{Admission, RouteGate};
+
+/// Decides which records must wait before an epoch takes them.
+pub(super) enum Gate {
+    Schemas(SchemaGate),
+    Routes(Box<RouteGate>),
+}
 
 /// Tracks how much of its sinks' transaction bounds a lane's open epoch has used.
 pub(super) struct EpochBudget {
     bounds: Bounds,
     /// The records and bytes in the open epoch. It is `None` once the epoch must end.
     used: Mutex<Option<Size>>,
-    /// The gate for new schemas, if any sink checks them against its table.
-    pub(super) gate: Option<SchemaGate>,
+    /// Present if the pipeline has `route`, or if a sink checks new schemas against its table.
+    pub(super) gate: Option<Gate>,
 }
 
 impl EpochBudget {
-    pub(super) fn new(bounds: Bounds, gate: Option<SchemaGate>) -> Self {
+    pub(super) fn new(bounds: Bounds, gate: Option<Gate>) -> Self {
         Self {
             bounds,
             used: Mutex::default(),
             gate,
+        }
+    }
+
+    pub(super) fn route_gate(&self) -> Option<&RouteGate> {
+        match &self.gate {
+            Some(Gate::Routes(gate)) => Some(gate),
+            Some(Gate::Schemas(_)) | None => None,
         }
     }
 
@@ -89,6 +103,8 @@ pub(super) struct BoundedReader {
     taken: VecDeque<Read>,
     /// The most records to ask for in one read. The number shrinks if steps multiply the records.
     most: u32,
+    /// The number of records that the last read has asked for.
+    asked: u32,
     /// The stage of each undecodable record in `held` or `taken`, in order.
     waiting_stages: VecDeque<Stage>,
     /// The stage of the last undecodable record that was handed out.
@@ -113,6 +129,7 @@ impl BoundedReader {
             held: None,
             taken: VecDeque::new(),
             most: u32::MAX,
+            asked: 0,
             waiting_stages: VecDeque::new(),
             refusal_stage: Stage::Undecoded,
         }
@@ -152,6 +169,7 @@ impl BoundedReader {
                     .map_or(limits.bytes, |most| limits.bytes.min(most as usize)),
                 ..*limits
             };
+            self.asked = records;
             let mut reads = VecDeque::new();
             self.waiting_stages.clear();
             while reads.is_empty() || inner.has_pending() {
@@ -169,6 +187,18 @@ impl BoundedReader {
                 return Ok((reads, TurnStart::of(&**self.inner.insert(inner))));
             }
             self.most = size.records.min(records.into()) as u32 / 2;
+        }
+    }
+
+    fn admission(&self, reads: &VecDeque<Read>) -> Admission {
+        let context = &self.setup.context;
+        let copies = context.effects.schemas.copies.as_ref();
+        match (&self.budget.gate, &context.router) {
+            (Some(Gate::Routes(gate)), Some(router)) => {
+                gate.check(context, router, reads, self.asked > 1)
+            }
+            (Some(Gate::Schemas(gate)), _) if !gate.is_open_for(reads, copies) => Admission::Hold,
+            _ => Admission::Take,
         }
     }
 }
@@ -191,18 +221,17 @@ impl SplitReader for BoundedReader {
                 Some(held) => held,
                 None => self.read_ahead(limits).await?,
             };
-            let copies = self.setup.context.effects.schemas.copies.as_ref();
-            if self
-                .budget
-                .gate
-                .as_ref()
-                .is_none_or(|gate| gate.is_open_for(&reads, copies))
-                && self.budget.take(size_of_all(&reads))
-            {
-                self.taken = reads;
-                self.at = behind;
-            } else {
-                self.held = Some((reads, behind));
+            match self.admission(&reads) {
+                Admission::Take if self.budget.take(size_of_all(&reads)) => {
+                    self.taken = reads;
+                    self.at = behind;
+                }
+                Admission::Take | Admission::Hold => self.held = Some((reads, behind)),
+                // Steps can multiply the records, so each attempt at least halves the read.
+                Admission::Cut(records) => {
+                    self.most = records.min(self.asked / 2);
+                    self.inner = None;
+                }
             }
             if self.budget.is_full() {
                 self.setup.counts.end_early();

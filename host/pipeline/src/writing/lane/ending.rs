@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::task::{AbortHandle, JoinError, JoinSet};
-use weir_protocol::SinkId;
 use weir_protocol::decide::LaneEpoch;
+use weir_protocol::{PreparedHandle, SinkId, Slice};
 use weir_records::Writer;
 
 use super::narrow::RefusalSearch;
 use super::part::EpochPart;
 use super::write::{self, PrecommitResult, WriterState};
-use super::{LaneReport, LaneSetup, letters};
+use super::{LaneReport, LaneSetup, letters, routed};
 use crate::base::stop::Stop;
 
 /// Prepares a lane's finished epoch in a background task, and keeps the writers that are not in
@@ -137,8 +137,7 @@ impl Preparer {
     }
 }
 
-/// Prepares the lane's transactions at all sinks concurrently. Then searches for the records that a
-/// target refuses without naming them, prepares the dead letters, and reports to the driver.
+/// Prepares the lane's transactions and its dead letters, and reports to the driver.
 async fn end(
     setup: &LaneSetup,
     mut part: EpochPart,
@@ -146,41 +145,16 @@ async fn end(
     given_up: &AtomicBool,
 ) -> Result<(), Stop> {
     let read = part.log.slices();
-    let mut prepared = BTreeMap::new();
-    let mut calls = Vec::new();
-    for (id, writing) in &mut writers.writing {
-        let taken = std::mem::replace(writing, WriterState::Gone);
-        calls.push(write::precommit(setup, id.clone(), taken, &read));
-    }
-    let answers = futures_util::future::join_all(calls).await;
-    let mut failed = None;
-    let mut refused = Vec::new();
-    for (id, answer) in answers {
-        match answer {
-            Ok(PrecommitResult::All(writing, handle)) => {
-                writers.writing.insert(id.clone(), *writing);
-                prepared.extend(handle.map(|handle| (id, *handle)));
-            }
-            Ok(PrecommitResult::Refused(one)) => refused.push((id, one)),
-            Err(stop) => failed = Some(stop.more_severe(failed)),
+    let writing = &mut writers.writing;
+    let (mut prepared, routes) = match &setup.context.router {
+        Some(router) => {
+            Box::pin(routed::prepare(setup, router, &mut part, writing, given_up)).await?
         }
-    }
-    if let Some(stop) = failed {
-        return Err(stop);
-    }
-    for (id, refused) in refused {
-        let (writer, handle) = RefusalSearch::new(setup, &id, &mut part, given_up, &refused)
-            .run(refused)
-            .await?;
-        part.report_letters(setup);
-        writers
-            .writing
-            .insert(id.clone(), WriterState::Idle(writer));
-        prepared.extend(handle.map(|handle| (id, handle)));
-    }
-    for (id, handle) in &mut prepared {
-        handle.rejected = part.letters.rejected_by(id);
-    }
+        None => (
+            prepare(setup, &mut part, &read, writing, given_up).await?,
+            None,
+        ),
+    };
     prepared.extend(letters::prepare(setup, &mut part, &read, &mut writers.letter_writer).await?);
     let EpochPart {
         epoch, positions, ..
@@ -194,8 +168,54 @@ async fn end(
                 positions,
                 read,
                 prepared,
+                routes,
             },
         ))
         .await;
     Ok(())
+}
+
+/// Prepares the open transactions at all sinks concurrently. Then searches for the records that a
+/// target refuses without naming them.
+async fn prepare(
+    setup: &LaneSetup,
+    part: &mut EpochPart,
+    read: &[Slice],
+    writers: &mut BTreeMap<SinkId, WriterState>,
+    given_up: &AtomicBool,
+) -> Result<BTreeMap<SinkId, PreparedHandle>, Stop> {
+    let mut prepared = BTreeMap::new();
+    let mut calls = Vec::new();
+    for (id, writing) in &mut *writers {
+        let taken = std::mem::replace(writing, WriterState::Gone);
+        calls.push(write::precommit(setup, id.clone(), taken, read));
+    }
+    let answers = futures_util::future::join_all(calls).await;
+    let mut failed = None;
+    let mut refused = Vec::new();
+    for (id, answer) in answers {
+        match answer {
+            Ok(PrecommitResult::All(writing, handle)) => {
+                writers.insert(id.clone(), *writing);
+                prepared.extend(handle.map(|handle| (id, *handle)));
+            }
+            Ok(PrecommitResult::Refused(one)) => refused.push((id, one)),
+            Err(stop) => failed = Some(stop.more_severe(failed)),
+        }
+    }
+    if let Some(stop) = failed {
+        return Err(stop);
+    }
+    for (id, refused) in refused {
+        let (writer, handle) = RefusalSearch::new(setup, &id, part, given_up, &refused, None)
+            .run(refused)
+            .await?;
+        part.report_letters(setup);
+        writers.insert(id.clone(), WriterState::Idle(writer));
+        prepared.extend(handle.map(|handle| (id, handle)));
+    }
+    for (id, handle) in &mut prepared {
+        handle.rejected = part.letters.rejected_by(id);
+    }
+    Ok(prepared)
 }

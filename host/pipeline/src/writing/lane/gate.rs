@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::{SinkId, SplitId};
+use weir_records::migration::null_in_first_row;
 use weir_records::schema::Fit;
 use weir_records::source::Read;
 
@@ -12,7 +13,7 @@ use super::LaneSetup;
 use super::write::{self, WriterState};
 use crate::base::schema_history::NewSchema;
 use crate::base::stop::Stop;
-use crate::effects::copies::CopyTracker;
+use crate::effects::copies::CopyTrackers;
 use crate::effects::parked::ParkedSplit;
 use crate::effects::schemas::BatchShape;
 
@@ -41,14 +42,22 @@ pub(super) struct HeldShape {
 impl SchemaGate {
     /// Whether the writers have accepted the schemas of all these reads. If not, the first unknown
     /// schema is kept for [`SchemaGate::take_new`].
-    pub(super) fn is_open_for(&self, reads: &VecDeque<Read>, copies: Option<&CopyTracker>) -> bool {
+    pub(super) fn is_open_for(
+        &self,
+        reads: &VecDeque<Read>,
+        copies: Option<&CopyTrackers>,
+    ) -> bool {
         let KnownShapes { passed, new } = &mut *self.lock();
         *new = reads.iter().find_map(|read| {
             let Read::Batch(batch) = read else {
                 return None;
             };
             let shape = BatchShape::of(batch);
-            let migration = copies.and_then(|copies| copies.unknown_schema(batch));
+            let tracker = copies.and_then(|all| all.of_table(""));
+            let mut migration = tracker.and_then(|it| it.unknown_schema(batch, 0));
+            if let Some(new) = &mut migration {
+                new.null_at_first = null_in_first_row(batch.values().flatten());
+            }
             (migration.is_some() || !passed.contains(&shape))
                 .then_some(HeldShape { shape, migration })
         });
@@ -80,9 +89,10 @@ impl SchemaGate {
         let passes = context.parked.pass(ParkedSplit {
             id: split.clone(),
             lane: setup.lane,
-            shape: shape.clone(),
+            shape: Some(shape.clone()),
             fit,
-            migration,
+            migrations: migration.into_iter().collect(),
+            checked_until: i64::MIN,
         });
         if passes {
             let passed = &mut self.lock().passed;

@@ -4,6 +4,7 @@
 //!
 //! `bisect` chooses the attempts, and this module runs them.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -29,6 +30,11 @@ pub(super) struct RefusalSearch<'a> {
     sink: &'a SinkId,
     epoch: Epoch,
     log: &'a ReadLog,
+    /// The sink's records in batches without gaps, if the lane has kept them. Otherwise the search
+    /// reads all records of `log` again.
+    held: Option<&'a [Batch]>,
+    /// The number of records among which it searches.
+    records: u64,
     letters: &'a mut EpochLetters,
     /// Whether the lane is closing, so that the search must give up.
     given_up: &'a AtomicBool,
@@ -63,6 +69,7 @@ impl<'a> RefusalSearch<'a> {
         part: &'a mut EpochPart,
         given_up: &'a AtomicBool,
         refused: &RefusedTransaction,
+        held: Option<&'a [Batch]>,
     ) -> Self {
         let EpochPart {
             epoch,
@@ -71,21 +78,31 @@ impl<'a> RefusalSearch<'a> {
             ..
         } = part;
         let rejected = letters.rejected_by(sink);
-        let out = rejected
-            .iter()
-            .filter_map(|record| log.number(&record.split, record.record))
-            .collect();
-        let search = Bisection::new(
-            log.records(),
-            out,
-            refused.among,
-            refused.target_message.clone(),
-        );
+        let (records, out) = match held {
+            Some(held) => {
+                let rejected =
+                    BTreeSet::from_iter(rejected.iter().map(|it| (&it.split, it.record)));
+                let names = held.iter().flat_map(|batch| {
+                    (0..batch.count).map(move |index| (&batch.split, batch.number(index)))
+                });
+                let out = (0..).zip(names).filter(|(_, name)| rejected.contains(name));
+                let records = held.iter().map(|batch| u64::from(batch.count)).sum();
+                (records, out.map(|(number, _)| number).collect())
+            }
+            None => {
+                let out = rejected.iter();
+                let out = out.filter_map(|record| log.number(&record.split, record.record));
+                (log.records(), out.collect())
+            }
+        };
+        let search = Bisection::new(records, out, refused.among, refused.target_message.clone());
         Self {
             setup,
             sink,
             epoch: *epoch,
             log,
+            held,
+            records,
             letters,
             given_up,
             search,
@@ -101,7 +118,7 @@ impl<'a> RefusalSearch<'a> {
         mut self,
         refused: RefusedTransaction,
     ) -> Result<(Writer, Option<PreparedHandle>), Stop> {
-        let all = 0..self.log.records();
+        let all = 0..self.records;
         tracing::warn!(
             sink = %self.sink, epoch = %self.epoch, records = all.end, words = refused.target_message,
             "the target rejects some of the epoch's records; searching for them with smaller \
@@ -213,7 +230,7 @@ impl<'a> RefusalSearch<'a> {
         range: &Range<u64>,
     ) -> Result<(), EffectError> {
         let mut slices = Vec::new();
-        let mut reader = RangeReader::new(self.setup, self.log, range, &mut slices);
+        let mut reader = RangeReader::new(self.setup, self.log, self.held, range, &mut slices);
         while let Some(parts) = reader
             .next(&self.search)
             .await
@@ -265,7 +282,7 @@ impl<'a> RefusalSearch<'a> {
             ));
         }
         let mut slices = Vec::new();
-        let mut reader = RangeReader::new(self.setup, self.log, range, &mut slices);
+        let mut reader = RangeReader::new(self.setup, self.log, self.held, range, &mut slices);
         let mut isolated = None;
         while let Some(parts) = reader.next(&self.search).await? {
             isolated = isolated.or(parts.into_iter().next());
@@ -308,6 +325,8 @@ impl<'a> RefusalSearch<'a> {
 
 /// Reads a range of the epoch's records again.
 struct RangeReader<'a> {
+    /// The batches that the lane has kept. If there are any, `again` is empty.
+    held: std::slice::Iter<'a, Batch>,
     again: ReplayCursor<'a>,
     range: &'a Range<u64>,
     /// The number of the next record within the lane's epoch.
@@ -320,13 +339,15 @@ impl<'a> RangeReader<'a> {
     fn new(
         setup: &'a LaneSetup,
         log: &ReadLog,
+        held: Option<&'a [Batch]>,
         range: &'a Range<u64>,
         slices: &'a mut Vec<Slice>,
     ) -> Self {
-        let runs = log.runs(range);
+        let runs = held.map_or_else(|| log.runs(range), |_| Vec::new());
         let next = runs.first().map_or(0, |run| run.start);
         slices.extend(runs.into_iter().map(|run| run.slice));
         Self {
+            held: held.unwrap_or_default().iter(),
             again: setup.replay.again(slices),
             range,
             next,
@@ -342,7 +363,10 @@ impl<'a> RangeReader<'a> {
                 self.next += 1;
                 return Ok(Some(Vec::new()));
             }
-            None => return Ok(None),
+            None => match self.held.next() {
+                Some(batch) => batch.clone(),
+                None => return Ok(None),
+            },
         };
         let start = self.next;
         self.next += u64::from(batch.count);

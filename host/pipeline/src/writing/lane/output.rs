@@ -8,8 +8,10 @@ use weir_records::{Batch, Rejection};
 use weir_steps::codes::STEP_REJECTED;
 
 use super::read_log::{RecordsRead, TurnStart};
+use super::route_gate::RouteGate;
 use super::write::{BatchInvocation, WriterState};
 use super::{EpochPart, LaneSetup, TurnEnd};
+use crate::base::codes::ROUTE_MISSING;
 use crate::base::stop::Stop;
 use crate::writing::dead_letters::{RefusedRecord, with_ends};
 
@@ -59,16 +61,24 @@ impl LaneOutput {
         &mut self,
         setup: &LaneSetup,
         part: &mut EpochPart,
-        batch: &Batch,
+        (batch, gate): (&Batch, Option<&RouteGate>),
         start: &TurnStart,
         times: Option<&EventTimes>,
     ) -> Result<(), Stop> {
         setup.counts.touch(part.epoch);
+        let ids = &setup.context.effects.ids;
+        if ids.idempotent_sink().is_some() && matches!(self, Self::Sinks(_)) {
+            ids.sending(&with_ends(batch));
+        }
         let rejections: Vec<_> = match self {
-            Self::Sinks(writers) => {
-                if setup.context.effects.ids.idempotent_sink().is_some() {
-                    setup.context.effects.ids.sending(&with_ends(batch));
+            _ if let Some((gate, router)) = gate.zip(setup.context.router.as_ref()) => {
+                let bad = part.routed.add(router, batch, gate.take_destinations())?;
+                if part.routed.fill_an_epoch(router) {
+                    setup.counts.end_early();
                 }
+                bad.into_iter().map(|rejection| (None, rejection)).collect()
+            }
+            Self::Sinks(writers) => {
                 let rejections = BatchInvocation {
                     setup,
                     epoch: part.epoch,
@@ -153,9 +163,9 @@ impl LaneOutput {
     }
 }
 
-/// Makes dead letters of rejected records. Each rejection names its sink, or `None` if it is the
-/// window's.
-async fn refuse(
+/// Makes dead letters of rejected records. Each rejection names its sink, or `None` if the window
+/// or `route` has rejected the record.
+pub(super) async fn refuse(
     setup: &LaneSetup,
     part: &mut EpochPart,
     batch: &Batch,
@@ -171,6 +181,10 @@ async fn refuse(
             .map(|(_, rejection)| rejection.index)
             .collect(),
     );
+    let (rejecter, code, stage) = match setup.context.router {
+        Some(_) => ("route", ROUTE_MISSING, Stage::AfterSteps),
+        None => ("window", STEP_REJECTED, Stage::BeforeSteps),
+    };
     for (sink, Rejection { index, reason }) in rejections {
         let record = batch.number(index);
         if setup.context.settings.dead_letters.is_none() {
@@ -180,8 +194,8 @@ async fn refuse(
                 None => Stop::from_source(
                     split,
                     SourceError::stop(
-                        STEP_REJECTED,
-                        format!("record {record} of {place}: window: {reason}"),
+                        code,
+                        format!("record {record} of {place}: {rejecter}: {reason}"),
                     ),
                 ),
             };
@@ -189,10 +203,7 @@ async fn refuse(
         }
         let (reason, stage) = match sink {
             Some(_) => (reason, Stage::AfterSteps),
-            None => (
-                format!("window: {reason} [{STEP_REJECTED}]"),
-                Stage::BeforeSteps,
-            ),
+            None => (format!("{rejecter}: {reason} [{code}]"), stage),
         };
         let mut value = RefusedRecord::of(&batch, index)
             .ok_or_else(|| Stop::internal(format!("a batch of {split} cannot be cut")))?;

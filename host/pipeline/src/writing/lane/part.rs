@@ -4,6 +4,7 @@ use weir_protocol::{Epoch, Position, Positions, SinkId, SplitId};
 
 use super::LaneSetup;
 use super::read_log::{ReadLog, RecordsRead, TurnStart};
+use super::routed::RoutedRecords;
 use crate::base::stop::Stop;
 use crate::writing::dead_letters::{EpochLetters, RefusedRecord};
 use weir_records::source::{Stage, Undecodable};
@@ -15,6 +16,8 @@ pub(crate) struct EpochPart {
     pub(super) positions: Positions,
     pub(super) log: ReadLog,
     pub(crate) letters: EpochLetters,
+    /// In a pipeline with `route`, the records that wait for the barrier.
+    pub(super) routed: RoutedRecords,
     /// The number of dead letters already reported to the driver.
     counted_letters: usize,
 }
@@ -28,6 +31,7 @@ impl EpochPart {
             positions: Positions::new(),
             log,
             letters: EpochLetters::default(),
+            routed: RoutedRecords::default(),
             counted_letters: 0,
         }
     }

@@ -178,7 +178,7 @@ fn no_writer(id: &SinkId) -> Stop {
 }
 
 /// Opens another writer of a sink.
-async fn open(setup: &LaneSetup, id: &SinkId) -> Result<Writer, Stop> {
+pub(super) async fn open(setup: &LaneSetup, id: &SinkId) -> Result<Writer, Stop> {
     setup
         .context
         .effects
@@ -319,6 +319,7 @@ pub(crate) fn handle(
         rejected: Vec::new(),
         dead_letters: Vec::new(),
         piece: None,
+        routed: None,
     }
 }
 

@@ -76,7 +76,7 @@ fn check(id: &PipelineId, pipeline: &PipelineConfig, output: Output) -> Result<(
     }
     for (sink, _) in pipeline
         .all_sinks()
-        .filter(|(_, sink)| !sink.grants.http.is_empty() || !sink.grants.tcp.is_empty())
+        .filter(|(_, sink)| sink.grants.has_http() || !sink.grants.tcp.is_empty())
     {
         output.tell(&format!(
             "dev: each run sends the whole sample to the server of sink {sink} again, so use a \

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use weir_config::hints::Hint as _;
 use weir_config::insert::{NotAdded, add_pipeline};
 use weir_config::reach::Reach;
+use weir_records::source::SourceError;
 use weir_service::units::counted;
 use weir_steps::guess::{Column, Reading};
 use weir_steps::names::plain;
@@ -20,7 +21,7 @@ use super::preview::Preview;
 use super::source::{SourceArg, path_for_config, topic_url};
 use super::target::{KEY, PASSWORD, TargetUrl, UrlHint, unknown_scheme, unusable};
 use super::yaml::{YamlEntry, YamlValue};
-use super::{argument, load_sink, not_written};
+use super::{argument, database, load_sink, not_written};
 use crate::cli::Failure;
 use crate::cli::args::InitArgs;
 use crate::cli::output::Output;
@@ -78,22 +79,42 @@ pub(super) async fn init(
         keeps_local_times: true,
         ..Reading::default()
     };
-    let mut inference = infer(args, source, &hint, reading).await?;
+    let mut each = None;
+    let mut inference = match source.topic_pattern() {
+        Some(url) => {
+            let keys = database::sink_keys(&hint, schema).filter(|_| args.key.is_empty());
+            config.extend(keys.ok_or_else(|| {
+                unusable(
+                    "to copy a database, choose PostgreSQL, MySQL or Doris, and pass no `--key`",
+                )
+            })?);
+            let [pattern, source] = database::source(&url, folder_of(file))
+                .await
+                .map_err(not_read)?;
+            each = Some(pattern);
+            Inference::with_schemas(source, reading)
+        }
+        None => infer(args, source, &hint, reading).await?,
+    };
     config.extend(keys_for_records(args, &hint, &inference)?);
     let preview = std::mem::take(&mut inference.preview);
     let password = target
         .password
         .as_deref()
         .map(|password| PasswordSource::of(password, &name));
+    let mut keys = sink_keys(config, password.as_ref(), &hint, &inference, &preview);
+    for table in keys
+        .iter_mut()
+        .filter(|it| each.is_some() && it.key == "table")
+    {
+        table.value = YamlValue::Variable("each".to_owned());
+    }
     let mut sink = vec![
         YamlEntry::new("plugin", target.sink()),
-        YamlEntry::block(
-            "config",
-            sink_keys(config, password.as_ref(), &hint, &inference, &preview),
-        ),
+        YamlEntry::block("config", keys),
     ];
     sink.extend(grant);
-    let pipeline = pipeline_entry(&name, inference, sink, &mut folders);
+    let pipeline = pipeline_entry((&name, each), inference, sink, &mut folders);
     let text = with_pipeline(file, old.as_deref(), &pipeline)?;
 
     for folder in folders.iter().map(|folder| file.with_file_name(folder)) {
@@ -111,7 +132,7 @@ pub(super) async fn init(
 /// Assembles the pipeline from the source, its types and the keys of the sink. If some records
 /// cannot be decoded, it adds a sink for dead letters, and adds that sink's folder to `folders`.
 fn pipeline_entry(
-    name: &str,
+    (name, each): (&str, Option<YamlEntry>),
     inference: Inference,
     sink: Vec<YamlEntry>,
     folders: &mut Vec<String>,
@@ -123,7 +144,7 @@ fn pipeline_entry(
         bad_records,
         ..
     } = inference;
-    let mut lines = vec![source];
+    let mut lines = Vec::from_iter(each.into_iter().chain([source]));
     if !columns.is_empty() {
         let types = columns.iter().map(|Column { name, kind, note }| YamlEntry {
             note: note.clone(),
@@ -163,10 +184,7 @@ async fn infer(
     reading: Reading,
 ) -> Result<Inference, Failure> {
     let file = args.config.path();
-    let folder = file
-        .parent()
-        .filter(|folder| *folder != "")
-        .unwrap_or(Path::new("."));
+    let folder = folder_of(file);
     let files = |kind, mut keys: Vec<YamlEntry>| {
         let given = [("encoding", &args.encoding), ("members", &args.members)];
         keys.extend(
@@ -197,11 +215,21 @@ async fn infer(
             Inference::of_topic(&topic_url(brokers, topic), folder, reading).await
         }
     };
-    inference.map_err(|error| Failure::Coded {
+    inference.map_err(not_read)
+}
+
+fn folder_of(file: &Path) -> &Path {
+    file.parent()
+        .filter(|folder| *folder != "")
+        .unwrap_or(Path::new("."))
+}
+
+fn not_read(error: SourceError) -> Failure {
+    Failure::Coded {
         code: error.code,
         message: error.message,
         exit: Exit::NotPossible,
-    })
+    }
 }
 
 /// Asks a cluster for its servers, and returns the key `grant` that lets the sink reach them.

@@ -73,7 +73,7 @@ pub(super) struct InferencePass {
 impl Inference {
     /// The result for a source whose records carry their own schemas, so that no types are
     /// inferred.
-    fn with_schemas(source: YamlEntry, reading: Reading) -> Self {
+    pub(super) fn with_schemas(source: YamlEntry, reading: Reading) -> Self {
         Self {
             source,
             columns: Vec::new(),

@@ -43,10 +43,24 @@ impl SourceArg {
     /// Derives the names of the pipeline and its table from the file or the topic.
     pub(super) fn names(&self) -> Names {
         Names::of(match self {
-            Self::Topic { topic, .. } => topic.split('?').next().unwrap_or_default(),
+            Self::Topic { topic, .. } => topic
+                .split('?')
+                .next()
+                .unwrap_or_default()
+                .trim_end_matches(".*"),
             Self::Files(path) => stem(path),
             Self::Objects(url) => stem(bucket::split(url).0),
         })
+    }
+
+    /// The source's URL, if it stands for all topics that match a pattern.
+    pub(super) fn topic_pattern(&self) -> Option<String> {
+        match self {
+            Self::Topic { brokers, topic } if topic.split('?').next()?.contains('*') => {
+                Some(format!("kafka://{brokers}/{topic}"))
+            }
+            Self::Topic { .. } | Self::Files(_) | Self::Objects(_) => None,
+        }
     }
 
     /// The YAML that follows the key `source:` in the configuration file `config`.

@@ -163,11 +163,11 @@ impl Reloader {
     }
 
     async fn read_secrets(&self) -> Option<Config> {
-        let (draft, catalog) = &*self.current.origin;
+        let (draft, catalog) = &self.current.origin;
         let read = async {
             draft
                 .with_current_secrets(&ProcessVariables)?
-                .check(catalog)
+                .check(&**catalog)
                 .await
         };
         read.await
@@ -182,7 +182,7 @@ impl Reloader {
 
     /// Runs on another thread, because a network mount may hang.
     async fn secret_stamps(&self) -> FileStamps {
-        let (draft, _) = &*self.current.origin;
+        let (draft, _) = &self.current.origin;
         let files = draft.secret_files().to_vec();
         tokio::task::spawn_blocking(move || stamps(files))
             .await

@@ -46,6 +46,11 @@ pub(super) enum LeftOutReason {
          letter, or put a file with the header back into the source"
     )]
     NoColumns,
+    #[error(
+        "names the table {0}, which the pipeline does not write yet, or which is not the table that \
+         has rejected it; write its record to the source again, and pass `--discard`"
+    )]
+    OtherTable(String),
     #[error("{0}; correct its `value`")]
     BadValue(String),
     #[error("fails in the pipeline's steps: {0}")]

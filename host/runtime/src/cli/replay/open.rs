@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weir_ledger::letters::{Book, Closed, Listed, State, Unlisted, name, short_reason};
 use weir_ledger::queues::{Queue, Queues};
+use weir_pipeline::schema_history::SchemaHistory;
 use weir_protocol::{Epoch, Hash, PipelineFacts, Refusal, SinkId};
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::units::counted;
@@ -202,6 +203,15 @@ impl OpenLetters {
 }
 
 impl OpenLetter {
+    /// Whether the dead letter could bring an old row or an unconverted value back into the table
+    /// with this history. The epoch of a record that a replay has refused again is unknown, so such
+    /// a record counts too.
+    pub(super) fn is_outdated(&self, history: &SchemaHistory) -> bool {
+        history.last_outdated_epoch().is_some_and(|last| {
+            self.earlier_queue.is_some() || self.epoch.is_none_or(|epoch| epoch <= last)
+        })
+    }
+
     fn new(name: String, listed: Option<&Listed>, copies: Vec<RefusalCopy>) -> Self {
         let reason = copies
             .first()

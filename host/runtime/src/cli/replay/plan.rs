@@ -11,9 +11,11 @@ use weir_ledger::queues::{Entry, Queue, Queues};
 use weir_pipeline::Endpoints as _;
 use weir_pipeline::dead_letters::{Stage, stage_from_message};
 use weir_pipeline::queue::{self, QueueSource, Records};
+use weir_pipeline::schema_history::SchemaHistory;
 use weir_protocol::{PipelineId, SinkId};
 use weir_records::{Format, Input};
 use weir_service::endpoints::ConfiguredPipeline;
+use weir_steps::route::TableReader;
 use weir_steps::{Chain, Inputs};
 
 use super::letters::StoredLetter;
@@ -48,6 +50,7 @@ pub(super) struct PlannedQueue {
 /// Builds a [`ReplayPlan`], one dead letter at a time.
 struct ReplayPlanner<'a> {
     endpoints: &'a ConfiguredPipeline,
+    schemas: &'a SchemaHistory,
     args: &'a ReplayArgs,
     /// The pipeline's current record formats, for dead letters that name no columns. `None` if the
     /// formats could not be determined.
@@ -62,7 +65,7 @@ impl ReplayPlan {
     /// Plans the replay of `letters`. Each dead letter that cannot be replayed safely is added to
     /// `left_out` instead.
     pub(super) async fn of(
-        endpoints: &ConfiguredPipeline,
+        (endpoints, schemas): (&ConfiguredPipeline, &SchemaHistory),
         store: &Arc<dyn Queues>,
         args: &ReplayArgs,
         letters: &[OpenLetter],
@@ -70,6 +73,7 @@ impl ReplayPlan {
     ) -> Result<Self, Failure> {
         let mut planner = ReplayPlanner {
             endpoints,
+            schemas,
             args,
             current_inputs: current_inputs(endpoints).await,
             chain: None,
@@ -145,12 +149,59 @@ impl ReplayPlanner<'_> {
             hash: letter.hash(),
             records,
         };
+        let tables = self.sinks_of_records(open, &format, &entry.records)?;
         for sink in &open.sinks {
-            if let Err(why) = self.add_to(sink, &format, letter, entry.clone()) {
+            let mut entry = entry.clone();
+            if let Some(tables) = &tables {
+                let mut is_own = tables.iter().map(|sinks| sinks.contains(sink));
+                entry.records.retain(|_| is_own.next().unwrap_or(false));
+                if entry.records.is_empty() {
+                    continue;
+                }
+            }
+            if let Err(why) = self.add_to(sink, &format, letter, entry) {
                 left_out.add(&why, &letter.location);
             }
         }
         Ok(())
+    }
+
+    /// In a pipeline with `route`, the sinks of each record's table. Fails unless the pipeline
+    /// writes all these tables, and the dead letter is open for one of their sinks.
+    fn sinks_of_records(
+        &self,
+        open: &OpenLetter,
+        format: &Records,
+        records: &[Vec<u8>],
+    ) -> Result<Option<Vec<Vec<SinkId>>>, LeftOutReason> {
+        let config = &self.endpoints.config;
+        let Some(route) = &config.settings.route else {
+            return Ok(None);
+        };
+        let mut reader =
+            TableReader::new(&route.field, &format.input).map_err(LeftOutReason::BadValue)?;
+        let sinks_of = |record: &Vec<u8>| {
+            let table = queue::table_of(record, &mut reader)
+                .and_then(|table| route.check(&table).map(|()| table))
+                .map_err(LeftOutReason::StillRejected)?;
+            let sinks = Vec::from_iter(config.sinks_of_table(&table).map(|(sink, _)| sink));
+            if !route.writes(&table) || !sinks.iter().any(|sink| open.sinks.contains(sink)) {
+                return Err(LeftOutReason::OtherTable(table));
+            }
+            if self
+                .schemas
+                .of_table(&table)
+                .is_some_and(|it| open.is_outdated(it))
+            {
+                return Err(LeftOutReason::Outdated);
+            }
+            Ok(sinks)
+        };
+        records
+            .iter()
+            .map(sinks_of)
+            .collect::<Result<_, _>>()
+            .map(Some)
     }
 
     /// Adds `entry` to the planned queue for `sink` and `format`. Fails if the sink is no longer

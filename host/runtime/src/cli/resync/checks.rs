@@ -1,11 +1,13 @@
 //! Refuses a resync that would leave a gap in a target. All sinks of a pipeline share its offsets,
 //! so each of them misses the events that a resync skips.
 
+use std::collections::BTreeMap;
+
 use weir_config::{Config, PipelineConfig};
 use weir_ledger::LedgerReader;
 use weir_pipeline::Endpoints as _;
 use weir_pipeline::stop::Stop;
-use weir_protocol::{PipelineFacts, SinkId};
+use weir_protocol::{PipelineFacts, PipelineId, SinkId};
 use weir_records::migration::CopyState;
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::supervisor::RunError;
@@ -19,6 +21,35 @@ use crate::cli::offsets::source_failure;
 pub(super) struct TableMove {
     pub(super) sink: SinkId,
     pub(super) statement: String,
+}
+
+/// Leaves a routed pipeline only the sinks of `table`. Fails unless exactly such a pipeline has one.
+pub(super) fn keep_sinks_of_table(
+    id: &PipelineId,
+    pipeline: &mut PipelineConfig,
+    table: Option<&str>,
+) -> Result<(), Failure> {
+    let table = match (table, &pipeline.settings.route) {
+        (None, None) => return Ok(()),
+        (Some(_), None) => return Err(not_possible(id, "it has no `route`; remove `--table`")),
+        (None, Some(_)) => {
+            return Err(not_possible(
+                id,
+                "it has several tables; name one with `--table`",
+            ));
+        }
+        (Some(table), Some(_)) => table,
+    };
+    let own = BTreeMap::from_iter(pipeline.sinks_of_table(table));
+    if own.keys().any(|sink| !pipeline.sinks.contains_key(sink)) {
+        let why = format!(
+            "it has no table {table:?}. If `route.skip` lists that table, remove it from the list, \
+             and run the pipeline first"
+        );
+        return Err(not_possible(id, &why));
+    }
+    pipeline.sinks = own;
+    Ok(())
 }
 
 /// Returns the tables that still exist, each with the statement that adds `suffix` to its name.

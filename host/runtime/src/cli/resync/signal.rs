@@ -60,19 +60,23 @@ pub(super) fn for_topics(
             .push(table);
     }
     let signal = |(number, (prefix, tables)): (usize, (Option<&str>, Vec<&str>))| {
-        let data = json!({ "type": "blocking", "data-collections": tables });
-        Signal {
-            prefix: prefix.map(str::to_owned),
-            sql: format!(
-                "INSERT INTO {} (id, type, data) VALUES ('weir-{time}-{:08x}-{number}', 'execute-snapshot', '{}')",
-                args.signal_table,
-                std::process::id(),
-                data.to_string().replace('\'', "''")
-            ),
-            kafka: json!({ "type": "execute-snapshot", "data": data }),
-        }
+        Signal::new(args, (time, number), prefix, &tables)
     };
     Ok(tables.into_iter().enumerate().map(signal).collect())
+}
+
+/// Returns the signal for one table of a pipeline with `route`.
+pub(super) fn for_routed_table(
+    args: &ResyncArgs,
+    table: &str,
+    time: i64,
+) -> Result<Signal, Failure> {
+    let why = format!(
+        "a routed name does not show the table's schema; add `--source-table SCHEMA.{table}`"
+    );
+    let source_table = args.source_table.as_deref();
+    let source_table = source_table.ok_or_else(|| not_possible(&args.pause.pipeline, &why))?;
+    Ok(Signal::new(args, (time, 0), None, &[source_table]))
 }
 
 /// Divides a topic's name of Debezium's form `PREFIX.SCHEMA.TABLE`. The prefix may contain dots.
@@ -82,6 +86,26 @@ fn prefix_and_table(topic: &str) -> Option<(&str, &str)> {
 }
 
 impl Signal {
+    /// `time` and `number` make the signal's id unique.
+    fn new(
+        args: &ResyncArgs,
+        (time, number): (i64, usize),
+        prefix: Option<&str>,
+        tables: &[&str],
+    ) -> Self {
+        let data = json!({ "type": "blocking", "data-collections": tables });
+        Self {
+            prefix: prefix.map(str::to_owned),
+            sql: format!(
+                "INSERT INTO {} (id, type, data) VALUES ('weir-{time}-{:08x}-{number}', 'execute-snapshot', '{}')",
+                args.signal_table,
+                std::process::id(),
+                data.to_string().replace('\'', "''")
+            ),
+            kafka: json!({ "type": "execute-snapshot", "data": data }),
+        }
+    }
+
     /// Prints the statement as data, and explains it.
     pub(super) fn print(&self, output: Output) {
         let (connector, key) = match &self.prefix {

@@ -3,9 +3,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use weir_formats::decode::Bytes;
+use weir_formats::decode::changes::binlog::Producer;
 use weir_formats::decode::changes::{DELETED, Events, Shaping};
 use weir_records::Format;
 
+use super::tables::TABLE_IN_KEY;
 use super::{KafkaSourceConfig, Tombstones, ValueFormat, refuse};
 use crate::kind::Contradiction;
 
@@ -18,13 +20,28 @@ pub(crate) enum Changes {
     Debezium,
     /// Each record is the new version of a row.
     Upsert,
+    /// Each record is a flat message of Canal, with one or more rows.
+    Canal,
+    /// Each record is a message of Maxwell.
+    Maxwell,
 }
 
-impl From<Changes> for Events {
-    fn from(changes: Changes) -> Self {
-        match changes {
-            Changes::Debezium => Self::Debezium,
-            Changes::Upsert => Self::Upsert,
+impl Changes {
+    /// The kind of events, if each record changes exactly one row.
+    pub(crate) fn events(self) -> Option<Events> {
+        match self {
+            Self::Debezium => Some(Events::Debezium),
+            Self::Upsert => Some(Events::Upsert),
+            Self::Canal | Self::Maxwell => None,
+        }
+    }
+
+    /// The producer, if a record can change several rows.
+    pub(crate) fn producer(self) -> Option<Producer> {
+        match self {
+            Self::Canal => Some(Producer::Canal),
+            Self::Maxwell => Some(Producer::Maxwell),
+            Self::Debezium | Self::Upsert => None,
         }
     }
 }
@@ -82,11 +99,25 @@ impl From<ByteSpelling> for Bytes {
 }
 
 impl KafkaSourceConfig {
+    /// Whether a record can change several rows. Its decoded value then has a line for each.
+    pub fn has_rows_in_lines(&self) -> bool {
+        self.changes.and_then(Changes::producer).is_some()
+    }
+
+    /// Whether the events name their operation and their table.
+    pub(super) fn has_envelopes(&self) -> bool {
+        self.changes.is_some_and(|it| it != Changes::Upsert)
+    }
+
     pub(crate) fn shaping(&self) -> Shaping {
+        let mut omit = self.omit.clone();
+        if self.omits_table_in_key() {
+            omit.push(TABLE_IN_KEY.to_owned());
+        }
         Shaping {
             whole_key: self.whole_key == Some(true),
             omits_unchanged: self.unchanged == Unchanged::Omit,
-            omit: self.omit.clone(),
+            omit,
             lowers_names: self.names == Names::Lower,
             reads_source: self.metadata.reads_source(),
             ..Shaping::default()
@@ -116,6 +147,13 @@ impl KafkaSourceConfig {
             "`changes` cannot be used with this `format`",
             help,
         )?;
+        refuse(
+            self.has_rows_in_lines() && (self.format != ValueFormat::Json || self.validate),
+            "changes",
+            "the messages of Canal and Maxwell are plain JSON, which Weir always checks",
+            "write `format: json`, without `validate`",
+        )?;
+        let has_row_keys = self.changes.and_then(Changes::events).is_some();
         let (is_debezium, has_schema) = (
             self.changes == Some(Changes::Debezium),
             self.converts() && self.format != ValueFormat::Json,
@@ -124,14 +162,14 @@ impl KafkaSourceConfig {
             (
                 "key_field",
                 self.key_field.is_some(),
-                has_changes,
-                "`changes`",
+                has_row_keys,
+                "`changes: debezium` or `changes: upsert`",
             ),
             (
                 "unchanged",
                 self.unchanged != Unchanged::Stop,
-                has_changes,
-                "`changes`",
+                has_row_keys,
+                "`changes: debezium` or `changes: upsert`",
             ),
             ("omit", !self.omit.is_empty(), has_changes, "`changes`"),
             (
@@ -167,10 +205,10 @@ impl KafkaSourceConfig {
             )?;
         }
         refuse(
-            (self.metadata.op.is_some() || self.metadata.reads_source()) && !is_debezium,
+            (self.metadata.op.is_some() || self.metadata.reads_source()) && !self.has_envelopes(),
             "metadata",
-            "only Debezium's change events have `op` and `source`",
-            "add `changes: debezium`, or remove `op`, `source_table` and `source_time`",
+            "only the change events of Debezium, Canal and Maxwell have `op` and `source`",
+            "add `changes: debezium`, or remove `op` and the options that begin with `source_`",
         )?;
         refuse(
             self.metadata.record_name.is_some() && self.registry.is_none(),

@@ -50,15 +50,19 @@ pub(crate) struct MetadataConfig {
     /// one.
     #[schemars(with = "String", length(min = 1))]
     pub(crate) version: Option<String>,
-    /// With `changes: debezium`: the name of the field that receives the operation. Its value is
+    /// With Debezium, Canal or Maxwell: the name of the field that receives the operation. Its value is
     /// `c` (create), `r` (snapshot read), `u` (update) or `d` (delete).
     #[schemars(with = "String", length(min = 1))]
     pub(crate) op: Option<String>,
-    /// With `changes: debezium`: the name of the field that receives the table's name in the source
+    /// With Debezium, Canal or Maxwell: the name of the field that receives the table's name in the source
     /// database.
     #[schemars(with = "String", length(min = 1))]
-    source_table: Option<String>,
-    /// With `changes: debezium`: the name of the field that receives the time of the change in the
+    pub(crate) source_table: Option<String>,
+    /// With Debezium, Canal or Maxwell: the name of the field that receives the name of the table's
+    /// schema, or of its database if that has no schemas.
+    #[schemars(with = "String", length(min = 1))]
+    source_schema: Option<String>,
+    /// With Debezium, Canal or Maxwell: the name of the field that receives the time of the change in the
     /// source database.
     #[schemars(with = "String", length(min = 1))]
     source_time: Option<String>,
@@ -92,6 +96,7 @@ pub(crate) enum MetadataValue {
     Version,
     Op,
     SourceTable,
+    SourceSchema,
     SourceTime,
     RecordName,
 }
@@ -108,7 +113,7 @@ impl MetadataConfig {
     }
 
     pub(crate) fn reads_source(&self) -> bool {
-        self.source_table.is_some() || self.source_time.is_some()
+        self.source_table.is_some() || self.source_schema.is_some() || self.source_time.is_some()
     }
 
     /// The fields to add, in their order.
@@ -124,6 +129,7 @@ impl MetadataConfig {
             (&self.version, MetadataValue::Version),
             (&self.op, MetadataValue::Op),
             (&self.source_table, MetadataValue::SourceTable),
+            (&self.source_schema, MetadataValue::SourceSchema),
             (&self.source_time, MetadataValue::SourceTime),
             (&self.record_name, MetadataValue::RecordName),
         ];

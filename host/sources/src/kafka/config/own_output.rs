@@ -17,6 +17,21 @@ pub struct Output {
     pub brokers: Vec<String>,
 }
 
+impl Output {
+    /// Whether the sink writes to the cluster of these brokers.
+    pub(crate) fn goes_to(&self, brokers: &[Address]) -> bool {
+        let is_ours = |theirs: Address| {
+            brokers.iter().any(|ours| {
+                ours.port == theirs.port && ours.host.eq_ignore_ascii_case(&theirs.host)
+            })
+        };
+        self.brokers
+            .iter()
+            .filter_map(|broker| broker.parse().ok())
+            .any(is_ours)
+    }
+}
+
 impl KafkaSourceConfig {
     /// Describes the loop, if the configuration shows one. Otherwise the source looks again when it
     /// knows the addresses that its brokers advertise.
@@ -28,17 +43,7 @@ impl KafkaSourceConfig {
 
     /// A topic of the same name in another cluster is no loop.
     pub(crate) fn reads_back(&self, output: &Output, brokers: &[Address]) -> Option<String> {
-        let is_ours = |theirs: Address| {
-            brokers.iter().any(|ours| {
-                ours.port == theirs.port && ours.host.eq_ignore_ascii_case(&theirs.host)
-            })
-        };
-        output
-            .brokers
-            .iter()
-            .filter_map(|broker| broker.parse().ok())
-            .any(is_ours)
-            .then_some(())?;
+        output.goes_to(brokers).then_some(())?;
         let Output {
             sink,
             topic,

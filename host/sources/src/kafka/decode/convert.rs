@@ -1,20 +1,23 @@
 //! Makes plain JSON of a record that has a schema, or that is a change.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use weir_formats::decode::changes::{Change, Envelope, Rows, Rules, Shaping};
+use weir_formats::decode::changes::binlog::Messages;
+use weir_formats::decode::changes::{Change, Envelope, Rows, Rules, Shaping, source_of};
 use weir_kafka::batch::Record;
 use weir_records::schema::{Schema, Wanted};
 
-use super::describe::Described;
+use super::describe::{Described, Key};
 use super::halt::{self, Halt};
 use super::metadata::Origin;
 use super::registry::Registry;
 use super::remarks::{self, Remarked};
+use super::tables::{SourceTable, source_of_tombstone};
 use super::unpack::{Encoding, Lookup, Unpacker};
 use super::{Decoder, Problem};
 use crate::kafka::codes;
-use crate::kafka::config::changes::KeyFormat;
+use crate::kafka::config::changes::{Changes, KeyFormat};
 use crate::kafka::config::{KafkaSourceConfig, ValueFormat};
 use crate::kafka::position::KafkaPosition;
 
@@ -22,7 +25,8 @@ use crate::kafka::position::KafkaPosition;
 pub(crate) enum Refusal {
     /// It cannot be decoded.
     Bad(Problem),
-    /// It is a truncate that `abandon` lists. The warning is missing in a replay.
+    /// It changes no row, or is a truncate that `abandon` lists. Only the first read of such a
+    /// truncate has a warning.
     Skip(Option<String>),
     Halt(Halt),
 }
@@ -41,14 +45,15 @@ pub(crate) struct Buffers {
     keys: Unpacker,
     values: Unpacker,
     rows: Option<Rows>,
-    shaping: Shaping,
-    /// The row before it gets the metadata.
-    row: Vec<u8>,
+    pub(super) messages: Option<Messages>,
+    pub(super) shaping: Shaping,
+    /// Holds a row while it gets the metadata.
+    pub(super) row: Vec<u8>,
     key: Vec<u8>,
     /// The rows since the last look at a key.
     unchecked: u8,
     has_null_list: bool,
-    described: Described,
+    pub(super) described: Described,
     remarked: Remarked,
 }
 
@@ -84,7 +89,8 @@ impl Buffers {
     pub(crate) fn new(config: &KafkaSourceConfig) -> Option<Self> {
         let mut rows = config
             .changes
-            .map(|changes| Rows::new(changes.into(), config.key_field.clone()));
+            .and_then(Changes::events)
+            .map(|events| Rows::new(events, config.key_field.clone()));
         rows.iter_mut()
             .for_each(|rows| rows.shaping = config.shaping());
         let (keys, values, (row, key)) = (
@@ -96,6 +102,10 @@ impl Buffers {
             keys,
             values,
             rows,
+            messages: config
+                .changes
+                .and_then(Changes::producer)
+                .map(Messages::new),
             shaping: config.shaping(),
             row,
             key,
@@ -107,20 +117,45 @@ impl Buffers {
     }
 }
 
-impl Converter<'_> {
+impl<'a> Converter<'a> {
+    pub(super) fn context(&self) -> EventContext<'a> {
+        EventContext {
+            config: self.config,
+            decoder: self.decoder,
+            reading: self.reading,
+        }
+    }
+
     /// That of the last converted record, if the sinks want it.
     pub(crate) fn schema(&self) -> Option<&Arc<Schema>> {
         self.buffers.described.newest()
     }
 
-    /// Writes the JSON of the record at `place`, with its metadata.
+    /// Writes the JSON of the record at `place`, with its metadata. Returns the last version that
+    /// it has used, which is `version` unless the record changes several rows.
+    #[inline]
     pub(crate) fn convert(
         &mut self,
         record: &Record<'_>,
         place: &KafkaPosition,
         version: Option<i64>,
         out: &mut Vec<u8>,
+    ) -> Result<Option<i64>, Refusal> {
+        if self.buffers.messages.is_some() {
+            return self.convert_message(record, place, version, out);
+        }
+        self.convert_row(record, place, version, out)
+            .map(|()| version)
+    }
+
+    fn convert_row(
+        &mut self,
+        record: &Record<'_>,
+        place: &KafkaPosition,
+        version: Option<i64>,
+        out: &mut Vec<u8>,
     ) -> Result<(), Refusal> {
+        let context = self.context();
         let Self {
             config,
             decoder,
@@ -132,6 +167,7 @@ impl Converter<'_> {
             keys,
             values,
             rows,
+            messages: _,
             shaping,
             row,
             key,
@@ -161,9 +197,10 @@ impl Converter<'_> {
         }
         match decoder.describes.get().copied().unwrap_or_default() {
             Wanted::Nothing => {}
-            // A tombstone has nothing to check, so it stays in its batch.
-            Wanted::Values if value.is_none() => {}
-            Wanted::Values => described.add(config, value, None),
+            Wanted::Values if value.is_some() => described.add(config, value, None),
+            // A tombstone has nothing to check, so it stays in its batch, unless the record before
+            // it may belong to another table.
+            Wanted::Values if !decoder.mixes_schemas.load(Ordering::Relaxed) => {}
             wanted => {
                 let needs_key =
                     wanted == Wanted::Keys || rows.is_some() || config.metadata.key.is_some();
@@ -178,6 +215,16 @@ impl Converter<'_> {
                 );
             }
         }
+        let mut of_tombstone = None;
+        if value.is_none() && config.routing.is_some() {
+            let key_schema = match keys.describe_key(record, encoding, decoder, key)? {
+                Some(Key::Typed(datum)) => datum.schema_name().map(str::to_owned),
+                Some(Key::Plain(_)) | None => None,
+            };
+            key.clear();
+            keys.write_key(record, encoding, decoder, key)?;
+            of_tombstone = Some(source_of_tombstone(key, key_schema.as_deref(), topic));
+        }
         let mut write_key = |out: &mut Vec<u8>| keys.write_key(record, encoding, decoder, out);
         out.clear();
         let change = match rows {
@@ -190,13 +237,17 @@ impl Converter<'_> {
                 .map_or(Ok(()), |value| value.write(out))
                 .map(|()| Change::Row(Envelope::default()))?,
         };
-        let envelope = match change {
+        let mut envelope = match change {
             Change::Row(envelope) => envelope,
-            Change::Truncate => return Err(truncate(config, reading, place, version)),
+            Change::Truncate => {
+                let source = value.map(source_of).unwrap_or_default();
+                return Err(context.truncate(place, version, &source));
+            }
             Change::Incomplete(field) => return Err(incomplete(config, reading, place, &field)),
         };
-        if let Some(source) = envelope.source.filter(|_| reading == Reading::First) {
-            decoder.snapshots.note(topic, source, record.timestamp);
+        match envelope.source {
+            Some(source) => context.note_source(place, source, record.timestamp)?,
+            None => envelope.source = of_tombstone.as_deref(),
         }
         if let Some(value) = value.filter(|_| reading == Reading::First && envelope.op.is_some()) {
             // The keys of a topic have one shape, so a sample is enough.
@@ -257,22 +308,64 @@ impl Converter<'_> {
     }
 }
 
-fn truncate(
-    config: &KafkaSourceConfig,
+/// What the events of all change formats need besides their rows.
+#[derive(Clone, Copy)]
+pub(super) struct EventContext<'a> {
+    config: &'a KafkaSourceConfig,
+    decoder: &'a Decoder,
     reading: Reading,
-    place: &KafkaPosition,
-    version: Option<i64>,
-) -> Refusal {
-    let version = config.metadata.version.as_deref().zip(version);
-    if matches!(reading, Reading::Replay(_)) {
-        Refusal::Skip(None)
-    } else if config.abandon.contains(&halt::entry_for_truncate(place)) {
-        Refusal::Skip(Some(format!(
-            "{place}: skipping a truncate event, as configured in `abandon`. {}",
-            halt::after_truncate(version)
-        )))
-    } else {
-        Refusal::Halt(halt::truncate(place, version))
+}
+
+impl EventContext<'_> {
+    /// Notes the snapshot and the database that an event's field `source` names.
+    #[inline]
+    pub(super) fn note_source(
+        self,
+        place: &KafkaPosition,
+        source: &[u8],
+        timestamp: i64,
+    ) -> Result<(), Refusal> {
+        if self.reading != Reading::First {
+            return Ok(());
+        }
+        let snapshots = &self.decoder.snapshots;
+        let Some(routing) = &self.config.routing else {
+            snapshots.note(&place.partition.topic, source, timestamp);
+            return Ok(());
+        };
+        let table = SourceTable::of(source);
+        snapshots.note(&table.name, source, timestamp);
+        if !routing.refuses_namesakes || routing.skipped.contains(&table.name) {
+            return Ok(());
+        }
+        self.decoder
+            .databases
+            .check(&table, place)
+            .map_err(Refusal::Halt)
+    }
+
+    /// What becomes of a truncate whose field `source` has this JSON.
+    pub(super) fn truncate(
+        self,
+        place: &KafkaPosition,
+        version: Option<i64>,
+        source: &[u8],
+    ) -> Refusal {
+        let config = self.config;
+        let version = config.metadata.version.as_deref().zip(version);
+        let table = SourceTable::of(source).name;
+        let is_skipped = config.routing.iter().any(|it| it.skipped.contains(&table));
+        let table = config.routing.as_ref().map(|_| table.as_str());
+        if is_skipped || matches!(self.reading, Reading::Replay(_)) {
+            Refusal::Skip(None)
+        } else if config.abandon.contains(&halt::entry_for_truncate(place)) {
+            Refusal::Skip(Some(format!(
+                "{place}: skipping a truncate event, as configured in `abandon`. {}",
+                halt::after_truncate(version, table)
+            )))
+        } else {
+            Refusal::Halt(halt::truncate(place, version, table))
+        }
     }
 }
 

@@ -1,8 +1,10 @@
 //! The columns of a converted record. They depend only on its schemas and the configuration.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use weir_formats::decode::changes::DELETED;
+use weir_formats::decode::changes::binlog::Table;
 use weir_formats::decode::{Datum, Remark};
 use weir_formats::json;
 use weir_formats::types::{Clock, Column, Details, Schema, Type};
@@ -10,9 +12,10 @@ use weir_formats::types::{Clock, Column, Details, Schema, Type};
 use crate::kafka::config::KafkaSourceConfig;
 use crate::kafka::config::changes::Changes;
 use crate::kafka::config::metadata::{MetadataValue, Spelling};
+use crate::kafka::config::tables::TABLE_IN_KEY;
 
-/// A partition rarely mixes more.
-const SCHEMAS_KEPT: usize = 32;
+/// A partition may mix the schemas of all tables of a database. A full cache is cleared.
+const SCHEMAS_KEPT: usize = 4096;
 
 /// What is known of a record's key.
 pub(super) enum Key<'a> {
@@ -21,9 +24,12 @@ pub(super) enum Key<'a> {
     Plain(Schema),
 }
 
-/// A reader's last schemas, by the ids of value and key. The newest is first.
+/// A reader's schemas, by the ids of value and key.
 #[derive(Default)]
-pub(super) struct Described(Vec<(Ids, Option<Arc<Schema>>)>);
+pub(super) struct Described {
+    newest: Option<(Ids, Option<Arc<Schema>>)>,
+    all: HashMap<Ids, Option<Arc<Schema>>>,
+}
 
 type Ids = [Option<u64>; 2];
 
@@ -39,7 +45,7 @@ impl Key<'_> {
 
 impl Described {
     pub(super) fn newest(&self) -> Option<&Arc<Schema>> {
-        self.0.first()?.1.as_ref()
+        self.newest.as_ref()?.1.as_ref()
     }
 
     pub(super) fn add(
@@ -53,36 +59,64 @@ impl Described {
             Key::Plain(schema) => schema.id(),
         });
         let ids = [value.map(|value| value.schema_id()), key_id];
-        if let Some(at) = self.0.iter().position(|(known, _)| *known == ids) {
-            return self.0.swap(0, at);
-        }
-        let key = key.map(|key| match key {
-            Key::Typed(datum) => datum.columns(None),
-            Key::Plain(schema) => schema.into(),
+        self.add_with(ids, || {
+            let key = key.map(|key| match key {
+                Key::Typed(datum) => datum.columns(None),
+                Key::Plain(schema) => schema.into(),
+            });
+            let own = value.map(|value| value.columns(config.row_field()));
+            describe(
+                config,
+                value,
+                own.unwrap_or_default(),
+                &key.unwrap_or_default(),
+            )
         });
-        self.0.insert(
-            0,
-            (
-                ids,
-                describe(config, value, &key.unwrap_or_default()).map(Arc::new),
-            ),
-        );
-        self.0.truncate(SCHEMAS_KEPT);
+    }
+
+    /// Adds the schema of a message of Canal or Maxwell.
+    pub(super) fn add_table(&mut self, config: &KafkaSourceConfig, table: &Table) {
+        self.add_with([Some(table.id), None], || {
+            let key = Vec::from_iter(table.key.iter().map(|name| Column::new(name, None)));
+            describe(config, None, table.columns.clone(), &key)
+        });
+    }
+
+    #[inline]
+    fn add_with(&mut self, ids: Ids, describe: impl FnOnce() -> Option<Schema>) {
+        if self
+            .newest
+            .as_ref()
+            .is_some_and(|(newest, _)| *newest == ids)
+        {
+            return;
+        }
+        if self.all.len() == SCHEMAS_KEPT {
+            self.all.clear();
+        }
+        let schema = self
+            .all
+            .entry(ids)
+            .or_insert_with(|| describe().map(Arc::new));
+        self.newest = Some((ids, schema.clone()));
     }
 }
 
+/// `own` has the columns of the record's value.
 fn describe(
     config: &KafkaSourceConfig,
     value: Option<Datum<'_>>,
+    mut own: Vec<Column>,
     key: &[Column],
 ) -> Option<Schema> {
-    let mut own = value
-        .map(|value| value.columns(config.row_field()))
-        .unwrap_or_default();
     own.retain(|column| !column.name.is_empty());
     if own.is_empty() && config.changes.is_none() {
         return None;
     }
+    // The table's name in a key is no part of the primary key, once each table has its own target.
+    let is_table_name =
+        |column: &&Column| config.omits_table_in_key() && column.name == TABLE_IN_KEY;
+    let key = &Vec::from_iter(key.iter().filter(|it| !is_table_name(it)).cloned());
     let added = |name: &str, kind| Column {
         metadata: true,
         ..Column::new(name, kind)
@@ -178,6 +212,7 @@ fn type_of(part: &MetadataValue, key: &[Column]) -> Type {
             | MetadataValue::Header(..)
             | MetadataValue::Op
             | MetadataValue::SourceTable
+            | MetadataValue::SourceSchema
             | MetadataValue::RecordName,
             _,
         ) => Type::String,

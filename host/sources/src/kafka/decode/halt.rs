@@ -31,21 +31,35 @@ pub(super) fn entry_for_incomplete(place: &KafkaPosition) -> String {
 }
 
 /// How to remove the rows that a truncate has removed at the source. `version` has the name of that
-/// field, and the truncate's own version.
-pub(super) fn after_truncate(version: Option<(&str, i64)>) -> String {
-    match version {
-        Some((field, version)) => format!(
+/// field, and the truncate's own version. `table` is present if the pipeline has several.
+pub(super) fn after_truncate(version: Option<(&str, i64)>, table: Option<&str>) -> String {
+    match (version, table) {
+        (Some((field, version)), Some(table)) => format!(
+            "Once the pipeline has caught up, run `DELETE FROM … WHERE {field} < {version}` on \
+             the copies of the table {table:?}"
+        ),
+        (None, Some(table)) => format!(
+            "Once the pipeline has caught up, load the table {table:?} again with `weir resync \
+             --table`"
+        ),
+        (Some((field, version)), None) => format!(
             "Once the pipeline has caught up, run `DELETE FROM … WHERE {field} < {version}` in \
              each target"
         ),
-        None => "Once the pipeline has caught up, empty the targets' tables, and let Debezium \
+        (None, None) => {
+            "Once the pipeline has caught up, empty the targets' tables, and let Debezium \
                  take a new snapshot"
-            .to_owned(),
+                .to_owned()
+        }
     }
 }
 
-pub(crate) fn truncate(place: &KafkaPosition, version: Option<(&str, i64)>) -> Halt {
-    let (entry, afterwards) = (entry_for_truncate(place), after_truncate(version));
+pub(crate) fn truncate(
+    place: &KafkaPosition,
+    version: Option<(&str, i64)>,
+    table: Option<&str>,
+) -> Halt {
+    let (entry, afterwards) = (entry_for_truncate(place), after_truncate(version, table));
     let message = format!(
         "{place}: the table was truncated. To continue, add `abandon: [{entry:?}]` to the source. \
          {afterwards}"

@@ -169,6 +169,11 @@ impl MetadataValue {
             Self::Before => json(envelope.before),
             Self::Op => json(envelope.op),
             Self::SourceTable => json(of_source(&["table", "collection"]).map(str::as_bytes)),
+            Self::SourceSchema => json(
+                of_source(&["schema"])
+                    .or_else(|| of_source(&["db"]))
+                    .map(str::as_bytes),
+            ),
             Self::SourceTime => time(of_source(&["ts_ms"]).and_then(|millis| millis.parse().ok())),
             Self::Version => version.map_or(Value::Text(None), Value::Number),
             Self::Headers(spelling) => {

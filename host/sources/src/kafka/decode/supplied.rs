@@ -54,7 +54,10 @@ impl Decoder {
             } else {
                 place.version = self.version(&record, &place);
                 match converter.convert(&record, &place, place.version, &mut out) {
-                    Ok(()) => done.records.push(Some(out)),
+                    Ok(last_version) => {
+                        place.version = last_version;
+                        done.records.push(Some(out));
+                    }
                     Err(Refusal::Bad((_, why))) => {
                         done.undecodable.push((record.value.map(Vec::from), why))
                     }

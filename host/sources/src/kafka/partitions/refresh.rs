@@ -12,19 +12,19 @@ use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
 use super::state::{Ends, HELD_AFTER, PartitionState, State, Trouble};
-use super::{Shared, end, losses, open_transaction, start, topics};
+use super::{Shared, end, losses, open_transaction, start, topics, waiting};
 use crate::kafka::brokers::Client;
 use crate::kafka::codes::coded;
 use crate::kafka::position::{KafkaPosition, foreign};
 
 /// How often the end offsets are fetched, with one request per leader.
-const REFRESH_EVERY: Duration = Duration::from_millis(200);
+pub(super) const REFRESH_EVERY: Duration = Duration::from_millis(200);
 /// The shortest time between two lists of the topics.
 const DISCOVERY_PAUSE: Duration = Duration::from_secs(1);
 /// How often Weir asks for a topic that does not exist yet.
 const AWAITED_EVERY: Duration = Duration::from_secs(3);
 /// How long a leader may keep the others waiting.
-const LEADER_PATIENCE: Duration = Duration::from_secs(3);
+pub(super) const LEADER_PATIENCE: Duration = Duration::from_secs(3);
 
 /// A partition to look at.
 struct Asked {
@@ -112,10 +112,11 @@ pub(crate) async fn keep_refreshing(shared: Arc<Shared>) {
     shared.refreshed.notify_one();
 }
 
-async fn watch_healthy(shared: &Shared) -> Result<Infallible, SourceError> {
+async fn watch_healthy(shared: &Arc<Shared>) -> Result<Infallible, SourceError> {
     loop {
-        tokio::time::sleep(REFRESH_EVERY).await;
+        waiting::until_needed(shared).await;
         refresh_ends(shared, |watch| watch.outage.is_none(), LEADER_PATIENCE).await?;
+        shared.needs_attention.notify_one();
         losses::settle_deleted(&mut shared.state());
         shared
             .state()
@@ -127,6 +128,9 @@ async fn watch_healthy(shared: &Shared) -> Result<Infallible, SourceError> {
 
 async fn watch_troubled(shared: &Shared) -> Result<Infallible, SourceError> {
     loop {
+        if shared.state().ends_if_idle().is_some() {
+            shared.needs_attention.notified().await;
+        }
         tokio::time::sleep(REFRESH_EVERY).await;
         refresh_ends(
             shared,

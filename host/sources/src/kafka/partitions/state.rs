@@ -54,6 +54,9 @@ pub(crate) struct Memory {
     /// A hash of the last run's `start`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) start: Option<String>,
+    /// In a pipeline that routes change events by their table, the database of each table.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) databases: BTreeMap<String, String>,
 }
 
 /// What this generation knows about one partition: its ends, and why it may be unreadable.
@@ -253,6 +256,24 @@ impl State {
         }
     }
 
+    /// Each partition with its end offset, if all records are decided and nothing else needs
+    /// attention. Then only a new end offset can give the pipeline work.
+    pub(super) fn ends_if_idle(&self) -> Option<Vec<(Partition, i64)>> {
+        let idle_end = |(split, watch): (&SplitId, &PartitionState)| {
+            let Ends { stable, high } = watch.ends?;
+            let is_read = stable == high && self.places.get(split)?.offset == high;
+            let is_idle = is_read && watch.trouble().is_none() && !watch.is_deleted;
+            is_idle.then(|| (watch.partition.clone(), high))
+        };
+        self.watched.iter().map(idle_end).collect()
+    }
+
+    /// Notes that the leaders have just confirmed the end offsets of [`State::ends_if_idle`].
+    pub(super) fn confirm_ends(&mut self) {
+        let now = Instant::now();
+        self.watched.values_mut().for_each(|it| it.answered = now);
+    }
+
     pub(crate) fn beginnings(&self) -> Positions {
         let places = self
             .undecided
@@ -401,7 +422,7 @@ impl State {
         })
     }
 
-    pub(crate) fn scan_state(&self) -> Vec<u8> {
+    pub(crate) fn scan_state(&self, databases: BTreeMap<String, String>) -> Vec<u8> {
         let ends = self
             .watched
             .keys()
@@ -422,6 +443,7 @@ impl State {
             handover: self.memory.handover.clone(),
             was_reset: self.memory.was_reset,
             start: self.memory.start.clone(),
+            databases,
         })
         .0
         .to_vec()

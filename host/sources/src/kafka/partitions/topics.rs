@@ -78,7 +78,10 @@ pub(crate) async fn topics(shared: &Shared) -> Result<Vec<(Topic, TopicId)>, Sou
             let asked = name.clone();
             let found = shared
                 .brokers
-                .ask(move |cluster| Ok(cluster.topic(&asked)?.cloned()))
+                .ask(move |cluster| {
+                    cluster.forget_topics();
+                    Ok(cluster.topic(&asked)?.cloned())
+                })
                 .await?;
             match found {
                 Some(found) => drop(topics.insert(name.clone(), found)),

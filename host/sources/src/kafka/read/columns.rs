@@ -1,6 +1,7 @@
 //! Collects Kafka records into the columns of a batch, and detects undecodable records.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use weir_formats::decode::changes::Rules;
@@ -45,6 +46,8 @@ pub(super) struct Columns<'a> {
     bytes: usize,
     /// That of all its records.
     schema: Option<Arc<Schema>>,
+    /// The schema of each record, if the batch may mix schemas. It can lack its last entries.
+    schemas: Option<Vec<Option<Arc<Schema>>>>,
     gaps: Vec<(u32, u64)>,
     values: Growing,
     keys: Growing,
@@ -119,6 +122,7 @@ impl<'a> Columns<'a> {
             scratch,
             bytes: 0,
             schema: None,
+            schemas: decoder.mixes_schemas.load(Ordering::Relaxed).then(Vec::new),
             gaps: Vec::new(),
             values,
             keys,
@@ -186,7 +190,7 @@ impl<'a> Columns<'a> {
 
     #[inline(never)]
     fn add_rewritten(&mut self, record: &Record<'_>, place: &mut KafkaPosition) -> Added {
-        let (mut scratch, version) = (
+        let (mut scratch, mut version) = (
             std::mem::take(&mut self.scratch),
             self.decoder.version(record, place),
         );
@@ -199,9 +203,14 @@ impl<'a> Columns<'a> {
             record_name: None,
         };
         let rewritten = match &mut self.converter {
-            Some(converter) => converter
-                .convert(record, place, version, &mut scratch)
-                .map(|()| scratch.as_slice()),
+            Some(converter) => {
+                converter
+                    .convert(record, place, version, &mut scratch)
+                    .map(|last_version| {
+                        version = last_version;
+                        scratch.as_slice()
+                    })
+            }
             None => self
                 .decoder
                 .rewrite(record.value.unwrap_or_default(), &origin, &mut scratch)
@@ -231,9 +240,15 @@ impl<'a> Columns<'a> {
         added
     }
 
-    /// Whether the converted record has the batch's schema. The first one sets it.
+    /// Whether the converted record has the batch's schema, or the batch may mix schemas. The first
+    /// record sets the schema.
     fn takes_schema(&mut self) -> bool {
         let schema = self.converter.as_ref().and_then(Converter::schema);
+        if let Some(schemas) = &mut self.schemas {
+            schemas.resize(self.timestamps.len(), None);
+            schemas.push(schema.cloned());
+            return true;
+        }
         if self.values.bytes.is_empty() {
             self.schema = schema.cloned();
         }
@@ -366,7 +381,13 @@ impl<'a> Columns<'a> {
             ends,
             absent,
         } = self.values.finish();
+        let schemas = self.schemas.filter(|all| all.iter().any(Option::is_some));
+        let schemas = schemas.map(|mut all| {
+            all.resize(count as usize, None);
+            all.into()
+        });
         Some(Batch {
+            schemas,
             gaps: (!self.gaps.is_empty()).then(|| self.gaps.into()),
             absent: Some(absent),
             schema: self.schema,

@@ -17,12 +17,13 @@ use crate::effects::attempts::Attempts;
 use crate::effects::commit::{Committers, OpenedCommitters};
 use crate::effects::connections::ConnectionShare;
 use crate::effects::context::GenerationContext;
-use crate::effects::copies::CopyTracker;
+use crate::effects::copies::CopyTrackers;
 use crate::effects::effect::Effects;
 use crate::effects::ids::RecordIdTracker;
 use crate::effects::monitor::SharedMonitor;
 use crate::effects::reread::SliceReplayer;
-use crate::effects::schemas::{Declared, SinkSchemas};
+use crate::effects::router::Router;
+use crate::effects::schemas::{Declared, OmittedField, SinkSchemas};
 use crate::effects::spools::Spools;
 use crate::running::driver::GenerationSetup;
 
@@ -32,7 +33,7 @@ pub(super) fn build_context(
     facts: &PipelineFacts,
     opened: OpenedCommitters,
     spools: Option<Arc<Spools>>,
-    copies: Option<CopyTracker>,
+    copies: Option<CopyTrackers>,
 ) -> GenerationContext {
     let settings = Settings {
         checkpoint: checkpoint(&setup),
@@ -41,6 +42,13 @@ pub(super) fn build_context(
     let limits = batch_limits(&setup, settings.checkpoint, &opened.profiles);
     let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
     let ids = Arc::new(ids(&setup, facts));
+    let router = setup.settings.route.clone().map(|route| {
+        let histories = copies.iter().flat_map(|copies| copies.stored.all_tables());
+        let starts = histories.filter(|(_, history)| !history.starts.is_empty());
+        let starts = starts.map(|(table, it)| (table.to_owned(), it.starts.clone()));
+        let tables = &facts.manifest.past.tables;
+        Router::new(route, tables, starts.collect(), setup.route_memory.clone())
+    });
     let schemas = Arc::new(schemas(&setup, facts.generation, &opened, copies));
     let servers = setup
         .sinks
@@ -80,6 +88,7 @@ pub(super) fn build_context(
         },
         committers: Committers::acting(opened, effects.clone()),
         attempts: Attempts::default(),
+        router,
         parked: Arc::default(),
         settings,
         epoch_limit: setup.epoch_limit,
@@ -96,12 +105,14 @@ pub(super) fn build_context(
 }
 
 /// The limits of an epoch, with those that deferred sinks add. A window's input says nothing about
-/// the size of its output, and dead letters have limits of their own.
+/// the size of its output, nor does a routed pipeline's about one table. Dead letters have limits of
+/// their own.
 fn checkpoint(setup: &GenerationSetup<'_>) -> CheckpointConfig {
+    let get_all = setup.settings.passes_records_on() && setup.settings.route.is_none();
     let sinks = setup
         .sinks
         .values()
-        .filter(|sink| setup.settings.passes_records_on() && !sink.takes_dead_letters());
+        .filter(|sink| get_all && !sink.takes_dead_letters());
     sinks
         .filter_map(|sink| sink.part_limits())
         .fold(setup.settings.checkpoint, |checkpoint, limits| {
@@ -129,7 +140,7 @@ fn schemas(
     setup: &GenerationSetup<'_>,
     generation: Generation,
     opened: &OpenedCommitters,
-    copies: Option<CopyTracker>,
+    copies: Option<CopyTrackers>,
 ) -> SinkSchemas {
     let of_records = setup
         .sinks
@@ -151,6 +162,11 @@ fn schemas(
             .collect(),
         awaited: setup.awaited.clone(),
         copies,
+        omitted: setup
+            .settings
+            .omitted_field
+            .as_deref()
+            .map(OmittedField::new),
         generation,
         are_wanted: wanted_schemas(opened) >= Wanted::Columns,
     }

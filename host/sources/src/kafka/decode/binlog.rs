@@ -1,0 +1,72 @@
+//! Makes one line of plain JSON of each row that a message of Canal or Maxwell changes.
+
+use weir_formats::decode::changes::Envelope;
+use weir_formats::decode::changes::binlog::Event;
+use weir_kafka::batch::Record;
+use weir_records::schema::Wanted;
+
+use super::convert::{Converter, Refusal};
+use super::metadata::Origin;
+use crate::kafka::position::KafkaPosition;
+
+const NO_VALUE: &str = "it has no value, which neither Canal nor Maxwell writes; to drop such \
+                        records, set `tombstones: skip`";
+
+impl Converter<'_> {
+    /// Writes the rows of the message at `place`. The first row gets `version`, and each further
+    /// one the next number. Returns the version of the last row.
+    pub(super) fn convert_message(
+        &mut self,
+        record: &Record<'_>,
+        place: &KafkaPosition,
+        version: Option<i64>,
+        out: &mut Vec<u8>,
+    ) -> Result<Option<i64>, Refusal> {
+        let (context, decoder) = (self.context(), self.decoder);
+        let buffers = &mut *self.buffers;
+        let (Some(messages), Some(value)) = (&mut buffers.messages, record.value) else {
+            return Err(NO_VALUE.to_owned().into());
+        };
+        let message = messages.read(value, record.key.unwrap_or_default())?;
+        let changes = match &message.event {
+            Event::Rows(changes) => changes,
+            Event::Truncate => return Err(context.truncate(place, version, &message.source)),
+            Event::Other => return Err(Refusal::Skip(None)),
+        };
+        context.note_source(place, &message.source, record.timestamp)?;
+        if decoder
+            .describes
+            .get()
+            .is_some_and(|it| *it != Wanted::Nothing)
+        {
+            buffers.described.add_table(self.config, changes.table);
+        }
+        out.clear();
+        let mut rows = 0;
+        changes.write(&buffers.shaping, |row, op| {
+            let origin = Origin {
+                record,
+                partition: &place.partition,
+                version: version.map(|first| first.saturating_add(rows)),
+                envelope: Envelope {
+                    before: None,
+                    op: Some(op),
+                    source: Some(&message.source),
+                },
+                key: None,
+                record_name: None,
+            };
+            decoder
+                .add_fields(row, &origin, &mut buffers.row)
+                .map_err(Refusal::Bad)?;
+            out.extend((rows > 0).then_some(b'\n'));
+            out.extend_from_slice(&buffers.row);
+            rows += 1;
+            Ok::<(), Refusal>(())
+        })?;
+        if rows == 0 {
+            return Err(Refusal::Skip(None));
+        }
+        Ok(version.map(|first| first.saturating_add(rows - 1)))
+    }
+}

@@ -1,0 +1,97 @@
+//! Finds the source table of a change event, for a pipeline that routes by it.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+use serde_json::json;
+use weir_formats::json;
+use weir_records::source::SourceError;
+
+use super::halt::Halt;
+use crate::kafka::codes;
+use crate::kafka::config::tables::TABLE_IN_KEY;
+use crate::kafka::position::KafkaPosition;
+use crate::tasks::lock;
+
+/// The most tables whose databases are remembered. It lies above any limit of `route.max_tables`.
+const TABLES_KEPT: usize = 20_000;
+
+/// A table, as the field `source` of an event names it.
+#[derive(Default)]
+pub(super) struct SourceTable {
+    pub(super) name: String,
+    /// The table's database, followed by its schema if it has one.
+    database: String,
+}
+
+/// The database of each table that the source has read. The scan state keeps them.
+#[derive(Debug, Default)]
+pub(crate) struct Databases(Mutex<BTreeMap<String, String>>);
+
+impl SourceTable {
+    pub(super) fn of(source: &[u8]) -> Self {
+        let mut table = Self::default();
+        for (name, written) in json::members(source).into_iter().flatten() {
+            let text = || json::unescape(written.as_bytes()).unwrap_or_default();
+            match &*name {
+                "table" | "collection" => table.name = text(),
+                "db" => table.database.insert_str(0, &text()),
+                "schema" if written != "null" => table.database += &format!(".{}", text()),
+                _ => {}
+            }
+        }
+        table
+    }
+}
+
+impl Databases {
+    pub(crate) fn all(&self) -> BTreeMap<String, String> {
+        lock(&self.0).clone()
+    }
+
+    pub(crate) fn recall(&self, known: BTreeMap<String, String>) {
+        *lock(&self.0) = known;
+    }
+
+    /// Stops if a table of the same name has come from another database, because the rows of both
+    /// would overwrite each other in one target table.
+    pub(super) fn check(&self, table: &SourceTable, place: &KafkaPosition) -> Result<(), Halt> {
+        let SourceTable { name, database } = table;
+        let mut all = lock(&self.0);
+        let Some(first) = all.get(name) else {
+            if all.len() < TABLES_KEPT {
+                all.insert(name.clone(), database.clone());
+            }
+            return Ok(());
+        };
+        // A connector may spell one database differently in its snapshot and in its log.
+        if first.eq_ignore_ascii_case(database) {
+            return Ok(());
+        }
+        let message = format!(
+            "{place}: the table {name:?} is in both {first:?} and {database:?}, so the rows of \
+             both would go to one table. {}",
+            codes::SAME_TABLE_NAME.remedy
+        );
+        Err(Halt::Stop(SourceError::stop(
+            codes::SAME_TABLE_NAME,
+            message,
+        )))
+    }
+}
+
+/// Builds the field `source` that a tombstone lacks. Its table is the last part of the topic that
+/// Debezium has first given it. That topic is in the key's JSON or in the name of the key's schema,
+/// if a transformation has moved the record.
+pub(super) fn source_of_tombstone(key: &[u8], key_schema: Option<&str>, topic: &str) -> Vec<u8> {
+    let mut members = json::members(key).into_iter().flatten();
+    let in_key = members.find(|(name, _)| name == TABLE_IN_KEY);
+    let in_key = in_key.and_then(|(_, written)| json::unescape(written.as_bytes()));
+    let in_schema = key_schema.and_then(|name| name.strip_suffix(".Key"));
+    let original = in_key.as_deref().or(in_schema).unwrap_or(topic);
+    let source = match *Vec::from_iter(original.rsplitn(3, '.')) {
+        [table, schema, _prefix] => json!({ "schema": schema, "table": table }),
+        _ => json!({}),
+    };
+    source.to_string().into_bytes()
+}

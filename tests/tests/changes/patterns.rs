@@ -1,0 +1,203 @@
+//! `each` with a pattern of topics.
+
+use std::path::PathBuf;
+
+use serde_json::json;
+use weir_tests::changes::recorded;
+use weir_tests::database::Database;
+use weir_tests::host::{Host, says, weir};
+use weir_tests::kafka::{Kafka, Record, unique_name};
+use weir_tests::project::Project;
+use weir_tests::{doris, paths};
+
+/// Topics with a common prefix, and the pipeline `shop`, which appends each to its own table.
+struct Prefixed {
+    prefix: String,
+    db: Database,
+    project: Project,
+}
+
+impl Prefixed {
+    fn new() -> Self {
+        Self {
+            prefix: unique_name(),
+            db: Database::default(),
+            project: Project::default(),
+        }
+    }
+
+    fn create(&self, name: &str, id: u32) {
+        Kafka::shared().create(&format!("{}.{name}", self.prefix), 1, &[]);
+        self.send(name, id);
+    }
+
+    fn send(&self, name: &str, id: u32) {
+        Kafka::shared().write(
+            &format!("{}.{name}", self.prefix),
+            [Record::of(json!({ "id": id }))],
+        );
+    }
+
+    /// `@` in `each` and in the keys of the source stands for the prefix.
+    fn configure(&self, each: &str, source: &str) -> PathBuf {
+        let sink = self
+            .db
+            .sink(&json!({ "table": "${each.lower}", "create": true, "mode": "prepared" }));
+        self.configure_with(each, source, &sink)
+    }
+
+    fn configure_with(&self, each: &str, source: &str, sink: &str) -> PathBuf {
+        let source = Kafka::shared().source(&format!("format: json, discover_every: 1s, {source}"));
+        let pipeline = format!(
+            "shop: {{ each: {each}, source: {{ {source} }}, types: {{ id: long }}, checkpoint: {{ \
+             interval: 100ms }}, sinks: {{ db: {{ {sink} }} }} }}"
+        );
+        self.project
+            .config(&paths::plugins(), &pipeline.replace('@', &self.prefix))
+    }
+
+    fn ids(&self, table: &str) -> Vec<String> {
+        let exists = self
+            .db
+            .count(&format!("pg_tables where tablename = '{table}'"))
+            > 0;
+        if exists {
+            self.db
+                .admin(&format!("select id from {table} order by id"))
+        } else {
+            Vec::new()
+        }
+    }
+
+    async fn pipelines(&self) -> Vec<String> {
+        let status = weir(&self.project.join("weir.yaml"), &["status", "--json"])
+            .await
+            .json();
+        status["pipelines"]
+            .as_object()
+            .unwrap()
+            .keys()
+            .cloned()
+            .collect()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_host_gives_each_new_topic_its_table() {
+    let topics = Prefixed::new();
+    let config = topics.configure("{ pattern: '@.*', except: [audit] }", "");
+    assert_eq!(weir(&config, &["check"]).await.code, Some(0));
+    let mut host = Host::start(&config, &[]);
+    host.says("no Kafka topic matches").await;
+    for (name, id) in [("audit", 1), ("items", 2), ("stock", 3)] {
+        topics.create(name, id);
+    }
+    host.runs_until("both tables appear", async || {
+        topics.ids("items") == ["2"] && topics.ids("stock") == ["3"]
+    })
+    .await;
+    // The sources are idle now, and one of them asks for the end offsets of both.
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    topics.send("items", 4);
+    topics.send("stock", 5);
+    host.runs_until("idle pipelines wake", async || {
+        topics.ids("items").len() + topics.ids("stock").len() == 4
+    })
+    .await;
+    assert_eq!(topics.pipelines().await, ["shop-items", "shop-stock"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_move_from_a_list_to_a_pattern_keeps_names_and_positions() {
+    let topics = Prefixed::new();
+    let source = "topics: ['@.${each}'], follow: false";
+    topics.create("Items", 1);
+    topics.configure("[Items]", source);
+    topics.project.run(0).await;
+    topics.send("Items", 2);
+    let long = ["a", "b"].map(|end| format!("{}{end}", "x".repeat(60)));
+    topics.create(&long[0], 3);
+    topics.create(&long[1], 4);
+    topics.configure("'@.*'", source);
+    topics.project.run(0).await;
+    assert_eq!(
+        [
+            topics.ids("items"),
+            topics.ids(&long[0]),
+            topics.ids(&long[1])
+        ],
+        [&["1", "2"][..], &["3"], &["4"]]
+    );
+    let pipelines = topics.pipelines().await;
+    assert_eq!((pipelines.len(), pipelines[0].as_str()), (3, "shop-items"));
+
+    topics.create("items", 5);
+    let refused = weir(&topics.project.join("weir.yaml"), &["run"]).await;
+    says(
+        &refused.stderr,
+        &["differs from Items only in case", "each.overrides"],
+    );
+    topics.configure(
+        "{ pattern: '@.*', overrides: { items: { sinks: { db: { config: { table: other } } } } } }",
+        source,
+    );
+    topics.project.run(0).await;
+    assert_eq!(
+        [topics.ids("items"), topics.ids("other")],
+        [&["1", "2"][..], &["5"]]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pipeline_whose_topic_is_gone_still_commits() {
+    let topics = Prefixed::new();
+    topics.create("items", 1);
+    let config = topics.configure("'@.*'", "");
+    topics.project.crash_at("sink.commit.before").await;
+    Kafka::shared().delete(&format!("{}.items", topics.prefix));
+    let _host = Host::start(&config, &[]);
+    weir_tests::host::eventually("the row is committed", async || {
+        topics.ids("items") == ["1"]
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pattern_never_matches_its_own_output() {
+    let topics = Prefixed::new();
+    topics.create("items", 1);
+    let copy = Kafka::shared().create(&format!("{}.items.copy", topics.prefix), 1, &[]);
+    topics.configure_with(
+        "'@.*'",
+        "follow: false",
+        &Kafka::shared().sink("topic: '@.${each}.copy'"),
+    );
+    for _ in 0..2 {
+        topics.project.run(0).await;
+    }
+    assert_eq!(Kafka::shared().values(&copy), [r#"{"id":1}"#]);
+    assert_eq!(topics.pipelines().await, ["shop-items"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn init_writes_the_job_for_a_debezium_prefix() {
+    let (prefix, project) = (unique_name(), Project::default());
+    let mut doris = doris::Table::emulated("doris", &json!({}));
+    let topic = Kafka::shared().create(&format!("{prefix}.public.stock"), 1, &[]);
+    Kafka::shared().write_bytes(&topic, recorded("json-with-schema.jsonl", "stock"));
+    let from = format!(
+        "kafka://{}/{prefix}.*?follow=false",
+        Kafka::shared().brokers[0]
+    );
+    let to = format!("doris://root@{}/shop", doris.servers[0]);
+    let config = project.join("weir.yaml");
+    let written = weir(&config, &["init", "--from", &from, "--to", &to]).await;
+    assert_eq!(written.code, Some(0), "{}", written.stderr);
+    says(
+        &std::fs::read_to_string(&config).unwrap(),
+        &[&format!("{prefix}.public.*"), "${each}"],
+    );
+    project.run(0).await;
+    doris.name = "stock".to_owned();
+    assert_eq!(doris.rows().len(), super::examples::STOCK.len());
+}

@@ -1,0 +1,257 @@
+//! `route` from files into files and the Doris emulator, with the advice of its errors.
+
+use std::path::PathBuf;
+
+use serde_json::{Value, json};
+use weir_tests::host::{says, weir};
+use weir_tests::project::Project;
+use weir_tests::{doris, letters, paths};
+
+const STOPPED: i32 = 5;
+const FILES: &str = "plugin: file, config: { directory: /out, prefix: '${route}.part' }, grant: { \
+                     folders: { /out: ./out } }";
+const LETTERS: &str = "dead_letter: { plugin: file, config: { directory: /dead, prefix: letters \
+                       }, grant: { folders: { /dead: ./dead } } }";
+
+/// The pipeline `events`, which reads JSON lines from the folder `in`.
+struct Routed(Project);
+
+impl Routed {
+    fn new() -> Self {
+        let project = Project::default();
+        for folder in ["in", "out", "dead"] {
+            project.folder(folder);
+        }
+        Self(project)
+    }
+
+    /// Adds an input file with a record for each id and kind.
+    fn send(&self, file: &str, records: &[(u32, &str)]) {
+        let line = |(id, kind): &(u32, &str)| format!("{}\n", json!({ "id": id, "kind": kind }));
+        self.0.write(
+            &format!("in/{file}"),
+            String::from_iter(records.iter().map(line)),
+        );
+    }
+
+    fn configure(&self, sink: &str, keys: &str) -> PathBuf {
+        let pipeline = format!(
+            "events: {{ source: {{ file: {{ path: in/*, format: json }} }}, sinks: {{ out: {{ \
+             {sink} }} }}, {keys} }}"
+        );
+        self.0.config(&paths::plugins(), &pipeline)
+    }
+
+    /// Runs it into files, and returns the log of all runs.
+    async fn run(&self, keys: &str, code: i32) -> String {
+        self.configure(FILES, keys);
+        self.0.run(code).await
+    }
+
+    /// Each visible record as `TABLE:ID`, sorted.
+    fn shown(&self) -> Vec<String> {
+        let mut shown = Vec::new();
+        for file in self.0.join("out").read_dir().unwrap().map(Result::unwrap) {
+            let name = file.file_name().into_string().unwrap();
+            let Some((table, _)) = name.split_once(".part").filter(|_| !name.starts_with('.'))
+            else {
+                continue;
+            };
+            for line in std::fs::read_to_string(file.path()).unwrap().lines() {
+                shown.push(format!("{table}:{}", line.parse::<Value>().unwrap()["id"]));
+            }
+        }
+        shown.sort();
+        shown
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_table_has_its_own_types_and_an_idle_table_uses_no_label() {
+    let (routed, mut doris) = (Routed::new(), doris::Table::emulated("doris", &json!({})));
+    routed.0.write(
+        "in/1",
+        "{\"kind\":\"Clicks\",\"id\":1,\"url\":\"/a\"}\n{\"kind\":\"sales\",\"id\":2,\"price\":\"\
+         9.50\"}\n",
+    );
+    let config = routed.configure(
+        &doris.sink(&json!({ "table": "${route.lower}", "create": true })),
+        "types: { id: long }, route: { field: kind, keep_field: false, types: { Clicks: { url: \
+         string }, sales: { price: 'decimal(6,2)' } } }",
+    );
+    assert_eq!(weir(&config, &["check", "--connect"]).await.code, Some(0));
+    routed.0.run(0).await;
+    routed
+        .0
+        .write("in/2", "{\"kind\":\"sales\",\"id\":3,\"price\":\"1.25\"}\n");
+    routed.0.run(0).await;
+    let checked = weir(&config, &["check", "--connect"]).await;
+    assert_eq!(checked.code, Some(0), "{}", checked.stderr);
+    let mut rows = |table: &str| {
+        doris.name = table.to_owned();
+        json!(doris.rows())
+    };
+    assert_eq!(rows("clicks"), json!([{ "id": "1", "url": "/a" }]));
+    assert_eq!(
+        rows("sales"),
+        json!([{ "id": "2", "price": "9.50" }, { "id": "3", "price": "1.25" }])
+    );
+    let newest = routed
+        .0
+        .epochs("events")
+        .into_iter()
+        .max_by_key(|it| it["epoch"].as_u64());
+    let newest = newest.unwrap().to_string();
+    assert!(
+        newest.contains("out-sales") && !newest.contains("out-clicks"),
+        "{newest}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_without_a_valid_table_is_a_bad_record_and_can_be_replayed() {
+    let routed = Routed::new();
+    routed.send("1", &[(1, "a"), (2, "b")]);
+    routed.run("route: { field: kind }", 0).await;
+    routed.send(
+        "2",
+        &[(3, "../up"), (4, "a"), (5, "x; drop table a"), (6, "")],
+    );
+    let log = routed.run("route: { field: kind }", STOPPED).await;
+    says(&log, &["route-missing", "dead_letter"]);
+    routed
+        .run(&format!("route: {{ field: kind }}, {LETTERS}"), 0)
+        .await;
+    assert_eq!(routed.shown(), ["a:1", "a:4", "b:2"]);
+    assert_eq!(letters::in_folder(&routed.0.join("dead")).len(), 3);
+
+    let file = routed
+        .0
+        .join("dead")
+        .read_dir()
+        .unwrap()
+        .map(|it| it.unwrap().path());
+    let file = file
+        .into_iter()
+        .find(|it| it.extension().is_some_and(|it| it == "jsonl"))
+        .unwrap();
+    let corrected = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(
+        file,
+        corrected
+            .replace("../up", "b")
+            .replace("x; drop table a", "c"),
+    )
+    .unwrap();
+    for _ in 0..2 {
+        let replayed = weir(&routed.0.join("weir.yaml"), &["replay", "events"]).await;
+        says(
+            &replayed.stderr,
+            &["names the table c", "is still rejected"],
+        );
+        assert_eq!(routed.shown(), ["a:1", "a:4", "b:2", "b:3"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn too_many_tables_stop_until_the_limit_is_raised() {
+    let routed = Routed::new();
+    routed.send("1", &[(1, "a"), (2, "b")]);
+    routed.run("route: { field: kind, max_tables: 2 }", 0).await;
+    routed.send("2", &[(3, "c"), (4, "a"), (5, "d")]);
+    let log = routed
+        .run("route: { field: kind, max_tables: 2 }", STOPPED)
+        .await;
+    says(&log, &["route-limit", "route.max_tables"]);
+    routed
+        .run("route: { field: kind, max_tables: 3, skip: [d] }", 0)
+        .await;
+    assert_eq!(routed.shown(), ["a:1", "a:4", "b:2", "c:3"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn names_that_differ_only_in_case_stop_until_one_is_skipped() {
+    let routed = Routed::new();
+    routed.send("1", &[(1, "orders")]);
+    routed.run("route: { field: kind }", 0).await;
+    routed.send("2", &[(2, "Orders"), (3, "orders")]);
+    let log = routed.run("route: { field: kind }", STOPPED).await;
+    says(&log, &["route-same-table", "route.skip"]);
+    routed
+        .run("route: { field: kind, skip: [Orders] }", 0)
+        .await;
+    assert_eq!(routed.shown(), ["orders:1", "orders:3"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_that_must_stop_says_how_the_others_continue() {
+    let (routed, mut doris) = (Routed::new(), doris::Table::emulated("doris", &json!({})));
+    doris.name = "known".to_owned();
+    doris.run(
+        "CREATE TABLE @ (id BIGINT, kind STRING) DUPLICATE KEY(id) DISTRIBUTED BY RANDOM BUCKETS \
+         1 PROPERTIES (\"replication_num\" = \"1\")",
+    );
+    let sink = doris.sink(&json!({ "table": "${route}" }));
+    routed.send("1", &[(1, "known"), (2, "absent"), (3, "known")]);
+    routed.configure(&sink, "route: { field: kind }");
+    says(
+        &routed.0.run(STOPPED).await,
+        &["add `skip: [\"absent\"]` to `route`"],
+    );
+    routed.configure(&sink, "route: { field: kind, skip: [\"absent\"] }");
+    routed.0.run(0).await;
+    assert_eq!(
+        Vec::from_iter(doris.rows().iter().map(|row| row["id"].clone())),
+        ["1", "3"]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repair_routes_as_the_first_read_did() {
+    let (routed, mut doris) = (Routed::new(), doris::Table::emulated("doris", &json!({})));
+    let sink = doris.sink(&json!({ "table": "t${route}", "create": true }));
+    let types = "types: { id: long, kind: string }";
+    routed.send("1", &[(1, "2"), (2, "1"), (3, "2")]);
+    routed.configure(&sink, &format!("route: {{ field: kind }}, {types}"));
+    routed.0.crash_at("sink.commit.before").await;
+    let two_hours = std::time::Duration::from_secs(2 * 3600);
+    doris.control().advance_clock(two_hours).unwrap();
+    routed.configure(&sink, &format!("route: {{ field: id }}, {types}"));
+    says(&routed.0.run(0).await, &["repairing a lost"]);
+    for (table, ids) in [("t1", &["2"][..]), ("t2", &["1", "3"])] {
+        doris.name = table.to_owned();
+        assert_eq!(
+            Vec::from_iter(doris.rows().iter().map(|row| row["id"].clone())),
+            ids
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_chooses_no_server_and_no_folder() {
+    let routed = Routed::new();
+    for (sink, message) in [
+        (
+            "plugin: file, config: { directory: /out, prefix: part }, grant: { folders: { /out: \
+             ./out } }",
+            "does not use `${route}`",
+        ),
+        (
+            "plugin: http, config: { url: 'http://${route}:1/' }, grant: { http: ['127.0.0.1:1'] }",
+            "not a server or a folder",
+        ),
+        (
+            "plugin: file, config: { directory: '/out/${route}', prefix: part }, grant: { \
+             folders: { /out: ./out } }",
+            "not a server or a folder",
+        ),
+    ] {
+        let checked = weir(
+            &routed.configure(sink, "route: { field: kind }"),
+            &["check"],
+        )
+        .await;
+        assert_ne!(checked.code, Some(0));
+        says(&checked.stderr, &[message]);
+    }
+}
