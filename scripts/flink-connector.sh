@@ -3,6 +3,7 @@
 #
 #   scripts/flink-connector.sh build BINARY    makes build/weir-flink.jar, with that `weir` inside
 #   scripts/flink-connector.sh test [FLAG...]  runs the tests for CI, after a build. The flags go to Maven: -Dtest=SqlTest
+#   scripts/flink-connector.sh doris           loads into the Doris emulator with Doris's own connector, on Flink 1.20
 #   scripts/flink-connector.sh soak [FLAG...]  runs all tests, on Flink 2 and then on Flink 1.20
 #   scripts/flink-connector.sh lint            checks the format, and compiles with Error Prone
 #   scripts/flink-connector.sh format          formats the code
@@ -40,11 +41,12 @@ tests() { # FLAG...
 case ${1:-} in
   build) build "${2:?name the binary}" ;;
   test) tests "${@:2}" ;;
+  doris) tests -Pflink-1.20 -Dgroups=flink-1 ;;
   soak)
     tests -Psoak "${@:2}"
     tests -Psoak,flink-1.20 "${@:2}"
     ;;
   lint) maven -Plint spotless:check test-compile ;;
   format) maven --quiet spotless:apply ;;
-  *) die "say 'build', 'test', 'soak', 'lint' or 'format'" ;;
+  *) die "say 'build', 'test', 'doris', 'soak', 'lint' or 'format'" ;;
 esac

@@ -11,7 +11,7 @@
     <flink.version>2.3.0</flink.version>
     <flink.kafka.version>5.0.0-2.2</flink.kafka.version>
     <test.classes>test-classes</test.classes>
-    <excludedGroups>soak</excludedGroups>
+    <excludedGroups>soak,flink-1</excludedGroups>
     <maven.compiler.release>11</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2020-01-01T00:00:00Z</project.build.outputTimestamp>
@@ -165,7 +165,7 @@
     <profile>
       <id>soak</id>
       <properties>
-        <excludedGroups/>
+        <excludedGroups>flink-1</excludedGroups>
       </properties>
     </profile>
     <!-- Runs the classes that were compiled for Flink 2 on Flink 1.20. Only the tests are compiled again. -->
@@ -179,6 +179,22 @@
         <maven.main.skip>true</maven.main.skip>
         <test.classes>test-classes-1.20</test.classes>
       </properties>
+      <dependencies>
+        <!-- Doris's own connector is a second client of the Doris emulator. -->
+        <dependency>
+          <groupId>org.apache.doris</groupId>
+          <artifactId>flink-doris-connector-1.20</artifactId>
+          <version>25.0.0</version>
+          <scope>test</scope>
+          <!-- Its jar bundles the libraries that it needs. -->
+          <exclusions>
+            <exclusion>
+              <groupId>*</groupId>
+              <artifactId>*</artifactId>
+            </exclusion>
+          </exclusions>
+        </dependency>
+      </dependencies>
     </profile>
     <!-- Compiles with Error Prone, into a folder of its own. -->
     <profile>

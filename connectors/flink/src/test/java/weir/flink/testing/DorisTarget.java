@@ -29,9 +29,14 @@ public final class DorisTarget implements Target {
         post("/tables", "{\"db\":\"shop\",\"table\":\"orders\",\"columns\":[{\"name\":\"id\",\"type\":\"bigint\"}]}");
     }
 
+    /** The {@code host:port} of the frontend. */
+    public String frontend() {
+        return addresses.at("/fe/0").asText();
+    }
+
     @Override
     public Map<String, String> options() {
-        String front = addresses.at("/fe/0").asText();
+        String front = frontend();
         return Map.of(
                 "plugin",
                 "doris",

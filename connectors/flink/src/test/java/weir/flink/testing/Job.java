@@ -88,15 +88,20 @@ public final class Job {
         return new StreamExecutionEnvironment(Configuration.fromMap(settings));
     }
 
-    /** Sends the numbers to the sink, once for each uid. */
-    public Job start(WeirSink<Long> sink, String... furtherUids) throws Exception {
-        StreamExecutionEnvironment graph = environment();
+    /** The numbers that the test feeds. */
+    public DataStream<Long> numbers(StreamExecutionEnvironment graph) {
         DataStream<Long> numbers = graph.fromSource(
                         new Numbers(feedId), WatermarkStrategy.noWatermarks(), "numbers", Types.LONG)
                 .uid("numbers");
-        numbers = (rebalances ? numbers.rebalance() : numbers)
+        return (rebalances ? numbers.rebalance() : numbers)
                 .map(new Trap(feedId))
                 .uid("trap");
+    }
+
+    /** Sends the numbers to the sink, once for each uid. */
+    public Job start(WeirSink<Long> sink, String... furtherUids) throws Exception {
+        StreamExecutionEnvironment graph = environment();
+        DataStream<Long> numbers = numbers(graph);
         numbers.sinkTo(sink).uid("sink");
         for (String uid : furtherUids) {
             numbers.sinkTo(sink).uid(uid);
