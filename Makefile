@@ -117,6 +117,10 @@ bench: all plugins steps guests flink ## Run the side-by-side benchmarks of docs
 real-doris: for-tests for-doris ## Run the table suite on a real Doris; see tests/real-doris/README.md
 	@WEIR_TEST_REAL_DORIS=1 $(CARGO_TEST) --test system -- $(foreach module,tables tables::values tables::kills,$(addprefix $(module)::,on_decoupled_doris $(if $(DECOUPLED),,on_doris)))
 
+.PHONY: real-clickhouse
+real-clickhouse: for-tests ## Run the table suite on a real ClickHouse; see tests/real-clickhouse/README.md
+	@WEIR_TEST_CLICKHOUSE=$${WEIR_TEST_CLICKHOUSE:-127.0.0.1:8123} $(CARGO_TEST) --test system -- $(addsuffix ::on_clickhouse,tables tables::values tables::kills)
+
 # Builds the host binary that can crash at a fault point.
 .PHONY: faults
 faults: objects
@@ -191,6 +195,7 @@ tests-of-%:
 	@$(call RUN_TESTS,$*)
 BESIDE_languages := nice -n 19 $(MAKE) test-sdks
 BESIDE_flink := scripts/flink-connector.sh test
+BESIDE_flink-long := scripts/flink-connector.sh doris
 
 # What each suite needs beyond `make test`.
 for-doris: install-kafka

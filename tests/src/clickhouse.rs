@@ -1,4 +1,5 @@
-//! ClickHouse's real engine behind a small HTTP front, which `scripts/clickhouse.sh` runs.
+//! ClickHouse's real engine behind a small HTTP front, which `scripts/clickhouse.sh` runs, or a
+//! real server.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -11,12 +12,25 @@ pub const PASSWORD: &str = "a-password-of-clickhouse";
 /// The server ends when this is dropped.
 #[derive(Debug)]
 pub struct ClickHouse {
-    script: Child,
+    /// `None` for a real server.
+    script: Option<Child>,
     /// `host:port`.
     pub address: String,
 }
 
 impl ClickHouse {
+    /// The real server whose `host:port` the variable `WEIR_TEST_CLICKHOUSE` has, or else an empty
+    /// one. tests/real-clickhouse/README.md describes the server.
+    pub fn anywhere() -> Self {
+        std::env::var("WEIR_TEST_CLICKHOUSE").map_or_else(
+            |_| Self::start(),
+            |address| Self {
+                script: None,
+                address,
+            },
+        )
+    }
+
     /// Starts an empty one.
     pub fn start() -> Self {
         let mut command = Command::new(paths::root().join("scripts/clickhouse.sh"));
@@ -31,7 +45,7 @@ impl ClickHouse {
             .read_line(&mut address)
             .unwrap();
         let server = Self {
-            script,
+            script: Some(script),
             address: address.trim_end().to_owned(),
         };
         assert!(
@@ -73,6 +87,6 @@ impl ClickHouse {
 impl Drop for ClickHouse {
     fn drop(&mut self) {
         // This closes the script's input first, which stops the server.
-        let _ = self.script.wait();
+        let _ = self.script.as_mut().map(Child::wait);
     }
 }

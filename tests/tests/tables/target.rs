@@ -25,7 +25,7 @@ pub(super) const KINDS: [Kind; 6] = [
 /// The folder for rejected records.
 pub(super) const LETTERS: &str = "letters";
 
-static CLICKHOUSE: LazyLock<ClickHouse> = LazyLock::new(ClickHouse::start);
+static CLICKHOUSE: LazyLock<ClickHouse> = LazyLock::new(ClickHouse::anywhere);
 
 /// The text of each column that is not null.
 pub(super) type Row = BTreeMap<String, String>;
