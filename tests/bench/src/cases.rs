@@ -26,6 +26,7 @@ mod shapes;
 mod sql;
 mod start;
 mod state;
+mod tables;
 mod vrl;
 mod window;
 
@@ -101,6 +102,8 @@ pub(crate) enum Case {
     Start,
     /// Many pipelines in one host: their memory, and what a record takes
     Pipelines,
+    /// Routing into 100 tables beside one table, and what 200 idle Kafka pipelines take
+    Tables,
     /// What a record takes when there are more of them, and in more files
     Growth,
     /// A short run of a pipeline that remembers 20,000 deleted files
@@ -148,6 +151,7 @@ impl Case {
             Self::Lanes => lanes::measure(bench),
             Self::Start => start::measure(bench),
             Self::Pipelines => pipelines::measure(bench),
+            Self::Tables => tables::measure(bench),
             Self::Growth => growth::measure(bench),
             Self::Remembered => remembered::measure(bench),
         }
