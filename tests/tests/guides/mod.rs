@@ -52,6 +52,16 @@ mod on_servers {
     }
 
     #[test]
+    fn database_to_doris() {
+        follow(Page::read("docs/guides/database-to-doris.md"));
+    }
+
+    #[test]
+    fn from_doris_loaders() {
+        follow(Page::read("docs/guides/from-doris-loaders.md"));
+    }
+
+    #[test]
     fn kafka_to_clickhouse() {
         follow(Page::read("docs/guides/kafka-to-clickhouse.md"));
     }
