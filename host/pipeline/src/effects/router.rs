@@ -28,7 +28,7 @@ pub(crate) enum Destination {
     Bad(String),
 }
 
-/// A table that the generation writes.
+/// A target table of a pipeline with `route`, and the sinks that write to it.
 #[derive(Debug)]
 pub(crate) struct RoutedTable {
     pub(crate) name: String,

@@ -17,7 +17,8 @@ use super::gate::SchemaGate;
 use super::read_log::TurnStart;
 use super::route_gate::{Admission, RouteGate};
 
-/// Decides which records must wait before an epoch takes them.
+/// Holds back the records that the sinks cannot take yet, because they have a new schema or name a
+/// new table.
 pub(super) enum Gate {
     Schemas(SchemaGate),
     Routes(Box<RouteGate>),

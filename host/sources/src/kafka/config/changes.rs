@@ -36,7 +36,7 @@ impl Changes {
         }
     }
 
-    /// The producer, if a record can change several rows.
+    /// The program that writes this format, if it is Canal or Maxwell.
     pub(crate) fn producer(self) -> Option<Producer> {
         match self {
             Self::Canal => Some(Producer::Canal),

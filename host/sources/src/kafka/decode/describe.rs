@@ -24,7 +24,7 @@ pub(super) enum Key<'a> {
     Plain(Schema),
 }
 
-/// A reader's schemas, by the ids of value and key.
+/// Caches the schema of a converted record, by the ids of its value's and its key's schema.
 #[derive(Default)]
 pub(super) struct Described {
     newest: Option<(Ids, Option<Arc<Schema>>)>,

@@ -39,7 +39,7 @@ pub struct Decoupled {
     marker_loads: MarkerLoads,
 }
 
-/// What is proven about an earlier request for a part.
+/// Whether an earlier Stream Load has stored the records that the sink is about to send again.
 enum EarlierAttempt {
     Stored,
     NotStored,

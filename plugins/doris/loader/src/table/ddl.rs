@@ -128,7 +128,7 @@ impl Target for DdlBuilder {
             .chain(&layout.distribute_by)
             .any(|column| column == name);
         let is_key = !key.is_empty() || is_placing;
-        // A unique key only tells rows apart, so any value may be text there.
+        // A unique key only has to tell rows apart, so a key column of any type may become text.
         let may_be_text = !key.is_empty() || self.sql_type(kind).as_deref() == Some("STRING");
         let mut column = match kind {
             // Doris can never widen a key column or a sequence column, so start with BIGINT.
