@@ -10,6 +10,7 @@
 
 pub mod batches;
 mod built;
+pub mod bulk_store;
 pub mod changes;
 pub mod clickhouse;
 pub mod compare;

@@ -5,6 +5,7 @@ mod copies;
 mod documents;
 mod faithful;
 mod faithless;
+mod mistakes;
 mod server;
 mod steps;
 mod using;
