@@ -61,10 +61,26 @@ pub(crate) fn check(
             continue;
         }
         if source.kind().omits_unchanged() {
-            check_keeps_omitted_values(draft, &at_config, &name, support.whole_rows);
+            check_keeps_omitted_values(draft, &at_config, &name, facts);
         }
         check_deleted_field(draft, &at_config, &name, !steps.is_empty());
     }
+}
+
+/// Whether a sink with this config keeps the stored value of a field that an update lacks. Every
+/// other sink replaces the whole row.
+pub(crate) fn keeps_missing_fields(
+    draft: &Draft,
+    at_config: &[PathSegment],
+    facts: &dyn PluginFacts,
+) -> bool {
+    let writes_whole_rows = ChangeSupport::of(facts).is_some_and(|support| support.whole_rows);
+    setting(draft, at_config, "missing_fields") == Some("default") && !writes_whole_rows
+}
+
+fn setting<'d>(draft: &'d Draft, at_config: &[PathSegment], key: &str) -> Option<&'d str> {
+    let value = draft.node(&under(at_config, key))?;
+    YamlNode::text(value).map(|value| value.text.as_str())
 }
 
 /// Refuses a sink that would overwrite the values which a source with `unchanged: omit` leaves out.
@@ -72,22 +88,15 @@ fn check_keeps_omitted_values(
     draft: &mut Draft,
     at_config: &[PathSegment],
     name: &str,
-    writes_whole_rows: bool,
+    facts: &dyn PluginFacts,
 ) {
-    let setting = |key: &str| {
-        draft
-            .node(&under(at_config, key))
-            .and_then(YamlNode::text)
-            .map(|value| value.text.as_str())
-    };
-    if setting("deleted").is_none()
-        || (setting("missing_fields") == Some("default") && !writes_whole_rows)
-    {
+    let applies_changes = setting(draft, at_config, "deleted").is_some();
+    if !applies_changes || keeps_missing_fields(draft, at_config, facts) {
         return;
     }
     let help = "write `missing_fields: default` in the sink's config. If the sink cannot keep \
-                stored values, remove `unchanged` from the source, and set `REPLICA IDENTITY FULL` on \
-                the source table";
+                stored values, remove `unchanged` from the source, and set `REPLICA IDENTITY \
+                FULL` on the source table";
     draft.refuse::<()>(
         at_config,
         codes::CONFIG_CHANGES,

@@ -1,6 +1,7 @@
 //! Reads the file of `weir verify`, which holds a plugin's settings, the records to write, and the
 //! commands that show the target's records. The file is checked like `weir.yaml`.
 
+mod failures;
 mod table;
 
 use std::collections::BTreeMap;
@@ -19,7 +20,9 @@ use crate::draft::{Draft, read_at_most, read_text, under};
 use crate::node::PathSegment;
 use crate::report::Report;
 use crate::variables::Variables;
-use crate::{SinkConfig, codes, raw, sinks};
+use crate::{SinkConfig, changes, codes, raw, sinks};
+
+pub use failures::{FailureKind, FailureTrigger, Operation, TargetFailure};
 
 /// The maximum size of a file of sample records.
 const MAX_SAMPLES_BYTES: u64 = 16 * 1024 * 1024;
@@ -39,6 +42,10 @@ pub struct VerifyConfig {
     pub table: Option<TableConfig>,
     /// A record that the target refuses.
     pub refused: Option<Refused>,
+    /// The ways in which the suite can make single items fail at the target.
+    pub failures: Vec<TargetFailure>,
+    /// Whether the sink's config makes an update keep the stored value of a field that it lacks.
+    pub keeps_missing_fields: bool,
     /// A command, with arguments, that prints the number of visible records. If empty, the suite
     /// does not count.
     pub count: Vec<String>,
@@ -133,6 +140,10 @@ struct SinkFile {
     /// target, or a whole record as a string.
     #[schemars(extend("type" = ["object", "string"], "examples" = [{ "quantity": -1 }]))]
     refused: Option<Json>,
+    /// The ways in which the target reports that a single item of a request has failed. The suite
+    /// provokes each of them, for upserts and for deletes.
+    #[serde(default)]
+    failures: Vec<failures::FailureKeys>,
     /// A command, with its arguments, that prints how many records are visible in the target. It
     /// runs in the folder of this file.
     #[serde(default)]
@@ -206,6 +217,8 @@ pub fn read(
     let refused = input
         .as_ref()
         .and_then(|(input, _)| read_refused(&mut draft, input.format));
+    let failures = failures::read(&mut draft);
+    let keeps_missing_fields = changes::keeps_missing_fields(&draft, &under(&[], "config"), facts);
     let count: Option<Vec<String>> = draft.value_or(&[], "count", Vec::new());
     let read: Option<Vec<String>> = draft.value_or(&[], "read", Vec::new());
     match (sink, input, count, read) {
@@ -219,6 +232,8 @@ pub fn read(
                 samples,
                 table,
                 refused,
+                failures,
+                keeps_missing_fields,
                 count,
                 read,
                 folder,

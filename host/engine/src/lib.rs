@@ -17,7 +17,7 @@
 //! | `preview1` | wraps a WASI preview 1 module into a component |
 //! | `plugin`, `step`, `unordered`, `native` | describe a plugin, and open its instances |
 //! | `instance`, `store`, `limits` | run each call within its limits |
-//! | `trap`, `crash` | explain why a call has failed |
+//! | `trap`, `crash`, `exception` | explain why a call has failed |
 //! | `bindings` | converts the calls of each version of the contract |
 //! | `bindings::released` | knows the prefixes and variables of sinks from before contract 0.3 |
 //! | `capabilities`, `imports` | check the grants, and provide HTTP, TCP, TLS, files and the log |
@@ -47,6 +47,7 @@ mod unordered;
 
 mod bindings;
 mod crash;
+mod exception;
 mod imports;
 mod instance;
 mod native;
@@ -58,7 +59,7 @@ pub use capabilities::{Folder, Grants, HostPort, MissingGrant, Remedy, TcpGrant}
 pub use component::Inspection;
 pub use engine::{Compiler, Engine, EngineOptions};
 pub use error::EngineError;
-pub use imports::faults::{Activity, Fault, WriteFailure};
+pub use imports::faults::{Activity, FakeResponse, Fault, WriteFailure};
 pub use imports::table::TableFacts;
 pub use kind::{AnyPlugin, Kind};
 pub use limits::Limits;

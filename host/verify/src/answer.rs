@@ -19,6 +19,12 @@ pub struct Breach {
     pub after: Option<String>,
     /// The last lines of the plugin's log.
     pub log: Vec<String>,
+    /// The lines that describe the shortest random history with this violation, if any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub history: Vec<String>,
+    /// The seed that repeats the violation, if a case with random histories has found it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub seed: Option<u64>,
 }
 
 /// An error that stops the whole suite.
@@ -74,6 +80,14 @@ impl CaseExit {
     pub(crate) fn after(mut self, interruption: &str) -> Self {
         if let Self::Breach(breach) = &mut self {
             breach.after = Some(interruption.to_owned());
+        }
+        self
+    }
+
+    /// Adds the seed that repeats a breach.
+    pub(crate) fn with_seed(mut self, seed: u64) -> Self {
+        if let Self::Breach(breach) = &mut self {
+            breach.seed = Some(seed);
         }
         self
     }
@@ -225,6 +239,8 @@ fn breach(called: String, expected: &str, answered: String, log: Vec<String>) ->
         answered,
         after: None,
         log,
+        history: Vec::new(),
+        seed: None,
     }))
 }
 

@@ -2,11 +2,13 @@
 //! calls.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use weir_config::SinkConfig;
-use weir_config::verify::{Refused, VerifyConfig};
+use weir_config::verify::{Refused, TargetFailure, VerifyConfig};
 use weir_engine::{Plugin, TableFacts, Unordered};
 use weir_pipeline::clock;
 use weir_pipeline::codes::INTERNAL;
@@ -36,6 +38,14 @@ pub(crate) struct TestBench {
     pub(crate) target: TargetInspector,
     /// A record that the target refuses, if the user has configured one.
     pub(crate) refused: Option<Refused>,
+    /// The ways in which the suite can make single items fail.
+    pub(crate) failures: Vec<TargetFailure>,
+    /// Whether an update keeps the stored value of a field that it lacks.
+    pub(crate) keeps_missing_fields: bool,
+    /// The folder in which the user's commands run.
+    pub(crate) folder: PathBuf,
+    /// The seeds of the random histories.
+    pub(crate) seeds: Range<u64>,
     /// The reason for the first rejection of an ordinary record.
     pub(crate) rejection: OnceLock<String>,
     calls: Mutex<CallTimings>,
@@ -54,7 +64,11 @@ struct CallTimings {
 impl TestBench {
     /// Prepares the test records and probes the target. Fails if the probe fails, or if a test
     /// record is larger than the plugin's batches.
-    pub(crate) async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, SuiteError> {
+    pub(crate) async fn new(
+        plugin: Plugin,
+        config: VerifyConfig,
+        seeds: Range<u64>,
+    ) -> Result<Self, SuiteError> {
         let samples = Samples::new(&config).await?;
         let target =
             TargetInspector::new(&config, Normalizer::new(&samples, config.refused.as_ref()));
@@ -96,7 +110,14 @@ impl TestBench {
                 ),
             });
         }
-        let VerifyConfig { sink, refused, .. } = config;
+        let VerifyConfig {
+            sink,
+            refused,
+            failures,
+            keeps_missing_fields,
+            folder,
+            ..
+        } = config;
         Ok(Self {
             plugin,
             sink,
@@ -105,6 +126,10 @@ impl TestBench {
             samples,
             target,
             refused,
+            failures,
+            keeps_missing_fields,
+            folder,
+            seeds,
             rejection: OnceLock::new(),
             calls: Mutex::default(),
             skipped: Mutex::default(),
@@ -162,12 +187,14 @@ impl TestBench {
         answer
     }
 
-    /// Records that a case could not test `what`, and why. The last lines of the report list it.
+    /// Records that a case could not test `what`, and why. The last lines of the report list it
+    /// once, with the first reason.
     pub(crate) fn skip(&self, what: impl Into<String>, why: impl Into<String>) {
-        self.skipped
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(Unchecked::new(what, why));
+        let entry = Unchecked::new(what, why);
+        let mut skipped = self.skipped.lock().unwrap_or_else(PoisonError::into_inner);
+        if skipped.iter().all(|known| known.what != entry.what) {
+            skipped.push(entry);
+        }
     }
 
     pub(crate) fn note_rejection(&self, reason: &str) {

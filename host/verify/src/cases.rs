@@ -10,22 +10,21 @@
 //! | `replaying` | replays into idempotent sinks |
 //! | `wishes` | the optional features of a profile: gaps, bounds, repairs and joint commits |
 //! | `failing`, `crashing` | failed writes, lost answers and crashed instances |
-//! | `refusing` | a record that the target refuses |
-//! | `copies`, `columns` | upserts and deletes; typed values and new columns |
+//! | `columns` | typed values and new columns |
+//! | `histories` | random histories: upserts, deletes, refused records and failed items |
 //! | `parts`, `keys` | the parts and the idempotency keys of deferred sinks |
 //! | `limits` | memory and time |
 
 mod columns;
-mod copies;
 mod crashing;
 pub(super) mod describing;
 mod failing;
 mod handles;
+mod histories;
 mod keys;
 mod limits;
 mod order;
 mod parts;
-pub(super) mod refusing;
 mod replaying;
 mod settling;
 mod values;
@@ -38,6 +37,7 @@ use crate::answer::Checked;
 use crate::bench::TestBench;
 use crate::trial::Trial;
 
+pub(super) use crashing::sweep;
 #[cfg(test)]
 pub(super) use writing::LONGEST_NAME;
 
@@ -55,12 +55,11 @@ pub struct Case {
 }
 
 impl Case {
-    /// Whether the config has the keys that this case needs.
-    pub(super) fn is_set_up(&self, bench: &TestBench) -> bool {
+    /// Whether this case runs without being named.
+    pub(super) fn runs_by_default(&self, bench: &TestBench) -> bool {
         match self.group {
             "columns" => bench.samples.table().is_some(),
-            "copies" => bench.samples.copy().is_some(),
-            "refusing" => bench.refused.is_some(),
+            "histories" => self.name == "random-histories-match-the-model",
             _ => true,
         }
     }
@@ -144,19 +143,19 @@ cases! {
         a_commit_whose_answer_was_dropped_succeeds_when_it_is_retried
         a_commit_whose_answer_was_lost_is_settled_by_another_instance
         an_abort_after_an_interrupted_commit_is_a_conflict_or_leaves_nothing;
-    refusing:
-        a_record_that_the_target_refuses_is_rejected_alone;
-    copies:
+    columns:
+        a_table_takes_a_new_column_or_says_why_not
+        a_table_keeps_each_value_or_rejects_it;
+    histories:
+        a_record_that_the_target_refuses_is_rejected_alone
         a_copy_replaces_the_row_of_a_key
         a_copy_removes_the_row_of_a_delete
         a_copy_keeps_the_order_of_each_key
         a_copy_keeps_the_order_of_epochs_that_overlap
         a_copy_is_the_same_after_a_replay
         a_copy_ignores_an_older_version
-        a_copy_keeps_similar_keys_apart;
-    columns:
-        a_table_takes_a_new_column_or_says_why_not
-        a_table_keeps_each_value_or_rejects_it;
+        a_copy_keeps_similar_keys_apart
+        random_histories_match_the_model;
     // Large epochs come last, because every later `read` prints their records again.
     writing:
         the_largest_batch_that_the_profile_allows_is_taken;
@@ -194,18 +193,18 @@ cases! {
         a_sender_whose_answer_is_dropped_loses_and_doubles_nothing;
     failing:
         a_sender_whose_write_fails_loses_nothing;
-    refusing:
-        a_record_that_the_target_refuses_is_rejected_alone;
-    copies:
+    columns:
+        a_table_takes_a_new_column_or_says_why_not
+        a_table_keeps_each_value_or_rejects_it;
+    histories:
+        a_record_that_the_target_refuses_is_rejected_alone
         a_copy_replaces_the_row_of_a_key
         a_copy_removes_the_row_of_a_delete
         a_copy_keeps_the_order_of_each_key
         a_copy_is_the_same_after_a_replay
         a_copy_ignores_an_older_version
-        a_copy_keeps_similar_keys_apart;
-    columns:
-        a_table_takes_a_new_column_or_says_why_not
-        a_table_keeps_each_value_or_rejects_it;
+        a_copy_keeps_similar_keys_apart
+        random_histories_match_the_model;
     parts:
         a_sender_delivers_the_largest_part;
     limits:

@@ -54,6 +54,10 @@ impl LineCounts {
         }
     }
 
+    pub(crate) fn lines(&self) -> impl Iterator<Item = &[u8]> {
+        self.0.keys().map(Vec::as_slice)
+    }
+
     #[cfg(test)]
     pub(crate) fn of(lines: &[&str]) -> Self {
         let mut all = Self::default();

@@ -108,27 +108,8 @@ impl<'t> Interrupter<'t> {
         let calls = scenario.words();
         let faults = self.fault_kind.faults(whole, most);
         for fault in &faults {
-            let what = match fault {
-                Fault::EndAfterWrite(write) => {
-                    format!("an instance ended after write {write} of {all} in {calls}")
-                }
-                Fault::DropAnswer(answer) => {
-                    format!("the suite dropped response {answer} of {all} in {calls}")
-                }
-                Fault::FailWrite(write, WriteFailure::Lost) => {
-                    format!("write {write} of {all} in {calls} did not reach the target")
-                }
-                Fault::FailWrite(write, WriteFailure::Cut) => {
-                    format!("the connection broke during write {write} of {all} in {calls}")
-                }
-                Fault::FailWrite(write, WriteFailure::Status(status)) => {
-                    format!(
-                        "the suite responded to write {write} of {all} in {calls} with the HTTP \
-                         status {status}"
-                    )
-                }
-            };
-            self.play(scenario, Some(*fault))
+            let what = describe_fault(fault, &format!(" of {all} in {calls}"));
+            self.play(scenario, Some(fault.clone()))
                 .await
                 .map_err(|exit| exit.after(&what))?;
         }
@@ -350,6 +331,27 @@ impl<'t> Interrupter<'t> {
             .await?;
         self.aborted.push(claim);
         Ok(())
+    }
+}
+
+/// Describes a fault for the report. `place` follows the number of the write or the response.
+pub(crate) fn describe_fault(fault: &Fault, place: &str) -> String {
+    match fault {
+        Fault::EndAfterWrite(write) => format!("an instance ended after write {write}{place}"),
+        Fault::DropAnswer(answer) => format!("the suite dropped response {answer}{place}"),
+        Fault::FailWrite(write, WriteFailure::Lost) => {
+            format!("write {write}{place} did not reach the target")
+        }
+        Fault::FailWrite(write, WriteFailure::Cut) => {
+            format!("the connection broke during write {write}{place}")
+        }
+        Fault::FailWrite(write, WriteFailure::Response(response)) => {
+            let what = match response.status {
+                Some(status) if response.body.is_empty() => format!("the HTTP status {status}"),
+                _ => "a `response` from `failures`".to_owned(),
+            };
+            format!("the suite responded to write {write}{place} with {what}")
+        }
     }
 }
 

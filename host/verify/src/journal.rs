@@ -104,6 +104,16 @@ impl Journal {
             .retain(|entry| entry.name != key || entry.state == EntryState::Committed);
     }
 
+    /// Forgets all uncommitted records, so that they must not show.
+    pub(crate) fn forget_uncommitted(&self) {
+        self.entries()
+            .retain(|entry| entry.state == EntryState::Committed);
+    }
+
+    pub(crate) fn clear(&self) {
+        self.entries().clear();
+    }
+
     /// Marks the records of this label as refused, because a host would not replay them unchanged.
     pub(crate) fn give_up(&self, label: &str) {
         self.set_state(label, EntryState::Refused);

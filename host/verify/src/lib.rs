@@ -10,6 +10,7 @@
 //! | module | task |
 //! | --- | --- |
 //! | `cases` | holds the tests for sinks; add a new rule here |
+//! | `history` | generates, plays and shrinks random histories; add a new kind of record or event here |
 //! | `trial` | runs one case, with labels and permits from [`weir_ledger::Rights`] |
 //! | `subject` | calls one plugin instance |
 //! | `answer` | compares the instance's answers with the contract |
@@ -32,6 +33,7 @@ mod canonical;
 mod cases;
 pub mod codes;
 mod contents;
+mod history;
 mod interrupt;
 mod journal;
 mod points;
@@ -48,6 +50,7 @@ mod unchecked;
 #[cfg(test)]
 mod tests;
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -107,10 +110,15 @@ fn as_millis<S: serde::Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::E
 }
 
 impl Suite {
-    /// Creates the suite, after a probe confirms that the target accepts the sink.
-    pub async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, SuiteError> {
+    /// Creates the suite, after a probe confirms that the target accepts the sink. The random
+    /// histories are played once for each of the `seeds`.
+    pub async fn new(
+        plugin: Plugin,
+        config: VerifyConfig,
+        seeds: Range<u64>,
+    ) -> Result<Self, SuiteError> {
         Ok(Self {
-            bench: Arc::new(TestBench::new(plugin, config).await?),
+            bench: Arc::new(TestBench::new(plugin, config, seeds).await?),
         })
     }
 
@@ -125,9 +133,10 @@ impl Suite {
         self.bench.target.can_read()
     }
 
-    /// Whether the config has the keys that a case is about, such as `types`.
-    pub fn is_set_up_for(&self, case: &Case) -> bool {
-        case.is_set_up(&self.bench)
+    /// Whether a case runs without being named. It does not if the config lacks the keys that it
+    /// is about, or if another case includes it.
+    pub fn runs_by_default(&self, case: &Case) -> bool {
+        case.runs_by_default(&self.bench)
     }
 
     /// What a plugin may still get wrong if it has passed the cases so far.

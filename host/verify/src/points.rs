@@ -53,10 +53,10 @@ impl FaultKind {
                 .collect(),
             Self::FailedWrite => {
                 let writes: Vec<u32> = (1..=whole.writes).collect();
-                let failing = |all: &[u32], most, failure| {
+                let failing = |all: &[u32], most, failure: WriteFailure| {
                     sample(all, most)
                         .into_iter()
-                        .map(move |write| Fault::FailWrite(write, failure))
+                        .map(move |write| Fault::FailWrite(write, failure.clone()))
                 };
                 let cuts = failing(
                     if whole.uses_network { &writes } else { &[] },
@@ -67,7 +67,7 @@ impl FaultKind {
                     failing(
                         &whole.requests,
                         most.div_ceil(4),
-                        WriteFailure::Status(status),
+                        WriteFailure::status(status),
                     )
                 });
                 failing(&writes, most, WriteFailure::Lost)

@@ -1,5 +1,6 @@
-//! Runs the user's `count` and `read` commands.
+//! Runs the user's commands, such as `count` and `read`.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -58,6 +59,11 @@ impl UserCommand {
         Ok(lines)
     }
 
+    /// Runs the command for its effect.
+    pub(crate) async fn execute(&self) -> Result<(), SuiteError> {
+        self.run(|_| {}).await
+    }
+
     /// Runs the command, and passes each line to `take` as it arrives, because a target can hold
     /// more than fits into memory.
     async fn run(&self, mut take: impl FnMut(&[u8])) -> Result<(), SuiteError> {
@@ -100,8 +106,14 @@ impl UserCommand {
     fn error(&self, what: &str) -> SuiteError {
         SuiteError {
             code: self.code,
-            message: format!("the command `{}` {what}", self.command.join(" ")),
+            message: format!("the command `{self}` {what}"),
         }
+    }
+}
+
+impl fmt::Display for UserCommand {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.command.join(" "))
     }
 }
 

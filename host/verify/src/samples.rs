@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_config::verify::VerifyConfig;
+use weir_formats::json;
 use weir_pipeline::codes::INTERNAL;
 use weir_protocol::{Positions, SplitId};
 use weir_records::schema::{self, Schema};
@@ -177,8 +178,25 @@ impl Samples {
         if let Some(table) = &self.table {
             return table.record(split, number);
         }
-        let index = usize::try_from(number % self.records.len().max(1) as u64).unwrap_or_default();
+        self.ordinary(number)
+    }
+
+    /// The ordinary record that `choice` selects. A row of a table gets a new key.
+    pub(crate) fn ordinary(&self, choice: u64) -> Bytes {
+        if let Some(table) = &self.table {
+            return table
+                .change(table.values(choice), table.new_number(), 0, false)
+                .bytes();
+        }
+        let index = usize::try_from(choice % self.records.len().max(1) as u64).unwrap_or_default();
         self.records.get(index).cloned().unwrap_or_default()
+    }
+
+    /// Whether each record is a JSON object.
+    pub(crate) fn are_objects(&self) -> bool {
+        self.records
+            .iter()
+            .all(|record| json::members(record).is_ok())
     }
 }
 
@@ -197,7 +215,7 @@ pub(super) async fn or_generated(
 
 /// Builds a batch with keys, timestamps and headers, so that it has everything that a profile can
 /// ask for.
-fn batch(split: &SplitId, first: u64, records: &[Bytes], framing: Framing) -> Batch {
+pub(crate) fn batch(split: &SplitId, first: u64, records: &[Bytes], framing: Framing) -> Batch {
     let feed: &[u8] = if framing == Framing::LineFeed {
         b"\n"
     } else {

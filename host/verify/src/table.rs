@@ -178,9 +178,14 @@ impl RowGenerator {
 
     /// Returns a row number that has not been used in this run.
     pub(crate) fn new_number(&self) -> u64 {
+        self.new_numbers(1)
+    }
+
+    /// Returns the first of `count` consecutive row numbers that have not been used in this run.
+    pub(crate) fn new_numbers(&self, count: u64) -> u64 {
         let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
-        numbers.next += 1;
-        numbers.next
+        numbers.next += count;
+        numbers.next - count + 1
     }
 
     /// The row for a record id. Each id gets a key of its own, and the same row again in a replay.
@@ -198,38 +203,32 @@ impl RowGenerator {
 
     /// An insert or update of the row `number`, with the values of `revision`.
     pub(crate) fn upsert(&self, number: u64, revision: u64) -> TestRow {
-        let varied = number + revision;
-        let row = match self
+        self.change(self.values(number + revision), number, revision, false)
+    }
+
+    /// The ordinary values that `choice` selects. Two columns of one type get different values.
+    pub(crate) fn values(&self, choice: u64) -> TestRow {
+        if let Some(template) = self
             .templates
-            .get(varied as usize % self.templates.len().max(1))
+            .get(choice as usize % self.templates.len().max(1))
         {
-            Some(template) => template.clone(),
-            None => TestRow(
-                self.others()
-                    .map(|column| {
-                        (
-                            column.name.clone(),
-                            values::ordinary(column, varied % values::SMALL),
-                        )
-                    })
-                    .collect(),
-            ),
+            return template.clone();
+        }
+        let field = |(offset, column): (u64, &Column)| {
+            let value = values::ordinary(column, (choice + offset) % values::SMALL);
+            (column.name.clone(), value)
         };
-        self.complete(row, number, revision, false)
-    }
-
-    /// A delete that has only the row's key, like a Kafka tombstone.
-    pub(crate) fn delete(&self, number: u64, revision: u64) -> TestRow {
-        self.complete(TestRow::default(), number, revision, true)
-    }
-
-    /// A delete with the row's values, as Debezium sends it.
-    pub(crate) fn delete_with_values(&self, number: u64, revision: u64) -> TestRow {
-        self.upsert(number, revision).with(DELETED, "true")
+        TestRow((0..).zip(self.others()).map(field).collect())
     }
 
     /// Adds the key, the delete flag and the version to a row's values.
-    fn complete(&self, row: TestRow, number: u64, revision: u64, is_delete: bool) -> TestRow {
+    pub(crate) fn change(
+        &self,
+        row: TestRow,
+        number: u64,
+        revision: u64,
+        is_delete: bool,
+    ) -> TestRow {
         let key = self
             .key()
             .map(|column| (column.name.as_str(), values::ordinary(column, number)));
@@ -237,14 +236,18 @@ impl RowGenerator {
             .config
             .has_deletes
             .then(|| (DELETED, is_delete.to_string()));
-        let version = self
-            .config
-            .version
-            .as_deref()
-            .map(|name| (name, (FIRST_VERSION + revision).to_string()));
-        key.chain(mark)
-            .chain(version)
-            .fold(row, |row, (name, value)| row.with(name, value))
+        let row = key
+            .chain(mark)
+            .fold(row, |row, (name, value)| row.with(name, value));
+        self.with_version(row, revision)
+    }
+
+    /// Gives a change the version of `revision`, if the config has a version column.
+    pub(crate) fn with_version(&self, row: TestRow, revision: u64) -> TestRow {
+        match &self.config.version {
+            Some(name) => row.with(name, (FIRST_VERSION + revision).to_string()),
+            None => row,
+        }
     }
 }
 
@@ -266,6 +269,20 @@ impl TestRow {
             None => self.0.push((name.to_owned(), value.into())),
         }
         self
+    }
+
+    pub(crate) fn without(mut self, name: &str) -> Self {
+        self.0.retain(|(own, _)| own != name);
+        self
+    }
+
+    pub(crate) fn reversed(mut self) -> Self {
+        self.0.reverse();
+        self
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|(name, _)| name.as_str())
     }
 
     /// Sets every field that `other` has to its value in `other`.

@@ -9,7 +9,7 @@ use weir_config::verify::VerifyConfig;
 use weir_engine::Grants;
 use weir_pipeline::clock;
 
-use crate::answer::{CaseExit, Checked, SuiteError};
+use crate::answer::{CaseExit, SuiteError};
 use crate::canonical::Normalizer;
 use crate::codes;
 use crate::contents::{self, LineCounts, Mismatch};
@@ -17,8 +17,9 @@ use crate::journal::ExpectedRecords;
 use crate::program::UserCommand;
 
 /// How long records may take to become visible after a commit. Some targets publish with a delay.
-const PUBLISH_LIMIT: Duration = Duration::from_secs(10);
-/// The polling interval while the suite waits for committed records to become visible.
+pub(crate) const PUBLISH_LIMIT: Duration = Duration::from_secs(10);
+/// The first polling interval while the suite waits for committed records to become visible. The
+/// interval grows with the time that the suite has waited.
 const PUBLISH_PAUSE: Duration = Duration::from_millis(100);
 /// A snapshot of the granted folders enters no further folder once it has this many files.
 const MAX_FILES: usize = 100_000;
@@ -31,6 +32,38 @@ pub(crate) struct TargetInspector {
     normalizer: Normalizer,
     /// The view at the end of the last case, if that case passed.
     kept: Mutex<Option<TargetView>>,
+    longest_delay: Mutex<Duration>,
+}
+
+/// How the output of `read` or `count` differs from the expected records.
+#[derive(Debug)]
+pub(crate) struct Difference {
+    /// What was compared: the records, or their number.
+    what: &'static str,
+    pub(crate) mismatch: Mismatch,
+}
+
+impl Difference {
+    /// `when` describes the moment for the report.
+    pub(crate) fn into_breach(self, when: &str) -> CaseExit {
+        let Mismatch {
+            expected, found, ..
+        } = self.mismatch;
+        CaseExit::found(
+            format!("the {} visible in the target {when}", self.what),
+            expected,
+            found,
+        )
+    }
+}
+
+impl TargetView {
+    /// Whether `read` has run, and has printed no line that satisfies `is_wanted`.
+    pub(crate) fn lacks_line(&self, is_wanted: impl Fn(&[u8]) -> bool) -> bool {
+        self.lines
+            .as_ref()
+            .is_some_and(|all| !all.lines().any(is_wanted))
+    }
 }
 
 /// The output of the `count` and `read` commands at one moment. A field is `None` if its command is
@@ -49,6 +82,7 @@ impl TargetInspector {
             read: UserCommand::new(&config.read, &config.folder, codes::VERIFY_READ),
             normalizer,
             kept: Mutex::default(),
+            longest_delay: Mutex::default(),
         }
     }
 
@@ -79,42 +113,63 @@ impl TargetInspector {
         *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = Some(view);
     }
 
-    /// Requires that the target has gained the expected records since `before`. Waits up to
-    /// `PUBLISH_LIMIT` while the target may only be slow.
-    pub(crate) async fn require(
+    /// The longest time that the target has needed so far to show committed records. It is zero if
+    /// the first `read` has always shown them.
+    pub(crate) fn longest_delay(&self) -> Duration {
+        *self
+            .longest_delay
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Compares what the target has gained since `before` with the expected records, and returns
+    /// the last view. Waits up to `patience` while the target may only be slow.
+    pub(crate) async fn compare(
         &self,
         before: &TargetView,
         expected: &ExpectedRecords,
-        when: &str,
-    ) -> Checked<TargetView> {
-        let deadline = clock::now() + PUBLISH_LIMIT;
+        patience: Duration,
+    ) -> Result<(TargetView, Option<Difference>), SuiteError> {
+        let began = clock::now();
+        let mut waited = Duration::ZERO;
         loop {
-            let is_last = clock::now() >= deadline;
             let now = self.view().await?;
-            let lines = before.lines.as_ref().zip(now.lines.as_ref());
-            let lines = lines.and_then(|(before, now)| {
-                contents::compare(&self.normalizer, expected, before, now)
-            });
-            let count = before
-                .count
-                .zip(now.count)
-                .and_then(|(before, now)| compare_counts(expected, before, now));
-            let Some((what, mismatch)) = lines
-                .map(|lines| ("records", lines))
-                .or(count.map(|count| ("number of records", count)))
-            else {
-                return Ok(now);
+            let Some(difference) = self.difference(expected, before, &now) else {
+                let mut longest = self
+                    .longest_delay
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner);
+                *longest = waited.max(*longest);
+                return Ok((now, None));
             };
             // A copy of a table is polled on any mismatch, because a slow one still shows old rows.
-            if is_last || !(mismatch.may_catch_up || expected.are_rows) {
-                return Err(CaseExit::found(
-                    format!("the {what} visible in the target {when}"),
-                    mismatch.expected,
-                    mismatch.found,
-                ));
+            if waited >= patience || !(difference.mismatch.may_catch_up || expected.are_rows) {
+                return Ok((now, Some(difference)));
             }
-            clock::sleep(PUBLISH_PAUSE).await;
+            clock::sleep(PUBLISH_PAUSE.max(waited / 4)).await;
+            waited = clock::now().duration_since(began);
         }
+    }
+
+    fn difference(
+        &self,
+        expected: &ExpectedRecords,
+        before: &TargetView,
+        now: &TargetView,
+    ) -> Option<Difference> {
+        if let (Some(before), Some(now)) = (&before.lines, &now.lines)
+            && let Some(mismatch) = contents::compare(&self.normalizer, expected, before, now)
+        {
+            return Some(Difference {
+                what: "records",
+                mismatch,
+            });
+        }
+        let mismatch = compare_counts(expected, before.count?, now.count?)?;
+        Some(Difference {
+            what: "number of records",
+            mismatch,
+        })
     }
 
     async fn view(&self) -> Result<TargetView, SuiteError> {

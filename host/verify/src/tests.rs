@@ -74,6 +74,8 @@ fn config(format: Format, samples: &[&str]) -> VerifyConfig {
             .collect(),
         table: None,
         refused: None,
+        failures: Vec::new(),
+        keeps_missing_fields: false,
         count: Vec::new(),
         read: Vec::new(),
         folder: "/".into(),

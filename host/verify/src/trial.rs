@@ -1,5 +1,6 @@
 //! A running case: its instances, its transactions, and the records that the target must show.
 
+mod checking;
 mod offering;
 mod sending;
 
@@ -18,9 +19,9 @@ use crate::journal::Journal;
 use crate::samples::BatchCapacity;
 use crate::subject::TestInstance;
 use crate::table::RowGenerator;
-use crate::target::TargetView;
+use crate::target::{PUBLISH_LIMIT, TargetView};
 
-pub(crate) use offering::OfferOutcome;
+pub(crate) use offering::{OfferOutcome, WriteProgress, fill};
 pub(crate) use sending::TestPart;
 
 /// The number of batches in an ordinary epoch of a case.
@@ -47,11 +48,13 @@ pub(crate) struct Trial {
     split: SplitId,
     /// What the target showed before the case.
     before: TargetView,
+    /// How long the target may take to show committed records.
+    patience: Duration,
     journal: Journal,
     next_record: u64,
     /// The number of instances that the case has opened.
     opened: u32,
-    /// All transactions of the case, so that they can be aborted if it fails.
+    /// The transactions of the case that may be open, so that they can be aborted if it fails.
     claims: Vec<Claim>,
     notes: Vec<String>,
 }
@@ -88,6 +91,7 @@ impl Trial {
             rights,
             split,
             before,
+            patience: PUBLISH_LIMIT,
             journal,
             next_record: 0,
             opened: 0,
@@ -227,6 +231,11 @@ impl Trial {
         let claims = self.rights.claim(&self.bench.id)?;
         self.claims.extend(claims.iter().cloned());
         Ok(claims)
+    }
+
+    /// Declares that all transactions so far are committed or aborted.
+    pub(crate) fn forget_claims(&mut self) {
+        self.claims.clear();
     }
 
     /// Batches of the next records, framed as the format's source frames them.
@@ -421,27 +430,6 @@ impl Trial {
     /// Whether there is a `count` or a `read` command.
     pub(crate) fn counts(&self) -> bool {
         self.bench.target.can_inspect()
-    }
-
-    /// Checks that the target has gained the committed records, and no others unless the plugin's
-    /// guarantee allows them. Always passes without a `count` or `read` command. `when` describes
-    /// the moment for the report.
-    pub(crate) async fn shows_exactly(&self, when: &str) -> Checked {
-        self.view(when).await.map(drop)
-    }
-
-    async fn view(&self, when: &str) -> Checked<TargetView> {
-        if !self.counts() {
-            return Ok(TargetView::default());
-        }
-        let expected = match self.bench.samples.copy() {
-            Some(table) => self.journal.expected_rows(self.guarantee(), table),
-            None => self.journal.expected(self.guarantee()),
-        };
-        self.bench
-            .target
-            .require(&self.before, &expected, when)
-            .await
     }
 
     /// Writes and commits the aborted records of an idempotent sink again, as a host does.

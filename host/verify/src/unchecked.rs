@@ -1,11 +1,12 @@
 //! Lists what a run of the suite could not test, for the last lines of its report.
 
 use serde::Serialize;
+use weir_config::verify::{FailureKind, Operation};
 use weir_records::Guarantee;
 use weir_records::schema::Wanted;
 
 use crate::bench::TestBench;
-use crate::cases::refusing;
+use crate::history::UNCHECKED_REFUSALS;
 
 /// Something that a passing plugin may still get wrong.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -71,7 +72,7 @@ pub(super) fn of(bench: &TestBench) -> Vec<Unchecked> {
         ),
         (
             bench.refused.is_none(),
-            refusing::UNCHECKED_REFUSALS,
+            UNCHECKED_REFUSALS,
             "the config has no `refused`; write a record there that the target rejects",
         ),
         (
@@ -123,10 +124,59 @@ pub(super) fn of(bench: &TestBench) -> Vec<Unchecked> {
     });
     rejected
         .into_iter()
+        .chain(undescribed_failures(bench))
         .chain(
             rows.into_iter()
                 .filter(|(applies, ..)| *applies)
                 .map(|(_, what, why)| Unchecked::new(what, why)),
         )
         .collect()
+}
+
+/// The failures of single items that the config does not describe. A permanent failure of an upsert
+/// is not among them, because `refused` stands for it.
+fn undescribed_failures(bench: &TestBench) -> Vec<Unchecked> {
+    let has_deletes = bench
+        .samples
+        .copy()
+        .is_some_and(|table| table.has_deletes());
+    let kinds = [
+        (
+            FailureKind::Transient,
+            "transient",
+            &[Operation::Upserts, Operation::Deletes][..],
+        ),
+        (FailureKind::Permanent, "permanent", &[Operation::Deletes]),
+    ];
+    let mut all = Vec::new();
+    for (kind, adjective, operations) in kinds {
+        let mut names = Vec::new();
+        for &operation in operations {
+            let is_described = bench.failures.iter().any(|failure| {
+                failure.kind == kind && failure.only.is_none_or(|only| only == operation)
+            });
+            if !is_described && (operation == Operation::Upserts || has_deletes) {
+                names.push(operation_name(bench, operation));
+            }
+        }
+        if !names.is_empty() {
+            all.push(Unchecked::new(
+                format!("{adjective} failures of single {}", names.join(" and ")),
+                format!(
+                    "`failures` has no such entry with `kind: {adjective}`; add one if the target \
+                     reports a status for each item"
+                ),
+            ));
+        }
+    }
+    all
+}
+
+/// The report's word for an operation.
+pub(crate) fn operation_name(bench: &TestBench, operation: Operation) -> &'static str {
+    match operation {
+        Operation::Upserts if bench.samples.copy().is_none() => "records",
+        Operation::Upserts => "upserts",
+        Operation::Deletes => "deletes",
+    }
 }

@@ -8,7 +8,7 @@ use weir_tests::webhook::Webhook;
 
 use crate::conformance::server::Server;
 use crate::conformance::verification::{
-    AWKWARD, REPLAYS, Verification, WISHES, sender_cases, sink_cases, verify,
+    AWKWARD, HISTORIES, REPLAYS, Verification, WISHES, sender_cases, sink_cases, verify,
 };
 
 const SEVERAL_BATCHES: &str = "an-epoch-of-several-batches-is-prepared-with-the-right-count";
@@ -40,7 +40,7 @@ const BREACHES: &[(&str, &[&str])] = &[
     ("probe-writes", &["a-probe-writes-nothing"]),
     ("target-by-role", &["every-instance-names-the-same-target"]),
     ("counts-wrongly", &[SEVERAL_BATCHES]),
-    ("drops-records", &[SEVERAL_BATCHES]),
+    ("drops-records", &[SEVERAL_BATCHES, HISTORIES]),
     ("changes-bytes", &[SEVERAL_BATCHES]),
     ("repeats-a-record", &[SEVERAL_BATCHES]),
     ("ignores-failed-writes", &[FAILED_EARLIER]),
@@ -601,7 +601,13 @@ mod faults_long {
         let items = "records that the target rejects one by one, as in the items of a bulk request";
         assert_eq!(
             run.not_checked(),
-            [items, "that records survive a crash of the target"],
+            [
+                "transient failures of single records",
+                items,
+                "that records survive a crash of the target",
+                "random histories with more than 1100 records in a batch",
+                "missing and null fields",
+            ],
             "{run:#?}"
         );
     }

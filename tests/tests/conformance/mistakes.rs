@@ -23,6 +23,11 @@ async fn run(pattern: Pattern, mistake: Option<&str>) -> Verification {
     let store = BulkStore::start();
     let address = store.address();
     let read = store.command("/rows");
+    let failure = |kind: &str| {
+        let start = store.command(&format!("/fail/{kind}/1000"));
+        let stop = store.command("/heal");
+        format!("  - {{ kind: {kind}, start: {start}, stop: {stop} }}")
+    };
     let mistake = mistake.map_or(String::new(), |name| format!(", mistake: {name}"));
     let (plugin, deleted, types) = match pattern {
         Pattern::Changes => (
@@ -38,6 +43,9 @@ async fn run(pattern: Pattern, mistake: Option<&str>) -> Verification {
         format!("grant: {{ http: ['{address}'] }}"),
         "limits: { call: 120s }".to_owned(),
         "refused: { quantity: -1 }".to_owned(),
+        "failures:".to_owned(),
+        failure("transient"),
+        failure("permanent"),
         format!("read: {read}"),
         types.to_owned(),
     ];
@@ -51,11 +59,13 @@ async fn run(pattern: Pattern, mistake: Option<&str>) -> Verification {
 async fn assert_passes(pattern: Pattern) {
     let run = run(pattern, None).await;
     assert_eq!(run.code, Some(0), "\n{}{}", run.stdout, run.stderr);
+    assert!(!run.stderr.contains("`failures`"), "{}", run.stderr);
 }
 
 async fn assert_fails(test: &str, pattern: Pattern, source: &str) {
     let mistake = test.replace('_', "-");
     let run = run(pattern, Some(&mistake)).await;
+    println!("{}{}", run.stdout, run.stderr);
     assert_eq!(
         run.code,
         Some(7),

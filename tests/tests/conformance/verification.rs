@@ -17,6 +17,9 @@ const SENDER: &str = "a-sender-";
 /// The beginnings of the cases that need `types` or `refused`.
 const SET_UP: [&str; 3] = ["a-copy-", "a-table-", "a-record-that-the-target-refuses-"];
 
+/// The case that plays all random histories.
+pub(crate) const HISTORIES: &str = "random-histories-match-the-model";
+
 /// The case that does not apply to a config with records of its own.
 pub(crate) const AWKWARD: &str = "awkward-values-arrive-unchanged";
 
@@ -104,7 +107,7 @@ pub(crate) async fn sink_cases() -> Vec<String> {
         .collect()
 }
 
-/// The cases that run only with `types` or `refused`.
+/// The cases that need `types` or `refused`. Those that [`HISTORIES`] includes run only by name.
 pub(crate) async fn table_cases() -> Vec<String> {
     all_cases()
         .await

@@ -10,7 +10,7 @@ use weir_tests::project::Project;
 use weir_tests::script::{Served, script};
 use weir_tests::{letters, paths};
 
-use crate::conformance::verification::verify;
+use crate::conformance::verification::{HISTORIES, verify};
 
 const KILLS: u32 = 10;
 
@@ -130,14 +130,15 @@ impl Example {
             (vec![], Some(0)),
             "{run:#?}"
         );
-        for kind in ["a-copy-", "a-record-that-the-target-refuses-"] {
-            assert!(
-                run.cases("passed")
-                    .iter()
-                    .any(|case| case.starts_with(kind)),
-                "{run:#?}"
-            );
-        }
+        assert!(
+            run.cases("passed").contains(&HISTORIES.to_owned()),
+            "{run:#?}"
+        );
+        let gaps = run.not_checked();
+        assert!(
+            !gaps.iter().any(|what| what.contains("rejects")),
+            "{run:#?}"
+        );
     }
 
     /// The stream has Debezium's events in three partitions, with a tombstone behind each delete.

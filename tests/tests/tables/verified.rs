@@ -6,7 +6,7 @@ use weir_tests::project::Project;
 use weir_tests::soak::size;
 
 use super::target::{Kind, Target};
-use crate::conformance::verification::{table_cases, verify};
+use crate::conformance::verification::{HISTORIES, table_cases, verify};
 
 /// Builds a query for all columns that the table has now, and runs it.
 const ROWS_OF_MYSQL: &str = "
@@ -52,7 +52,8 @@ async fn check(kind: Kind, types: &str, refusal: Option<&str>, is_whole: bool) {
     run(&["a-copy-replaces-the-row-of-a-key".to_owned()]).await;
     refusal.inspect(|statement| target.run(statement));
     let mut cases = table_cases().await;
-    cases.retain(|case| !(kind.is_deferred() && case.ends_with("overlap")));
+    cases.retain(|case| case.starts_with("a-table-"));
+    cases.push(HISTORIES.to_owned());
     let run = run(if is_whole { &[] } else { &cases }).await;
     assert!(
         cases.iter().all(|case| run.cases("passed").contains(case)),

@@ -27,7 +27,7 @@ const STREAMS: &str = "wasi:io/streams@0.2.12";
 const MAX_PAUSES: usize = 4096;
 
 /// What happens to an instance. Writes and answers count from 1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// The instance ends when it attempts a further write. Until then it may wait for an answer, so
     /// exactly this many writes have reached the target.
@@ -39,14 +39,36 @@ pub enum Fault {
 }
 
 /// How a write fails. For a file, each of them is an I/O error.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WriteFailure {
     /// The network takes the bytes and loses them. The plugin can notice only that no answer comes.
     Lost,
     /// The connection breaks after half of the bytes.
     Cut,
-    /// An HTTP request gets this status.
-    Status(u16),
+    /// The plugin gets this response, although the target has not seen the request.
+    Response(Arc<FakeResponse>),
+}
+
+impl WriteFailure {
+    /// An HTTP request gets this status, with an empty body.
+    pub fn status(status: u16) -> Self {
+        Self::Response(Arc::new(FakeResponse {
+            status: Some(status),
+            ..FakeResponse::default()
+        }))
+    }
+}
+
+/// A response that the suite gives in place of the target.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FakeResponse {
+    /// The HTTP status. Without it, an HTTP request gets the status 200, and a write in any other
+    /// protocol gets only the body.
+    pub status: Option<u16>,
+    /// The HTTP headers, apart from the length of the body.
+    pub headers: Vec<(String, String)>,
+    /// The body of the response.
+    pub body: String,
 }
 
 /// What an instance has done to its target.
@@ -82,7 +104,7 @@ struct Counters {
     /// Those that were written to since their last answer.
     waiting: BTreeSet<u32>,
     /// The sockets that have failed a write, each with what the plugin reads in place of an answer.
-    failed: BTreeMap<u32, WriteFailure>,
+    failed: BTreeMap<u32, String>,
     /// The index of the parent of all streams that write to files.
     file_streams: Option<u32>,
 }
@@ -118,10 +140,10 @@ impl Faults {
         }
         activity.writes = activity.writes.saturating_add(1);
         *writing_to = to;
-        Ok(match *planned {
-            Some(Fault::FailWrite(write, failure)) if write == activity.writes => {
+        Ok(match planned {
+            Some(Fault::FailWrite(write, failure)) if *write == activity.writes => {
                 activity.struck = true;
-                Some(failure)
+                Some(failure.clone())
             }
             _ => None,
         })
@@ -139,12 +161,11 @@ impl Faults {
         if begins_request && activity.requests.len() < MAX_PAUSES {
             activity.requests.push(activity.writes);
         }
-        Ok(failure.map(|failure| {
-            if matches!(failure, WriteFailure::Status(_)) && !begins_request {
+        Ok(failure.map(|failure| match failure {
+            WriteFailure::Response(response) if response.status.is_some() && !begins_request => {
                 WriteFailure::Lost
-            } else {
-                failure
             }
+            other => other,
         }))
     }
 

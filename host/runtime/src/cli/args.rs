@@ -439,6 +439,12 @@ pub(super) struct VerifyArgs {
     /// Run only this case; may be given several times
     #[arg(long, value_name = "CASE")]
     pub(super) only: Vec<String>,
+    /// The seed of the random histories; by default, each run chooses another
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(..1 << 53))]
+    pub(super) seed: Option<u64>,
+    /// Play the random histories for this many consecutive seeds
+    #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(super) seeds: u32,
     /// List the cases without running them
     #[arg(long, conflicts_with_all = ["file", "only"])]
     pub(super) list: bool,

@@ -129,7 +129,7 @@ fn sink_name(folder: &Path) -> Result<String, Failure> {
 }
 
 /// Quotes a path, if necessary, so that a shell reads it as one word.
-fn quoted(path: &Path) -> String {
+pub(super) fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
     let is_plain = text
         .chars()

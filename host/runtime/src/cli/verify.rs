@@ -13,6 +13,7 @@ use weir_verify::{Case, CaseReport, Outcome, Suite, SuiteError, Unchecked, all, 
 use super::Failure;
 use super::args::VerifyArgs;
 use super::load::load_plugin;
+use super::new::quoted;
 use super::output::Output;
 use crate::error::{Exit, code};
 
@@ -41,12 +42,18 @@ async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit
     };
     let mut chosen = chosen(cases.clone(), |case| &case.name, &args.only, kind)?;
     let config = verify::read(&args.config, &ProcessVariables, plugin.name(), plugin)?;
-    let suite = Suite::new(plugin.clone(), config).await.map_err(failure)?;
-    let counts = |case: &Case| suite.is_set_up_for(case) || args.only.contains(&case.name);
+    let seed = args
+        .seed
+        .unwrap_or_else(|| getrandom::u32().unwrap_or_default().into());
+    let seeds = seed..seed.saturating_add(args.seeds.into());
+    let suite = Suite::new(plugin.clone(), config, seeds)
+        .await
+        .map_err(failure)?;
+    let counts = |case: &Case| suite.runs_by_default(case) || args.only.contains(&case.name);
     chosen.retain(counts);
     let mut reports = Vec::new();
     for case in &chosen {
-        reports.push(shown(suite.run(case).await, output)?);
+        reports.push(shown(suite.run(case).await, args, output)?);
     }
     let about = plugin.description();
     let unchecked = left_out(
@@ -59,6 +66,7 @@ async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit
     let coverage = SuiteCoverage {
         counted: Some(suite.counts()),
         compared: Some(suite.compares()),
+        seed: Some(seed),
         unchecked,
     };
     Ok(print_summary(
@@ -79,12 +87,13 @@ async fn step(plugin: &StepPlugin, args: &VerifyArgs, output: Output) -> Result<
         .map_err(failure)?;
     let mut reports = Vec::new();
     for case in &cases {
-        reports.push(shown(suite.run(case).await, output)?);
+        reports.push(shown(suite.run(case).await, args, output)?);
     }
     let about = plugin.description();
     let coverage = SuiteCoverage {
         counted: None,
         compared: None,
+        seed: None,
         unchecked: left_out(steps::all().len(), cases.len())
             .into_iter()
             .collect(),
@@ -105,6 +114,8 @@ struct SuiteCoverage {
     counted: Option<bool>,
     /// Whether the contents of the target's records were compared, too. `None` for a step.
     compared: Option<bool>,
+    /// The first seed of the random histories. `None` for a step.
+    seed: Option<u64>,
     unchecked: Vec<Unchecked>,
 }
 
@@ -119,10 +130,14 @@ fn left_out(all: usize, chosen: usize) -> Option<Unchecked> {
 }
 
 /// Prints the report of a finished case, unless the output is JSON, and returns it.
-fn shown(ended: Result<CaseReport, SuiteError>, output: Output) -> Result<CaseReport, Failure> {
+fn shown(
+    ended: Result<CaseReport, SuiteError>,
+    args: &VerifyArgs,
+    output: Output,
+) -> Result<CaseReport, Failure> {
     let report = ended.map_err(failure)?;
     if !output.json {
-        output.data(&text(&report));
+        output.data(&text(&report, args));
     }
     Ok(report)
 }
@@ -218,7 +233,7 @@ fn failure(trouble: SuiteError) -> Failure {
 }
 
 /// Formats the report of one case for people.
-fn text(report: &CaseReport) -> String {
+fn text(report: &CaseReport, args: &VerifyArgs) -> String {
     let CaseReport {
         case,
         outcome,
@@ -246,13 +261,29 @@ fn text(report: &CaseReport) -> String {
                 .as_ref()
                 .map(|after| format!("\n    after     {after}"))
                 .unwrap_or_default();
+            let mut history = String::new();
+            for (index, line) in breach.history.iter().enumerate() {
+                let label = if index == 0 { "history" } else { "" };
+                history += &format!("\n    {label:10}{line}");
+            }
+            let repeat = breach
+                .seed
+                .map(|seed| format!("\n    repeat    {}", repeat_command(args, case, seed)))
+                .unwrap_or_default();
             format!(
-                "FAILED          {case} ({millis} ms){after}\n    called    {called}\n    \
-                 expected  {expected}\n    answered  {answered}{log}"
+                "FAILED          {case} ({millis} ms){history}{after}\n    called    {called}\n    \
+                 expected  {expected}\n    answered  {answered}{log}{repeat}"
             )
         }
         Outcome::NotApplicable { reason } => format!("not applicable  {case}: {reason}"),
     }
+}
+
+/// The command that plays the random histories of one case and one seed again.
+fn repeat_command(args: &VerifyArgs, case: &str, seed: u64) -> String {
+    let plugin = quoted(args.file.as_deref().unwrap_or(Path::new("")));
+    let config = quoted(&args.config);
+    format!("weir verify {plugin} --config {config} --only {case} --seed {seed}")
 }
 
 /// The last [`SHOWN_LOG_LINES`] distinct lines of a plugin's log. A library in the plugin may log a
@@ -292,6 +323,7 @@ fn print_summary(
             "sha256": digest,
             "counted": coverage.counted,
             "compared": coverage.compared,
+            "seed": coverage.seed,
             "passed": passed,
             "failed": failed,
             "not_applicable": skipped,
@@ -300,8 +332,12 @@ fn print_summary(
         });
         output.data(&all.to_string());
     } else {
+        let seed = coverage
+            .seed
+            .map(|seed| format!(", with the seed {seed}"))
+            .unwrap_or_default();
         output.tell(&format!(
-            "{name} {version}: {passed} passed, {failed} failed, {skipped} not applicable"
+            "{name} {version}: {passed} passed, {failed} failed, {skipped} not applicable{seed}"
         ));
         for Unchecked { what, why } in &coverage.unchecked {
             output.tell(&format!("not checked: {what}, because {why}"));

@@ -1,10 +1,10 @@
 //! Cases for sinks that get typed rows. Each value must arrive unchanged, or the plugin must report
 //! that it has not taken the value.
 
+use bytes::Bytes;
 use weir_records::Batch;
 use weir_records::schema::{Column, Type};
 
-use super::copies::{apply, batches_of};
 use super::values::AWKWARD;
 use crate::answer::Checked;
 use crate::table::values::{self, EdgeValue};
@@ -15,12 +15,10 @@ pub(super) async fn a_table_takes_a_new_column_or_says_why_not(trial: &mut Trial
     let table = trial.table()?;
     let column = values::new_column();
     let [untouched, updated, new] = [(); 3].map(|()| table.new_number());
-    apply(
-        trial,
-        [untouched, updated].map(|number| table.upsert(number, 0)),
-        "before the new column",
-    )
-    .await?;
+    let inserts = [untouched, updated].map(|number| table.upsert(number, 0).bytes());
+    let inserts = trial.batches_of(&inserts);
+    trial.apply(&inserts).await?;
+    trial.shows_exactly("before the new column").await?;
     let rows = [updated, new].map(|number| {
         table
             .upsert(number, 1)
@@ -55,13 +53,23 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
         value,
         is_valid: true,
     });
+    // The random histories write the further values of the types that the config has.
+    let is_new_type = |edge: &EdgeValue| {
+        table
+            .others()
+            .all(|it| it.kind.as_ref() != Some(&edge.kind))
+    };
+    let further = values::further().filter(is_new_type);
     let mut left_out = Vec::new();
     let mut first_reason = None;
     for EdgeValue {
         kind,
         value,
         is_valid,
-    } in values::edges().chain(awkward).collect::<Vec<_>>()
+    } in values::edges()
+        .chain(awkward)
+        .chain(further)
+        .collect::<Vec<_>>()
     {
         let own = table
             .others()
@@ -107,7 +115,9 @@ async fn offer(
         schema: Some(table.schema_with(column)),
         ..batch
     };
-    let batches: Vec<Batch> = batches_of(trial, rows)
+    let records: Vec<Bytes> = rows.into_iter().map(|row| row.bytes()).collect();
+    let batches: Vec<Batch> = trial
+        .batches_of(&records)
         .into_iter()
         .map(with_column)
         .collect();

@@ -47,7 +47,7 @@ async fn after_invokes(trial: &mut Trial, invokes: usize) -> Checked<Claim> {
 
 /// Aborts the transactions in `left` as a host does: at once, and again when no late request can
 /// arrive. Then checks the target, and that new instances can commit an epoch.
-pub(super) async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
+pub(crate) async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
     let mut committer = trial.committer().await?;
     for claim in left {
         trial

@@ -12,6 +12,9 @@ pub(super) const SMALL: u64 = 10_000;
 /// file.
 const SUITE: &str = include_str!("values.txt");
 
+/// Further valid values, which only this suite writes.
+const FURTHER: &str = include_str!("further_values.txt");
+
 /// A value at the edge of its type, or beyond it.
 pub(crate) struct EdgeValue {
     pub(crate) kind: Type,
@@ -21,18 +24,26 @@ pub(crate) struct EdgeValue {
 }
 
 pub(crate) fn edges() -> impl Iterator<Item = EdgeValue> {
-    SUITE
-        .lines()
+    read(SUITE)
+}
+
+pub(crate) fn further() -> impl Iterator<Item = EdgeValue> {
+    read(FURTHER)
+}
+
+fn read(file: &'static str) -> impl Iterator<Item = EdgeValue> {
+    file.lines()
         .filter(|line| !line.starts_with('#'))
         .filter_map(|line| {
             let mut cells = line.split(" | ");
             let kind = cells.next()?.parse().ok()?;
             let value = cells.next()?;
-            let outcome = cells.next()?;
             Some(EdgeValue {
                 kind,
                 value: value.to_owned(),
-                is_valid: outcome.starts_with("equal"),
+                is_valid: cells
+                    .next()
+                    .is_none_or(|outcome| outcome.starts_with("equal")),
             })
         })
 }
@@ -144,6 +155,16 @@ mod tests {
             edges().count(),
             SUITE.lines().filter(|line| !line.starts_with('#')).count()
         );
+    }
+
+    #[test]
+    fn each_further_value_is_json_of_a_type_that_has_a_column() {
+        let lines = FURTHER.lines().filter(|line| !line.starts_with('#'));
+        assert_eq!(further().count(), lines.count());
+        for EdgeValue { kind, value, .. } in further() {
+            assert_eq!(json::check(value.as_bytes(), json::Depth::Any), Ok(()));
+            assert!(edges().any(|edge| edge.kind == kind), "{kind}");
+        }
     }
 
     #[test]

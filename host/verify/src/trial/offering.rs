@@ -16,9 +16,9 @@ use crate::subject::TestInstance;
 /// What became of the records that were offered to a sink.
 #[derive(Debug)]
 pub(crate) enum OfferOutcome {
-    /// The records are committed, except for the rejected ones, which are listed with their numbers
-    /// and reasons.
-    Committed(Vec<(u64, String)>),
+    /// The records are committed, except for the rejected ones, which are listed with their
+    /// positions among the offered records, and with their reasons.
+    Committed(Vec<(usize, String)>),
     /// The plugin answered `bad-data`, with this message. A host would search for the record.
     BadData(String),
     /// The plugin answered `refused`, with this message. A host would stop the pipeline.
@@ -46,10 +46,25 @@ impl OfferOutcome {
 
 /// What a writer has accepted, rejected and written in its open transaction so far.
 #[derive(Default)]
-struct WriteProgress {
-    rejected: Vec<(u64, String)>,
+pub(crate) struct WriteProgress {
+    /// The position of each rejected record in the transaction, and the reason.
+    pub(crate) rejected: Vec<(usize, String)>,
     taken: u64,
     writes: u32,
+}
+
+impl WriteProgress {
+    /// If the plugin reports how many records it has prepared, that number must be right.
+    pub(crate) fn check_count(&self, prepared: &Prepared) -> Checked {
+        match prepared.records {
+            Some(counted) if counted != self.taken => Err(CaseExit::found(
+                "the number of records that precommit reports",
+                format!("{}: that is the number sent and not rejected", self.taken),
+                counted.to_string(),
+            )),
+            _ => Ok(()),
+        }
+    }
 }
 
 impl Trial {
@@ -148,9 +163,14 @@ impl Trial {
         let claim = self.claim()?;
         let mut progress = WriteProgress::default();
         writer.announce(awaited);
-        let prepared = fill(&mut writer, &claim, batches, &mut progress).await;
+        let begun = writer.begin(&claim).await.or_failed();
+        writer.plan(None);
+        let prepared = match begun {
+            Ok(()) => fill(&mut writer, &claim, batches, &mut progress).await,
+            Err(failed) => Err(failed),
+        };
         writer.end().await?;
-        let Prepared { handle, records } = match prepared {
+        let prepared = match prepared {
             Ok(prepared) => prepared,
             Err(failed) => {
                 self.discard(&claim).await?;
@@ -158,21 +178,11 @@ impl Trial {
                 return Ok((progress, Err(failed)));
             }
         };
-        if let Some(counted) = records.filter(|counted| *counted != progress.taken) {
-            let expected = format!(
-                "{}: that is the number sent and not rejected",
-                progress.taken
-            );
-            return Err(CaseExit::found(
-                "the number of records that precommit reports",
-                expected,
-                counted.to_string(),
-            ));
-        }
+        progress.check_count(&prepared)?;
         let mut committer = self.committer().await?;
         self.commit(
             &mut committer,
-            &mut PreparedTransaction::new(&claim, handle),
+            &mut PreparedTransaction::new(&claim, prepared.handle),
         )
         .await?;
         committer.end().await?;
@@ -180,14 +190,14 @@ impl Trial {
     }
 }
 
-async fn fill(
+/// Writes the batches into a transaction that has begun, and prepares it.
+pub(crate) async fn fill(
     writer: &mut TestInstance,
     claim: &Claim,
     batches: &[Batch],
     progress: &mut WriteProgress,
 ) -> Result<Prepared, Box<PluginReply<()>>> {
-    writer.begin(claim).await.or_failed()?;
-    writer.plan(None);
+    let mut start = 0;
     for batch in batches {
         let reply = writer.invoke(claim, batch).await;
         progress.writes = writer.activity().writes;
@@ -196,8 +206,9 @@ async fn fill(
         progress.rejected.extend(
             rejected
                 .into_iter()
-                .map(|rejection| (batch.number(rejection.index), rejection.reason)),
+                .map(|rejection| (start + rejection.index as usize, rejection.reason)),
         );
+        start += batch.count as usize;
     }
     writer.precommit(claim).await.or_failed()
 }

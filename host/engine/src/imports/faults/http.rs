@@ -5,14 +5,14 @@ use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use http::{Request, Response, StatusCode};
-use http_body_util::BodyExt as _;
+use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Body, Frame};
 use wasmtime::component::{Linker, Resource};
 use wasmtime_wasi_http::p2::bindings::http::types;
 use wasmtime_wasi_http::p2::types::HostFutureIncomingResponse;
 use wasmtime_wasi_http::{Error, WasiBody, WasiHttpView as _};
 
-use super::WriteFailure;
+use super::{FakeResponse, WriteFailure};
 use crate::imports::http::handler;
 use crate::store::State;
 
@@ -59,12 +59,16 @@ pub(crate) async fn fail_request<F: Future<Output = Result<Response<WasiBody>, E
     // The plugin's writes succeed, so that only the response shows the failure.
     let mut body = request.into_body();
     tokio::spawn(async move { while let Some(Ok(_)) = body.frame().await {} });
-    let WriteFailure::Status(status) = failure else {
+    let WriteFailure::Response(fake) = failure else {
         return Err(Error::ConnectionTerminated);
     };
-    Response::builder()
-        .status(status)
-        .body(WasiBody::default())
+    let mut response = Response::builder().status(status_of(&fake));
+    for (name, value) in &fake.headers {
+        response = response.header(name, value);
+    }
+    let body = Full::new(Bytes::from(fake.body.clone()));
+    response
+        .body(body.map_err(|never| match never {}).boxed_unsync())
         .map_err(|_| Error::HttpProtocolError)
 }
 
@@ -81,10 +85,19 @@ pub(super) fn begins_request(bytes: &[u8]) -> bool {
         && matches!(words.nth(1), Some(b"HTTP/1.0" | b"HTTP/1.1"))
 }
 
-/// An empty response, as a socket carries it.
-pub(super) fn response(status: u16) -> String {
-    let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+/// An HTTP response, as a socket carries it.
+pub(super) fn response(fake: &FakeResponse) -> String {
+    let mut head = format!("HTTP/1.1 {}\r\n", status_of(fake));
+    for (name, value) in &fake.headers {
+        head += &format!("{name}: {value}\r\n");
+    }
+    let body = &fake.body;
+    let length = body.len();
+    format!("{head}Content-Length: {length}\r\nConnection: close\r\n\r\n{body}")
+}
+
+fn status_of(fake: &FakeResponse) -> StatusCode {
+    StatusCode::from_u16(fake.status.unwrap_or(200)).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 /// A body that fails after half of its first piece.

@@ -15,7 +15,7 @@ use wasmtime_wasi::p2::pipe::{
 use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, StreamError, StreamResult, TcpSocket};
 use wasmtime_wasi::sockets::WasiSocketsView as _;
 
-use super::{STREAMS, WriteFailure, for_plugin, parent_of};
+use super::{STREAMS, WriteFailure, for_plugin, http, parent_of};
 use crate::store::State;
 
 /// The interface, as wasmtime adds it to a linker.
@@ -119,7 +119,12 @@ pub(super) async fn fail_write(
         Box::new(SinkOutputStream)
     };
     disconnect(state, socket);
-    state.faults.counters().failed.insert(socket, failure);
+    let answer = match failure {
+        WriteFailure::Response(fake) if http::begins_request(bytes) => http::response(&fake),
+        WriteFailure::Response(fake) => fake.body.clone(),
+        WriteFailure::Lost | WriteFailure::Cut => String::new(),
+    };
+    state.faults.counters().failed.insert(socket, answer);
     Ok(if is_cut {
         Err(io::ErrorKind::ConnectionReset.into())
     } else {
@@ -127,19 +132,15 @@ pub(super) async fn fail_write(
     })
 }
 
-/// After a failed write, the plugin reads only the status, if there is one.
+/// After a failed write, the plugin reads only the suite's response, if there is one.
 fn replace_input(state: &mut State, stream: &Resource<DynInputStream>) -> wasmtime::Result<()> {
     let (faults, table) = (state.faults.clone(), state.ctx().table);
     let mut counters = faults.counters();
     match parent_of(table, stream, counters.failed.keys())
         .and_then(|socket| counters.failed.remove(&socket))
     {
-        Some(WriteFailure::Status(status)) => {
-            *table.get_mut(stream)? = Box::new(MemoryInputPipe::new(super::http::response(status)))
-        }
-        Some(WriteFailure::Lost | WriteFailure::Cut) => {
-            *table.get_mut(stream)? = Box::new(ClosedInputStream)
-        }
+        Some(answer) if answer.is_empty() => *table.get_mut(stream)? = Box::new(ClosedInputStream),
+        Some(answer) => *table.get_mut(stream)? = Box::new(MemoryInputPipe::new(answer)),
         None => {}
     }
     Ok(())
