@@ -31,6 +31,8 @@ static void requests_are_completed(void) {
     WEIR_CHECK(sends((weir_request){.url = "https://[::1]:8?a=b c%20\xff#d"}, "GET https://[::1]:8/?a=b%20c%20%FF"));
     weir_request post = {.url = "http://localhost/a", .headers = WEIR_LIST("A: b:c"), .body = weir_text("")};
     WEIR_CHECK(sends(post, "POST http://localhost/a|A: b:c|Content-Length: 0"));
+    WEIR_CHECK(sends((weir_request){.method = "POST", .url = "http://a"}, "POST http://a/|Content-Length: 0"));
+    WEIR_CHECK(sends((weir_request){.method = "DELETE", .url = "http://a"}, "DELETE http://a/"));
     post.method = "PUT";
     post.headers = WEIR_LIST("content-length: 0");
     WEIR_CHECK(sends(post, "PUT http://localhost/a|content-length: 0"));

@@ -63,6 +63,11 @@ static int split_url(const char *url, bool *https, weir_buffer *authority, weir_
     return 0;
 }
 
+// Strict servers respond with 411 to these methods if the length is missing.
+static bool expects_body(const char *method) {
+    return method && (strcmp(method, "POST") == 0 || strcmp(method, "PUT") == 0 || strcmp(method, "PATCH") == 0);
+}
+
 static int collect_headers(const weir_request *request, weir_strings *headers) {
     for (const char *const *header = request->headers; header && *header; header++) {
         const weir_header parts = weir_split_header(*header);
@@ -71,7 +76,7 @@ static int collect_headers(const weir_request *request, weir_strings *headers) {
         }
         weir_strings_add(headers, "%s", *header);
     }
-    if (request->body.data && !find_header(headers, "content-length")) {
+    if ((request->body.data || expects_body(request->method)) && !find_header(headers, "content-length")) {
         weir_strings_add(headers, "Content-Length: %zu", request->body.size);
     }
     return 0;

@@ -26,6 +26,8 @@ from .streams import Reader, Scope, Writer, deadline, wait
 # The host sets these itself.
 HOP_HEADERS = {"connection", "host", "keep-alive", "transfer-encoding"}
 BLOCK_BYTES = 256 * 1024
+# Strict servers respond with 411 to these methods if the length is missing.
+METHODS_WITH_BODY = {"POST", "PUT", "PATCH"}
 
 
 def is_direct(request: urllib.request.Request) -> bool:
@@ -88,6 +90,9 @@ def _lower(request: urllib.request.Request) -> wit.OutgoingRequest:
                 fields.append(name, raw)
         except (Err, UnicodeEncodeError):
             raise ValueError(f"the header {name} is invalid or not allowed") from None
+    lacks_length = request.data is None and not request.has_header("Content-length")
+    if lacks_length and request.get_method().upper() in METHODS_WITH_BODY:
+        fields.append("content-length", b"0")
     outgoing = wit.OutgoingRequest(fields)
     try:
         outgoing.set_method(wit.Method_Other(request.get_method()))

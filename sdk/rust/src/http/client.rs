@@ -46,7 +46,7 @@ impl Call {
 /// The body of a [`Call`]. Its bytes are reference-counted, so a retry needs no copy.
 #[derive(Clone)]
 pub enum Body {
-    /// The request has no body.
+    /// The request has no body. A POST, PUT or PATCH is sent with `Content-Length: 0`.
     None,
     /// A body that is sent with `Content-Length`, even if it is empty.
     Sized(Rc<Vec<u8>>),

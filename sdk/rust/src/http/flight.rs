@@ -40,7 +40,13 @@ impl Client for WasiClient {
             path: call.path.clone(),
             headers: call.headers.clone(),
         };
-        if matches!(call.body, Body::Sized(_) | Body::Held(_)) {
+        let has_length = match call.body {
+            Body::Sized(_) | Body::Held(_) => true,
+            // Strict servers respond with 411 to these methods if the length is missing.
+            Body::None => ["POST", "PUT", "PATCH"].contains(&call.method.as_str()),
+            Body::Chunked(_) => false,
+        };
+        if has_length {
             head.headers
                 .push(("content-length".into(), call.body.bytes().len().to_string()));
         }
