@@ -4,6 +4,7 @@ mod convert;
 #[cfg(feature = "patterns")]
 pub mod deferred;
 pub mod migration;
+mod panics;
 
 use std::cell::RefCell;
 use std::thread::LocalKey;
@@ -243,6 +244,7 @@ fn open_once<T>(
     if slot.with_borrow(Option::is_some) {
         return Err(broken("open was called twice"));
     }
+    panics::add_advice();
     let (instance, profile) = open(&convert::setup(setup))?;
     let profile = convert::profile(profile, wishes(&instance));
     slot.set(Some(instance));

@@ -38,10 +38,9 @@ impl Client {
     /// Creates a client for an address such as `db:6379`, `10.0.0.1:6379` or `[::1]:6379`, without
     /// connecting yet. Each wait times out after a fifth of the call's time limit.
     pub fn new(address: &str, setup: &Setup) -> Result<Self, Error> {
-        let timeout = Duration::from_millis((setup.call_limit_ms / WAITS_PER_CALL).max(1).into());
         Ok(Self {
             address: address.parse()?,
-            timeout,
+            timeout: timeout(setup),
             connect: plain,
             stream: None,
         })
@@ -79,6 +78,23 @@ impl Client {
     }
 }
 
+/// Returns the timeout for one network operation, which is a fifth of the call's time limit.
+pub fn timeout(setup: &Setup) -> Duration {
+    Duration::from_millis((setup.call_limit_ms / WAITS_PER_CALL).max(1).into())
+}
+
+/// Connects to an address such as `db:6379`, for a library that reads and writes by itself. It
+/// works only in a plugin, and panics in a native test.
+pub fn connect(address: &str, timeout: Duration) -> Result<Socket, Error> {
+    socket(&address.parse()?, timeout)
+}
+
+/// Like [`connect`], but the host encrypts the connection with TLS.
+#[cfg(feature = "tls")]
+pub fn connect_with_tls(address: &str, timeout: Duration) -> Result<Socket, Error> {
+    tls_socket(&address.parse()?, timeout)
+}
+
 fn plain(address: &Address, timeout: Duration) -> Result<Box<dyn Stream>, Error> {
     if IN_SANDBOX {
         return Ok(Box::new(socket(address, timeout)?));
@@ -90,14 +106,19 @@ fn plain(address: &Address, timeout: Duration) -> Result<Box<dyn Stream>, Error>
 
 #[cfg(feature = "tls")]
 fn encrypted(address: &Address, timeout: Duration) -> Result<Box<dyn Stream>, Error> {
-    use crate::tcp::TlsError;
     if !IN_SANDBOX {
         return Err(refused(
             "only the host can encrypt a connection; turn TLS off in native tests",
         ));
     }
+    Ok(Box::new(tls_socket(address, timeout)?))
+}
+
+#[cfg(feature = "tls")]
+fn tls_socket(address: &Address, timeout: Duration) -> Result<Socket, Error> {
+    use crate::tcp::TlsError;
     match socket(address, timeout)?.start_tls(&address.host, timeout) {
-        Ok(socket) => Ok(Box::new(socket)),
+        Ok(socket) => Ok(socket),
         Err(TlsError::Refused(why)) => Err(refused(format!("TLS with {address} failed: {why}"))),
         Err(TlsError::Unavailable(why)) => {
             Err(unavailable(format!("TLS with {address} failed: {why}")))

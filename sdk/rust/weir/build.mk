@@ -19,13 +19,21 @@ CHECKED := $(foreach setting,opt-level=0 debug-assertions=true overflow-checks=t
 # For `make dev`. The flags apply only to the sink's own crate, so all builds share its dependencies.
 QUICK_FLAGS := $(if $(WEIR_QUICK),-- -C opt-level=0)
 
+# tokio has sockets in WebAssembly only with this flag. Cargo takes its flags from one place, so the
+# flag joins RUSTFLAGS if that is set, and else it replaces `build.rustflags` of Cargo's config. So
+# only a project that uses tokio gets it.
+ENABLE_TOKIO = if $(CARGO) tree --quiet --target $(WASM_TARGET) --edges normal --prefix none 2>/dev/null | grep -q '^tokio v'; then \
+	  [ -z "$${RUSTFLAGS+set}" ] || export RUSTFLAGS="$$RUSTFLAGS --cfg tokio_unstable"; \
+	  set -- --config 'target."cfg(target_os = \"wasi\")".rustflags = ["--cfg", "tokio_unstable"]'; \
+	fi
+
 .PHONY: build dev test verify rust wasm-target
 
 # Cargo knows whether an input has changed, and where the component is. A host may be watching the
 # folder, so OUT changes only if its content does, and by a rename.
 build: wasm-target
-	@set -e; \
-	messages=$$($(CARGO) $(if $(WEIR_QUICK),rustc,build) --release --lib --target $(WASM_TARGET) $(MACROS) \
+	@set -e; $(ENABLE_TOKIO); \
+	messages=$$($(CARGO) $(if $(WEIR_QUICK),rustc,build) "$$@" --release --lib --target $(WASM_TARGET) $(MACROS) \
 	  --message-format json-render-diagnostics $(QUICK_FLAGS)); \
 	built=$$(printf '%s\n' "$$messages" | sed -n 's/.*"\([^"]*\.wasm\)".*/\1/p' | tail -n 1); \
 	[ -n "$$built" ] || { echo 'cargo built no component: put crate-type = ["cdylib"] under [lib] in Cargo.toml' >&2; exit 1; }; \
