@@ -149,7 +149,7 @@ impl<G: Exports> Instance<G> {
                     &error,
                     Call::Start,
                     kind,
-                    limits.memory_bytes,
+                    &mut store,
                     log.take_crash(),
                 );
                 return Err(refuse(code, message).with_log(log.tail()));
@@ -271,7 +271,7 @@ impl<G: Exports> Instance<G> {
                 &error,
                 call,
                 G::KIND,
-                live.store.data().memory_limit(),
+                &mut live.store,
                 self.log.take_crash(),
             ),
             None => (codes::PLUGIN_TIMEOUT, out_of_time(self.limit, G::KIND)),

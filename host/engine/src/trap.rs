@@ -1,14 +1,15 @@
 //! Turns a trap into an error code and a message.
 
-use wasmtime::{GcHeapOutOfMemory, ThrownException, Trap, WasmBacktrace};
+use wasmtime::{GcHeapOutOfMemory, Store, ThrownException, Trap, WasmBacktrace};
 use wasmtime_wasi::I32Exit;
 use weir_protocol::Code;
 use weir_records::{Call, codes};
 
 use crate::crash::Crash;
+use crate::exception;
 use crate::kind::Kind;
 use crate::limits::{MAX_MESSAGE_BYTES, address_space_limit};
-use crate::store::GrowthRefused;
+use crate::store::{GrowthRefused, State};
 use weir_records::text::clean_line;
 
 /// How many functions of a crash are named, innermost first.
@@ -31,7 +32,7 @@ pub(crate) fn explain(
     error: &wasmtime::Error,
     call: Call,
     kind: Kind,
-    memory_limit: usize,
+    store: &mut Store<State>,
     crash: Option<Crash>,
 ) -> (Code, String) {
     let lacks_memory = |what: String| {
@@ -50,7 +51,7 @@ pub(crate) fn explain(
     if error.is::<GcHeapOutOfMemory<()>>() {
         return lacks_memory(format!(
             "its garbage-collected objects do not fit into its {} MiB of memory",
-            memory_limit >> 20
+            store.data().memory_limit() >> 20
         ));
     }
     if error.is::<Offline>() {
@@ -126,10 +127,11 @@ pub(crate) fn explain(
     if error.is::<ThrownException>()
         || matches!(error.downcast_ref::<Trap>(), Some(Trap::UncaughtException))
     {
-        return (
-            codes::PLUGIN_TRAP,
-            format!("it crashed: it did not catch an exception{}", at(backtrace)),
-        );
+        let mut message = format!("it crashed: it did not catch an exception{}", at(backtrace));
+        if let Some(words) = exception::take_message(store) {
+            message = format!("{message}: {}", clean_line(&words, MAX_MESSAGE_BYTES / 2));
+        }
+        return (codes::PLUGIN_TRAP, message);
     }
     let code = match (call, backtrace) {
         (Call::Start, None) => codes::PLUGIN_START,

@@ -68,6 +68,43 @@ async fn an_exception_can_be_caught_and_is_a_crash_otherwise() {
     );
 }
 
+/// An exception as Kotlin lays it out. A string is its last characters, after an optional prefix.
+const THROWABLE: &str = r"
+    (type $units (array (mut i16)))
+    (type $string (struct (field (mut (ref null $string))) (field (ref null $units))))
+    (type $throwable (struct (field i32) (field anyref) (field anyref) (field anyref)))
+    (tag $thrown (param anyref))
+    (global $cycle (mut (ref null $string)) (ref.null $string))
+    (func $letters (param $prefix (ref null $string)) (param $letter i32) (param $count i32) (result (ref $string))
+      (struct.new $string (local.get $prefix) (array.new $units (local.get $letter) (local.get $count))))
+    (func $throw (param $message anyref)
+      (throw $thrown (struct.new $throwable (i32.const 7)
+        (struct.new_default $string) (local.get $message) (call $letters (ref.null $string) (i32.const 122) (i32.const 1)))))";
+
+#[tokio::test]
+async fn an_uncaught_exception_shows_the_first_text_of_the_thrown_object() {
+    let message = async |code: &str| {
+        let plugin = sink(&opening_with("", THROWABLE, code)).await;
+        failure(&plugin).await.unwrap().message().to_owned()
+    };
+    let concatenated = "(call $throw (call $letters
+        (call $letters (ref.null $string) (i32.const 97) (i32.const 2)) (i32.const 0x20ac) \
+                        (i32.const 1)))";
+    assert_eq!(
+        message(concatenated).await,
+        "it crashed: it did not catch an exception, in throw: aa€"
+    );
+
+    let huge =
+        "(call $throw (call $letters (ref.null $string) (i32.const 97) (i32.const 1000000)))";
+    assert!(message(huge).await.ends_with("aaa [cut]"));
+
+    let cycle = "(global.set $cycle (struct.new_default $string))
+        (struct.set $string 0 (global.get $cycle) (global.get $cycle))
+        (call $throw (global.get $cycle))";
+    assert!(message(cycle).await.ends_with("in throw: z"));
+}
+
 #[tokio::test]
 async fn collected_objects_without_end_meet_the_memory_limit() {
     let plugin = sink(&opening_with("", OBJECTS, "(call $keep (i64.const -1))")).await;
