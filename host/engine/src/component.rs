@@ -194,7 +194,7 @@ fn outline(bytes: &[u8]) -> Result<Outline, (Code, String)> {
     };
     if Parser::is_core_wasm(bytes) {
         let module = Module::read(bytes).map_err(damaged)?;
-        module.check_is_library()?;
+        module.check_is_initialised()?;
         wasi_0_3::check_functions(module.functions())?;
         return Ok(Outline {
             imports: module.imported_interfaces(),

@@ -1,5 +1,5 @@
-//! WASI preview 1 modules, as Go, C and Zig build them. The engine wraps such a module into a
-//! component, with Wasmtime's adapter, before it compiles it.
+//! WASI preview 1 modules, as Go, C, Zig, Java and Kotlin build them. The engine wraps such a
+//! module into a component, with Wasmtime's adapter, before it compiles it.
 
 mod world;
 
@@ -19,8 +19,11 @@ use wit_component::{AdapterModuleDidNotExport, ComponentEncoder, StringEncoding}
 use crate::limits::MAX_MESSAGE_BYTES;
 use crate::version;
 
-/// The export of a program, which runs once and ends.
+/// The export of a program, which runs once and ends. The host never calls it.
 const START: &str = "_start";
+
+/// The export that initialises a library. The host calls it before any other.
+const INITIALIZE: &str = "_initialize";
 
 /// The exports through which the host passes values, each with its purpose.
 const PLUMBING: [(&str, &str); 2] = [
@@ -36,6 +39,8 @@ pub(crate) struct Module {
     /// Each import's module and name.
     imports: Vec<(String, String)>,
     exports: Vec<String>,
+    /// Whether the module has a start section, whose function runs when it is instantiated.
+    has_start_section: bool,
 }
 
 impl Module {
@@ -43,6 +48,7 @@ impl Module {
         let mut module = Self {
             imports: Vec::new(),
             exports: Vec::new(),
+            has_start_section: false,
         };
         for payload in Parser::new(0).parse_all(bytes) {
             match payload? {
@@ -60,6 +66,7 @@ impl Module {
                         module.exports.push(export?.name.to_owned());
                     }
                 }
+                Payload::StartSection { .. } => module.has_start_section = true,
                 _ => {}
             }
         }
@@ -100,12 +107,20 @@ impl Module {
             .collect()
     }
 
-    /// Refuses a program. Its runtime works only while its `main` runs.
-    pub(crate) fn check_is_library(&self) -> Result<(), (Code, String)> {
-        if self.exports.iter().any(|name| name == START) {
+    /// Refuses a program whose runtime only `_start` initialises. Such a module could run without
+    /// its constructors, and give wrong results instead of an error.
+    ///
+    /// Some compilers, such as TeaVM, export `_start` from every module, and initialise the runtime
+    /// elsewhere. Their modules pass.
+    pub(crate) fn check_is_initialised(&self) -> Result<(), (Code, String)> {
+        let initialises_itself = self.has_start_section || self.has_export(INITIALIZE);
+        if self.has_export(START) && !initialises_itself {
             return Err((
                 codes::PLUGIN_CORE_MODULE,
-                format!("it is a program (it exports `{START}`), and a plugin is a library"),
+                format!(
+                    "it is a program, and a plugin must be a library. Only its export `{START}` \
+                     initialises it, which Weir never calls; a library exports `{INITIALIZE}`"
+                ),
             ));
         }
         Ok(())
@@ -113,16 +128,17 @@ impl Module {
 
     /// Refuses a module that the host could not pass values to.
     pub(crate) fn check_plumbing(&self) -> Result<(), (Code, String)> {
-        match PLUMBING
-            .iter()
-            .find(|(needed, _)| !self.exports.iter().any(|name| name == needed))
-        {
+        match PLUMBING.iter().find(|(needed, _)| !self.has_export(needed)) {
             Some((name, purpose)) => Err((
                 codes::CONTRACT_SHAPE,
                 format!("it does not export `{name}`, {purpose}"),
             )),
             None => Ok(()),
         }
+    }
+
+    fn has_export(&self, name: &str) -> bool {
+        self.exports.iter().any(|export| export == name)
     }
 }
 

@@ -79,6 +79,28 @@ async fn the_names_of_the_exports_choose_the_contract() {
 }
 
 #[tokio::test]
+async fn a_module_that_initialises_itself_may_also_export_start() {
+    // `describe` returns a valid description only after `$initialise` has run.
+    let uninitialised = (
+        "(result i32) (i32.const 64)",
+        "(result i32) (global.get $description)",
+    );
+    for hook in [
+        "(start $initialise)",
+        r#"(export "_initialize" (func $initialise))"#,
+    ] {
+        let definitions = format!(
+            r#"(global $description (mut i32) (i32.const -1))
+            (func $initialise (global.set $description (i32.const 64)))
+            (func (export "_start") unreachable)
+            {hook}"#
+        );
+        let plugin = sink(&module(&[uninitialised, (";; EXPORTS", &definitions)])).await;
+        assert_eq!(plugin.description().name, "tiny", "{hook}");
+    }
+}
+
+#[tokio::test]
 async fn only_its_own_imports_count_as_needs() {
     let files =
         r#"(import "wasi_snapshot_preview1" "fd_prestat_get" (func (param i32 i32) (result i32)))"#;
