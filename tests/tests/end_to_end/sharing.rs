@@ -176,7 +176,11 @@ fn each_failure_leaves_the_folder_as_it_was() {
             4,
             ["plugin-not-fetched", "more than 10"],
         ),
-        ("200 OK", 4, ["error[", "WebAssembly"]),
+        (
+            "200 OK",
+            4,
+            ["error[", "the downloaded file: it is not a WebAssembly"],
+        ),
     ] {
         fails(
             &[
@@ -207,6 +211,9 @@ fn each_failure_leaves_the_folder_as_it_was() {
         &["plugin-not-added", "--name"],
     );
     fails(&[&step], &["plugin-not-added", "--step"]);
+    project.write("Ruby.v2.wasm", "text");
+    fails(&["Ruby.v2.wasm"], &["]: Ruby.v2.wasm: it is not a"]);
+    fails(&[&other, "--name", "Upper"], &["plugin-file", "Upper.wasm"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::json;
 use weir_config::pin;
-use weir_engine::AnyPlugin;
+use weir_engine::{AnyPlugin, EngineError};
 use weir_protocol::{Code, Hash};
+use weir_records::codes;
 
 use super::{PluginSummary, needs};
 use crate::built_in;
@@ -77,9 +78,9 @@ pub(super) async fn add(
     }
     let bytes = download(&args).await?;
     let loaded = start_engine(&args.engine)?
-        .load_bytes(args.name.as_deref().unwrap_or("new"), bytes.clone())
+        .load_bytes(args.name.as_deref().unwrap_or("unnamed"), bytes.clone())
         .await;
-    let plugin = loaded.map_err(|error| refused(&error))?;
+    let plugin = loaded.map_err(|error| refused(&naming_source(error, &args.source)))?;
     let about = PluginSummary::of(&plugin);
     let digest = plugin.inspection().digest;
     let name = args.name.as_deref().unwrap_or(about.name);
@@ -124,6 +125,28 @@ pub(super) async fn add(
         output.data(&format!("plugin: {name:?}\nsha256: {digest}"));
     }
     Ok(Exit::Done)
+}
+
+/// Makes an error name the file that the user gave, because the plugin has no installed file yet.
+/// It does not show a URL, whose path may be secret.
+fn naming_source(error: EngineError, source: &str) -> EngineError {
+    let code = error.code();
+    let message = match error {
+        // This error is about the value of `--name`.
+        EngineError::Load { .. } if code == codes::PLUGIN_FILE => return error,
+        EngineError::Load { message, .. } => message,
+        EngineError::Describe(error) => format!("{}: {}", error.call(), error.message()),
+    };
+    let subject = if source.contains("://") {
+        "the downloaded file"
+    } else {
+        source
+    };
+    EngineError::Load {
+        code,
+        subject: subject.to_owned(),
+        message,
+    }
 }
 
 /// The message about a plugin that is now installed as `file`.
