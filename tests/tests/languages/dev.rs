@@ -21,7 +21,11 @@ struct Loop {
 
 impl Loop {
     fn start(project: &Project) -> Self {
-        let mut make = shell(project.path(), "exec make dev")
+        Self::start_with(project, "exec make dev")
+    }
+
+    fn start_with(project: &Project, command: &str) -> Self {
+        let mut make = shell(project.path(), command)
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
@@ -190,6 +194,23 @@ async fn a_real_run_keeps_its_ledger_and_its_target() {
     says(
         &refusal("weir dev --once --build true").await,
         &["dev-not-possible", "reads from Kafka"],
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_build_that_changes_a_file_each_time_does_not_repeat_without_end() {
+    let project = Project::default();
+    project.write("weir.yaml", "");
+    let build = "mkdir -p build; echo >> build/sink.jar; false";
+    let mut dev = Loop::start_with(&project, &format!("exec weir dev --build '{build}'"));
+    dev.round("not building again for build/sink.jar").await;
+
+    // A user who has edited the file follows the message's advice.
+    project.write("build/sink.jar", "edited");
+    dev.round("build/sink.jar has changed").await;
+    assert_eq!(
+        fs::read_to_string(project.join("build/sink.jar")).unwrap(),
+        "edited\n"
     );
 }
 

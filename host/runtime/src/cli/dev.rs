@@ -2,6 +2,7 @@
 //! child processes, so that a save can end a run that hangs.
 
 mod child;
+mod outputs;
 mod saves;
 mod scratch;
 mod trial;
@@ -102,7 +103,13 @@ impl DevSession<'_> {
         loop {
             // A save does not end a build: builds write files too, such as Cargo.lock.
             let built = self.build().await;
-            saves.ignore_rewrites();
+            if let Some(file) = saves.ignore_outputs(built.is_ok()) {
+                self.output.tell(&format!(
+                    "dev: not building again for {}, because each build changes it. If you have \
+                     edited it, save it again",
+                    file.display()
+                ));
+            }
             let output = self.output;
             let run = async {
                 let ran = match built {

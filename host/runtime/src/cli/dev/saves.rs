@@ -9,6 +9,7 @@ use std::time::Duration;
 use weir_protocol::Hash;
 use weir_service::clock;
 
+use super::outputs::{BuildOutputs, FileChange};
 use crate::cli::new::artifacts::is_artifact;
 use crate::cli::watch::{FileStamps, stamps, writers};
 
@@ -34,21 +35,57 @@ pub(super) struct SaveWatcher {
     known: FileStamps,
     /// The content hash of each file that has changed so far, for [`Self::ignore_rewrites`].
     contents: BTreeMap<PathBuf, Hash>,
+    /// The files as the last build has left them. A later change is not the build's.
+    after_build: FileStamps,
+    outputs: BuildOutputs,
+    /// Whether [`Self::ignore_outputs`] has ignored a change of the last build.
+    was_ignoring: bool,
 }
 
 impl SaveWatcher {
     pub(super) fn new(folder: &Path) -> Self {
+        let known = stamps(sources(folder));
         Self {
             folder: folder.to_owned(),
-            known: stamps(sources(folder)),
+            after_build: known.clone(),
+            known,
             contents: BTreeMap::new(),
+            outputs: BuildOutputs::default(),
+            was_ignoring: false,
         }
     }
 
-    /// Treats files that were rewritten with the same content as unchanged. Call this after a
-    /// build: a build that generates a source file each time would otherwise trigger the next
-    /// build, without end.
-    pub(super) fn ignore_rewrites(&mut self) {
+    /// Treats the files that the build has written as unchanged, so that they start no further
+    /// build. Call this after each build. When it begins to ignore files, it returns one of them,
+    /// so that the user can be told.
+    pub(super) fn ignore_outputs(&mut self, has_succeeded: bool) -> Option<PathBuf> {
+        self.ignore_rewrites();
+        self.after_build = stamps(sources(&self.folder));
+        let mut changes: Vec<FileChange> = differing(&self.known, &self.after_build)
+            .into_iter()
+            .map(|file| FileChange {
+                file: self.relative(file).to_owned(),
+                is_created_or_removed: !self.known.contains_key(file)
+                    || !self.after_build.contains_key(file),
+            })
+            .collect();
+        self.outputs.record_build(&changes, has_succeeded);
+        changes.retain(|change| self.outputs.contains(change));
+        for change in &changes {
+            let file = self.folder.join(&change.file);
+            match self.after_build.get(&file) {
+                Some(stamp) => self.known.insert(file, *stamp),
+                None => self.known.remove(&file),
+            };
+        }
+        let was_ignoring = std::mem::replace(&mut self.was_ignoring, !changes.is_empty());
+        let ignored = changes.pop()?;
+        (!was_ignoring).then_some(ignored.file)
+    }
+
+    /// Treats files that were rewritten with the same content as unchanged, as a code generator
+    /// leaves them.
+    fn ignore_rewrites(&mut self) {
         for (file, stamp) in stamps(self.contents.keys().cloned()) {
             if self.known.get(&file) != Some(&stamp)
                 && content(&file).as_ref() == self.contents.get(&file)
@@ -66,16 +103,16 @@ impl SaveWatcher {
             let now = stamps(sources(&self.folder));
             let mut pause = POLL.max(started.elapsed() * PAUSE_PER_SCAN);
             if now == last && now != self.known {
-                let changed = BTreeSet::from_iter(
-                    now.keys()
-                        .chain(self.known.keys())
-                        .filter(|file| now.get(*file) != self.known.get(*file)),
-                );
+                let changed = differing(&self.known, &now);
                 if let Some(file) = changed
                     .iter()
                     .find(|file| writers::find(std::slice::from_ref(file)).is_none())
                 {
-                    let name = file.strip_prefix(&self.folder).unwrap_or(file).to_owned();
+                    let name = self.relative(file).to_owned();
+                    for saved in differing(&self.after_build, &now) {
+                        let saved = self.relative(saved);
+                        self.outputs.record_save(saved);
+                    }
                     self.contents.retain(|file, _| !changed.contains(file));
                     self.contents.extend(
                         changed
@@ -91,6 +128,18 @@ impl SaveWatcher {
             clock::sleep(pause).await;
         }
     }
+
+    fn relative<'a>(&self, file: &'a Path) -> &'a Path {
+        file.strip_prefix(&self.folder).unwrap_or(file)
+    }
+}
+
+/// The files that were created, modified or removed between two scans.
+fn differing<'a>(before: &'a FileStamps, after: &'a FileStamps) -> BTreeSet<&'a PathBuf> {
+    let files = before.keys().chain(after.keys());
+    files
+        .filter(|file| before.get(*file) != after.get(*file))
+        .collect()
 }
 
 /// The hash of a file's content. Returns `None` if the file is unreadable, is not a regular file,
@@ -171,6 +220,94 @@ mod tests {
         assert_eq!(next().await, Some("src/new.rs".into()));
     }
 
+    /// A project and its watcher. Each write has new content.
+    struct WatchedProject {
+        folder: tempfile::TempDir,
+        saves: SaveWatcher,
+        writes: usize,
+    }
+
+    impl WatchedProject {
+        fn new() -> Self {
+            let folder = tempfile::tempdir().unwrap();
+            Self {
+                saves: SaveWatcher::new(folder.path()),
+                folder,
+                writes: 0,
+            }
+        }
+
+        fn write(&mut self, name: &str) {
+            self.writes += 1;
+            let file = self.folder.path().join(name);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, "x".repeat(self.writes)).unwrap();
+        }
+
+        async fn next_save(&mut self) -> Option<PathBuf> {
+            let save = tokio::time::timeout(Duration::from_secs(5), self.saves.next());
+            save.await.ok()
+        }
+
+        /// Counts the builds until none follows. Each writes the file that `output` names.
+        async fn count_builds(&mut self, has_succeeded: bool, output: fn(usize) -> String) -> u32 {
+            for builds in 1..20 {
+                self.write(&output(self.writes));
+                self.saves.ignore_outputs(has_succeeded);
+                if self.next_save().await.is_none() {
+                    return builds;
+                }
+            }
+            panic!("the builds do not end");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_file_that_each_build_changes_stops_starting_builds() {
+        let outputs: [fn(usize) -> String; 3] = [
+            |_| "build/sink.jar".to_owned(),
+            |number| format!("build/{number}/report.html"),
+            |number| format!("crash-{number}.txt"),
+        ];
+        for output in outputs {
+            for has_succeeded in [true, false] {
+                let mut project = WatchedProject::new();
+                assert_eq!(project.count_builds(has_succeeded, output).await, 3);
+                project.write("src/Sink.kt");
+                assert_eq!(project.next_save().await, Some("src/Sink.kt".into()));
+                assert_eq!(project.count_builds(has_succeeded, output).await, 1);
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_output_stays_one_after_a_failed_build_and_after_a_build_by_hand() {
+        let mut project = WatchedProject::new();
+        let output = |_| "build/sink.jar".to_owned();
+        project.count_builds(true, output).await;
+        project.saves.ignore_outputs(false);
+        project.write("build/sink.jar");
+        assert!(project.next_save().await.is_some());
+        assert_eq!(project.count_builds(true, output).await, 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_save_during_a_build_starts_the_next_one() {
+        let mut project = WatchedProject::new();
+        project.count_builds(true, |_| "a.jar".to_owned()).await;
+        project.write("a.jar");
+        project.write("src/Sink.kt");
+        assert_eq!(project.saves.ignore_outputs(true), None);
+        assert_eq!(project.next_save().await, Some("src/Sink.kt".into()));
+
+        // An editor with auto-save writes the file between the builds, and then during each.
+        project.saves.ignore_outputs(true);
+        project.write("src/Sink.kt");
+        assert!(project.next_save().await.is_some());
+        let source = |_| "src/Sink.kt".to_owned();
+        assert_eq!(project.count_builds(true, source).await, 10);
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_build_that_writes_the_same_source_again_is_no_save() {
         let project = tempfile::tempdir().unwrap();
@@ -187,7 +324,7 @@ mod tests {
                 project.path().join("generated.ts"),
             )
             .unwrap();
-            saves.ignore_rewrites();
+            saves.ignore_outputs(true);
             assert_eq!(
                 tokio::time::timeout(Duration::from_secs(5), saves.next())
                     .await
