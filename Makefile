@@ -310,8 +310,8 @@ plugins: setup objects ## Build the shipped sinks: build/plugins/*.wasm
 steps: setup objects ## Build the plugin for `filter` and `map`: build/steps/vrl.wasm
 	@CARGO_TARGET_DIR=$(STEP_TARGET_DIR) PLUGIN_PROFILE=release scripts/build-rust.sh build/steps plugins/vrl
 
-.PHONY: guests valkey-rust rust-guests sdk-guests sdk-tools
-guests: rust-guests sdk-guests valkey-rust ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
+.PHONY: guests valkey-rust rust-guests sdk-guests sdk-tools jvm-guests
+guests: rust-guests sdk-guests valkey-rust jvm-guests ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
 	@scripts/build-on-sdk.sh build/guests guest-examples/{boto3-python,pg8000-python,fetch-typescript,files-cpp,files-zig}
 	@scripts/build-on-sdk.sh build/guests guest-examples/{mongodb-go,meilisearch-typescript}
 	@scripts/build-on-sdk.sh build/test-guests tests/sdk-guests/libraries-*
@@ -326,6 +326,15 @@ sdk-guests: sdk-tools
 	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
 sdk-tools:
 	@scripts/tools.sh go node python
+
+# Makes a target in the examples for Java and Kotlin, which have no SDK.
+MAKE_JVM_EXAMPLES = scripts/tools.sh java maven && for language in java kotlin; do \
+	$(MAKE) -C guest-examples/$$language TOOLS="$(CACHE)/tools" PLUGINS="$(CURDIR)/build/guests" $(1) || exit; done
+jvm-guests:
+	@$(call MAKE_JVM_EXAMPLES,build)
+lint-jvm: ## Check formatting and lint the examples in Java and Kotlin
+run-lint-jvm:
+	@$(call MAKE_JVM_EXAMPLES,lint)
 
 .PHONY: test-sdks lint-sdks
 test-sdks: sdk-tools ## Run the native tests of the SDKs for C, Go, Python and TypeScript

@@ -1,6 +1,8 @@
 //! Short sinks on well-known clients pass `weir verify`, and deliver each record once through
 //! kills.
 
+mod jvm;
+
 use serde_json::{Value, json};
 use weir_tests::compare::Records;
 use weir_tests::database::Database;

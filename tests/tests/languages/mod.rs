@@ -3,9 +3,11 @@
 mod copies;
 mod dev;
 mod examples;
+mod folder_sink;
 mod libraries;
 mod near_c;
 mod network;
 mod new;
+mod programs;
 mod released;
 mod valkey;

@@ -1,72 +1,21 @@
 //! The examples in C++ and in Zig pass `weir verify`, and deliver each record once through kills.
 
 use serde_json::{Value, json};
-use weir_tests::languages::{run, run_with_kills, slow_pipeline};
+use weir_tests::languages::run;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::conformance::verification::verify;
+use super::folder_sink::delivers_once_and_passes_verify;
 
 async fn is_right(name: &str, config: &Value) {
     let project = Project::default();
-    let (out, tested, plugin) = (
-        project.folder("out"),
-        project.folder("tested"),
-        project.join(&format!("plugins/{name}.wasm")),
-    );
+    let plugin = project.join(&format!("plugins/{name}.wasm"));
     run(
         &paths::root().join("guest-examples").join(name),
         &format!("make OUT={}", plugin.display()),
     )
     .await;
-
-    let pipeline = slow_pipeline(&format!(
-        "plugin: {name}, config: {config}, grant: {{ folders: {{ /out: ./out }} }}"
-    ));
-    let files = || {
-        std::fs::read_dir(&out)
-            .unwrap()
-            .filter(|entry| entry.as_ref().unwrap().file_name().as_encoded_bytes()[0] != b'.')
-    };
-    let sent = run_with_kills(&project.config(&project.join("plugins"), &pipeline), || {
-        files().count() as u64
-    })
-    .await;
-    let mut shown = sent.same_hashes();
-    shown.add_folder(&out, None);
-    let compared = sent.compare(&shown);
-    assert_eq!(
-        (compared.found, compared.missing, compared.duplicated),
-        (sent.len(), 0, 0)
-    );
-
-    let read = json!([
-        "find",
-        tested,
-        "-name",
-        "[!.]*.jsonl",
-        "-exec",
-        "cat",
-        "{}",
-        "+"
-    ]);
-    let file = project.write(
-        "verify.yaml",
-        json!({ "config": config, "grant": { "folders": { "/out": tested } }, "read": read })
-            .to_string(),
-    );
-    let verified = verify(&[
-        plugin.to_str().unwrap(),
-        "--config",
-        file.to_str().unwrap(),
-        "--json",
-    ])
-    .await;
-    assert_eq!(
-        (verified.cases("failed"), verified.code),
-        (vec![], Some(0)),
-        "{verified:#?}"
-    );
+    delivers_once_and_passes_verify(&plugin, config).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
