@@ -89,6 +89,8 @@ enum Action {
     Upsert,
     /// An upsert that the target rejects, as the config's `refused` describes it.
     Refused,
+    /// A record without a value. A sink may store it or reject it.
+    Null,
     /// A delete that has only the primary key, like a Kafka tombstone.
     Delete,
     /// A delete with the row's values, as Debezium sends it.

@@ -1,7 +1,7 @@
 //! Lists what a run of the suite could not test, for the last lines of its report.
 
 use serde::Serialize;
-use weir_config::verify::{FailureKind, Operation};
+use weir_config::verify::{FailureKind, FailureTrigger, Operation, TargetFailure};
 use weir_records::Guarantee;
 use weir_records::schema::Wanted;
 
@@ -33,6 +33,8 @@ pub(super) fn of(bench: &TestBench) -> Vec<Unchecked> {
     let guarantee = bench.plugin.description().guarantee;
     let copy = bench.samples.copy();
     let may_be_a_table = bench.plugin.needs_ordered_epochs() || profile.schemas != Wanted::Nothing;
+    let is_response = |it: &TargetFailure| matches!(it.trigger, FailureTrigger::Response(_));
+    let has_only_responses = !bench.failures.is_empty() && bench.failures.iter().all(is_response);
     // Each row has a condition, what stays unchecked under that condition, and why.
     let rows = [
         (
@@ -76,9 +78,20 @@ pub(super) fn of(bench: &TestBench) -> Vec<Unchecked> {
             "the config has no `refused`; write a record there that the target rejects",
         ),
         (
+            has_only_responses,
+            "a request in which some items fail and others succeed",
+            "a `response` under `failures` applies to one item; add an entry with `start` and \
+             `stop`",
+        ),
+        (
             may_be_a_table && bench.samples.table().is_none(),
             "values by type, and new columns",
             "the config has no `types` for JSON records",
+        ),
+        (
+            bench.samples.table().is_some(),
+            "column names with capitals, spaces or dots",
+            "a sink may rename such columns; put them into `types` if yours must keep them",
         ),
         (
             may_be_a_table && copy.is_none(),

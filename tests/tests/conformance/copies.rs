@@ -1,6 +1,7 @@
 //! `weir verify` with `types` and `refused`, on a sink that keeps a copy of a table.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use weir_tests::paths;
 use weir_tests::project::Project;
@@ -64,16 +65,21 @@ const BREACHES: &[(&str, &str, &str)] = &[
     ),
 ];
 
-async fn run(config: &str, keys: &str, only: &[&str]) -> Verification {
-    let (project, server) = (Project::default(), Documents::start().await);
+/// Writes a `verify.yaml` with these options of the sink, and these further keys.
+fn write_config(project: &Project, server: &Documents, config: &str, keys: &str) -> PathBuf {
     let (address, read) = (server.address, server.read());
-    let file = project.write(
+    project.write(
         "verify.yaml",
         format!(
             "config: {{ server: '{address}', {config} }}\ngrant: {{ tcp: ['{address}'] \
              }}\n{read}\n{keys}\n"
         ),
-    );
+    )
+}
+
+async fn run(config: &str, keys: &str, only: &[&str]) -> Verification {
+    let (project, server) = (Project::default(), Documents::start().await);
+    let file = write_config(&project, &server, config, keys);
     let plugin = paths::test_guests().join("faithless-copy.wasm");
     let mut arguments = vec![
         plugin.to_str().unwrap(),
@@ -161,6 +167,12 @@ async fn the_report_names_what_the_config_keeps_from_being_tested() {
         ),
         ("types: { id: long key }\ndeletes: false", delete, "deletes"),
         (
+            KEYS,
+            delete,
+            "transient failures of single upserts and deletes",
+        ),
+        (KEYS, delete, "permanent failures of single deletes"),
+        (
             "types: { id: long key }\ninput: { records: [{ name: a }] }",
             update,
             "the values of updates",
@@ -200,4 +212,52 @@ async fn a_plugins_log_stays_out_of_the_report() {
     )
     .await;
     assert_eq!((run.code, run.stderr.as_str()), (Some(0), ""), "{run:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_history_is_shrunk_and_the_printed_command_repeats_it() {
+    let project = Project::default();
+    let server = Documents::start().await;
+    let file = write_config(&project, &server, "breach: ignores-deletes", KEYS);
+    let plugin = paths::test_guests().join("faithless-copy.wasm");
+    let (plugin, file) = (plugin.to_str().unwrap(), file.to_str().unwrap());
+    let case = "a-copy-removes-the-row-of-a-delete";
+    let first = verify(&[plugin, "--config", file, "--only", case]).await;
+    let (_, command) = first.stdout.split_once("repeat    weir verify ").unwrap();
+    let arguments: Vec<&str> = command.split_whitespace().collect();
+    let seed = arguments.last().unwrap();
+    assert!(
+        first.stderr.contains(&format!("with the seed {seed}")),
+        "{first:#?}"
+    );
+
+    let again = verify(&[&arguments[..], &["--json"]].concat()).await;
+    let failed = &again.report()["cases"][0];
+    assert_eq!(failed["seed"].to_string(), *seed, "{again:#?}");
+    let lines = failed["history"].as_array().unwrap().iter();
+    let records = lines
+        .filter_map(|line| line.as_str())
+        .filter(|line| line.contains("__deleted"));
+    let are_deletes = Vec::from_iter(records.map(|line| line.contains(r#""__deleted":true"#)));
+    assert_eq!(are_deletes, [false, true], "{again:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_entry_under_failures_is_explained_and_the_advice_helps() {
+    let with_entry = async |entry: &str| {
+        let keys = format!("{KEYS}\nfailures: [{{ kind: transient, {entry} }}]");
+        run("", &keys, &[HISTORIES]).await
+    };
+    let incomplete = with_entry("start: ['true']").await;
+    let said = incomplete.stdout + &incomplete.stderr;
+    assert!(said.contains("both `start` and `stop`"), "{said}");
+
+    let failing = with_entry("start: ['false'], stop: ['true']").await;
+    let said = failing.stdout + &failing.stderr;
+    assert!(said.contains("verify-failures"), "{said}");
+
+    let harmless = with_entry("start: ['true'], stop: ['true']").await;
+    assert_eq!(harmless.code, Some(0), "{harmless:#?}");
+    let gap = "entry 1 of `failures` for deletes".to_owned();
+    assert!(harmless.not_checked().contains(&gap), "{harmless:#?}");
 }

@@ -8,7 +8,7 @@ use weir_tests::bulk_store::BulkStore;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::conformance::verification::{Verification, verify};
+use crate::conformance::verification::{HISTORIES, Verification, verify};
 
 /// The SDK's pattern that a sink is built on.
 #[derive(Clone, Copy)]
@@ -18,15 +18,40 @@ enum Pattern {
     Simple,
 }
 
-/// Runs the whole suite against an empty store. `mistake` is the value of the sink's option.
-async fn run(pattern: Pattern, mistake: Option<&str>) -> Verification {
+/// How a `verify.yaml` makes single items fail.
+#[derive(Clone, Copy)]
+enum Failures {
+    /// The store fails all items or a few, between two commands.
+    Commands,
+    /// The suite responds in place of the store.
+    Responses,
+}
+
+/// Runs the suite against an empty store. `mistake` is the value of the sink's option.
+async fn run(
+    pattern: Pattern,
+    mistake: Option<&str>,
+    failures: Failures,
+    flags: &[&str],
+) -> Verification {
     let store = BulkStore::start();
     let address = store.address();
     let read = store.command("/rows");
-    let failure = |kind: &str| {
-        let start = store.command(&format!("/fail/{kind}/1000"));
+    let commands = |kind: &str, items: &str| {
+        let start = store.command(&format!("/fail/{kind}/{items}"));
         let stop = store.command("/heal");
-        format!("  - {{ kind: {kind}, start: {start}, stop: {stop} }}")
+        format!("{{ kind: {kind}, start: {start}, stop: {stop} }}")
+    };
+    let response = |kind: &str, status: u16| {
+        format!("{{ kind: {kind}, response: {{ status: 200, body: '[{status}]' }} }}")
+    };
+    let failures = match failures {
+        Failures::Commands => vec![
+            commands("transient", "1000"),
+            commands("transient", "3/after/70"),
+            commands("permanent", "1000"),
+        ],
+        Failures::Responses => vec![response("transient", 429), response("permanent", 409)],
     };
     let mistake = mistake.map_or(String::new(), |name| format!(", mistake: {name}"));
     let (plugin, deleted, types) = match pattern {
@@ -43,9 +68,7 @@ async fn run(pattern: Pattern, mistake: Option<&str>) -> Verification {
         format!("grant: {{ http: ['{address}'] }}"),
         "limits: { call: 120s }".to_owned(),
         "refused: { quantity: -1 }".to_owned(),
-        "failures:".to_owned(),
-        failure("transient"),
-        failure("permanent"),
+        format!("failures: [{}]", failures.join(", ")),
         format!("read: {read}"),
         types.to_owned(),
     ];
@@ -53,18 +76,27 @@ async fn run(pattern: Pattern, mistake: Option<&str>) -> Verification {
     let config = project.write("verify.yaml", lines.join("\n"));
     let plugin = paths::test_guests().join(plugin);
     let plugin = plugin.to_str().unwrap();
-    verify(&[plugin, "--config", config.to_str().unwrap()]).await
+    verify(&[&[plugin, "--config", config.to_str().unwrap()], flags].concat()).await
 }
 
 async fn assert_passes(pattern: Pattern) {
-    let run = run(pattern, None).await;
+    let run = run(pattern, None, Failures::Commands, &["--seed", "1"]).await;
     assert_eq!(run.code, Some(0), "\n{}{}", run.stdout, run.stderr);
-    assert!(!run.stderr.contains("`failures`"), "{}", run.stderr);
+    // The sink retries the few throttled items of the second entry by itself.
+    for entry in ["entry 1", "entry 3", "no such entry"] {
+        assert!(!run.stderr.contains(entry), "{}", run.stderr);
+    }
 }
 
 async fn assert_fails(test: &str, pattern: Pattern, source: &str) {
     let mistake = test.replace('_', "-");
-    let run = run(pattern, Some(&mistake)).await;
+    let run = run(
+        pattern,
+        Some(&mistake),
+        Failures::Commands,
+        &["--seed", "1"],
+    )
+    .await;
     println!("{}{}", run.stdout, run.stderr);
     assert_eq!(
         run.code,
@@ -87,6 +119,25 @@ macro_rules! mistakes {
 
 mod faults_long {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_described_response_finds_the_mistakes_about_one_item() {
+        let flags = ["--only", HISTORIES, "--seed", "1", "--json"];
+        for (mistake, code) in [
+            (None, 0),
+            (Some("rejects-throttled-items"), 7),
+            (Some("ignores-conflicts"), 7),
+        ] {
+            let run = run(Pattern::Changes, mistake, Failures::Responses, &flags).await;
+            assert_eq!(run.code, Some(code), "{mistake:?}: {run:#?}");
+            let gaps = run.not_checked();
+            assert!(
+                gaps.iter().any(|it| it.contains("some items fail")),
+                "{run:#?}"
+            );
+            assert!(!gaps.iter().any(|it| it.contains("failures")), "{run:#?}");
+        }
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn the_changes_sink_passes_without_a_mistake() {

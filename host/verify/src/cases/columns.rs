@@ -53,24 +53,23 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
         value,
         is_valid: true,
     });
+    let mut edges: Vec<EdgeValue> = values::edges().chain(awkward).collect();
+    let checked_alone = edges.len();
     // The random histories write the further values of the types that the config has.
     let is_new_type = |edge: &EdgeValue| {
         table
             .others()
             .all(|it| it.kind.as_ref() != Some(&edge.kind))
     };
-    let further = values::further().filter(is_new_type);
+    edges.extend(values::further().filter(is_new_type));
     let mut left_out = Vec::new();
     let mut first_reason = None;
-    for EdgeValue {
-        kind,
-        value,
-        is_valid,
-    } in values::edges()
-        .chain(awkward)
-        .chain(further)
-        .collect::<Vec<_>>()
-    {
+    for (index, edge) in edges.into_iter().enumerate() {
+        let EdgeValue {
+            kind,
+            value,
+            is_valid,
+        } = edge;
         let own = table
             .others()
             .find(|column| column.kind.as_ref() == Some(&kind))
@@ -90,8 +89,11 @@ pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) ->
             first_reason.get_or_insert_with(|| reason.to_owned());
             left_out.push(format!("`{kind}`"));
         }
-        trial.shows_exactly(&format!("after {what}")).await?;
+        if index < checked_alone {
+            trial.shows_exactly(&format!("after {what}")).await?;
+        }
     }
+    trial.shows_exactly("after further unusual values").await?;
     if let Some(reason) = first_reason {
         let count = left_out.len();
         left_out.sort();

@@ -65,6 +65,7 @@ struct Generator<'v> {
 struct Mix {
     deletes: f64,
     refusals: f64,
+    null_records: f64,
     edits: f64,
     old_versions: f64,
 }
@@ -134,6 +135,7 @@ impl Generator<'_> {
         Mix {
             deletes: self.share(Dimension::Deletes, &[0.0, 0.2, 0.3, 0.4, 1.0]),
             refusals: self.share(Dimension::Refusals, &[0.0, 0.05, 0.2, 0.6]),
+            null_records: self.share(Dimension::NullRecords, &[0.0, 0.2]),
             edits: self.share(Dimension::Fields, &[0.0, 0.3, 0.8]),
             old_versions: self.share(Dimension::Versions, &[0.2, 0.4]),
         }
@@ -188,6 +190,8 @@ impl Generator<'_> {
             }
         } else if self.chance(mix.refusals) {
             Action::Refused
+        } else if self.chance(mix.null_records) {
+            Action::Null
         } else {
             Action::Upsert
         };

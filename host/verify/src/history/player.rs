@@ -284,7 +284,7 @@ pub(super) fn valid_but_rejected<'r>(
     let all = rejected
         .iter()
         .filter_map(|(position, reason)| Some((records.get(*position)?, reason.as_str())));
-    all.filter(|(record, _)| record.action != Action::Refused)
+    all.filter(|(record, _)| !matches!(record.action, Action::Refused | Action::Null))
         .collect()
 }
 

@@ -51,6 +51,7 @@ pub(super) async fn probe(trial: &mut Trial, wanted: &BTreeSet<Dimension>) -> Ch
             Dimension::Fields => fields(trial, &mut found).await?,
             Dimension::Keys => keys(trial, &mut found).await?,
             Dimension::Refusals => refusals(trial).await?,
+            Dimension::NullRecords => null_record(trial).await?,
             Dimension::NewColumn => new_column(trial).await?,
         };
         if can_vary {
@@ -241,6 +242,24 @@ async fn refusals(trial: &mut Trial) -> Checked<bool> {
         bench.skip(UNCHECKED_REFUSALS, why);
     }
     settle(trial, "after the record under `refused`").await?;
+    Ok(true)
+}
+
+/// Whether the sink stores or rejects a null record without failing its whole batch.
+async fn null_record(trial: &mut Trial) -> Checked<bool> {
+    let with_null = |batch| Batch {
+        absent: Some([0].into()),
+        ..batch
+    };
+    let batches = trial.batches_of(&[Bytes::new()]);
+    let batches = Vec::from_iter(batches.into_iter().map(with_null));
+    let outcome = trial.offer(&batches).await?.outcome;
+    settle(trial, "after a null record").await?;
+    if let OfferOutcome::BadData(reason) | OfferOutcome::Stopped(reason) = outcome {
+        let what = "records without a value among others";
+        trial.bench.skip(what, not_accepted(&reason));
+        return Ok(false);
+    }
     Ok(true)
 }
 

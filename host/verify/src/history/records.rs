@@ -111,6 +111,9 @@ impl RecordMaker {
 
     /// The record for a change, and its normalized primary key.
     fn content(&mut self, change: &Change, epoch: &Epoch) -> (Bytes, Option<String>) {
+        if change.action == Action::Null {
+            return (Bytes::new(), None);
+        }
         let bench = self.bench.clone();
         let mut bytes = match bench.samples.table() {
             Some(table) => self.row(table, change, epoch).bytes(),
@@ -221,9 +224,17 @@ pub(super) fn batches(bench: &TestBench, records: &[TestRecord]) -> Vec<Batch> {
         };
         let values = Vec::from_iter(run.iter().map(|record| record.bytes.clone()));
         let schema = place.new_schema.as_ref().or(bench.samples.schema());
+        let nulls = (0..).zip(run).filter(|(_, it)| it.action == Action::Null);
+        let absent: Arc<[u32]> = nulls.map(|(index, _)| index).collect();
+        // Only a source without line feeds, such as Kafka, has null records.
+        let (absent, framing) = match absent.is_empty() {
+            true => (None, place.framing),
+            false => (Some(absent), Framing::Bare),
+        };
         batches.push(Batch {
             schema: schema.cloned(),
-            ..crate::samples::batch(&place.split, *number, &values, place.framing)
+            absent,
+            ..crate::samples::batch(&place.split, *number, &values, framing)
         });
     }
     batches

@@ -33,7 +33,7 @@ const CHANGE_SIMPLIFICATIONS: [fn(&mut Change); 5] = [
     |change| change.version = VersionOrder::Newer,
     |change| change.key.similar = None,
     |change| {
-        if change.action == Action::Refused {
+        if matches!(change.action, Action::Refused | Action::Null) {
             change.action = Action::Upsert;
         }
     },
@@ -79,10 +79,26 @@ impl Shrinker<'_, '_> {
     async fn run(&mut self) -> Checked {
         loop {
             let before = self.best.clone();
+            self.halve().await?;
             self.remove_epochs().await?;
             self.simplify().await?;
             self.remove_changes().await?;
             if self.best == before || clock::now() >= self.deadline {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Keeps one half of the changes, for as long as either half fails. This comes first, because
+    /// it makes all further plays cheaper.
+    async fn halve(&mut self) -> Checked {
+        loop {
+            let count = self.best.changes().count();
+            let first_half = without_changes(&self.best, count / 2..count);
+            let second_half = without_changes(&self.best, 0..count / 2);
+            if !self.keep_if_it_fails(first_half).await?
+                && !self.keep_if_it_fails(second_half).await?
+            {
                 return Ok(());
             }
         }

@@ -26,8 +26,11 @@ pub(super) fn similar_keys(table: &RowGenerator, number: u64) -> Vec<SimilarKeys
     }
     let can_join = |column: &&Column| is_text(column) || is_integer(column);
     let joinable: Vec<&Column> = table.key().filter(can_join).collect();
-    if let [left, right, ..] = *joinable {
-        pairs.extend(similar_combinations(left, right, number));
+    // A sink may join the columns in the order of the schema, or in that of their names.
+    for (index, left) in joinable.iter().enumerate() {
+        for right in joinable.iter().skip(index + 1) {
+            pairs.extend(similar_combinations(left, right, number));
+        }
     }
     pairs
 }
@@ -53,10 +56,15 @@ fn similar_combinations(left: &Column, right: &Column, number: u64) -> Vec<Simil
         key("12", &format!("2{tail}")),
         key(&format!("2{tail}"), "12"),
     ];
+    let joined_backwards = [key(&format!("2{tail}"), "1"), key(&tail, "12")];
     let mut pairs = vec![
         SimilarKeys {
             what: "whose columns join to the same text",
             keys: joined,
+        },
+        SimilarKeys {
+            what: "whose columns join to the same text",
+            keys: joined_backwards,
         },
         SimilarKeys {
             what: "whose columns have swapped their values",

@@ -5,8 +5,8 @@
 //! few variations, and the seed adds others.
 
 use Dimension::{
-    Deletes, Faults, Fields, Keys, NewColumn, Overlap, Refusals, Replays, Splits, Updates,
-    Versions, Writers,
+    Deletes, Faults, Fields, Keys, NewColumn, NullRecords, Overlap, Refusals, Replays, Splits,
+    Updates, Versions, Writers,
 };
 
 /// Something that a history can vary.
@@ -23,6 +23,8 @@ pub(crate) enum Dimension {
     Versions,
     /// Records that the target rejects.
     Refusals,
+    /// Records without a value, which shift the positions of the others if a sink skips them.
+    NullRecords,
     /// New instances, and turns of another writer.
     Writers,
     /// A second split, and records without line feeds.
@@ -72,7 +74,7 @@ pub(crate) const KEYS: Theme = theme(Shape::Mixed, &[Keys, Updates, Deletes]);
 pub(crate) const VERSIONS: Theme = theme(Shape::Mixed, &[Versions, Updates, Deletes]);
 pub(crate) const OVERLAP: Theme = theme(Shape::Mixed, &[Overlap, Updates, Deletes]);
 pub(crate) const REPLAYS: Theme = theme(Shape::Mixed, &[Replays, Updates, Deletes]);
-pub(crate) const REFUSALS: Theme = theme(Shape::Mixed, &[Refusals, Updates, Deletes]);
+pub(crate) const REFUSALS: Theme = theme(Shape::Mixed, &[Refusals, NullRecords, Updates, Deletes]);
 pub(crate) const LARGE_REFUSALS: Theme = theme(Shape::Large, &[Refusals, Deletes]);
 
 /// The themes of a whole run. The large ones come last, because each later `read` prints their
@@ -86,7 +88,10 @@ pub(crate) const ALL: &[Theme] = &[
     OVERLAP,
     REPLAYS,
     REFUSALS,
-    theme(Shape::Mixed, &[Splits, NewColumn, Fields, Updates]),
+    theme(
+        Shape::Mixed,
+        &[Splits, NewColumn, NullRecords, Fields, Updates],
+    ),
     theme(Shape::EachFault, &[Faults, Deletes]),
     theme(
         Shape::EachFailure,
@@ -98,5 +103,16 @@ pub(crate) const ALL: &[Theme] = &[
 
 /// The dimensions that the seed may add to any theme.
 pub(super) const OPTIONAL: &[Dimension] = &[
-    Updates, Deletes, Fields, Keys, Versions, Refusals, Writers, Splits, NewColumn, Replays, Faults,
+    Updates,
+    Deletes,
+    Fields,
+    Keys,
+    Versions,
+    Refusals,
+    NullRecords,
+    Writers,
+    Splits,
+    NewColumn,
+    Replays,
+    Faults,
 ];

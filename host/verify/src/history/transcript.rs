@@ -71,6 +71,9 @@ impl Transcript {
 
     /// A record's number in its split, and its value.
     pub(super) fn name(record: &TestRecord) -> String {
+        if record.action == Action::Null {
+            return format!("record {}, which is null", record.number);
+        }
         let value = shown(&String::from_utf8_lossy(&record.bytes));
         format!("record {}, `{value}`", record.number)
     }

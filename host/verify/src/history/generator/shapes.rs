@@ -230,6 +230,7 @@ impl Generator<'_> {
         Mix {
             deletes: self.share(Dimension::Deletes, &[0.3]),
             refusals: self.share(Dimension::Refusals, &[0.15]),
+            null_records: self.share(Dimension::NullRecords, &[0.05]),
             edits: self.share(Dimension::Fields, &[0.4]),
             old_versions: self.share(Dimension::Versions, &[0.3]),
         }
