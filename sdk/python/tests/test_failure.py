@@ -1,7 +1,9 @@
 """Exceptions become the contract's errors."""
 
+import asyncio
 import errno
 import http.client
+import json
 import socket
 import ssl
 from email.message import Message
@@ -16,6 +18,16 @@ from weir.testing import Driver, batch
 
 class LibraryError(Exception):
     pass
+
+
+class RequestException(OSError):
+    """Like the base class of the exceptions of requests."""
+
+
+def like_requests(base: type[Exception], *arguments: object) -> Exception:
+    bases = (base, RequestException)
+    exception: Exception = type("OfRequests", bases, {})(*arguments)
+    return exception
 
 
 def error_of(exception: BaseException) -> weir.Error:
@@ -55,6 +67,16 @@ def status(code: int, retry_after: str = "") -> HTTPError:
         (during(TimeoutError(), KeyError()), weir.Broken),
         (LibraryError(), weir.Broken),
         (SystemExit(1), weir.Broken),
+        (RequestException(), weir.Unavailable),
+        (RequestException(ValueError("NaN")), weir.Broken),
+        (like_requests(ValueError, "an invalid header"), weir.Broken),
+        (like_requests(json.JSONDecodeError, "an error page", "<html>", 0), weir.Unavailable),
+        (asyncio.IncompleteReadError(b"", 1), weir.Unavailable),
+        (ExceptionGroup("", [weir.Conflict("first"), KeyError()]), weir.Conflict),
+        (
+            during(ExceptionGroup("", [PermissionError(errno.EACCES, "")]), LibraryError()),
+            weir.Refused,
+        ),
     ],
 )
 def test_each_exception_gets_its_kind(exception: BaseException, kind: type[weir.Error]) -> None:
@@ -89,3 +111,11 @@ def test_late_loading_explains_itself() -> None:
     missing = ModuleNotFoundError("No module named 'csv'", name="csv")
     assert "Add `import csv` at the top of sink.py" in str(error_of(missing))
     assert "codecs.lookup('koi8-r')" in str(error_of(LookupError("unknown encoding: koi8-r")))
+
+
+def test_an_invalid_header_is_not_shown() -> None:
+    client = http.client.HTTPConnection("localhost")
+    client.putrequest("GET", "/")
+    with pytest.raises(ValueError, match="secret") as caught:
+        client.putheader("Authorization", "secret\n")
+    assert str(error_of(caught.value)).endswith("ValueError: Invalid header value")

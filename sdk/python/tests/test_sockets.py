@@ -9,12 +9,14 @@ from typing import Any
 
 import pytest
 from fake_host import Host
+from sinks import simple_sink
 from wit_world.imports import network, streams, tls
 
 import weir
 from weir._guest import addresses, pairs, ssl
 from weir._guest.sockets import Socket, select, socketpair
 from weir._guest.streams import deadline
+from weir.failure import explain
 
 
 @pytest.fixture(autouse=True)
@@ -216,3 +218,60 @@ def test_http_client_works_over_tls(host: Host) -> None:
     client.request("POST", "/", b"body")
     assert client.getresponse().read() == b"ok"
     assert host.sent[-1] == b"body"
+
+
+class Buffered:
+    """A client that moves the bytes of an `SSLObject` itself, as asyncio does."""
+
+    def __init__(self) -> None:
+        self.socket = connected()
+        self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.tls = ssl.SSLContext().wrap_bio(self.incoming, self.outgoing, False, "server")
+
+    def call(self, method: Any, *arguments: object) -> Any:
+        for _ in range(3):
+            try:
+                return method(*arguments)
+            except ssl.SSLWantReadError:
+                self.socket.sendall(self.outgoing.read())
+                if data := self.socket.recv(100):
+                    self.incoming.write(data)
+                else:
+                    self.incoming.write_eof()
+        raise AssertionError("the call makes no progress")
+
+
+def test_tls_over_buffers_encrypts_the_socket_before_the_first_byte(host: Host) -> None:
+    client = Buffered()
+    client.call(client.tls.write, b"secret")
+    client.socket.send(client.outgoing.read())
+    assert host.sent == ["server", b"secret"]
+    host.incoming, host.ending = b"ok", "peer closed connection without sending TLS close_notify"
+    assert client.call(client.tls.read) == b"ok"
+    with pytest.raises(ssl.SSLEOFError):
+        client.call(client.tls.read)
+
+
+def test_tls_over_buffers_passes_nothing_on_after_a_failed_handshake(host: Host) -> None:
+    host.tls_failure = tls.Failure_Refused("why")
+    client = Buffered()
+    for _ in range(2):
+        with pytest.raises(ssl.SSLCertVerificationError, match="TLS with server: why") as caught:
+            client.call(client.tls.write, b"secret")
+        assert type(explain(caught.value, simple_sink(print))) is weir.Refused
+    assert (host.sent, client.outgoing.pending) == ([], 0)
+
+
+@pytest.mark.parametrize("reaches_the_socket", [False, True])
+def test_tls_over_buffers_refuses_plain_text(reaches_the_socket: bool) -> None:
+    client = Buffered()
+    with pytest.raises(ssl.SSLWantReadError):
+        client.tls.do_handshake()
+    token = client.outgoing.read()
+    if reaches_the_socket:
+        client.socket.send(token)
+        client.incoming.write(b"injected")
+    client.incoming.write(token)
+    with pytest.raises(ssl.SSLError, match="plain text"):
+        client.tls.write(b"secret")
+    assert client.outgoing.pending == 0

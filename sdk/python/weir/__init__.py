@@ -30,6 +30,7 @@ from .log import info, warn
 from .simple import Keyed, Simple
 from .sink import Sink
 from .staged import Outcome, Staged
+from .tasks import background
 
 __all__ = [
     "BadData",
@@ -64,6 +65,7 @@ __all__ = [
     "Transaction",
     "Unavailable",
     "Verdict",
+    "background",
     "export",
     "info",
     "schema",

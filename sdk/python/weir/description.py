@@ -56,6 +56,15 @@ def _check(sink: type[Plugin]) -> None:
         )
     if missing := sorted(sink.__abstractmethods__):
         raise TypeError(f"{title} must implement {', '.join(missing)}")
+    bases = [base for base in sink.__mro__ if base.__module__.startswith(f"{__package__}.")]
+    for name in sorted({name for base in bases for name in vars(base)}):
+        method = getattr(sink, name, None)
+        # Nothing would await the method, so a `flush` would succeed without doing anything.
+        if inspect.iscoroutinefunction(method) or inspect.isasyncgenfunction(method):
+            raise TypeError(
+                f"{title}.{name} cannot be `async`. Write an ordinary method that runs your "
+                "coroutine with `asyncio.run`, or with an `asyncio.Runner` that you keep"
+            )
     if not NAME.fullmatch(getattr(sink, "name", "")):
         raise TypeError(f"{title} needs a `name` of up to 64 lower-case letters, digits, - and _")
     formats = getattr(sink, "handle_formats", ())

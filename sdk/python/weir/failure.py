@@ -2,7 +2,9 @@
 
 import email.utils
 import errno
+import functools
 import inspect
+import json
 import re
 import time
 import traceback
@@ -33,20 +35,32 @@ KINDS_BY_NAME: dict[str, type[Error]] = {
     "InvalidSchema": Refused,
     "MissingSchema": Refused,
     "UnsupportedProtocol": Refused,
+    "URLRequired": Refused,
+    "TooManyRedirects": Refused,
+    "LocalProtocolError": Broken,
     "TransportError": Unavailable,
     "HTTPException": Unavailable,
     "ConnectionError": Unavailable,
     "TimeoutError": Unavailable,
     "SSLError": Unavailable,
     "gaierror": Unavailable,
+    "IncompleteReadError": Unavailable,
+    "ClientConnectionError": Unavailable,
+    "ClientPayloadError": Unavailable,
+    "ConnectionClosedError": Unavailable,
+    "NoServersError": Unavailable,
+    "StaleConnectionError": Unavailable,
 }
 PASSING_IN_SQLITE = ("SQLITE_BUSY", "SQLITE_LOCKED", "SQLITE_FULL", "SQLITE_IOERR")
 # HTTP clients quote the whole URL, whose login, path or query may be secret.
 URL = re.compile(r"""(https?://)(?:[^/\s]*@)?([^/?#\s'"]*)[^\s'"]*| with url: /\S*""")
+# They also quote an invalid header value, which may be a token with a line feed.
+HEADER_VALUE = re.compile(r"(?<=header value):? b?['\"].*", re.DOTALL)
 
 
 def explain(exception: BaseException, plugin: type[Plugin]) -> Error:
     """Returns the error for the host. An exception that has no known kind is a bug."""
+    exception = _first_of_group(exception)
     if isinstance(exception, Error):
         return exception
     message = f"{_place(exception, plugin)}{headline(exception)}"
@@ -65,16 +79,24 @@ def explain(exception: BaseException, plugin: type[Plugin]) -> Error:
 def headline(exception: BaseException) -> str:
     """The exception's class and text."""
     try:
-        text = URL.sub(r"\1\2", str(exception))
+        text = HEADER_VALUE.sub("", URL.sub(r"\1\2", str(exception)))
     except Exception:
         text = ""
     return f"{type(exception).__name__}: {text}" if text else type(exception).__name__
+
+
+def _first_of_group(exception: BaseException) -> BaseException:
+    """In the group of a `TaskGroup`, the first exception is the one that ended the other tasks."""
+    while isinstance(exception, BaseExceptionGroup):
+        exception = exception.exceptions[0]
+    return exception
 
 
 def _causes(exception: BaseException | None) -> Iterator[BaseException]:
     seen = set()
     while exception is not None and id(exception) not in seen:
         seen.add(id(exception))
+        exception = _first_of_group(exception)
         yield exception
         if isinstance(exception, urllib.error.URLError) and isinstance(exception.reason, OSError):
             exception = exception.reason
@@ -103,10 +125,17 @@ def _classify(cause: BaseException, message: str) -> Error | None:
     for base in type(cause).__mro__:
         if base.__name__ in KINDS_BY_NAME:
             return KINDS_BY_NAME[base.__name__](message)
-    if isinstance(cause, OSError):
+    if isinstance(cause, OSError) and not _is_bad_value(cause):
         kind = Refused if cause.errno in REFUSED_ERRNOS else Unavailable
         return kind(message, code=errno.errorcode.get(cause.errno or 0, ""))
     return None
+
+
+def _is_bad_value(cause: OSError) -> bool:
+    """Every exception of requests is an `OSError`, also one for a NaN or an invalid header."""
+    if isinstance(cause, json.JSONDecodeError):
+        return False  # It is about a response, such as the error page of a proxy.
+    return any(isinstance(each, ValueError | TypeError) for each in (cause, *cause.args[:1]))
 
 
 def _response(cause: BaseException) -> tuple[Any, Any]:
@@ -120,6 +149,8 @@ def _response(cause: BaseException) -> tuple[Any, Any]:
         code = str(response.get("Error", {}).get("Code"))
         is_busy = re.search("Throttl|ThroughputExceeded|RequestLimitExceeded|RequestTimeout", code)
         return 429 if is_busy else metadata.get("HTTPStatusCode"), metadata.get("HTTPHeaders")
+    if hasattr(cause, "request_info"):  # aiohttp
+        return getattr(cause, "status", None), getattr(cause, "headers", None)
     holder = cause if response is None else response
     return getattr(holder, "status_code", None), getattr(holder, "headers", None)
 
@@ -137,11 +168,23 @@ def _retry_after_ms(header: str) -> int:
 
 def _place(exception: BaseException, plugin: type[Plugin]) -> str:
     """The innermost line in the author's project, as `sink.py:12: `."""
-    project = PurePath(inspect.getfile(plugin)).parent
     for frame, line in reversed(list(traceback.walk_tb(exception.__traceback__))):
-        file = PurePath(frame.f_code.co_filename)
-        if file.is_relative_to(project) and not file.is_relative_to(SDK):
-            name = file.relative_to(project).as_posix()
-            if not name.startswith("."):  # Installed packages are in a hidden folder.
-                return f"{name}:{line}: "
+        if place := place_of(frame.f_code.co_filename, line, plugin):
+            return place
     return ""
+
+
+def place_of(filename: str, line: int, plugin: type[Plugin]) -> str:
+    """A line as `sink.py:12: `. The result is empty for a file outside the author's project."""
+    name = _name_in_project(filename, plugin)
+    return f"{name}:{line}: " if name else ""
+
+
+@functools.cache
+def _name_in_project(filename: str, plugin: type[Plugin]) -> str:
+    file, project = PurePath(filename), PurePath(inspect.getfile(plugin)).parent
+    if not file.is_relative_to(project) or file.is_relative_to(SDK):
+        return ""
+    name = file.relative_to(project).as_posix()
+    is_installed = name.startswith(".") or "site-packages/" in name
+    return "" if is_installed else name

@@ -1,4 +1,4 @@
-"""Explains the failures that only a built plugin has, and names a way out."""
+"""Names a way out of the failures that only a built plugin has, and of common mistakes."""
 
 import sys
 import traceback
@@ -7,19 +7,18 @@ from pathlib import Path
 
 # Packages that cannot run, each with what works in its place.
 INSTEAD = {
-    "aioboto3 aiobotocore": "boto3",
-    "aiohttp pycurl": "httpx or requests",
-    "aiomysql asyncmy MySQLdb": "PyMySQL",
+    "pycurl": "httpx or requests",
+    "asyncmy MySQLdb": "PyMySQL",
     "asyncpg psycopg psycopg2 psycopg_binary": "pg8000",
     "aiokafka confluent_kafka kafka": "the built-in sink `kafka`",
     "orjson ujson": "json",
     "paho": "paho-mqtt's `loop` in place of `loop_start`",
-    "aio_pika aiormq pika": "amqp",
+    "pika": "amqp",
     "pydantic pydantic_core": "dataclasses",
     "s3transfer": "`put_object`, or `TransferConfig(use_threads=False)`",
 }
 ANY_OTHER = (
-    "a client that blocks and is pure Python, such as requests, pg8000, PyMySQL or redis-py; "
+    "a client in pure Python without threads, such as requests, pg8000, PyMySQL or redis-py; "
     "or write the sink in Go"
 )
 NATIVE_LOADERS = {"_ctypes", "_cffi_backend"}
@@ -37,16 +36,14 @@ def advice(causes: Sequence[BaseException]) -> str:
         if lack := _lack(cause, packages):
             known = (use for p in packages for names, use in INSTEAD.items() if p in names.split())
             return f"This needs {lack}, which a plugin cannot have. Use {next(known, ANY_OTHER)}"
-        if missing := _missing(cause):
-            return missing
+        if other := _missing(cause) or _mistake(cause):
+            return other
     return ""
 
 
 def _lack(cause: BaseException, packages: list[str]) -> str:
     if isinstance(cause, RuntimeError) and packages[-1:] == ["threading"]:
         return "threads"
-    if isinstance(cause, OSError) and "asyncio" in packages:
-        return "an event loop"
     if isinstance(cause, ImportError) and packages and _is_native(packages[-1]):
         return "native code"
     return ""
@@ -77,4 +74,20 @@ def _missing(cause: BaseException) -> str:
         return "Check the zone's name, and that requirements.txt has `tzdata`"
     if getattr(cause, "sqlite_errorname", "") == "SQLITE_BUSY":
         return "On a network mount, a crash leaves the folder FILE.lock; stop Weir, and remove it"
+    return ""
+
+
+def _mistake(cause: BaseException) -> str:
+    """Recognises a common mistake by the function of the standard library that raises for it."""
+    frames = [frame for frame, _ in traceback.walk_tb(cause.__traceback__)]
+    if not frames:
+        return ""
+    module, function = frames[-1].f_globals.get("__name__"), frames[-1].f_code.co_name
+    if (module, function) == ("asyncio.base_events", "_check_closed"):
+        return (
+            "A client works only on the loop that it started on, and `asyncio.run` closes its "
+            "loop. Create one `asyncio.Runner` in `open`, and call its `run` in each method"
+        )
+    if module == "json.encoder" and isinstance(cause, ValueError):
+        return "JSON has no NaN and no infinity; reject such a record, or replace the value"
     return ""

@@ -11,6 +11,7 @@ from .deferred import Deferred, Part, join
 from .errors import Broken, Error
 from .failure import explain
 from .sink import Plugin, Sink, check_rejections
+from .tasks import Watcher
 
 S = TypeVar("S", bound=Plugin)
 T = TypeVar("T")
@@ -22,6 +23,7 @@ class Opened(Generic[S]):
     def __init__(self, sink: type[S], shape: Shape, config: object, setup: Setup) -> None:
         self._class = sink
         self._role = setup.role
+        self._watcher = Watcher(sink)
         with self._explained():
             self.sink = sink()
             if isinstance(config, dict):
@@ -38,7 +40,8 @@ class Opened(Generic[S]):
     @contextmanager
     def _explained(self) -> Iterator[None]:
         try:
-            yield
+            with self._watcher.call():
+                yield
         except Error:
             raise
         except (Exception, SystemExit) as exception:

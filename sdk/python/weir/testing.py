@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import accumulate
 
-from . import schema
+from . import loop, schema
 from .batch import UNKNOWN_TIME, Batch, Column, Header, Headers
 from .changes import Changes
 from .contract import (
@@ -27,6 +27,9 @@ from .deferred import Deferred
 from .description import describe
 from .instance import DeferredInstance, Instance
 from .sink import Sink
+
+# As in a plugin, a call then fails if it leaves asyncio tasks behind.
+loop.use(loop.WatchedLoop)
 
 
 def batch(

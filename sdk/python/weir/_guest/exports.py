@@ -6,6 +6,7 @@ A value of the wrong type would crash the bindings without a useful message, so 
 # The bindings of a deferred sink lack the types of transactions.
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
 import linecache
@@ -258,6 +259,7 @@ def _log_traceback(exception: BaseException) -> None:
         (frame.f_code, line)
         for frame, line in traceback.walk_tb(exception.__traceback__)
         if not PurePath(frame.f_code.co_filename).is_relative_to(SDK)
+        and frame.f_globals is not vars(contextlib)
     ]
     if not frames:
         return

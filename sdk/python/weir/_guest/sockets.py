@@ -7,10 +7,9 @@ also wait beyond the call limit.
 import errno
 import itertools
 import socket
-import sys
 import weakref
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, Protocol
 
 from . import addresses, pairs
 from .connection import Connection
@@ -19,6 +18,22 @@ from .streams import Reader, Writer, deadline, ready
 # These numbers exist only for `select`. They lie above those of files.
 _numbers = itertools.count(1 << 20)
 _by_number: "weakref.WeakValueDictionary[int, Socket]" = weakref.WeakValueDictionary()
+
+
+class Encryption(Protocol):
+    """The part of an `ssl.SSLObject` that its socket calls."""
+
+    def start(self, connection: Connection) -> None:
+        """Runs the TLS handshake, and keeps a failure for the library's next call."""
+
+    def after_reset(self, error: ConnectionResetError) -> bytes:
+        """Returns the result of a failed read, or raises a better error."""
+
+
+TOKEN_BYTES = 32
+# The TLS handshakes that wait for a socket. A socket that is asked to send such a token starts TLS
+# instead, and then receives the token as its response.
+handshakes: "weakref.WeakValueDictionary[bytes, Encryption]" = weakref.WeakValueDictionary()
 
 
 class Socket(socket.socket):
@@ -33,6 +48,7 @@ class Socket(socket.socket):
         self._options: dict[tuple[int, int], Any] = {}
         self._connection: Connection | None = None
         self._peeked = b""
+        self._encryption: Encryption | None = None
         # These three serve a pair of sockets: its address, a listener's ends, and this end.
         self._bound: Any = None
         self._unaccepted: list[pairs.End] | None = None
@@ -148,11 +164,15 @@ class Socket(socket.socket):
 
     def send(self, data: Any, flags: int = 0, /) -> int:
         view = memoryview(data).cast("B")
+        if self._starts_tls(view):
+            return len(view)
         return (self._end or self._streams()[1]).write(view, self._timeout) if view else 0
 
     def sendall(self, data: Any, flags: int = 0, /) -> None:
         writer = self._end or self._streams()[1]
         rest = data if type(data) is bytes else memoryview(data).cast("B")
+        if self._starts_tls(rest):
+            return
         while rest and (size := writer.write(rest, self._timeout)) < len(rest):
             rest = memoryview(rest)[size:]
         if self._timeout != 0 and isinstance(writer, Writer):
@@ -194,8 +214,21 @@ class Socket(socket.socket):
                 return listener._unaccepted.append(self._end.peer)
         raise ConnectionRefusedError(errno.ECONNREFUSED, f"{addresses.show(address)} has no server")
 
+    def _starts_tls(self, data: bytes | memoryview) -> bool:
+        if len(data) != TOKEN_BYTES or not (encryption := handshakes.pop(bytes(data), None)):
+            return False
+        encryption.start(self._connected())
+        self._encryption = encryption
+        self._peeked += data
+        return True
+
     def _read(self, size: int) -> bytes:
-        return (self._end or self._streams()[0]).read(size, self._timeout)
+        try:
+            return (self._end or self._streams()[0]).read(size, self._timeout)
+        except ConnectionResetError as error:
+            if self._encryption:
+                return self._encryption.after_reset(error)
+            raise
 
     def _streams(self) -> tuple[Reader, Writer]:
         return self._connected().streams(self._timeout)
@@ -231,9 +264,6 @@ class Socket(socket.socket):
 
 def socketpair(*_: object, **__: object) -> tuple[Socket, Socket]:
     """Replaces the function of `socket`."""
-    # An event loop would start, and fail later in a way that is hard to explain.
-    if sys._getframe(1).f_globals.get("__package__") == "asyncio":
-        raise _unsupported("asyncio")
     one, other = Socket(), Socket()
     one._end = pairs.End()
     other._end = one._end.peer

@@ -8,12 +8,14 @@ import collections
 import enum
 import errno
 import ipaddress
+import os
 from typing import Any
 
 from wit_world.imports import certificates, tls
 
 from ..errors import Refused
-from .sockets import Socket, _by_number
+from .connection import Connection
+from .sockets import TOKEN_BYTES, Socket, _by_number, handshakes
 from .streams import Reader, Writer
 
 OPENSSL_VERSION = "Weir"
@@ -25,6 +27,7 @@ PROTOCOL_TLS = PROTOCOL_SSLv23 = 2
 PROTOCOL_TLSv1_2 = 5
 PROTOCOL_TLS_CLIENT = 16
 SSL_ERROR_SSL, SSL_ERROR_WANT_READ, SSL_ERROR_WANT_WRITE, SSL_ERROR_EOF = 1, 2, 3, 8
+NESTED_TLS = "a plugin cannot use TLS inside TLS"
 
 
 class SSLError(OSError):
@@ -138,8 +141,16 @@ class SSLContext:
     def set_ciphers(self, ciphers: str) -> None:
         raise Refused("a plugin cannot choose ciphers; remove that setting")
 
-    def wrap_bio(self, *_: object, **__: object) -> None:
-        raise Refused("a plugin can encrypt only sockets; use a library that calls `wrap_socket`")
+    def wrap_bio(
+        self,
+        incoming: "MemoryBIO",
+        outgoing: "MemoryBIO",
+        server_side: bool = False,
+        server_hostname: str | bytes | None = None,
+        session: object = None,
+    ) -> "SSLObject":
+        """The library must move the bytes of the two buffers unchanged to and from a socket."""
+        return SSLObject(incoming, outgoing, self, self._server_name(server_side, server_hostname))
 
     def wrap_socket(
         self,
@@ -151,10 +162,7 @@ class SSLContext:
         session: object = None,
     ) -> "SSLSocket":
         """Takes over a socket: a new one, or a connected one, also after plain messages."""
-        if server_side:
-            raise Refused("a plugin cannot be a TLS server")
-        self.check()
-        name = server_hostname.decode() if isinstance(server_hostname, bytes) else server_hostname
+        name = self._server_name(server_side, server_hostname)
         secure = SSLSocket(sock, self, name, suppress_ragged_eofs)
         if secure._connection and do_handshake_on_connect:
             try:
@@ -172,18 +180,182 @@ class SSLContext:
         if self.verify_flags & VerifyFlags.VERIFY_CRL_CHECK_CHAIN:
             raise Refused("a plugin cannot check revocation lists; remove that setting")
 
-
-class SSLObject:
-    """Libraries name it in checks of types. Only `wrap_bio` would make one."""
-
-
-class MemoryBIO: ...
+    def _server_name(self, server_side: bool, name: str | bytes | None) -> str | None:
+        if server_side:
+            raise Refused("a plugin cannot be a TLS server")
+        self.check()
+        return name.decode() if isinstance(name, bytes) else name
 
 
 class SSLSession: ...
 
 
-class SSLSocket(Socket):
+class _Client:
+    """The handshake and the facts about the server, which `SSLSocket` and `SSLObject` share."""
+
+    server_side = False
+    server_hostname: str | None
+    _certificate: bytes | None = None
+
+    def getpeercert(self, binary_form: bool = False) -> Any:
+        """The decoded form has only the name that the host has checked."""
+        self.do_handshake()
+        if binary_form:
+            return self._certificate
+        try:
+            name = "IP Address", str(ipaddress.ip_address(self.server_hostname or ""))
+        except ValueError:
+            name = "DNS", self.server_hostname or ""
+        return {"subjectAltName": (name,)}
+
+    def do_handshake(self) -> None:
+        raise NotImplementedError
+
+    def selected_alpn_protocol(self) -> None:
+        """The host offers none."""
+
+    def version(self) -> None:
+        """The host does not say."""
+
+    def cipher(self) -> None:
+        """The host does not say."""
+
+    def compression(self) -> None:
+        """The host offers none."""
+
+    def get_channel_binding(self, cb_type: str = "tls-unique") -> None:
+        """The host does not say."""
+
+    def _encrypt(self, connection: Connection, timeout: float | None) -> None:
+        name = self.server_hostname or connection.address[0]
+        self.server_hostname = name if name.isascii() else name.encode("idna").decode()
+        failure = connection.start_tls(self.server_hostname, timeout)
+        if isinstance(failure, tls.Failure_Refused):
+            raise SSLCertVerificationError(SSL_ERROR_SSL, f"TLS with {name}: {failure.value}")
+        if failure:
+            raise ConnectionAbortedError(errno.ECONNABORTED, f"TLS with {name}: {failure.value}")
+        self._certificate = certificates.last_server()
+
+
+def _raise_unless_ragged_end(error: ConnectionResetError) -> None:
+    """Returns only if the server has closed the connection without the closing message of TLS."""
+    # WASI has only text for these. TLS 1.3 refuses a client after the handshake.
+    if "fatal alert" in str(error):
+        raise SSLCertVerificationError(SSL_ERROR_SSL, error.strerror) from None
+    if "close_notify" not in str(error):
+        raise error
+
+
+class MemoryBIO:
+    """A buffer between an `SSLObject` and the library that owns the socket."""
+
+    def __init__(self) -> None:
+        self._bytes = bytearray()
+        self._has_ended = False
+
+    @property
+    def pending(self) -> int:
+        return len(self._bytes)
+
+    @property
+    def eof(self) -> bool:
+        return self._has_ended and not self._bytes
+
+    def read(self, size: int = -1, /) -> bytes:
+        data = bytes(self._bytes if size < 0 else self._bytes[:size])
+        del self._bytes[: len(data)]
+        return data
+
+    def write(self, data: Any, /) -> int:
+        view = memoryview(data)
+        self._bytes += view
+        return view.nbytes
+
+    def write_eof(self) -> None:
+        self._has_ended = True
+
+
+class SSLObject(_Client):
+    """TLS for a library that moves the bytes itself, such as asyncio or anyio.
+
+    Only the host can encrypt, and it needs the socket, which this object does not know. So the
+    handshake is one random token. The socket that gets the token starts TLS instead of sending it,
+    and returns it. Only after that does plain text pass through the buffers.
+    """
+
+    def __init__(
+        self, incoming: MemoryBIO, outgoing: MemoryBIO, context: SSLContext, name: str | None
+    ) -> None:
+        self.context = context
+        self.server_hostname = name
+        self._incoming, self._outgoing = incoming, outgoing
+        self._token = b""
+        self._failure: Exception | None = None
+        self._is_encrypted = self._is_established = self._has_ragged_end = False
+
+    def do_handshake(self) -> None:
+        if self._is_established:
+            return
+        if not self._token:
+            self._token = os.urandom(TOKEN_BYTES)
+            handshakes[self._token] = self
+            self._outgoing.write(self._token)
+        if not self._incoming.pending and not self._incoming.eof:
+            raise SSLWantReadError(SSL_ERROR_WANT_READ, "the handshake would block")
+        if self._failure:
+            # Its context would be the `SSLWantReadError` that made the library send the token.
+            raise self._failure from None
+        if self._incoming.eof:
+            raise SSLEOFError(SSL_ERROR_EOF, "the connection ended before the TLS handshake")
+        # Bytes in front of the token came unencrypted, so anybody could have sent them.
+        if not self._is_encrypted or self._incoming.read(TOKEN_BYTES) != self._token:
+            self._failure = SSLError(SSL_ERROR_SSL, "plain text arrived during the TLS handshake")
+            raise self._failure
+        self._is_established = True
+
+    def read(self, len: int = 1024, buffer: Any = None) -> bytes | int:
+        self.do_handshake()
+        if not self._incoming.pending and not self._incoming.eof:
+            raise SSLWantReadError(SSL_ERROR_WANT_READ, "the read would block")
+        if self._incoming.eof and self._has_ragged_end:
+            raise SSLEOFError(SSL_ERROR_EOF, "the connection ended without TLS close_notify")
+        if buffer is None:
+            return self._incoming.read(len)
+        with memoryview(buffer).cast("B") as view:
+            size = min(len or view.nbytes, view.nbytes, self._incoming.pending)
+            view[:size] = self._incoming.read(size)
+        return size
+
+    def write(self, data: Any) -> int:
+        self.do_handshake()
+        return self._outgoing.write(data)
+
+    def pending(self) -> int:
+        return self._incoming.pending if self._is_established else 0
+
+    def unwrap(self) -> None:
+        """Libraries call this before they close the socket. The connection stays encrypted."""
+
+    def start(self, connection: Connection) -> None:
+        """Blocks until the handshake has ended, or until the call's deadline."""
+        try:
+            if connection.encrypted:
+                raise Refused(NESTED_TLS)
+            self._encrypt(connection, None)
+            self._is_encrypted = True
+        except (SSLError, Refused) as error:
+            self._failure = error
+        except OSError as error:
+            # Libraries expect only this class from a handshake.
+            self._failure = SSLError(SSL_ERROR_SSL, error.strerror or str(error))
+
+    def after_reset(self, error: ConnectionResetError) -> bytes:
+        _raise_unless_ragged_end(error)
+        self._has_ragged_end = True
+        return b""
+
+
+class SSLSocket(_Client, Socket):
     """Never sends plain text: a read or write starts the handshake if it is still due."""
 
     def __init__(
@@ -194,10 +366,9 @@ class SSLSocket(Socket):
         if plain._peeked:
             raise SSLError(SSL_ERROR_SSL, "the socket holds unread plain text")
         if plain._connection and plain._connection.encrypted:
-            raise Refused("a plugin cannot use TLS inside TLS")
+            raise Refused(NESTED_TLS)
         self.context = context
         self.server_hostname = name
-        self._certificate: bytes | None = None
         self._suppress_ragged_eofs = suppress_ragged_eofs
         self._timeout, self._options = plain._timeout, plain._options
         if plain._connection:
@@ -214,16 +385,8 @@ class SSLSocket(Socket):
     def do_handshake(self, block: bool = False) -> None:
         """Always blocks."""
         connection = self._connected()
-        if connection.encrypted:
-            return
-        name = self.server_hostname or connection.address[0]
-        self.server_hostname = name if name.isascii() else name.encode("idna").decode()
-        failure = connection.start_tls(self.server_hostname, self._timeout or None)
-        if isinstance(failure, tls.Failure_Refused):
-            raise SSLCertVerificationError(SSL_ERROR_SSL, f"TLS with {name}: {failure.value}")
-        if failure:
-            raise ConnectionAbortedError(errno.ECONNABORTED, f"TLS with {name}: {failure.value}")
-        self._certificate = certificates.last_server()
+        if not connection.encrypted:
+            self._encrypt(connection, self._timeout or None)
 
     @property
     def _sslobj(self) -> "SSLSocket":
@@ -245,26 +408,6 @@ class SSLSocket(Socket):
     def pending(self) -> int:
         return len(self._peeked)
 
-    def getpeercert(self, binary_form: bool = False) -> Any:
-        """The decoded form has only the name that the host has checked."""
-        self.do_handshake()
-        if binary_form:
-            return self._certificate
-        try:
-            name = "IP Address", str(ipaddress.ip_address(self.server_hostname or ""))
-        except ValueError:
-            name = "DNS", self.server_hostname or ""
-        return {"subjectAltName": (name,)}
-
-    def selected_alpn_protocol(self) -> None:
-        """The host offers none."""
-
-    def version(self) -> None:
-        """The host does not say."""
-
-    def cipher(self) -> None:
-        """The host does not say."""
-
     def _streams(self) -> tuple[Reader, Writer]:
         self.do_handshake()
         return super()._streams()
@@ -275,11 +418,7 @@ class SSLSocket(Socket):
         except BlockingIOError:
             raise SSLWantReadError(SSL_ERROR_WANT_READ, "the read would block") from None
         except ConnectionResetError as error:
-            # WASI has only text for these. TLS 1.3 refuses a client after the handshake.
-            if "fatal alert" in str(error):
-                raise SSLCertVerificationError(SSL_ERROR_SSL, error.strerror) from None
-            if "close_notify" not in str(error):
-                raise
+            _raise_unless_ragged_end(error)
             if self._suppress_ragged_eofs:
                 return b""
             raise SSLEOFError(SSL_ERROR_EOF, error.strerror) from None

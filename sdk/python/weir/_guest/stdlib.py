@@ -22,6 +22,7 @@ def install() -> None:
     vars(hashlib).setdefault("pbkdf2_hmac", pbkdf2.pbkdf2_hmac)
     _install_select()
     _install_http()
+    _install_asyncio()
 
 
 def _install_select() -> None:
@@ -50,3 +51,10 @@ def _install_http() -> None:
         return http.send(request)
 
     urllib.request.AbstractHTTPHandler.do_open = do_open  # type: ignore[assignment,method-assign]
+
+
+def _install_asyncio() -> None:
+    # asyncio looks for `ssl` when it is imported.
+    from . import loop
+
+    loop.install()
