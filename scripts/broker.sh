@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Runs a private message broker for tests, on a free port of 127.0.0.1.
 #
-#   scripts/broker.sh install           puts both into the cache folder, if they are missing
+#   scripts/broker.sh install           puts all into the cache folder, if they are missing
 #   scripts/broker.sh serve mosquitto   starts one, and prints its host:port. Exits when stdin closes
 #   scripts/broker.sh serve rabbitmq    the same; the user and the password are `guest`
+#   scripts/broker.sh serve nats DIR    the same, with JetStream and TLS; it writes its certificates into DIR
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -11,6 +12,12 @@ start_mosquitto() {
   printf 'listener %s 127.0.0.1\nallow_anonymous true\nuser %s\n' "$port" "$(id -un)" > mosquitto.conf
   mosquitto -c mosquitto.conf &
   pids+=($!) ready=running
+}
+
+start_nats() { # DIR
+  certificates "$1"
+  nats-server --addr 127.0.0.1 --port "$port" --jetstream --store_dir "$folder" --tls --tlscert "$1/server.pem" --tlskey "$1/server.key" &
+  pids+=($!) ready='Server is ready'
 }
 
 # Erlang's port mapper would outlive a server that starts it.
@@ -27,13 +34,14 @@ start_rabbitmq() {
   pids+=($!) ready='Server startup complete'
 }
 
-serve() { # BROKER
+serve() { # BROKER [DIR]
   tools "$1"
   port=$(free_port) folder=$(mktemp -d) pids=()
   trap 'kill "${pids[@]}" 2>/dev/null; wait; rm -rf "$folder"' EXIT
   cd "$folder"
   case $1 in
     mosquitto) start_mosquitto ;;
+    nats) start_nats "$2" ;;
     *) start_rabbitmq ;;
   esac > log 2>&1 < /dev/null
   until grep -q "$ready" log; do
@@ -45,7 +53,8 @@ serve() { # BROKER
 }
 
 case $* in
-  install) tools mosquitto rabbitmq ;;
+  install) tools mosquitto nats rabbitmq ;;
   'serve mosquitto' | 'serve rabbitmq') serve "$2" ;;
-  *) die "usage: broker.sh install | serve mosquitto | serve rabbitmq" ;;
+  'serve nats '*) serve nats "$(realpath "$3")" ;;
+  *) die "usage: broker.sh install | serve mosquitto | serve rabbitmq | serve nats DIR" ;;
 esac

@@ -72,6 +72,7 @@ for tool; do
     docker-registry) has docker-registry || from_debian usr/bin/docker-registry docker-registry ;;
     mdbook) has_version 0.5 mdbook --version || from_conda_forge mdbook mdbook=0.5 ;;
     mosquitto) has mosquitto || from_debian usr/sbin/mosquitto mosquitto ;;
+    nats) has nats-server || from_debian usr/sbin/nats-server nats-server ;;
     patchelf) has patchelf || from_debian usr/bin/patchelf patchelf ;;
     pgbouncer) has pgbouncer || from_debian usr/sbin/pgbouncer pgbouncer ;;
     prometheus | promtool) has "$tool" || from_debian "usr/bin/$tool" prometheus ;;

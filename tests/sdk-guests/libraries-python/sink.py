@@ -1,10 +1,10 @@
 """Tries one library of docs/reference/libraries.md in `open`, and logs the result."""
 
-import asyncio
 import importlib
 import os
 import sqlite3
 import time
+import urllib.request
 import zoneinfo
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -13,11 +13,11 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import amqp
+import async_trials
 import boto3
 import dateutil.tz
 import elasticsearch
 import httpx
-import nats
 import paho.mqtt.client as mqtt
 import pg8000.native
 import pika
@@ -96,12 +96,15 @@ def with_sqlalchemy(url: str) -> Any:
     return engine.connect().scalar(sqlalchemy.text(USES_TLS))
 
 
+def with_empty_post(url: str) -> Any:
+    return urllib.request.urlopen(urllib.request.Request(url, method="POST")).status
+
+
 TRIALS: dict[str, Callable[[str], Any]] = {
     "amqp": with_amqp,
     "boto3": with_boto3,
     "elasticsearch": with_elasticsearch,
     "httpx": lambda url: post(httpx, url),
-    "nats-py": lambda url: asyncio.run(nats.connect(url)),
     "paho-mqtt": with_paho,
     "paho-mqtt in a thread": lambda url: mqtt_client(url).loop_start(),
     "pg8000": lambda url: pg8000.native.Connection(**login(url)).run(USES_TLS)[0][0],
@@ -114,10 +117,13 @@ TRIALS: dict[str, Callable[[str], Any]] = {
     "PyYAML": lambda _: yaml.safe_load(yaml.safe_dump(TEXT)),
     "redis": lambda url: redis.from_url(url, decode_responses=True).echo(TEXT),
     "requests": lambda url: post(requests, url),
+    "requests with NaN": lambda url: requests.post(url, json=float("nan")),
     "SQLAlchemy": with_sqlalchemy,
     "sqlite3": lambda _: sqlite3.connect(":memory:").execute("select ?", [TEXT]).fetchone()[0],
     "tzdata": lambda _: zoneinfo.ZoneInfo("Europe/Berlin").tzname(SUMMER),
+    "urllib without a body": with_empty_post,
     "urllib3": lambda url: urllib3.request("POST", url, body=TEXT).data.decode(),
+    **async_trials.TRIALS,
 }
 
 
@@ -129,16 +135,23 @@ class Config:
 
 @weir.export
 class Libraries(weir.Keyed):
-    """Stores records in the SQLite database at `url`."""
+    """Stores records in the SQLite database at `url`, or publishes them to NATS."""
 
     name = "libraries-python"
 
     def open(self, config: Config, setup: weir.Setup) -> weir.Profile:
         self.url = config.url
+        self.stream = async_trials.Stream(config.url) if config.library == "nats-py" else None
         weir.warn(f"result: {TRIALS[config.library](config.url)}")
         return weir.Profile("libraries")
 
     def put(self, batch: weir.Batch) -> None:
+        if self.stream:
+            self.stream.put(batch)
+        else:
+            self.store(batch)
+
+    def store(self, batch: weir.Batch) -> None:
         with sqlite3.connect(self.url) as database:
             # A small cache makes an open transaction change the file.
             database.execute("pragma cache_size = 1")

@@ -1,5 +1,8 @@
 //! Each row of docs/reference/libraries.md is true. The sinks are `tests/sdk-guests/libraries-*`,
-//! and `library-results.txt` in that folder has a copy of the rows.
+//! and `library-results.txt` in that folder has a copy of the rows. The module `rust` makes its
+//! own sink.
+
+mod rust;
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -7,7 +10,7 @@ use std::process::Command;
 use serde_json::json;
 use weir_tests::clickhouse::{self, ClickHouse};
 use weir_tests::database::Database;
-use weir_tests::host::{Host, says, weir};
+use weir_tests::host::{Host, PATIENCE, says, weir};
 use weir_tests::mysql::Flavor;
 use weir_tests::project::Project;
 use weir_tests::s3::Store;
@@ -49,6 +52,22 @@ impl Target {
         }
     }
 
+    /// For a server whose script has written its certificates into the project's folder.
+    fn with_tls(start: &str, server: &Served, path: &str, project: &Project) -> Self {
+        let address = server.address.replace("127.0.0.1", "localhost");
+        Self {
+            ca_file: Some(project.join("ca.pem")),
+            ..Self::at(start, &address, path)
+        }
+    }
+
+    fn without_ca_file(&self) -> Self {
+        Self {
+            ca_file: None,
+            ..self.clone()
+        }
+    }
+
     fn bucket() -> Self {
         let bucket = Store::MinIo.bucket();
         Self::at("http://", &bucket.address(), &format!("/{}", bucket.name))
@@ -84,60 +103,82 @@ fn stand_in(path: &'static str, reply: Reply) -> Webhook {
     webhook
 }
 
+fn sink(language: &str, library: &str, target: &Target) -> serde_json::Value {
+    let mut grant = json!({ "tcp": [target.address], "http": [target.address] });
+    if let Some(file) = &target.ca_file {
+        grant["ca_file"] = json!(file);
+    }
+    json!({
+        "plugin": format!("libraries-{}", language.to_lowercase()),
+        "config": { "library": library, "url": target.url },
+        "grant": grant,
+    })
+}
+
 /// Opens the sink once. Returns whether that succeeded, and all that Weir said.
-async fn open(
-    language: &str,
-    library: &str,
-    Target {
-        url,
-        address,
-        ca_file,
-    }: &Target,
-) -> (bool, String) {
-    let (project, mut grant) = (
-        Project::default(),
-        json!({ "tcp": [address], "http": [address] }),
-    );
-    ca_file
-        .iter()
-        .for_each(|file| grant["ca_file"] = json!(file));
-    let sink = json!({ "plugin": format!("libraries-{}", language.to_lowercase()), "config": { "library": library, "url": url }, "grant": grant });
+async fn open(language: &str, library: &str, target: &Target) -> (bool, String) {
+    let sink = sink(language, library, target);
     let pipeline = format!(
         "orders: {{ source: {{ generate: {{}} }}, delivery: at-least-once, sinks: {{ out: {sink} \
          }} }}"
     );
-    let end = weir(
-        &project.config(&paths::test_guests(), &pipeline),
-        &["check", "--connect"],
-    )
-    .await;
+    let project = Project::default();
+    let config = project.config(&paths::test_guests(), &pipeline);
+    let end = weir(&config, &["check", "--connect"]).await;
     (end.code == Some(0), end.stdout + &end.stderr)
 }
 
-/// `trial` gives a library's target, and the result that the sink must log.
-async fn rows_are_true(language: &str, trial: impl Fn(&str) -> (Target, &'static str)) {
+/// Returns the library and the claimed result of each row of a language.
+fn rows(language: &str) -> Vec<(String, String)> {
     let file = paths::root().join("tests/sdk-guests/library-results.txt");
-    let results = std::fs::read_to_string(file).unwrap();
-    let rows: Vec<_> = results
-        .lines()
-        .filter_map(|line| line.strip_prefix(&format!("{language} | ")))
-        .collect();
+    let mut rows = Vec::new();
+    for line in std::fs::read_to_string(file).unwrap().lines() {
+        if let Some(row) = line.strip_prefix(&format!("{language} | ")) {
+            let (library, claim) = row.split_once(" | ").unwrap();
+            rows.push((library.to_owned(), claim.to_owned()));
+        }
+    }
+    rows
+}
+
+async fn rows_are_true(language: &str, trial: impl Fn(&str) -> (Target, &'static str)) {
+    claims_are_true(language, &rows(language), trial).await;
+}
+
+/// `trial` gives a library's target, and the result that the sink must log.
+async fn claims_are_true(
+    language: &str,
+    rows: &[(String, String)],
+    trial: impl Fn(&str) -> (Target, &'static str),
+) {
     let mut wrong = Vec::new();
-    for row in &rows {
-        let (library, claim) = row.split_once(" | ").unwrap();
-        let ((target, result), works) = (trial(library), claim == "works");
+    for (library, claim) in rows {
+        let (target, result) = trial(library);
+        let works = claim == "works";
+        let expected = match works {
+            true => format!("result: {result}"),
+            false => claim.clone(),
+        };
         let (has_opened, said) = open(language, library, &target).await;
-        if has_opened != works
-            || !said.contains(&if works {
-                format!("result: {result}")
-            } else {
-                claim.to_owned()
-            })
-        {
+        if has_opened != works || !said.contains(&expected) {
             wrong.push(format!("{library}: {said}"));
         }
     }
     assert!(!rows.is_empty() && wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// The target is a server with TLS, whose authority this takes out of the grant.
+async fn an_unknown_authority_is_refused(language: &str, library: &str, target: &Target) {
+    let (_, said) = open(language, library, &target.without_ca_file()).await;
+    says(&said, &["plugin-refused", "ca_file"]);
+}
+
+async fn an_empty_post_has_a_length(language: &str, library: &str) {
+    let webhook = Webhook::start();
+    webhook.reply(|_, _| Reply::status(204, ""));
+    let target = Target::at("http://", &webhook.address, "/commit");
+    says(&open(language, library, &target).await.1, &["result: 204"]);
+    assert_eq!(webhook.requests()[0].header("content-length"), Some("0"));
 }
 
 async fn statuses_have_their_kinds(language: &str, library: &str) {
@@ -177,12 +218,21 @@ async fn the_libraries_of_python() {
         Reply::Answer(200, headers, r#"{"errors":false}"#.to_owned()),
     );
     let mqtt = Target::at("mqtt://", &mosquitto.address, "");
+    let of_nats = Project::default();
+    let nats_server = Served::start(
+        script("broker.sh")
+            .args(["serve", "nats"])
+            .arg(of_nats.path()),
+    );
+    let nats = Target::with_tls("tls://", &nats_server, "", &of_nats);
     rows_are_true("Python", |library| match library {
+        "asyncio" => (Target::https(&project), "ok+ok"),
+        "nats-py" => (nats.clone(), "0 messages"),
         "amqp" | "pika" => (Target::at("amqp://", &rabbitmq.address, ""), TEXT),
         "elasticsearch" => (Target::at("http://", &elasticsearch.address, ""), "False"),
         "paho-mqtt" => (mqtt.clone(), TEXT),
         "boto3" => (Target::bucket(), TEXT),
-        "httpx" | "requests" | "urllib3" => (Target::https(&project), "ok"),
+        "aiohttp" | "httpx" | "requests" | "urllib3" => (Target::https(&project), "ok"),
         "pg8000" | "SQLAlchemy" => (Target::postgres(&postgres), "true"),
         "PyMySQL" => (Target::database(&mariadb), TEXT),
         "redis" => (Target::at("redis://", &valkey.address, ""), TEXT),
@@ -190,22 +240,17 @@ async fn the_libraries_of_python() {
         _ => (Target::none(), TEXT),
     })
     .await;
-    for library in ["httpx", "requests"] {
+    for library in ["aiohttp", "httpx", "httpx with asyncio", "requests"] {
         statuses_have_their_kinds("Python", library).await;
-        says(
-            &open(
-                "Python",
-                library,
-                &Target {
-                    ca_file: None,
-                    ..Target::https(&project)
-                },
-            )
-            .await
-            .1,
-            &["plugin-refused", "ca_file"],
-        );
+        an_unknown_authority_is_refused("Python", library, &Target::https(&project)).await;
     }
+    let (_, said) = open("Python", "httpx with asyncio", &Target::https(&project)).await;
+    says(&said, &["result: ok"]);
+    let (_, said) = open("Python", "requests with NaN", &Target::https(&project)).await;
+    says(&said, &["plugin-broken", "JSON has no NaN"]);
+    an_empty_post_has_a_length("Python", "urllib without a body").await;
+    asyncio_leaves_no_work_behind(&nats).await;
+    jetstream_gets_each_record(&nats).await;
     says(
         &open(
             "Python",
@@ -221,6 +266,40 @@ async fn the_libraries_of_python() {
         &["needs threads", "`loop` in place of"],
     );
     sqlite_rolls_back_after_a_kill().await;
+}
+
+async fn asyncio_leaves_no_work_behind(nats: &Target) {
+    let (_, said) = open("Python", "asyncio without await", nats).await;
+    says(
+        &said,
+        &["plugin-broken", "async_trials.py:", "Await each task"],
+    );
+    let (_, said) = open("Python", "nats-py without close", nats).await;
+    says(&said, &["plugin-broken", "Close the client"]);
+
+    let server = Server::start(&Project::default(), false);
+    let target = Target::at("tcp://", &format!("localhost:{}", server.port), "");
+    let (has_opened, said) = open("Python", "asyncio without drain", &target).await;
+    assert!(has_opened, "{said}");
+    let line = server.received.recv_timeout(PATIENCE).unwrap();
+    assert_eq!(line.len(), TEXT.len() * 100_000);
+}
+
+/// The sink keeps one event loop and one connection across the calls of many checkpoints.
+async fn jetstream_gets_each_record(nats: &Target) {
+    let project = Project::default();
+    let sink = sink("Python", "nats-py", nats);
+    let pipeline = format!(
+        "orders: {{ source: {{ generate: {{ records: 1000 }} }}, checkpoint: {{ records: 100 }}, \
+         sinks: {{ out: {sink} }} }}"
+    );
+    project.config(&paths::test_guests(), &pipeline);
+    let log = project.run(0).await;
+    assert!(!log.contains("plugin-"), "{log}");
+    says(
+        &open("Python", "nats-py", nats).await.1,
+        &["result: 1000 messages"],
+    );
 }
 
 async fn sqlite_rolls_back_after_a_kill() {

@@ -16,7 +16,7 @@ use weir_tests::{letters, paths};
 /// Answers one request on each connection, until the test ends.
 pub(super) struct Server {
     pub(super) port: u16,
-    received: mpsc::Receiver<String>,
+    pub(super) received: mpsc::Receiver<String>,
 }
 
 impl Server {
