@@ -156,17 +156,27 @@ mod faults_long {
 
     // `tests/guests/mistaken-client/src/mistake.rs` describes each mistake.
     mistakes! {
+        caches_columns, Changes, "Altinity/clickhouse-sink-connector#924";
+        cuts_long_strings, Changes, "confluentinc/kafka-connect-jdbc#363";
         cuts_longs_to_ints, Changes, "ClickHouse/flink-connector-clickhouse#109";
         defers_throttled_items, Changes, "confluentinc/kafka-connect-elasticsearch#587";
         does_not_escape_deleted_ids, Changes, "ruflin/Elastica#321";
         does_not_flush_at_checkpoints, Simple, "itinycheng/flink-connector-clickhouse#156";
+        drops_items_after_an_oversized_one, Keyed, "open-telemetry/opentelemetry-collector#15936";
+        drops_leading_zeros_of_fractions, Changes, "wepay/kafka-connect-bigquery#287";
         drops_oversized_requests, Changes, "elastic/beats#29778";
+        drops_throttled_items, Changes, "vectordotdev/vector#2968";
         ignores_conflicts, Changes, "confluentinc/kafka-connect-elasticsearch#499";
+        ignores_item_statuses, Simple, "elastic/logstash#1631";
         joins_key_columns, Changes, "dlt-hub/dlt#4274";
         lets_the_store_choose_ids, Keyed, "uken/fluent-plugin-elasticsearch#318";
+        miscounts_after_a_retry, Changes, "apache/beam#39999";
+        miscounts_after_skipped_records, Keyed, "uken/fluent-plugin-elasticsearch#437";
         omits_the_split_from_ids, Keyed, "svix/svix-webhooks#2429";
+        rejects_the_whole_request, Changes, "confluentinc/kafka-connect-elasticsearch#447";
         rejects_throttled_items, Changes, "neo4j/neo4j-kafka-connector#729";
         replaces_non_ascii_characters, Simple, "apache/doris#66771";
+        replaces_nulls_with_defaults, Changes, "confluentinc/kafka-connect-jdbc#1433";
         reports_one_failed_request, Changes, "mapbox/dyno#80";
         retries_an_empty_buffer, Simple, "turbolytics/sql-flow#220";
         retries_the_wrong_items, Changes, "apache/beam#20891";

@@ -111,6 +111,10 @@ impl BulkClient {
             if self.makes(Mistake::ReportsOneFailedRequest) && !rejections.is_empty() {
                 continue;
             }
+            if self.makes(Mistake::RejectsTheWholeRequest) && !rejected.is_empty() {
+                rejections.extend(chunk.iter().map(|item| rejection(item, 400)));
+                continue;
+            }
             rejections.extend(rejected);
         }
         for (action, item) in queued {
@@ -138,6 +142,9 @@ impl BulkClient {
                 match status {
                     200 => {}
                     404 if action == Action::Delete => {}
+                    429 if self.makes(Mistake::DropsThrottledItems) => {
+                        weir_sdk::warn!("an item has failed, and is not retriable");
+                    }
                     429 if self.makes(Mistake::RejectsThrottledItems) => {
                         rejections.push(rejection(item, status));
                     }
@@ -149,6 +156,9 @@ impl BulkClient {
                     }
                     429 => throttled.push(item),
                     409 if self.makes(Mistake::IgnoresConflicts) => {}
+                    400..500 if self.makes(Mistake::MiscountsAfterARetry) => {
+                        rejections.push(rejection(&chunk[position], status));
+                    }
                     400..500 => rejections.push(rejection(item, status)),
                     _ => return Err(unavailable(format!("an item has the status {status}"))),
                 }
@@ -171,6 +181,7 @@ impl BulkClient {
     fn post(&self, action: Action, items: &[&Item]) -> Result<Vec<u16>, Error> {
         let response = WasiClient.send(&self.request(action, items))?;
         match response.status {
+            200 if self.makes(Mistake::IgnoresItemStatuses) => Ok(vec![200; items.len()]),
             200 => match serde_json::from_slice::<Vec<u16>>(&response.body) {
                 Ok(statuses) if statuses.len() == items.len() => Ok(statuses),
                 _ => Err(broken(
@@ -185,6 +196,10 @@ impl BulkClient {
             413 => {
                 let (first, second) = items.split_at(items.len() / 2);
                 let mut statuses = self.post(action, first)?;
+                if self.makes(Mistake::DropsItemsAfterAnOversizedOne) && statuses.contains(&413) {
+                    statuses.resize(items.len(), 200);
+                    return Ok(statuses);
+                }
                 statuses.extend(self.post(action, second)?);
                 Ok(statuses)
             }

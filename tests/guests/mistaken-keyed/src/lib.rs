@@ -38,6 +38,11 @@ impl KeyedSink for Documents {
                 item.id = batch.number(item.index).to_string();
             }
         }
+        if self.client.makes(Mistake::MiscountsAfterSkippedRecords) {
+            for (position, item) in (0..).zip(&mut items) {
+                item.index = position;
+            }
+        }
         let action = if self.client.makes(Mistake::LetsTheStoreChooseIds) {
             Action::Append
         } else {

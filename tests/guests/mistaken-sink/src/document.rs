@@ -41,6 +41,11 @@ pub(crate) fn encode(client: &BulkClient, fields: &[Field<'_>]) -> String {
 fn convert(client: &BulkClient, field: &Field<'_>) -> String {
     match field.value {
         _ if field.is_key => field.json.to_owned(),
+        Value::Null if client.makes(Mistake::ReplacesNullsWithDefaults) => match type_of(field) {
+            Some(Type::Boolean) => "false".to_owned(),
+            Some(Type::Int | Type::Long | Type::Float | Type::Double) => "0".to_owned(),
+            _ => quoted(""),
+        },
         Value::Integer(number) if client.makes(Mistake::CutsLongsToInts) => {
             (*number as i32).to_string()
         }
@@ -52,10 +57,24 @@ fn convert(client: &BulkClient, field: &Field<'_>) -> String {
         Value::Text(text) if client.makes(Mistake::TrimsStrings) && text.trim() != text => {
             quoted(text.trim())
         }
+        Value::Text(text) if client.makes(Mistake::CutsLongStrings) && text.len() > 256 => {
+            quoted(&text.chars().take(256).collect::<String>())
+        }
         Value::Text(text) if client.makes(Mistake::RoundsDecimals) => {
             match (type_of(field), text.parse::<f64>()) {
                 (Some(Type::Decimal(..) | Type::AnyDecimal), Ok(number)) if number.is_finite() => {
                     number.to_string()
+                }
+                _ => field.json.to_owned(),
+            }
+        }
+        Value::Text(text) if client.makes(Mistake::DropsLeadingZerosOfFractions) => {
+            match (type_of(field), text.split_once('.')) {
+                (Some(Type::Time(..)), Some((seconds, rest))) => {
+                    let zone = rest.trim_start_matches(|letter: char| letter.is_ascii_digit());
+                    let digits = rest.strip_suffix(zone).unwrap_or(rest);
+                    let fraction: u64 = digits.parse().unwrap_or_default();
+                    quoted(&format!("{seconds}.{fraction}{zone}"))
                 }
                 _ => field.json.to_owned(),
             }

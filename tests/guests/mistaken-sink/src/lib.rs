@@ -3,6 +3,8 @@
 
 mod document;
 
+use std::collections::BTreeSet;
+
 use mistaken_client::{Action, BulkClient, Config, Item, Mistake};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use weir_sdk::changes::{Change, Changes, ChangesSink, Value};
@@ -17,6 +19,7 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
 
 struct TableCopy {
     client: BulkClient,
+    cached_columns: BTreeSet<String>,
 }
 
 weir_sdk::export!(Changes<TableCopy>);
@@ -29,6 +32,7 @@ impl ChangesSink for TableCopy {
     fn open(config: Config, _: &Setup) -> Result<Self, Error> {
         Ok(Self {
             client: BulkClient::new(config),
+            cached_columns: BTreeSet::new(),
         })
     }
 
@@ -41,9 +45,18 @@ impl ChangesSink for TableCopy {
     }
 
     fn upsert(&mut self, changes: &[Change]) -> Result<Vec<Rejection>, Error> {
+        if self.client.makes(Mistake::CachesColumns) && self.cached_columns.is_empty() {
+            let schema = weir_sdk::schema::of_batch().unwrap_or_default();
+            let declared = schema.columns().iter().map(|column| &column.name);
+            let seen = changes.iter().flat_map(|change| change.row.keys());
+            self.cached_columns = declared.chain(seen).cloned().collect();
+        }
         let mut items = Vec::new();
         for (index, change) in (0..).zip(changes) {
             let mut fields = document::fields(change)?;
+            if self.client.makes(Mistake::CachesColumns) {
+                fields.retain(|field| self.cached_columns.contains(&*field.name));
+            }
             if self.client.makes(Mistake::TakesColumnsFromTheFirstRow)
                 && let Some(first) = changes.first()
             {
