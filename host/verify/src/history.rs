@@ -87,7 +87,7 @@ struct Change {
 enum Action {
     #[default]
     Upsert,
-    /// An upsert that the target rejects, as the config's `refused` describes it.
+    /// An upsert that the target rejects. Its edits are the reason, or else the config's `refused`.
     Refused,
     /// A record without a value. A sink may store it or reject it.
     Null,

@@ -88,7 +88,6 @@ async fn run(config: &str, keys: &str, only: &[&str]) -> Verification {
         "--json",
     ];
     arguments.extend(only.iter().flat_map(|case| ["--only", case]));
-    arguments.extend(["--seed", "1"]);
     verify(&arguments).await
 }
 

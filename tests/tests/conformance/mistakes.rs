@@ -80,7 +80,7 @@ async fn run(
 }
 
 async fn assert_passes(pattern: Pattern) {
-    let run = run(pattern, None, Failures::Commands, &["--seed", "1"]).await;
+    let run = run(pattern, None, Failures::Commands, &[]).await;
     assert_eq!(run.code, Some(0), "\n{}{}", run.stdout, run.stderr);
     // The sink retries the few throttled items of the second entry by itself.
     for entry in ["entry 1", "entry 3", "no such entry"] {
@@ -90,14 +90,7 @@ async fn assert_passes(pattern: Pattern) {
 
 async fn assert_fails(test: &str, pattern: Pattern, source: &str) {
     let mistake = test.replace('_', "-");
-    let run = run(
-        pattern,
-        Some(&mistake),
-        Failures::Commands,
-        &["--seed", "1"],
-    )
-    .await;
-    println!("{}{}", run.stdout, run.stderr);
+    let run = run(pattern, Some(&mistake), Failures::Commands, &[]).await;
     assert_eq!(
         run.code,
         Some(7),
@@ -122,7 +115,7 @@ mod faults_long {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_described_response_finds_the_mistakes_about_one_item() {
-        let flags = ["--only", HISTORIES, "--seed", "1", "--json"];
+        let flags = ["--only", HISTORIES, "--json"];
         for (mistake, code) in [
             (None, 0),
             (Some("rejects-throttled-items"), 7),

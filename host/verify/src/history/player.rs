@@ -220,7 +220,7 @@ impl<'t> Player<'t> {
         let is_bad_data = |answer: &Result<(), ErrorClass>| *answer == Err(ErrorClass::BadData);
         let answer = match failure {
             None if has_refused => failed.is(
-                "the rejection of each record under `refused`, or the error bad-data",
+                "the rejection of each record that the target refuses, or the error bad-data",
                 is_bad_data,
             )?,
             None => failed.is("success: the records are valid", |_| false)?,

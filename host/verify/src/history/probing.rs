@@ -96,11 +96,40 @@ async fn fields(trial: &mut Trial, found: &mut Variations) -> Checked<bool> {
     }
     let unusual = variations::unusual_values(samples);
     found.values = accepted_edits(trial, unusual, "some unusual values").await?;
-    let long = variations::long_texts(samples);
+    let long = variations::LONG_TEXTS.map(|bytes| variations::long_text(samples, bytes));
+    let long = long.into_iter().flatten().collect();
     let mut long = accepted_edits(trial, long, "some long texts").await?;
     found.long_text = (!long.is_empty()).then(|| long.remove(0));
     found.values.extend(long);
+    found.oversized_text = oversized_text(trial).await?;
     Ok(true)
+}
+
+/// A text that nearly fills a batch, if the sink reports its record as bad.
+async fn oversized_text(trial: &mut Trial) -> Checked<Option<Edit>> {
+    let bytes = BatchCapacity::of(&trial.bench.profile).bytes.min(1 << 20) / 10 * 9;
+    let Some(edit) = variations::long_text(&trial.bench.samples, bytes) else {
+        return Ok(None);
+    };
+    let record = edited(trial, std::slice::from_ref(&edit));
+    if record.len() >= BatchCapacity::of(&trial.bench.profile).bytes {
+        return Ok(None);
+    }
+    let batches = trial.batches_of(&[record]);
+    // A server may close the connection of a request that is too large, which a sink cannot tell
+    // from an outage.
+    let outcome = match trial.offer(&batches).await {
+        Ok(offered) => offered.outcome,
+        Err(CaseExit::Breach(breach)) => OfferOutcome::Stopped(breach.answered),
+        Err(other) => return Err(other),
+    };
+    let what = format!("a text of {bytes} bytes");
+    settle(trial, &format!("after a record with {what}")).await?;
+    if let OfferOutcome::Stopped(reason) = outcome {
+        trial.bench.skip(what, not_accepted(&reason));
+        return Ok(None);
+    }
+    Ok(outcome.objection().is_some().then_some(edit))
 }
 
 /// The edits that the sink accepts. The target must show their values unchanged.

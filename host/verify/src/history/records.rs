@@ -127,7 +127,9 @@ impl RecordMaker {
                 false => row.bytes(),
             };
         }
-        if let (Action::Refused, Some(refused)) = (change.action, &bench.refused) {
+        if let (Action::Refused, Some(refused)) = (change.action, &bench.refused)
+            && change.edits.is_empty()
+        {
             bytes = refused_record(refused, &bytes);
         }
         let key = bench.samples.copy().and_then(|table| table.key_of(&bytes));

@@ -28,13 +28,18 @@ const EPOCH_SIMPLIFICATIONS: [fn(&mut Epoch); 4] = [
 
 /// Each of these makes a change more ordinary.
 const CHANGE_SIMPLIFICATIONS: [fn(&mut Change); 5] = [
-    |change| change.edits.clear(),
+    |change| {
+        if change.action != Action::Refused {
+            change.edits.clear();
+        }
+    },
     |change| change.is_reversed = false,
     |change| change.version = VersionOrder::Newer,
     |change| change.key.similar = None,
     |change| {
         if matches!(change.action, Action::Refused | Action::Null) {
             change.action = Action::Upsert;
+            change.edits.clear();
         }
     },
 ];

@@ -14,7 +14,7 @@ use crate::table::{TestRow, values};
 /// The most fields that are set to null or left out. Each can cost an epoch.
 const MAX_OPTIONAL_FIELDS: usize = 32;
 /// The lengths of long texts, longest first. They exceed the usual limits of 65,535, 4,000 and 255.
-const LONG_TEXTS: [usize; 3] = [70_000, 5_000, 300];
+pub(super) const LONG_TEXTS: [usize; 3] = [70_000, 5_000, 300];
 
 /// Changes one field of an ordinary record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub(super) struct Variations {
     pub(super) values: Vec<Edit>,
     /// The longest text that the sink accepts.
     pub(super) long_text: Option<Edit>,
+    /// A text that is too long for the target, although it fits into a batch.
+    pub(super) oversized_text: Option<Edit>,
     /// The indexes of the pairs of similar keys that the sink accepts.
     pub(super) key_pairs: Vec<usize>,
     /// The most records in one batch.
@@ -95,16 +97,13 @@ pub(super) fn unusual_values(samples: &Samples) -> Vec<Edit> {
     edits
 }
 
-/// Long texts for the first text field, longest first.
-pub(super) fn long_texts(samples: &Samples) -> Vec<Edit> {
+/// A text of about this many bytes for the first text field, if there is such a field.
+pub(super) fn long_text(samples: &Samples, bytes: usize) -> Option<Edit> {
     let fields = typed_fields(samples);
-    let Some(column) = fields.iter().find(|it| it.kind == Some(Type::String)) else {
-        return Vec::new();
-    };
+    let column = fields.iter().find(|it| it.kind == Some(Type::String))?;
     // Each "ü" has two bytes, so a sink that counts characters gets the length wrong.
-    let text = |bytes: usize| format!(r#""{}""#, "long üüü".repeat(bytes / 11));
-    let edit = |bytes| Edit::new(&column.name, Some(&text(bytes)));
-    LONG_TEXTS.map(edit).into()
+    let text = format!(r#""{}""#, "long üüü".repeat(bytes / 11));
+    Some(Edit::new(&column.name, Some(&text)))
 }
 
 /// The first field of each known type. Without `types`, a value must arrive in its original JSON

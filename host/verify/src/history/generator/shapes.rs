@@ -154,11 +154,14 @@ impl Generator<'_> {
                 batches.push(self.batch_for(&new, Mix::default()));
                 batches.push(self.batch_for(many, Mix::default()));
                 if size > 1 && self.varies(Dimension::Refusals) {
-                    let mix = Mix {
-                        refusals: 0.2,
-                        ..Mix::default()
-                    };
-                    batches.push(self.batch_for(many, mix));
+                    // With the larger share, an item that fails at first is refused in its retry.
+                    for refusals in [0.2, 0.8] {
+                        let mix = Mix {
+                            refusals,
+                            ..Mix::default()
+                        };
+                        batches.push(self.batch_for(many, mix));
+                    }
                 }
             }
             if failure.only != Some(Operation::Upserts) && self.varies(Dimension::Deletes) {
@@ -194,6 +197,7 @@ impl Generator<'_> {
         self.push_with(vec![changes], event);
         if self.varies(Dimension::Fields) {
             self.wide_batch(&keys);
+            self.oversized_record(&keys);
         }
         if self.varies(Dimension::Deletes) {
             let deletes = self.deletes_for(&keys);
@@ -220,6 +224,20 @@ impl Generator<'_> {
             let mut batch = self.batch_for(keys, Mix::default());
             for change in &mut batch.changes {
                 change.edits = vec![long_text.clone()];
+            }
+            self.push(vec![batch]);
+        }
+    }
+
+    /// A batch in which one record is too large for the target.
+    fn oversized_record(&mut self, keys: &[Key]) {
+        if let Some(oversized_text) = &self.variations.oversized_text {
+            let (keys, _) = keys.split_at(WIDE_BATCH.min(keys.len()));
+            let mut batch = self.batch_for(keys, Mix::default());
+            let position = self.rng.usize(..=keys.len() / 2);
+            if let Some(change) = batch.changes.get_mut(position) {
+                change.action = Action::Refused;
+                change.edits = vec![oversized_text.clone()];
             }
             self.push(vec![batch]);
         }
