@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use weir_formats::changes::DELETED;
 use weir_formats::json;
 
 use crate::{Batch, ColumnBuilder, Framing};
@@ -19,8 +18,6 @@ pub struct Request {
     pub number: u32,
     /// The fields of the new schema that have a default, each with that default as JSON.
     pub defaults: Vec<(String, String)>,
-    /// The fields that are null in the first insert or update with the new schema.
-    pub null_at_first: Vec<String>,
     /// The fields that earlier migrations have removed.
     pub removed_earlier: Vec<String>,
     /// If false, the sink should continue where it would stop, and report a doubt instead.
@@ -104,19 +101,6 @@ pub type NewNames = BTreeMap<String, Option<String>>;
 pub fn field_names(record: &[u8]) -> Vec<String> {
     let members = json::members(record).into_iter().flatten();
     members.map(|(name, _)| name.into_owned()).collect()
-}
-
-/// The fields that are null in the first of these changes that is no delete. A delete may lack
-/// values that its row has had.
-pub fn null_in_first_row<'a>(mut changes: impl Iterator<Item = &'a [u8]>) -> Vec<String> {
-    let names_with = |record: &[u8], value: &str| {
-        let members = json::members(record).into_iter().flatten();
-        let found = members.filter(|(_, written)| *written == value);
-        Vec::from_iter(found.map(|(name, _)| name.into_owned()))
-    };
-    let is_delete = |record: &[u8]| names_with(record, "true").iter().any(|it| it == DELETED);
-    let first = changes.find(|record| !is_delete(record));
-    first.map_or_else(Vec::new, |record| names_with(record, "null"))
 }
 
 /// Returns the batch with other names in its JSON records. `names_of` gives the changes for one

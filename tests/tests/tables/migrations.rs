@@ -183,19 +183,15 @@ mod on_postgres {
         assert_eq!(job.marks().await, ["at"]);
     }
 
-    /// Debezium reports no default for an array, so only the first event can show that there is none.
+    /// Debezium reports no default for an array. The application may write a null into a column
+    /// whose default has filled all older rows.
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_new_array_is_marked_only_if_its_first_event_has_a_value() {
+    async fn a_new_array_is_marked_even_if_its_first_event_has_a_null() {
         let mut job = Job::new(Kind::Postgres, &json!({}), 1);
         job.send(inserts("n int", &[json!({ "id": 0, "n": 1 })]));
-        let rows = [json!({ "id": 2 }), json!({ "id": 4, "a": [1] })];
-        job.send(inserts("n int; a list", &rows));
+        job.send(inserts("n int; a list", &[json!({ "id": 2 })]));
         assert_eq!(job.run().await, None);
-        assert_eq!(job.marks().await, [""; 0]);
-        let row = json!({ "id": 6, "b": [] });
-        job.send(inserts("n int; a list; b list", &[row]));
-        assert_eq!(job.run().await, None);
-        assert_eq!(job.marks().await, ["b"]);
+        assert_eq!(job.marks().await, ["a"]);
     }
 
     #[tokio::test(flavor = "multi_thread")]

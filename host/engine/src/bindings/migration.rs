@@ -23,8 +23,6 @@ type Fallible<T> = (Result<T, Failure>,);
 struct RawRequest {
     number: u32,
     defaults: Pairs,
-    #[component(name = "null-at-first")]
-    null_at_first: Vec<String>,
     #[component(name = "removed-earlier")]
     removed_earlier: Vec<String>,
     #[component(name = "may-stop")]
@@ -109,7 +107,6 @@ impl Migrations {
         let request = RawRequest {
             number: request.number,
             defaults: request.defaults,
-            null_at_first: request.null_at_first,
             removed_earlier: request.removed_earlier,
             may_stop: request.may_stop,
             renamed: request.answers.renamed,

@@ -86,7 +86,6 @@ pub(crate) struct NewSchema {
     pub(crate) table: String,
     pub(crate) schema: StoredSchema,
     pub(crate) defaults: Vec<(String, String)>,
-    pub(crate) null_at_first: Vec<String>,
     pub(crate) split: SplitId,
     pub(crate) record: u64,
     pub(crate) timestamp: i64,
@@ -382,8 +381,8 @@ impl SchemaHistory {
             fields.retain(|field| earlier.contains(field));
         }
         for field in fields {
-            let reason = "records with an older schema, in which it differs, have arrived after \
-                          newer ones";
+            let reason =
+                "records with an older schema, in which it differs, have arrived after newer ones";
             self.doubt(sinks, &field, reason);
         }
         self.insert(place, new, BTreeMap::new());

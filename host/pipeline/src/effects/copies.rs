@@ -133,7 +133,7 @@ impl CopyTracker {
     }
 
     /// Notes the schema of a record that a lane has read. Returns that schema if it is new, so that
-    /// the record must wait for a migration. The caller must set its `null_at_first`.
+    /// the record must wait for a migration.
     pub(crate) fn unknown_schema(&self, batch: &Batch, index: u32) -> Option<NewSchema> {
         let schema = batch
             .schema_at(index)
@@ -145,7 +145,6 @@ impl CopyTracker {
                 table: self.table.clone(),
                 schema: StoredSchema::of(schema),
                 defaults: schema.details().defaults.clone(),
-                null_at_first: Vec::new(),
                 split: batch.split.clone(),
                 record,
                 timestamp: batch.timestamp(index),

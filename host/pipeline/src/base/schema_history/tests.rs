@@ -13,7 +13,6 @@ fn new(fields: &str, split: &str, record: u64) -> NewSchema {
     let columns = fields.split(' ').map(|name| Column::new(name, Type::Int));
     NewSchema {
         table: String::new(),
-        null_at_first: Vec::new(),
         schema: StoredSchema::of(&Schema::from_iter(columns)),
         defaults: Vec::new(),
         split: split.to_owned().try_into().unwrap(),

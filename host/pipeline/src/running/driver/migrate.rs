@@ -119,8 +119,8 @@ fn publish(progress: &Publisher, history: &SchemaHistory) {
 }
 
 /// Follows the migration that has begun, or else the oldest one for which a split waits, if that is
-/// due. `epoch` is the newest decided epoch, and all transactions must be committed. Returns whether
-/// a table has changed, so that the open instances may have an outdated view of it.
+/// due. `epoch` is the newest decided epoch, and all transactions must be committed. Returns
+/// whether a table has changed, so that the open instances may have an outdated view of it.
 pub(super) async fn follow(context: &GenerationContext, epoch: Epoch) -> Result<bool, Stop> {
     let all = context.effects.schemas.copies.as_ref();
     let Some(all) = all.filter(|_| context.endpoints.replayed_pipeline().is_none()) else {
@@ -213,7 +213,6 @@ async fn migrate_sink(
     let request = Request {
         number: history.next_number(),
         defaults: pending.new.defaults.clone(),
-        null_at_first: pending.new.null_at_first.clone(),
         removed_earlier: history.removed.iter().cloned().collect(),
         may_stop: context.settings.stops_at_migrations && !may_be_passed,
         answers: pending.answers.clone(),
@@ -254,7 +253,8 @@ async fn migrate_sink(
     }
 }
 
-/// Doubts each new column that has a value in its first event, because that may be a default.
+/// Doubts each new column, because it may have a default. A null in its first event does not rule
+/// that out: the application may have written that null.
 fn doubt_new_columns(
     history: &SchemaHistory,
     PendingMigration { new, answers, .. }: &PendingMigration,
@@ -266,9 +266,9 @@ fn doubt_new_columns(
     };
     for name in new.schema.fields().map(|field| &field.name) {
         let is_continued = previous.has(name) || applied.renamed.iter().any(|it| it.1 == *name);
-        if !is_continued && !new.null_at_first.contains(name) && !answers.kept.contains(name) {
-            let reason = "the events do not report defaults. The first one has a value for this \
-                          new column, and if that is a default, the older rows lack it";
+        if !is_continued && !answers.kept.contains(name) {
+            let reason = "the events do not report defaults, and if this new column has one, the \
+                          older rows lack it";
             applied.doubts.push((name.clone(), reason.to_owned()));
         }
     }

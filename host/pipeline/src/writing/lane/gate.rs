@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::{SinkId, SplitId};
-use weir_records::migration::null_in_first_row;
 use weir_records::schema::Fit;
 use weir_records::source::Read;
 
@@ -54,10 +53,7 @@ impl SchemaGate {
             };
             let shape = BatchShape::of(batch);
             let tracker = copies.and_then(|all| all.of_table(""));
-            let mut migration = tracker.and_then(|it| it.unknown_schema(batch, 0));
-            if let Some(new) = &mut migration {
-                new.null_at_first = null_in_first_row(batch.values().flatten());
-            }
+            let migration = tracker.and_then(|it| it.unknown_schema(batch, 0));
             (migration.is_some() || !passed.contains(&shape))
                 .then_some(HeldShape { shape, migration })
         });

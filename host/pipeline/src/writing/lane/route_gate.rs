@@ -6,7 +6,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::SplitId;
 use weir_records::Batch;
-use weir_records::migration::null_in_first_row;
 use weir_records::schema::Fit;
 use weir_records::source::Read;
 use weir_steps::route::TableReader;
@@ -165,15 +164,9 @@ impl HeldRecords {
             let Some(tracker) = copies.zip(name).and_then(|(all, name)| all.of_table(name)) else {
                 continue;
             };
-            let Some(mut new) = tracker.unknown_schema(batch, index) else {
+            let Some(new) = tracker.unknown_schema(batch, index) else {
                 continue;
             };
-            let is_alike = |(other, to): &(u32, &Destination)| {
-                matches!(to, Destination::Table(to) if *to == table)
-                    && batch.schema_at(*other).map(|it| it.id()) == Some(schema.id())
-            };
-            let alike = (0..).zip(destinations).filter(is_alike);
-            new.null_at_first = null_in_first_row(alike.filter_map(|(it, _)| batch.value(it)));
             match self.new_schemas.iter().find(|it| it.table == new.table) {
                 Some(first) if first.schema == new.schema => {}
                 None if tracker.has_no_rows() => self.new_schemas.push(new),

@@ -163,13 +163,11 @@ impl<'a> MigrationPlanner<'a> {
                 "this new column is required, but has no known default, so the older rows lack \
                  their value unless the source has updated them"
             }
-            // With a default, the first row after the migration would have a value.
-            Type::List(_) | Type::AnyDecimal
-                if !self.request.null_at_first.contains(&field.name) =>
-            {
+            // A null in the first event proves nothing, because the application may have written
+            // it.
+            Type::List(_) | Type::AnyDecimal => {
                 "Debezium does not report the default of an array or of a numeric without a scale. \
-                 The first event has a value for this new column, and if that is a default, the \
-                 older rows lack it"
+                 If this new column has a default, the older rows lack it"
             }
             _ => return,
         };

@@ -9,7 +9,6 @@ fn request() -> Request {
     Request {
         number: 2,
         defaults: Vec::new(),
-        null_at_first: Vec::new(),
         removed_earlier: Vec::new(),
         may_stop: true,
         renamed: Vec::new(),
@@ -164,14 +163,9 @@ fn a_column_that_returns_does_not_get_its_old_values() {
 }
 
 #[test]
-fn a_new_array_is_doubted_unless_its_first_value_is_null() {
+fn a_new_array_is_doubted() {
     let schemas = ["*id int", "*id int", "*id int; n list<int>"];
     assert_eq!(planned(&request(), schemas).unwrap(), "doubt n");
-    let null = Request {
-        null_at_first: vec!["n".to_owned()],
-        ..request()
-    };
-    assert_eq!(planned(&null, schemas).unwrap(), "");
 }
 
 #[test]
