@@ -102,11 +102,12 @@ impl<'t> Player<'t> {
             if is_copy || !self.trial.bench.plugin.is_deferred() {
                 self.trial.forget_uncommitted();
             }
-            // A later change can repair a wrong row, so a copy is checked after each epoch.
+            // A later change can repair a wrong row, so a copy is checked after each epoch. After a
+            // failed item, any sink is, because it may hold that item back for a later batch.
             let when = format!("after epoch {number} of the history");
             if number == history.epochs.len() {
                 self.trial.restart_after_check(&when).await?;
-            } else if is_copy || epoch.event.is_some() {
+            } else if is_copy || matches!(epoch.event, Some(Event::Failure(_))) {
                 self.trial.shows_exactly(&when).await?;
             }
         }
