@@ -306,7 +306,8 @@ impl PartFact {
         }
     }
 
-    fn stored_name(self) -> &'static str {
+    /// The word for this fact in a stored note. It never changes.
+    pub fn stored_name(self) -> &'static str {
         match self {
             Self::Split => "split",
             Self::Waits => "waits",

@@ -395,14 +395,11 @@ impl Effects {
     reason = "this is the place where the calls are made"
 )]
 pub(crate) async fn send(
-    lease: &Lease,
+    lease: Option<&Lease>,
     sender: &mut Sender,
     call: SendCall<'_>,
 ) -> Result<(), EffectError> {
-    lease
-        .ready()
-        .await
-        .map_err(|lost| EffectError::Forbidden(Stop::from_lease(lost)))?;
+    await_lease(lease).await.map_err(EffectError::Forbidden)?;
     between_points(Effect::Send, sender.send(call))
         .await
         .map_err(EffectError::Plugin)
@@ -414,13 +411,21 @@ pub(crate) async fn send(
     reason = "this is the place where the calls are made"
 )]
 pub(crate) async fn set_aside(
-    lease: &Lease,
+    lease: Option<&Lease>,
     folder: &dyn Folder,
     name: &str,
     lines: Bytes,
 ) -> Result<io::Result<()>, Stop> {
-    lease.ready().await.map_err(Stop::from_lease)?;
+    await_lease(lease).await?;
     Ok(between_points(Effect::SetAside, folder.publish(name, lines)).await)
+}
+
+/// Waits until a host's lease allows a call. A Flink worker has no lease.
+async fn await_lease(lease: Option<&Lease>) -> Result<(), Stop> {
+    match lease {
+        Some(lease) => lease.ready().await.map_err(Stop::from_lease),
+        None => Ok(()),
+    }
 }
 
 /// Writes a spool's mark. This needs no lease, because a mark is true whichever host writes it.

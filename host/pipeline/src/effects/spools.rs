@@ -101,7 +101,8 @@ impl Spools {
     }
 }
 
-pub(crate) fn spool_name(label: &Label) -> String {
+/// The name of the file with a transaction's records.
+pub fn spool_name(label: &Label) -> String {
     format!("{label}{SPOOL_SUFFIX}")
 }
 

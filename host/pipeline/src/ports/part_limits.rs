@@ -1,8 +1,8 @@
 //! The size of a deferred sink's parts.
 
 use serde::{Deserialize, Serialize};
-use weir_records::Profile;
 use weir_records::source::MAX_BATCH_RECORDS;
+use weir_records::{Profile, Size};
 
 use crate::base::settings::CheckpointConfig;
 
@@ -39,19 +39,22 @@ impl PartLimits {
         }
     }
 
+    /// The size at which an epoch with parts of this size should end.
+    pub fn full_epoch(self) -> Size {
+        Size {
+            records: PARTS_PER_EPOCH * u64::from(self.records),
+            bytes: BYTES_PER_EPOCH.min(PARTS_PER_EPOCH * self.bytes as u64),
+        }
+    }
+
     /// Returns the limits of an epoch, lowered to what parts of this size allow.
     pub(crate) fn shorten(self, checkpoint: CheckpointConfig) -> CheckpointConfig {
         let at_most =
             |limit: Option<u64>, most: u64| Some(limit.map_or(most, |limit| limit.min(most)));
+        let full = self.full_epoch();
         CheckpointConfig {
-            records: at_most(
-                checkpoint.records,
-                PARTS_PER_EPOCH * u64::from(self.records),
-            ),
-            bytes: at_most(
-                checkpoint.bytes,
-                BYTES_PER_EPOCH.min(PARTS_PER_EPOCH * self.bytes as u64),
-            ),
+            records: at_most(checkpoint.records, full.records),
+            bytes: at_most(checkpoint.bytes, full.bytes),
             ..checkpoint
         }
     }

@@ -4,11 +4,15 @@
 //!
 //! In reading order: `adapter` is the sink that the pipeline sees, and `instance` its writer or
 //! committer. `spool` writes and reads the file, `parts` cuts its records, and `keys` names a part.
-//! `sending` makes a commit, with `verdict`, `mark`, `notes` and `set_aside`.
+//! `sending` makes a commit, with `verdict`, `mark` and `set_aside`. `committer` has what a commit
+//! needs, and `notes` and `ledger_notes` keep a host's notes about parts. A Flink worker uses
+//! `spool` and `committer` with notes of its own.
 
 mod adapter;
+mod committer;
 mod instance;
 mod keys;
+mod ledger_notes;
 mod mark;
 mod notes;
 mod parts;
@@ -20,10 +24,14 @@ mod tests;
 mod verdict;
 
 pub use crate::base::spooled::is_deferred;
+pub use crate::effects::spools::spool_name;
 pub use crate::ports::endpoints::{DeferredSink, SetAside};
 pub use crate::ports::folder::{Folder, NewFile, OpenFile};
 pub use crate::ports::part_limits::PartLimits;
+pub use adapter::presented;
 pub(crate) use adapter::{AdapterSetup, adapt};
+pub use committer::{CommitterSetup, NoteError, PartNotes, SpoolCommitter, spool_error};
 pub use keys::Keys;
 pub(crate) use notes::NoteCache;
 pub use parts::{Cutter, Uncuttable};
+pub use spool::{NewSpool, PartRules};

@@ -6,19 +6,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use async_trait::async_trait;
-use weir_ledger::LedgerError;
-use weir_protocol::{Code, Epoch, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
+use weir_protocol::{Code, Epoch, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
 use weir_records::migration::{Outcome, Request};
 use weir_records::schema::{Schema, TableWishes, Wanted};
 use weir_records::sink::PARTS_FORMAT;
 use weir_records::{Call, Cause, Committer, PluginError, Profile, Sender, Writer};
 
+use super::committer::HostServices;
 use super::instance::AdapterInstance;
-use super::sending::SpoolCommit;
+use super::ledger_notes::{LedgerNotes, write_error};
 use super::spool::{PartRules, SpoolHandle};
-use super::{DeferredSink, Keys, NoteCache, PartLimits};
+use super::{
+    CommitterSetup, DeferredSink, Keys, NoteCache, PartLimits, SpoolCommitter, spool_error,
+};
 use crate::base::clock::Age;
-use crate::base::codes;
 use crate::base::lease::Lease;
 
 use crate::base::spooled::is_spooled;
@@ -55,25 +56,36 @@ pub(crate) fn adapt(
             .spools
             .clone()
             .ok_or_else(|| Stop::internal(format!("sink {id} has no spool folder")))?;
-        *place = Arc::new(Adapter(Arc::new(AdapterState {
-            keys: Keys::new(
-                &adapter_setup.ledger.to_string(),
-                adapter_setup.progress.pipeline(),
-                id,
-            ),
+        let pipeline = adapter_setup.progress.pipeline();
+        let notes = LedgerNotes {
+            pipeline: pipeline.clone(),
+            cache: adapter_setup.notes.clone(),
+            decided: adapter_setup.decided.clone(),
+            begun: Mutex::default(),
+        };
+        let mut committer = SpoolCommitter::new(CommitterSetup {
+            pipeline: pipeline.clone(),
+            sink: id.clone(),
+            plugin_name: sink.plugin_name().to_owned(),
+            keys: Keys::new(&adapter_setup.ledger.to_string(), pipeline, id),
+            folder: spools.folder.clone(),
+            notes: Arc::new(notes),
+            set_aside: sink.set_aside(),
+            has_steps: adapter_setup.has_steps,
+        });
+        committer.host = Some(HostServices {
             lease: adapter_setup.lease.clone(),
             progress: adapter_setup.progress.clone(),
+            spools: spools.clone(),
+        });
+        *place = Arc::new(Adapter(Arc::new(AdapterState {
+            committer,
             // Dead letters are first written by split and number, but a repair writes them in the
             // order of the slices. Their spools must therefore be sorted.
             keeps_order: adapter_setup.keeps_order && !sink.takes_dead_letters(),
-            has_steps: adapter_setup.has_steps,
             profile: OnceLock::new(),
             has_writers: AtomicBool::new(false),
             notes: adapter_setup.notes.clone(),
-            decided: adapter_setup.decided.clone(),
-            begun: Mutex::default(),
-            interrupted: Mutex::default(),
-            setting_aside: tokio::sync::Mutex::default(),
             spools,
             sink,
         })));
@@ -85,24 +97,12 @@ pub(crate) fn adapt(
 pub(super) struct AdapterState {
     pub(super) sink: Arc<dyn DeferredSink>,
     pub(super) spools: Arc<Spools>,
-    pub(super) keys: Keys,
-    pub(super) lease: Lease,
-    pub(super) progress: Publisher,
+    pub(super) committer: SpoolCommitter,
     keeps_order: bool,
-    pub(super) has_steps: bool,
     has_writers: AtomicBool,
     /// The profile of the first sender. Writers take the limits from it.
     profile: OnceLock<Profile>,
-    pub(super) notes: Arc<NoteCache>,
-    /// See [`AdapterSetup::decided`].
-    pub(super) decided: Arc<OnceLock<BTreeMap<Epoch, Age>>>,
-    /// The recent epochs and lanes that this generation has begun to send, each with the time since
-    /// their parts may first have been sent.
-    pub(super) begun: Mutex<BTreeMap<(u64, Lane), Age>>,
-    /// Commits whose last `send` failed. Their retry continues with the failed part.
-    pub(super) interrupted: Mutex<BTreeMap<Label, SpoolCommit>>,
-    /// A lock that is held while a part is set aside, so that all lanes together respect `at_most`.
-    pub(super) setting_aside: tokio::sync::Mutex<()>,
+    notes: Arc<NoteCache>,
 }
 
 impl AdapterState {
@@ -112,39 +112,19 @@ impl AdapterState {
 
     /// Converts an I/O error of a spool. `what` completes the phrase "cannot ... a spool".
     pub(super) fn spool_error(&self, call: Call, what: &str, error: &io::Error) -> PluginError {
-        let folder = self.spools.folder.describe();
-        let is_full = matches!(
-            error.kind(),
-            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
-        );
-        self.error(
-            call,
-            codes::SPOOL_FOLDER,
-            format!("cannot {what} a spool in {folder}: {error}"),
-        )
-        .with_cause(is_full.then_some(Cause::EpochTooLarge))
-    }
-
-    pub(super) async fn sync_notes(&self, call: Call) -> Result<(), PluginError> {
-        self.notes
-            .sync()
-            .await
-            .map_err(|error| self.note_error(call, &error))
-    }
-
-    pub(super) fn note_error(&self, call: Call, error: &LedgerError) -> PluginError {
-        self.error(
-            call,
-            weir_ledger::codes::LEDGER_UNAVAILABLE,
-            format!("cannot write an entry to the ledger: {error}"),
-        )
+        let folder = self.spools.folder.as_ref();
+        spool_error(self.sink.plugin_name(), folder, call, what, error)
     }
 
     /// Checks that the target responds, unless it has done so before. Decided records are owed to
     /// their target, so a wrong address must be detected before the first decision.
     async fn reach_once(&self) -> Result<(), PluginError> {
         let profile = self.sender_profile().await?;
-        let target = self.keys.of_text(&self.sink.manifest(&profile).target);
+        let target = self
+            .committer
+            .setup
+            .keys
+            .of_text(&self.sink.manifest(&profile).target);
         let is_first = !self.has_writers.swap(true, Ordering::Relaxed);
         if !self.notes.is_reached(&target) {
             self.sink.reach().await?;
@@ -159,7 +139,8 @@ impl AdapterState {
                 }
             })?;
         }
-        self.sync_notes(Call::Open).await
+        let synced = self.notes.sync().await.map_err(write_error);
+        synced.map_err(|error| self.error(Call::Open, error.code, error.message))
     }
 
     async fn open_sender(&self) -> Result<Sender, PluginError> {
@@ -288,7 +269,7 @@ impl Sink for Adapter {
 
 /// The profile that the adapter shows to the pipeline. A spool takes batches of any size with the
 /// columns that they have, and never expires.
-fn presented(sender: &Profile) -> Profile {
+pub fn presented(sender: &Profile) -> Profile {
     Profile {
         ends: true,
         gaps: true,

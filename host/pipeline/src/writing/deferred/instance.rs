@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use weir_protocol::{Code, Label, Transaction, Verdict};
-use weir_records::schema::Wanted;
 use weir_records::{
     AbortCall, Batch, Call, CommitCall, Input, PluginError, Prepared, Profile, Rejection, Sender,
     SinkInstance, codes,
@@ -85,13 +84,7 @@ impl SinkInstance for AdapterInstance {
         else {
             return Err(self.out_of_order(Call::Invoke));
         };
-        // Drop the schema if the sink has not asked for it. Otherwise a change of schema would cut
-        // a run of consecutive records into several batches.
-        let bare = (batch.schema.is_some() && profile.schemas == Wanted::Nothing).then(|| Batch {
-            schema: None,
-            ..batch.clone()
-        });
-        let added = spool.add(bare.as_ref().unwrap_or(batch)).await;
+        let added = spool.add_for(batch, profile).await;
         added
             .map(|()| Vec::new())
             .map_err(|error| self.adapted.spool_error(Call::Invoke, "write", &error))
@@ -113,12 +106,15 @@ impl SinkInstance for AdapterInstance {
             return Err(self.out_of_order(Call::Commit));
         };
         self.adapted
+            .committer
             .commit(sender, right.transaction(), right.handle())
             .await
     }
 
     async fn abort(&mut self, right: AbortCall<'_>) -> Result<(), PluginError> {
-        self.adapted.abort(right.transaction()).await;
+        let label = &right.transaction().label;
+        self.adapted.committer.forget(label);
+        self.adapted.spools.remove(label).await;
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use weir_ledger::{Ledger, LedgerError};
 use weir_protocol::notes::{Note, PartFact};
 use weir_protocol::{Epoch, Generation, PipelineId};
 
-use super::verdict::{LaterPieces, PieceNote};
+use super::verdict::LaterPieces;
 
 /// The ledger's notes as one generation knows them, with the changes that it has not yet written.
 pub(crate) struct NoteCache {
@@ -75,20 +75,6 @@ impl NoteCache {
         match self.start.get() {
             Some((_, decided)) if epoch > *decided => LaterPieces::Unsent,
             _ => LaterPieces::MaybeSent,
-        }
-    }
-
-    /// What the ledger notes about the piece with this key. `sent_key` differs from `key` if an
-    /// operator has given the piece a new key.
-    pub(super) fn about(&self, key: &str, sent_key: &str) -> PieceNote {
-        if self.has(PartFact::Split, key) {
-            PieceNote::Split
-        } else if self.has(PartFact::SetAside, sent_key) {
-            PieceNote::SetAside
-        } else if self.has(PartFact::Found, sent_key) {
-            PieceNote::Found
-        } else {
-            PieceNote::Nothing
         }
     }
 

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-use weir_protocol::notes::{EPOCHS_KEPT, PartFact};
+use weir_protocol::notes::PartFact;
 use weir_protocol::{Label, Transaction, Verdict};
 use weir_records::{Batch, Call, PluginError, SendCall, Sender, codes};
 
-use super::adapter::AdapterState;
 use super::mark;
 use super::parts::halves;
 use super::spool::{Spool, SpoolError, SpoolHandle};
-use super::verdict::{AfterError, LaterPieces, PieceAction, PieceState};
+use super::verdict::{AfterError, LaterPieces, PieceAction, PieceNote, PieceState};
+use super::{CommitterSetup, SpoolCommitter, spool_error};
 use crate::base::clock::Age;
 
 use crate::effects::effect::{self, EffectError};
@@ -27,15 +27,17 @@ pub(super) struct SpoolCommit {
     done: u64,
     /// The unsent pieces of the current part, as a stack: the last piece is sent first.
     pieces: Vec<Vec<Batch>>,
+    /// Whether the current part is split, so that its pieces are halves.
+    is_split: bool,
     stored: PieceState,
     /// The time since the earliest request that can have stored the next piece, or a later one.
     first_sent: Age,
 }
 
-impl AdapterState {
+impl SpoolCommitter {
     /// Sends the parts of a spool. Answers `lost` if the spool is missing or damaged. Some parts
-    /// may be at the target then, but the repair repeats their keys.
-    pub(super) async fn commit(
+    /// may be at the target then, but a host's repair repeats their keys.
+    pub async fn commit(
         &self,
         sender: &mut Sender,
         transaction: &Transaction,
@@ -59,16 +61,28 @@ impl AdapterState {
             Ok(sent) => sent.map(|()| Verdict::Committed),
             Err(SpoolError::Missing) => Ok(self.lost(transaction, "missing")),
             Err(SpoolError::Damaged) => Ok(self.lost(transaction, "damaged")),
-            Err(SpoolError::Failed(error)) => Err(self.spool_error(Call::Commit, "read", &error)),
+            Err(SpoolError::Failed(error)) => {
+                let CommitterSetup {
+                    plugin_name,
+                    folder,
+                    ..
+                } = &self.setup;
+                Err(spool_error(
+                    plugin_name,
+                    folder.as_ref(),
+                    Call::Commit,
+                    "read",
+                    &error,
+                ))
+            }
         };
-        self.progress
-            .update(|progress| progress.sending_ended(transaction, answer.as_ref().err()));
+        self.report(|progress| progress.sending_ended(transaction, answer.as_ref().err()));
         answer
     }
 
-    pub(super) async fn abort(&self, transaction: &Transaction) {
-        self.interrupted().remove(&transaction.label);
-        self.spools.remove(&transaction.label).await;
+    /// Drops the state of an interrupted commit, because its transaction is aborted.
+    pub(super) fn forget(&self, label: &Label) {
+        self.interrupted().remove(label);
     }
 
     async fn send_all(
@@ -81,7 +95,10 @@ impl AdapterState {
         let interrupted = self.interrupted().remove(label);
         let mut sending = match interrupted {
             Some(sending) => sending,
-            None => self.resume(transaction, handle).await?,
+            None => match self.resume(transaction, handle).await? {
+                Ok(sending) => sending,
+                Err(error) => return Ok(Err(error)),
+            },
         };
         let mut has_progress = false;
         while let Some(piece) = sending.next_piece().await? {
@@ -102,14 +119,15 @@ impl AdapterState {
                 continue;
             }
             sending.done += 1;
+            sending.is_split = false;
             let written = effect::write_mark(
-                self.spools.folder.as_ref(),
+                self.setup.folder.as_ref(),
                 &mark_name(label),
                 mark::encode(sending.done, sending.checksum),
             )
             .await;
-            if let Err(error) = written {
-                self.spools.warn("write a progress marker in", &error);
+            if let (Err(error), Some(host)) = (written, &self.host) {
+                host.spools.warn("write a progress marker in", &error);
             }
         }
         Ok(Ok(()))
@@ -118,44 +136,34 @@ impl AdapterState {
     /// Opens the spool, and skips the parts that its mark counts as accepted.
     async fn resume(
         &self,
-        Transaction {
-            label, epoch, lane, ..
-        }: &Transaction,
+        transaction: &Transaction,
         handle: &SpoolHandle,
-    ) -> Result<SpoolCommit, SpoolError> {
-        let folder = self.spools.folder.as_ref();
+    ) -> Result<Result<SpoolCommit, PluginError>, SpoolError> {
+        let label = &transaction.label;
+        let folder = self.setup.folder.as_ref();
         let checksum = handle.checksum();
         let mut spool = Spool::open(folder, label, handle).await?;
         let done = mark::read(folder, label, checksum).await;
         for _ in 0..done {
             spool.next_part().await?;
         }
-        let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
-        begun.retain(|(earlier, _), _| earlier + EPOCHS_KEPT > epoch.0);
-        let is_first_try = !begun.contains_key(&(epoch.0, *lane));
-        let first_sent = *begun.entry((epoch.0, *lane)).or_insert_with(|| {
-            match self.notes.sent_before(*epoch) {
-                LaterPieces::Unsent => Age::zero(),
-                LaterPieces::MaybeSent => self
-                    .decided
-                    .get()
-                    .and_then(|ages| ages.get(epoch).copied())
-                    .unwrap_or(Age::of(None)),
-            }
-        });
-        let sent = if is_first_try {
-            self.notes.sent_before(*epoch)
-        } else {
-            LaterPieces::MaybeSent
+        let earlier = match self.setup.notes.begin_sending(transaction).await {
+            Ok(earlier) => earlier,
+            Err(error) => return Ok(Err(self.note_error(error))),
         };
-        Ok(SpoolCommit {
+        let sent = match earlier {
+            Some(_) => LaterPieces::MaybeSent,
+            None => LaterPieces::Unsent,
+        };
+        Ok(Ok(SpoolCommit {
             spool,
             checksum,
             done,
             pieces: Vec::new(),
+            is_split: false,
             stored: PieceState::untried(sent),
-            first_sent,
-        })
+            first_sent: Age::of(Some(earlier.unwrap_or_default())),
+        }))
     }
 
     /// Succeeds if the piece is at the target, set aside, or replaced by its halves.
@@ -166,15 +174,19 @@ impl AdapterState {
         sending: &mut SpoolCommit,
         piece: &[Batch],
     ) -> Result<(), PluginError> {
-        let key = self.keys.of(transaction.epoch.0, piece);
+        let key = self.setup.keys.of(transaction.epoch.0, piece);
         self.deliver(sender, transaction, sending, &key, piece)
             .await?;
-        if self.notes.has(PartFact::Waits, &key) && !self.notes.has(PartFact::WentOn, &key) {
-            self.notes.add(PartFact::WentOn, &key, transaction.epoch);
+        if self.setup.notes.has(PartFact::Waits, &key)
+            && !self.setup.notes.has(PartFact::WentOn, &key)
+        {
+            self.setup
+                .notes
+                .add(PartFact::WentOn, &key, transaction.epoch);
             sending.stored = sending.stored.having_waited();
         }
-        self.sync_notes(Call::Commit).await?;
-        if self.notes.has(PartFact::Split, &key) {
+        self.sync_notes().await?;
+        if self.setup.notes.has(PartFact::Split, &key) {
             let whole = || {
                 self.error(
                     Call::Commit,
@@ -182,6 +194,7 @@ impl AdapterState {
                     format!("part {key} cannot be split again"),
                 )
             };
+            sending.is_split = true;
             sending
                 .pieces
                 .extend(halves(piece).ok_or_else(whole)?.into_iter().rev());
@@ -198,6 +211,7 @@ impl AdapterState {
         transaction: &Transaction,
         SpoolCommit {
             spool,
+            is_split,
             stored,
             first_sent,
             ..
@@ -206,7 +220,9 @@ impl AdapterState {
         piece: &[Batch],
     ) -> Result<(), PluginError> {
         let sent_key = self.current_key(key);
-        let answer = match stored.begin(self.notes.about(key, &sent_key)) {
+        let notes = self.setup.notes.as_ref();
+        let noted = PieceNote::of(|fact, key| notes.has(fact, key), key, &sent_key);
+        let answer = match stored.begin(noted) {
             PieceAction::Halve | PieceAction::Skip => return Ok(()),
             PieceAction::SetAside => {
                 let answer = self.error(
@@ -226,6 +242,13 @@ impl AdapterState {
             }
             PieceAction::Recall(error) => Err(EffectError::Plugin(error)),
             PieceAction::Send => {
+                // A half that nobody has sent may be split again, also after a restart.
+                if *is_split {
+                    let is_first = notes.is_first_request(&sent_key).await;
+                    if is_first.map_err(|error| self.note_error(error))? {
+                        *stored = PieceState::Nothing;
+                    }
+                }
                 let sent_before = self
                     .time_since_first_send(&sent_key, stored, first_sent)
                     .await?;
@@ -235,14 +258,13 @@ impl AdapterState {
                     part: piece,
                     sent_before,
                 };
-                effect::send(&self.lease, sender, call).await
+                effect::send(self.lease(), sender, call).await
             }
         };
         let error = match answer {
             Ok(()) => {
                 *stored = stored.after_success();
-                self.progress
-                    .update(|progress| progress.part_sent(transaction));
+                self.report(|progress| progress.part_sent(transaction));
                 return Ok(());
             }
             Err(EffectError::Plugin(error)) if error.code() == codes::PART_UNKNOWN => {
@@ -257,7 +279,9 @@ impl AdapterState {
         match step {
             AfterError::Retry => Err(error),
             AfterError::Split => {
-                self.notes.add(PartFact::Split, key, transaction.epoch);
+                self.setup
+                    .notes
+                    .add(PartFact::Split, key, transaction.epoch);
                 Ok(())
             }
             AfterError::Refuse {
@@ -274,8 +298,10 @@ impl AdapterState {
                     )
                     .await;
                 if set_aside.is_err() && may_note_wait {
-                    self.notes.add(PartFact::Waits, key, transaction.epoch);
-                    self.sync_notes(Call::Commit).await?;
+                    self.setup
+                        .notes
+                        .add(PartFact::Waits, key, transaction.epoch);
+                    self.sync_notes().await?;
                 }
                 set_aside
             }
@@ -285,8 +311,8 @@ impl AdapterState {
     /// The key under which a piece is sent. It differs from `key` if an operator has replaced that.
     fn current_key(&self, key: &str) -> String {
         let mut current = key.to_owned();
-        while self.notes.has(PartFact::Rekeyed, &current) {
-            current = self.keys.of_text(&current);
+        while self.setup.notes.has(PartFact::Rekeyed, &current) {
+            current = self.setup.keys.of_text(&current);
         }
         current
     }
@@ -302,10 +328,11 @@ impl AdapterState {
         first_sent: &mut Age,
     ) -> Result<Option<Duration>, PluginError> {
         let is_missing = self
+            .setup
             .notes
             .take(PartFact::Missing, sent_key)
             .await
-            .map_err(|error| self.note_error(Call::Commit, &error))?;
+            .map_err(|error| self.note_error(error))?;
         if is_missing || matches!(stored, PieceState::Nothing) {
             *first_sent = Age::zero();
             return Ok(None);
@@ -314,7 +341,7 @@ impl AdapterState {
     }
 
     fn unknown(&self, key: &str, piece: &[Batch], answer: &PluginError) -> PluginError {
-        let pipeline = self.progress.pipeline();
+        let advice = self.setup.notes.advice_for_unknown(key);
         let records: u32 = piece.iter().map(|run| run.count).sum();
         let first = piece
             .first()
@@ -323,8 +350,7 @@ impl AdapterState {
         let message = format!(
             "the target may already hold part {key}, and may have forgotten its idempotency key: \
              {}. The part is one request with {records} records, starting at {first}. Look for \
-             them in the target, and run `weir resolve {pipeline} {key} --as committed` if they \
-             are there, or `--as lost` if they are not",
+             them in the target, and {advice}",
             answer.message()
         );
         self.error(Call::Send, codes::PART_UNKNOWN, message)
@@ -333,15 +359,18 @@ impl AdapterState {
     /// Logs that a spool cannot be used, and returns the verdict `lost`. `state` completes the
     /// phrase "the spool is ...".
     fn lost(&self, Transaction { sink, label, .. }: &Transaction, state: &str) -> Verdict {
-        let pipeline = self.progress.pipeline();
-        let folder = self.spools.folder.describe();
+        let pipeline = &self.setup.pipeline;
+        let folder = self.setup.folder.describe();
         let file = spool_name(label);
-        tracing::warn!(
-            %pipeline,
-            %sink,
-            "the spool file {folder}/{file} is {state}; Weir reads its records from the source \
-             again, and sends them with the same idempotency keys"
-        );
+        // A Flink job cannot read the records again, so its connector reports an error instead.
+        if self.host.is_some() {
+            tracing::warn!(
+                %pipeline,
+                %sink,
+                "the spool file {folder}/{file} is {state}; Weir reads its records from the \
+                 source again, and sends them with the same idempotency keys"
+            );
+        }
         Verdict::Lost
     }
 

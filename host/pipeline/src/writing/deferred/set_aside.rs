@@ -6,15 +6,14 @@ use weir_protocol::notes::PartFact;
 use weir_protocol::{Epoch, Transaction};
 use weir_records::{Batch, Call, Cause, Input, PluginError};
 
-use super::SetAside;
-use super::adapter::AdapterState;
+use super::{SetAside, SpoolCommitter};
 use crate::base::codes;
 use crate::effects::effect;
 use crate::writing::dead_letters::{LetterDetails, lines_of};
 
 const SUFFIX: &str = ".jsonl";
 
-impl AdapterState {
+impl SpoolCommitter {
     /// Sets a refused part aside. An error says why the part has to wait instead.
     pub(super) async fn refused(
         &self,
@@ -43,7 +42,7 @@ impl AdapterState {
             self.error(Call::Send, codes::PART_REFUSED, format!("{refusal}; {why}"))
                 .with_target(code, answer.retry_after())
         };
-        let aside = self.sink.set_aside().ok_or_else(|| {
+        let aside = self.setup.set_aside.as_ref().ok_or_else(|| {
             waits("the part waits, because the sink has no `set_aside`".to_owned())
         })?;
         let details = LetterDetails {
@@ -52,8 +51,8 @@ impl AdapterState {
             stored_nothing: !is_doubtful,
         };
         let lines = lines_of(
-            self.progress.pipeline(),
-            self.sink.id(),
+            &self.setup.pipeline,
+            &self.setup.sink,
             part,
             &reason,
             details,
@@ -61,30 +60,30 @@ impl AdapterState {
         .map_err(|stop| waits(stop.message))?;
         let file = self
             .write_aside(
-                &aside,
+                aside,
                 key,
                 lines,
                 (!is_doubtful).then_some(transaction.epoch),
             )
             .await
             .map_err(waits)?;
-        let pipeline = self.progress.pipeline();
+        let pipeline = &self.setup.pipeline;
         let sink = &transaction.sink;
         // The mark does not count the part yet, so a crash before this ledger write repeats the
         // write.
         let listed = self
+            .setup
             .notes
             .list_letters(transaction.epoch, &self.refusals(part, &reason))
             .await;
-        listed.map_err(|error| waits(format!("the ledger cannot list its records: {error}")))?;
+        listed.map_err(|error| waits(error.message))?;
         tracing::warn!(%pipeline, %sink, code = codes::PART_REFUSED.text, "{refusal}; it is set aside in {file}");
-        self.progress
-            .update(|progress| progress.part_set_aside(transaction, records));
+        self.report(|progress| progress.part_set_aside(transaction, records));
         Ok(())
     }
 
     fn refusals(&self, part: &[Batch], reason: &str) -> Vec<Refused> {
-        let sink = Some(self.sink.id().clone());
+        let sink = Some(self.setup.sink.clone());
         let reason = short_reason(reason);
         let refusal = |batch: &Batch, index| Refused {
             split: batch.split.clone(),
@@ -92,7 +91,7 @@ impl AdapterState {
             source_record: None,
             sink: sink.clone(),
             reason: reason.clone(),
-            is_behind_steps: self.has_steps,
+            is_behind_steps: self.setup.has_steps,
         };
         part.iter()
             .flat_map(|batch| (0..batch.count).map(|index| refusal(batch, index)))
@@ -123,17 +122,15 @@ impl AdapterState {
                 aside.at_most
             ));
         }
-        if self.notes.has(PartFact::SetAside, key) && names.contains(&name) {
+        if self.setup.notes.has(PartFact::SetAside, key) && names.contains(&name) {
             return Ok(format!("{folder}/{name}"));
         }
         if let Some(epoch) = final_in {
-            self.notes.add(PartFact::SetAside, key, epoch);
-            self.sync_notes(Call::Commit)
-                .await
-                .map_err(|error| failed(&error))?;
+            self.setup.notes.add(PartFact::SetAside, key, epoch);
+            self.sync_notes().await.map_err(|error| failed(&error))?;
         }
         let written =
-            effect::set_aside(&self.lease, aside.folder.as_ref(), &name, lines.into()).await;
+            effect::set_aside(self.lease(), aside.folder.as_ref(), &name, lines.into()).await;
         written
             .map_err(|stop| failed(&stop))?
             .map_err(|error| failed(&error))?;

@@ -16,8 +16,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 use weir_protocol::{Label, SplitId};
-use weir_records::schema::Schema;
-use weir_records::{Batch, Input, Prepared};
+use weir_records::schema::{Schema, Wanted};
+use weir_records::{Batch, Input, Prepared, Profile};
 
 use super::{Cutter, Folder, NewFile, OpenFile, PartLimits};
 use crate::effects::spools::spool_name;
@@ -27,11 +27,12 @@ const BLOCK_BYTES: usize = 64 * 1024;
 
 /// How a transaction's records become parts. A repair takes this from the lost handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct PartRules {
-    pub(super) limits: PartLimits,
+pub struct PartRules {
+    /// The maximum size of a part.
+    pub limits: PartLimits,
     /// Whether a repair reads the records in the order of their first read. They then stay in that
     /// order. Otherwise they are sorted by split and number.
-    pub(super) keeps_order: bool,
+    pub keeps_order: bool,
 }
 
 /// The handle of a spooled transaction. It is stored as JSON, in the handle format `weir-parts/1`.
@@ -117,7 +118,7 @@ struct PendingBlock {
 }
 
 /// A spool that is being filled.
-pub(super) struct NewSpool {
+pub struct NewSpool {
     file: Box<dyn NewFile>,
     index: SpoolIndex,
     schemas: SpoolSchemas,
@@ -127,7 +128,8 @@ pub(super) struct NewSpool {
 }
 
 impl NewSpool {
-    pub(super) async fn create(
+    /// Creates the spool of the transaction with this label.
+    pub async fn create(
         folder: &dyn Folder,
         label: &Label,
         input: Input,
@@ -147,6 +149,19 @@ impl NewSpool {
             written: 0,
             records: 0,
         })
+    }
+
+    /// Appends a batch for a sink with this profile. It drops the schema if the sink has not asked
+    /// for it, because a change of schema would cut a run of consecutive records into two batches.
+    pub async fn add_for(&mut self, batch: &Batch, profile: &Profile) -> io::Result<()> {
+        if batch.schema.is_none() || profile.schemas != Wanted::Nothing {
+            return self.add(batch).await;
+        }
+        let bare = Batch {
+            schema: None,
+            ..batch.clone()
+        };
+        self.add(&bare).await
     }
 
     /// Appends a batch to the spool. The batch must have `ends`.
@@ -190,7 +205,7 @@ impl NewSpool {
     }
 
     /// Writes the index, and makes the file durable.
-    pub(super) async fn finish(mut self) -> io::Result<Prepared> {
+    pub async fn finish(mut self) -> io::Result<Prepared> {
         self.write_gathered().await?;
         if !self.index.cut.keeps_order {
             self.index

@@ -4,6 +4,7 @@
 //! Halves have new keys. So a refused piece is split only if no request with its key can have
 //! stored a record.
 
+use weir_protocol::notes::PartFact;
 use weir_records::{Cause, PluginError, codes};
 
 /// What the target may already hold of the piece that is sent next.
@@ -32,6 +33,22 @@ pub(super) enum PieceNote {
     Split,
     SetAside,
     Found,
+}
+
+impl PieceNote {
+    /// What the notes say about the piece with this key. `sent_key` differs from `key` if an
+    /// operator has given the piece a new key.
+    pub(super) fn of(has: impl Fn(PartFact, &str) -> bool, key: &str, sent_key: &str) -> Self {
+        if has(PartFact::Split, key) {
+            Self::Split
+        } else if has(PartFact::SetAside, sent_key) {
+            Self::SetAside
+        } else if has(PartFact::Found, sent_key) {
+            Self::Found
+        } else {
+            Self::Nothing
+        }
+    }
 }
 
 /// The first action to take with a piece.

@@ -131,7 +131,11 @@ async fn a_later_host_never_sends_a_split_piece_whole() {
     let second = host(&ledger, 2).await.unwrap();
     for sent_key in ["key", "new-key"] {
         assert!(matches!(
-            PieceState::untried(second.sent_before(EPOCH)).begin(second.about("key", sent_key)),
+            PieceState::untried(second.sent_before(EPOCH)).begin(PieceNote::of(
+                |fact, key| second.has(fact, key),
+                "key",
+                sent_key
+            )),
             PieceAction::Halve
         ));
     }
