@@ -7,9 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value as Json, json};
 use weir_protocol::{PipelineId, SinkId};
-use weir_records::Guarantee;
 
-use crate::catalog::Catalog;
 use crate::draft::{Draft, keys, under};
 use crate::node::{PathSegment, YamlNode, YamlString, descend};
 use crate::spelling::list;
@@ -53,15 +51,10 @@ const CHANGES: &[&str] = &["debezium", "upsert"];
 const STEP_KEYS: &[&str] = &[
     "filter", "map", "format", "plugin", "sha256", "config", "limits",
 ];
-const SINK_KEYS: &[&str] = &["plugin", "sha256", "config", "grant", "limits"];
+const SINK_KEYS: &[&str] = &["plugin", "sha256", "config", "grant", "limits", "set_aside"];
 const DEAD_LETTER_LIMITS: &[&str] = &["stop_after", "stop_at_share", "window"];
 /// The Java package into which Flink's Kafka connector relocates Kafka's classes.
 const KAFKA_PACKAGE: &str = "org.apache.flink.kafka.shaded.org.apache.kafka.common";
-
-/// The reason why a deferred sink is only at-least-once on Flink, for use in error messages.
-pub const WHY_NOT_DEFERRED: &str = "a Flink checkpoint does not store the sink's records, so \
-                                    after a failure they are sent again in different requests, \
-                                    with different idempotency keys";
 
 const REMOVE_HELP: &str = "remove it, or keep running this pipeline with `weir run`";
 
@@ -116,35 +109,6 @@ impl Draft {
         self.refuse_for_worker(at);
     }
 
-    /// Refuses the sink at `at_sink` if it is deferred. Call this only if the delivery is
-    /// exactly-once.
-    pub(crate) fn refuse_deferred_for_flink(
-        &mut self,
-        at_sink: &[PathSegment],
-        catalog: &dyn Catalog,
-    ) {
-        let at = under(at_sink, "plugin");
-        let Some(plugin) = self.value_at::<String>(&at) else {
-            return;
-        };
-        if catalog
-            .facts(&plugin)
-            .and_then(Result::ok)
-            .is_some_and(|facts| facts.guarantee() == Guarantee::Deferred)
-        {
-            let message = format!(
-                "plugin {plugin} is a deferred sink, so it cannot deliver exactly once on Flink: \
-                 {WHY_NOT_DEFERRED}"
-            );
-            self.refuse::<()>(
-                &at,
-                codes::CONFIG_GUARANTEE,
-                message,
-                "set `delivery` to `at-least-once`, or use a transactional sink",
-            );
-        }
-    }
-
     /// Refuses the steps, delivery and dead-letter keys below `at` that a worker cannot honour.
     pub(crate) fn refuse_for_worker(&mut self, at: &[PathSegment]) {
         for step in self.item_paths(&under(at, "steps")) {
@@ -164,6 +128,36 @@ impl Draft {
         );
         self.refuse_other_values(at, "delivery", DELIVERIES);
         self.refuse_other_values(&under(at, "kafka"), "changes", CHANGES);
+        self.refuse_set_aside_without_spools(at);
+    }
+
+    /// Refuses `set_aside` under at-least-once delivery, where a worker keeps no spool and no
+    /// notes.
+    fn refuse_set_aside_without_spools(&mut self, at: &[PathSegment]) {
+        let delivery = self
+            .node(&under(at, "delivery"))
+            .and_then(|node| node.text());
+        if delivery.is_none_or(|delivery| delivery.text != "at-least-once") {
+            return;
+        }
+        let at_sinks = under(at, "sinks");
+        let mut sinks = vec![at.to_vec(), under(at, "dead_letter")];
+        sinks.extend(
+            keys(self.node(&at_sinks))
+                .iter()
+                .map(|name| under(&at_sinks, name)),
+        );
+        for sink in sinks {
+            let at = under(&sink, "set_aside");
+            if self.node(&at).is_some() {
+                self.refuse::<()>(
+                    &at,
+                    codes::CONFIG_NOT_ON_FLINK,
+                    "`set_aside` cannot run on Flink with at-least-once delivery".to_owned(),
+                    "set `delivery` to `exactly-once`, or remove `set_aside`",
+                );
+            }
+        }
     }
 
     /// Refuses each key of the mapping at `at` that is in none of the `known` lists.

@@ -2,6 +2,7 @@
 //! on Flink. The options are checked like `weir.yaml`.
 
 mod options;
+mod part_answers;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -25,6 +26,7 @@ use crate::verify::{FormatName, check_columns};
 use crate::{SinkConfig, codes, raw, sinks};
 
 pub use options::Options;
+pub use part_answers::PartAnswer;
 
 /// A worker's checked options.
 pub struct WorkerConfig {
@@ -44,6 +46,10 @@ pub struct WorkerConfig {
     pub drops_unreadable: bool,
     /// Whether a record replaces the earlier record with the same key.
     pub updates: bool,
+    /// Whether the delivery is exactly-once. Otherwise it is at-least-once.
+    pub is_exactly_once: bool,
+    /// What the operator has said about parts that the target may have forgotten.
+    pub part_answers: Vec<PartAnswer>,
 }
 
 /// The options of a Weir sink on Flink.
@@ -71,6 +77,13 @@ struct WorkerKeys {
     /// The plugin's memory and time limits.
     #[serde(default)]
     limits: raw::SinkLimits,
+    /// Where a deferred sink puts the requests that its target rejects.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "raw::SetAside")]
+    set_aside: Option<raw::SetAside>,
+    /// The answers to the error `part-unknown`, as that error shows them.
+    #[serde(default)]
+    resolve: Vec<String>,
     /// The sink for rejected records.
     #[serde(default, skip_serializing)]
     #[schemars(with = "raw::DeadLetter")]
@@ -147,10 +160,7 @@ pub async fn check(
     let updates = draft.value_or(&[], "updates", false).unwrap_or_default();
     let dead_letter = sinks::read_dead_letter(&mut draft, &[], delivery, catalog);
     let drops_unreadable = draft.value_or(&[], "drop_unreadable", false);
-    if delivery == Some(Delivery::ExactlyOnce) {
-        draft.refuse_deferred_for_flink(&[], catalog);
-        draft.refuse_deferred_for_flink(&under(&[], "dead_letter"), catalog);
-    }
+    let part_answers = part_answers::read(&mut draft);
     if !steps.before.is_empty() {
         refuse_idempotent(
             &mut draft,
@@ -183,6 +193,8 @@ pub async fn check(
             inputs,
             drops_unreadable,
             updates,
+            is_exactly_once: delivery == Some(Delivery::ExactlyOnce),
+            part_answers,
         }),
         Err(error) => {
             draft.refuse::<()>(

@@ -12,18 +12,24 @@
 //! | `prepare` | decodes a batch, applies the steps, and cuts the result to the sink's limits |
 //! | `output` | drives the writer instance of one sink |
 //! | `sink` | opens the instances of one sink, and commits and aborts its transactions |
-//! | `sending` | presents a deferred sink as a writer and a committer |
+//! | `sending` | writes to a deferred sink with at-least-once delivery |
+//! | `spool_writer`, `deferred` | write and commit the spools of a deferred sink, for exactly-once delivery |
+//! | [`files`], `part_notes` | keep spools and notes in the job's shared storage, through the caller |
 //! | [`answers`], `error` | encode the worker's frames and errors |
 
 pub mod answers;
 mod batch;
+mod deferred;
 mod error;
 mod fields;
+pub mod files;
 mod output;
+mod part_notes;
 mod prepare;
 pub mod requests;
 mod sending;
 mod sink;
+mod spool_writer;
 mod writing;
 
 use weir_config::SinkConfig;
@@ -33,7 +39,9 @@ use weir_records::{Arrival, OpenRequest};
 
 use crate::endpoints::Plugins;
 use answers::Answer;
+use deferred::SpoolSettings;
 pub use error::WorkerError;
+use files::CallerFiles;
 use requests::{Open, Request};
 use sink::WorkerSink;
 use writing::EpochWriter;
@@ -53,6 +61,7 @@ impl Worker {
         open: &Open,
         config: WorkerConfig,
         plugins: &Plugins,
+        files: &CallerFiles,
     ) -> Result<(Self, Answer), WorkerError> {
         let part = |sink: &weir_protocol::SinkId, config: &SinkConfig, input| {
             let pipeline = open.pipeline.clone();
@@ -86,6 +95,15 @@ impl Worker {
         if let Some((letters, _)) = &config.dead_letter {
             parts.push(part(dead_letter_name, letters, dead_letters::input())?);
         }
+        let spools = SpoolSettings {
+            files: open.stores_files.then(|| files.clone()),
+            is_exactly_once: config.is_exactly_once,
+            answers: config.part_answers.clone(),
+            has_steps: !config.steps.before.is_empty(),
+        };
+        for part in &mut parts {
+            part.use_spools(&spools)?;
+        }
         let writing = if open.writes {
             Some(EpochWriter::open(&parts, config).await?)
         } else {
@@ -95,7 +113,7 @@ impl Worker {
         for (index, part) in parts.iter_mut().enumerate() {
             let profile = match writing.as_ref().and_then(|writing| writing.profile(index)) {
                 Some(profile) => profile,
-                None => part.committer().await?.profile().clone(),
+                None => part.committer_profile().await?,
             };
             profiles.push(part.describe(profile));
         }
@@ -108,12 +126,11 @@ impl Worker {
             Request::Hello | Request::Open(_) | Request::Login(..) => {
                 Err(WorkerError::protocol("the worker is open already"))
             }
+            Request::FileResult(_) => Err(WorkerError::protocol("no FILE frame awaits a result")),
             Request::Begin(transactions, awaited) => self.writing()?.begin(transactions, awaited),
             Request::Batch(incoming) => self.writing()?.write(*incoming).await,
             Request::Precommit => self.writing()?.precommit().await,
-            Request::Commit(part, permit) => {
-                self.part(part)?.commit(permit).await.map(Answer::Committed)
-            }
+            Request::Commit(part, permit) => self.part(part)?.commit(permit).await,
             Request::Abort(part, permit) => {
                 if let Some(writing) = &mut self.writing {
                     writing.give_up(&permit.transaction().label).await;

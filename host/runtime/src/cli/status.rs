@@ -269,6 +269,7 @@ impl PipelineReport {
     /// The pipeline's state in a table. `not_running` is the text if no host runs the pipeline.
     fn state(&self, not_running: &str) -> String {
         match &self.live_status {
+            _ if self.facts.manifest.past.moved => "on Flink".to_owned(),
             _ if self.pause.as_ref().is_some_and(|pause| pause.is_released) => "paused".to_owned(),
             _ if self.pause.is_some() => "pausing".to_owned(),
             Some(live_status) => live_status.shown_state(),
@@ -312,6 +313,9 @@ impl PipelineReport {
                 letters.clone(),
                 grouped(owed().map(|owed| owed.records).sum()),
             ];
+            // The ledger's figures are those of the time before the move.
+            let is_on_flink = self.facts.manifest.past.moved;
+            let counts = counts.map(|count| if is_on_flink { "-".to_owned() } else { count });
             (!sink.dead_letters || age.is_some()).then(|| {
                 names
                     .into_iter()
@@ -409,7 +413,8 @@ impl PipelineReport {
         }
         if self.facts.manifest.past.moved {
             remarks.push(format!(
-                "{id}: moved to Flink; the ledger does not track the progress of the Flink job"
+                "{id}: moved to Flink; the metrics of the job `weir-{id}` show its progress, and \
+                 `weir letters {id}` lists its dead letters"
             ));
         }
         if let Some(live_status) = &self.live_status {

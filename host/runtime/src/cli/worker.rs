@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 use weir_config::ProcessVariables;
 use weir_config::worker::{self, Connection, Options};
 use weir_service::worker::answers::Answer;
+use weir_service::worker::files::{CallerFiles, FileResult};
 use weir_service::worker::requests::{FrameReader, Open, Request};
 use weir_service::worker::{Worker, WorkerError};
 
@@ -19,8 +20,9 @@ use super::args::EngineArgs;
 use super::load;
 use crate::error::{Exit, code};
 
-/// How many requests are queued while the plugin works on an earlier one.
-const READ_AHEAD: usize = 2;
+/// How many requests are queued while the plugin works on an earlier one. A caller that stores
+/// files must not send more, or the result of a file operation would wait behind them.
+const READ_AHEAD: usize = 8;
 /// How often the worker shows that it is still working on a request.
 const BUSY_EVERY: Duration = Duration::from_secs(2);
 /// How long a worker waits for another worker to compile the plugins. The wait is limited, because
@@ -46,16 +48,22 @@ async fn serve(engine: &EngineArgs) -> io::Result<Exit> {
     // Use the file descriptors directly, because Rust's standard streams would copy each batch
     // through their buffers.
     let unbuffered = |stream: BorrowedFd<'_>| stream.try_clone_to_owned().map(File::from);
-    let mut requests = read_in_background(unbuffered(io::stdin().as_fd())?)?;
+    let (result_sender, results) = mpsc::unbounded_channel();
+    let (operation_sender, mut operations) = mpsc::unbounded_channel();
+    let files = CallerFiles::new(operation_sender, results);
+    let mut requests = read_in_background(unbuffered(io::stdin().as_fd())?, result_sender)?;
     let mut stdout = unbuffered(io::stdout().as_fd())?;
     let mut open = None;
     let mut connection = None;
     while let Some(request) = requests.recv().await {
-        let mut answering = pin!(answer(request, &mut open, &mut connection, engine));
+        let mut answering = pin!(answer(request, &mut open, &mut connection, engine, &files));
         let answer = loop {
-            match tokio::time::timeout(BUSY_EVERY, &mut answering).await {
-                Ok(answer) => break answer.unwrap_or_else(Answer::Error),
-                Err(_) => stdout.write_all(&Answer::Busy.encode())?,
+            tokio::select! {
+                answer = &mut answering => break answer.unwrap_or_else(Answer::Error),
+                Some(operation) = operations.recv() => {
+                    stdout.write_all(&Answer::File(operation).encode())?;
+                }
+                () = tokio::time::sleep(BUSY_EVERY) => stdout.write_all(&Answer::Busy.encode())?,
             }
         };
         stdout.write_all(&answer.encode())?;
@@ -68,13 +76,21 @@ async fn serve(engine: &EngineArgs) -> io::Result<Exit> {
 
 /// Starts a thread that reads requests from `pipe`. The thread ends the process when the pipe
 /// closes, even during a call of the plugin, so that a killed TaskManager leaves no worker behind.
-fn read_in_background(pipe: File) -> io::Result<mpsc::Receiver<Result<Request, WorkerError>>> {
+fn read_in_background(
+    pipe: File,
+    file_results: mpsc::UnboundedSender<FileResult>,
+) -> io::Result<mpsc::Receiver<Result<Request, WorkerError>>> {
     let (sender, receiver) = mpsc::channel(READ_AHEAD);
     std::thread::Builder::new()
         .name("weir-frames".to_owned())
         .spawn(move || {
             let mut reader = FrameReader::new(pipe);
             while let Some(request) = reader.read() {
+                // The request that needs a file is still running, so its result skips the queue.
+                if let Ok(Request::FileResult(result)) = request {
+                    let _ = file_results.send(result);
+                    continue;
+                }
                 let is_malformed = request.is_err();
                 if sender.blocking_send(request).is_err() || is_malformed {
                     return;
@@ -92,12 +108,13 @@ async fn answer(
     worker: &mut Option<Worker>,
     connection: &mut Option<Connection>,
     engine: &EngineArgs,
+    files: &CallerFiles,
 ) -> Result<Answer, WorkerError> {
     match (request?, worker) {
         (request, Some(worker)) => worker.answer(request).await,
         (Request::Hello, None) => Ok(Answer::Hello),
         (Request::Open(request), worker @ None) => {
-            let (opened, answer) = Box::pin(open(&request, engine)).await?;
+            let (opened, answer) = Box::pin(open(&request, engine, files)).await?;
             *worker = Some(opened);
             Ok(answer)
         }
@@ -127,7 +144,11 @@ async fn answer(
 
 /// Handles the request `OPEN`: loads the plugins, checks the sink's configuration, and opens the
 /// sink.
-async fn open(request: &Open, engine: &EngineArgs) -> Result<(Worker, Answer), WorkerError> {
+async fn open(
+    request: &Open,
+    engine: &EngineArgs,
+    files: &CallerFiles,
+) -> Result<(Worker, Answer), WorkerError> {
     let options = Options::new(&request.options).map_err(|report| WorkerError::from(&report))?;
     let lock = lock_cache(engine.cache.as_deref()).await;
     let catalog = load::catalog(
@@ -148,6 +169,7 @@ async fn open(request: &Open, engine: &EngineArgs) -> Result<(Worker, Answer), W
         request,
         config.map_err(|report| WorkerError::from(&report))?,
         &catalog.sink_plugins(),
+        files,
     )
     .await
 }

@@ -10,10 +10,12 @@ use weir_records::{Call, Guarantee, Profile};
 
 use super::WorkerError;
 use super::batch::{HEADERS, KEYS, TIMESTAMPS};
+use super::files::FileOperation;
 use super::requests::{ABORT, BATCH, BEGIN, COMMIT, HELLO, LOGIN, OPEN, PRECOMMIT, PROTOCOL, TICK};
 
 /// The frame kind of an answer is the kind of its request plus this number.
 const ANSWER: u8 = 128;
+const FILE: u8 = 253;
 const BUSY: u8 = 254;
 const ERROR: u8 = 255;
 /// The batch size for a sink whose profile asks for none. A batch of this size stays in the
@@ -39,8 +41,8 @@ pub enum Answer {
     },
     /// Answers `PRECOMMIT` with the transaction of each sink that got records.
     Prepared(Vec<PreparedSinkTransaction>),
-    /// Answers `COMMIT` with the target's verdict.
-    Committed(Verdict),
+    /// Answers `COMMIT` with the target's verdict, and the number of records that were set aside.
+    Committed(Verdict, u64),
     /// Answers `ABORT`.
     Aborted,
     /// Answers `TICK` with the delay until the next tick, if the sink wants one.
@@ -49,6 +51,8 @@ pub enum Answer {
     Login(Vec<(String, String)>),
     /// Tells the caller that the worker is still working on a request. The answer follows later.
     Busy,
+    /// Asks the caller for an operation on its shared storage. The answer follows later.
+    File(FileOperation),
     /// Answers any request that failed.
     Error(WorkerError),
 }
@@ -111,13 +115,16 @@ impl Answer {
                 put_list(out, parts, put_prepared);
                 PRECOMMIT
             }
-            Self::Committed(verdict) => {
+            Self::Committed(verdict, records_set_aside) => {
                 out.put_u8(match verdict {
                     Verdict::Committed => 0,
                     Verdict::AlreadyCommitted => 1,
                     Verdict::Lost => 2,
                     Verdict::Unknown => 3,
                 });
+                if *records_set_aside > 0 {
+                    out.put_u64_le(*records_set_aside);
+                }
                 COMMIT
             }
             Self::Aborted => ABORT,
@@ -133,6 +140,10 @@ impl Answer {
                 LOGIN
             }
             Self::Busy => return BUSY,
+            Self::File(operation) => {
+                put_file_operation(out, operation);
+                return FILE;
+            }
             Self::Error(error) => {
                 put_error(out, error);
                 return ERROR;
@@ -189,7 +200,8 @@ fn put_profile(
     out.put_u8(match guarantee {
         Guarantee::ExactlyOnce => 0,
         Guarantee::Idempotent => 1,
-        Guarantee::AtLeastOnce | Guarantee::Deferred => 2,
+        Guarantee::AtLeastOnce => 2,
+        Guarantee::Deferred => 3,
     });
     out.put_u64_le(
         profile
@@ -206,6 +218,27 @@ fn put_prepared(out: &mut Vec<u8>, prepared: &PreparedSinkTransaction) {
     put_bytes(out, &prepared.format);
     put_bytes(out, &prepared.handle);
     out.put_u64_le(prepared.records);
+}
+
+fn put_file_operation(out: &mut Vec<u8>, operation: &FileOperation) {
+    let (number, name) = match operation {
+        FileOperation::Create(name) => (0, name.as_str()),
+        FileOperation::Append(name, _) => (1, name.as_str()),
+        FileOperation::Close(name) => (2, name.as_str()),
+        FileOperation::Read(name, ..) => (3, name.as_str()),
+        FileOperation::List => (4, ""),
+        FileOperation::Remove(name) => (5, name.as_str()),
+    };
+    out.put_u8(number);
+    put_bytes(out, name);
+    match operation {
+        FileOperation::Append(_, bytes) => put_bytes(out, bytes),
+        FileOperation::Read(_, offset, length) => {
+            out.put_u64_le(*offset);
+            out.put_u32_le(*length);
+        }
+        _ => {}
+    }
 }
 
 fn put_error(out: &mut Vec<u8>, error: &WorkerError) {

@@ -21,6 +21,10 @@ const BAD_DATA_REMEDY: &str = "Flink sends the same records again after each res
 const REFUSED_PART_REMEDY: &str = "Flink sends the same records again after each restart. Filter \
                                    them before the sink, or lower the sink's size limits";
 
+/// The advice after a part of a completed checkpoint was refused, and could not be set aside.
+const WAITING_PART_REMEDY: &str = "Fix the target, or set the sink's `set_aside` to a folder with \
+                                   room. Then start the job from its last checkpoint";
+
 /// Why a request failed.
 #[derive(Clone, Debug)]
 pub struct WorkerError {
@@ -68,6 +72,13 @@ impl WorkerError {
             }
             weir_records::codes::PLUGIN_BAD_DATA => {
                 format!("sink {sink}: {error}. {BAD_DATA_REMEDY}")
+            }
+            weir_pipeline::codes::PART_REFUSED => {
+                format!("sink {sink}: {error}. {WAITING_PART_REMEDY}")
+            }
+            // The host's remedies for these errors speak of its own commands and folders.
+            weir_records::codes::PART_UNKNOWN | weir_pipeline::codes::SPOOL_FOLDER => {
+                format!("sink {sink}: {error}")
             }
             _ => Stop::from_plugin(sink, error).message,
         };

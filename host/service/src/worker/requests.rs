@@ -11,6 +11,7 @@ use weir_records::schema::Schema;
 use super::WorkerError;
 use super::batch::{self, BatchFrame};
 use super::fields::FieldReader;
+use super::files::FileResult;
 
 /// The version of the worker protocol, which both sides exchange in `HELLO`.
 pub(super) const PROTOCOL: u32 = 1;
@@ -26,6 +27,7 @@ pub(super) const COMMIT: u8 = 6;
 pub(super) const ABORT: u8 = 7;
 pub(super) const TICK: u8 = 8;
 pub(super) const LOGIN: u8 = 9;
+const FILE_RESULT: u8 = 10;
 
 /// A checked frame from the caller. A `usize` in a variant is a part number: 0 for the main sink,
 /// and 1 for the dead-letter sink.
@@ -50,6 +52,8 @@ pub enum Request {
     /// Asks for the authentication properties of a Kafka source. Holds the folder for relative
     /// paths, and the source's keys as YAML.
     Login(String, String),
+    /// The result of the operation that the worker has asked for in a `FILE` frame.
+    FileResult(FileResult),
 }
 
 /// The contents of an `OPEN` frame. Its options may hold passwords.
@@ -66,6 +70,8 @@ pub struct Open {
     pub has_ids: bool,
     /// The Flink options that configure the sinks, as keys and values.
     pub options: Vec<(String, String)>,
+    /// Whether the caller carries out the operations of `FILE` frames.
+    pub(super) stores_files: bool,
 }
 
 /// Reads frames from a pipe, and turns them into requests.
@@ -152,6 +158,11 @@ impl<R: Read> FrameReader<R> {
             }
             TICK => Request::Tick(fields.bool()?.into(), fields.bool()?),
             LOGIN => Request::Login(fields.text()?, fields.text()?),
+            FILE_RESULT => Request::FileResult(match fields.u8()? {
+                0 => FileResult::Done(fields.bytes()?),
+                1 => FileResult::Missing,
+                _ => FileResult::Failed(fields.text()?),
+            }),
             kind => {
                 return Err(WorkerError::protocol(format_args!(
                     "there is no request of kind {kind}"
@@ -189,6 +200,7 @@ impl<R: Read> FrameReader<R> {
         let options = (0..fields.u32()?)
             .map(|_| Ok((fields.text()?, fields.text()?)))
             .collect::<Result<_, WorkerError>>()?;
+        let stores_files = !fields.0.is_empty() && fields.bool()?;
         self.opened = Some((sinks.clone(), lane));
         Ok(Request::Open(Open {
             writes,
@@ -198,6 +210,7 @@ impl<R: Read> FrameReader<R> {
             lanes,
             has_ids,
             options,
+            stores_files,
         }))
     }
 

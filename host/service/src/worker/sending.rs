@@ -1,6 +1,5 @@
-//! Runs a deferred sink in a worker, where its delivery is at-least-once. Each part is sent as soon
-//! as it is full, and the last one in `precommit`. There is no spool: a spool would accept records
-//! faster than the target does, and Flink's checkpoint would time out.
+//! Writes to a deferred sink with at-least-once delivery. There is no spool: each part is sent as
+//! soon as it is full, and the last one in `precommit`.
 
 #![expect(
     clippy::disallowed_methods,
@@ -15,10 +14,9 @@ use weir_engine::Plugin;
 use weir_pipeline::codes::INTERNAL;
 use weir_pipeline::deferred::{Cutter, Keys, PartLimits};
 use weir_protocol::{Code, Label, Retry, Transaction, Verdict};
-use weir_records::sink::PARTS_FORMAT;
 use weir_records::{
-    AbortCall, Batch, Call, CommitCall, Committer, OpenRequest, PluginError, Prepared, Profile,
-    Rejection, SendCall, Sender, SinkInstance, Writer,
+    AbortCall, Batch, Call, CommitCall, OpenRequest, PluginError, Prepared, Profile, Rejection,
+    SendCall, Sender, SinkInstance, Writer,
 };
 
 use crate::clock;
@@ -77,17 +75,6 @@ impl DirectSender {
         };
         let request = self.request.clone();
         Writer::new(Box::new(self), profile, &request)
-    }
-
-    pub(super) fn into_committer(self) -> Committer {
-        let profile = self.profile.clone();
-        let request = self.request.clone();
-        Committer::new(
-            Box::new(self),
-            profile,
-            &request,
-            vec![PARTS_FORMAT.to_owned()],
-        )
     }
 
     /// Sends a part, and retries it under the same idempotency key while the error is transient.

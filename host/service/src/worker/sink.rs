@@ -11,15 +11,19 @@ use weir_config::SinkConfig;
 use weir_engine::Plugin;
 use weir_pipeline::stop::Stop;
 use weir_protocol::requested::RequestedPermit;
-use weir_protocol::{AbortPermit, Verdict};
+use weir_protocol::{AbortPermit, RightToCommit as _, Verdict};
 use weir_records::{
     AbortAnswer, Call, CommitProblem, Committer, OpenRequest, PluginError, Profile, Writer, codes,
 };
 
 use super::WorkerError;
-use super::answers::WorkerSinkProfile;
+use super::answers::{Answer, WorkerSinkProfile};
+use super::deferred::{DeferredCommitter, SpoolSettings};
 use super::sending::DirectSender;
+use super::spool_writer::SpoolWriter;
 use crate::endpoints::Plugins;
+use weir_config::codes::CONFIG_GUARANTEE;
+use weir_records::sink::PARTS_FORMAT;
 
 /// One of a worker's sinks. Its committer is opened on first use.
 pub(super) struct WorkerSink {
@@ -27,6 +31,8 @@ pub(super) struct WorkerSink {
     pub(super) plugin: Plugin,
     config: SinkConfig,
     committer: Option<Committer>,
+    /// Takes the place of `committer` if the sink is deferred.
+    deferred: Option<DeferredCommitter>,
 }
 
 impl WorkerSink {
@@ -43,7 +49,38 @@ impl WorkerSink {
             plugin: plugin.clone(),
             config: config.clone(),
             committer: None,
+            deferred: None,
         })
+    }
+
+    /// Prepares a deferred sink for its delivery guarantee. Does nothing for any other sink.
+    pub(super) fn use_spools(&mut self, settings: &SpoolSettings) -> Result<(), WorkerError> {
+        if !self.plugin.is_deferred() {
+            return Ok(());
+        }
+        if settings.is_exactly_once && settings.files.is_none() {
+            let message = format!(
+                "plugin {} is a deferred sink, which this connector cannot deliver exactly once; \
+                 use the connector of this Weir version, or set `delivery` to `at-least-once`",
+                self.plugin.name()
+            );
+            return Err(WorkerError::new(CONFIG_GUARANTEE, message));
+        }
+        self.deferred = Some(DeferredCommitter::new(
+            self.plugin.clone(),
+            self.request.clone(),
+            self.config.clone(),
+            settings.clone(),
+        ));
+        Ok(())
+    }
+
+    /// The profile of the sink's committer.
+    pub(super) async fn committer_profile(&mut self) -> Result<Profile, WorkerError> {
+        match &mut self.deferred {
+            Some(deferred) => deferred.profile().await.map_err(|error| self.failed(error)),
+            None => Ok(self.committer().await?.profile().clone()),
+        }
     }
 
     /// Describes the sink for the answer to `OPEN`. The target's name loses its password.
@@ -88,52 +125,74 @@ impl WorkerSink {
                  because any of them may commit"
             );
         }
-        let opened = if self.plugin.is_deferred() {
-            DirectSender::open(&self.plugin, &self.request, &self.config)
+        let SinkConfig { grants, limits, .. } = &self.config;
+        let opened = match self.deferred.as_ref().map(|deferred| &deferred.settings) {
+            Some(SpoolSettings {
+                files: Some(files),
+                is_exactly_once: true,
+                ..
+            }) => {
+                // The probe finds a wrong address before a checkpoint binds records to it.
+                let probed = self.plugin.probe(&self.request, grants, limits).await;
+                probed.map(|profile| {
+                    SpoolWriter::open(self.plugin.name(), &self.request, &profile, files.clone())
+                })
+            }
+            Some(_) => DirectSender::open(&self.plugin, &self.request, &self.config)
                 .await
-                .map(DirectSender::into_writer)
-        } else {
-            self.plugin
-                .open_writer(&self.request, &self.config.grants, &self.config.limits)
-                .await
+                .map(DirectSender::into_writer),
+            None => self.plugin.open_writer(&self.request, grants, limits).await,
         };
         opened.map_err(|error| self.failed(error))
     }
 
     /// Returns the sink's committer. Opens a new one if there is none, or if the last one has
     /// crashed.
-    pub(super) async fn committer(&mut self) -> Result<&mut Committer, WorkerError> {
+    async fn committer(&mut self) -> Result<&mut Committer, WorkerError> {
         if let Some(dead) = self.committer.take_if(|committer| !committer.usable()) {
             dead.close().await.map_err(|error| self.failed(error))?;
         }
         let committer = match self.committer.take() {
             Some(committer) => committer,
             None => {
-                let opened = if self.plugin.is_deferred() {
-                    DirectSender::open(&self.plugin, &self.request, &self.config)
-                        .await
-                        .map(DirectSender::into_committer)
-                } else {
-                    self.plugin
-                        .open_committer(&self.request, &self.config.grants, &self.config.limits)
-                        .await
-                };
+                let SinkConfig { grants, limits, .. } = &self.config;
+                let opened = self
+                    .plugin
+                    .open_committer(&self.request, grants, limits)
+                    .await;
                 opened.map_err(|error| self.failed(error))?
             }
         };
         Ok(self.committer.insert(committer))
     }
 
-    pub(super) async fn commit(&mut self, permit: RequestedPermit) -> Result<Verdict, WorkerError> {
+    pub(super) async fn commit(&mut self, permit: RequestedPermit) -> Result<Answer, WorkerError> {
+        if let Some(deferred) = &mut self.deferred {
+            if permit.format() != PARTS_FORMAT {
+                let message = format!(
+                    "sink {} is now a deferred sink, and cannot commit a transaction of another \
+                     plugin. Restore the earlier options until the transaction is committed",
+                    self.request.sink
+                );
+                return Err(WorkerError::new(codes::HANDLE_FORMAT, message));
+            }
+            let sent = deferred.commit(permit.transaction(), permit.handle()).await;
+            let (verdict, set_aside) = sent.map_err(|error| self.failed(error))?;
+            return Ok(Answer::Committed(verdict, set_aside));
+        }
         let committed = self.committer().await?.commit(permit).await;
         match committed.map_err(|failure| failure.problem) {
-            Ok(verdict) => Ok(verdict),
-            Err(CommitProblem::Unknown) => Ok(Verdict::Unknown),
+            Ok(verdict) => Ok(Answer::Committed(verdict, 0)),
+            Err(CommitProblem::Unknown) => Ok(Answer::Committed(Verdict::Unknown, 0)),
             Err(CommitProblem::Failed(error)) => Err(self.failed(error)),
         }
     }
 
     pub(super) async fn abort(&mut self, permit: &AbortPermit) -> Result<(), WorkerError> {
+        if let Some(deferred) = &mut self.deferred {
+            let aborted = deferred.abort(&permit.transaction().label).await;
+            return aborted.map_err(|error| self.failed(error));
+        }
         match self.committer().await?.abort(permit).await {
             Ok(AbortAnswer::Done) => Ok(()),
             Ok(AbortAnswer::Committed { message }) => Err(self.failed(PluginError::new(

@@ -5,14 +5,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::json;
-use weir_config::flink::{JobOptions, WHY_NOT_DEFERRED};
+use weir_config::flink::JobOptions;
 use weir_config::{Draft, LedgerConfig, ProcessVariables, SourceConfig, list};
 use weir_pipeline::reconfigured;
 use weir_pipeline::stop::Stop;
 use weir_protocol::past::Destination;
-use weir_protocol::{
-    Delivery, Manifest, PipelineFacts, PipelineId, PipelineState, Positions, SinkId,
-};
+use weir_protocol::{Manifest, PipelineFacts, PipelineId, PipelineState, Positions, SinkId};
 use weir_records::Guarantee;
 use weir_service::connect::try_sinks;
 use weir_service::endpoints::ConfiguredPipeline;
@@ -100,7 +98,6 @@ impl FlinkJob {
                 "steps number their output records differently on Flink, which changes the ids",
             )?;
         }
-        job.refuse_deferred()?;
         try_sinks(&job.pipeline).await.map_err(not_possible)?;
         Ok(job)
     }
@@ -222,28 +219,6 @@ impl FlinkJob {
         let message = format!(
             "sink {sink} stores records under their ids, but {why}. Use a transactional sink, or \
              keep running the pipeline with `weir run`"
-        );
-        Err(Failure::Coded {
-            code: code::CONFIG_NOT_ON_FLINK,
-            message,
-            exit: Exit::ConfigRefused,
-        })
-    }
-
-    /// Fails if an exactly-once pipeline has a deferred sink, which cannot give that guarantee on
-    /// Flink.
-    fn refuse_deferred(&self) -> Result<(), Failure> {
-        let is_exactly_once = self.pipeline.config.settings.delivery == Delivery::ExactlyOnce;
-        if !is_exactly_once {
-            return Ok(());
-        }
-        let Some(sink) = self.first_sink(Guarantee::Deferred) else {
-            return Ok(());
-        };
-        let message = format!(
-            "sink {sink} is a deferred sink, so it cannot deliver exactly once on Flink: \
-             {WHY_NOT_DEFERRED}. Set `delivery: at-least-once`, or keep running the pipeline with \
-             `weir run`"
         );
         Err(Failure::Coded {
             code: code::CONFIG_NOT_ON_FLINK,

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.util.Collection;
 import org.apache.flink.metrics.Gauge;
 import org.apache.flink.metrics.MetricGroup;
+import weir.flink.contract.WeirException;
 import weir.flink.rules.Attempt;
 import weir.flink.rules.Clock;
 import weir.flink.rules.Committable;
@@ -19,14 +20,18 @@ final class FlinkCommitter implements org.apache.flink.api.connector.sink2.Commi
     private final Committer committer;
     private final Worker worker;
     private final Clock clock;
+    private final PermanentErrors errors;
     private volatile long commitMs;
 
-    FlinkCommitter(Policy policy, Attempt attempt, Worker worker, Clock clock, MetricGroup metrics) {
+    FlinkCommitter(
+            Policy policy, Attempt attempt, Worker worker, Clock clock, MetricGroup metrics, PermanentErrors errors) {
+        this.errors = errors;
         this.worker = worker;
         this.clock = clock;
         committer = new Committer(policy, attempt, worker, new FlinkStore(), clock);
         MetricGroup own = metrics.addGroup("weir");
         own.gauge("aborts", (Gauge<Long>) committer::aborts);
+        own.gauge("recordsSetAside", (Gauge<Long>) worker::recordsSetAside);
         own.gauge("commitTimeMs", (Gauge<Long>) () -> commitMs);
     }
 
@@ -34,11 +39,20 @@ final class FlinkCommitter implements org.apache.flink.api.connector.sink2.Commi
     public void commit(Collection<CommitRequest<Committable>> requests) throws IOException {
         long began = clock.nowMs();
         for (CommitRequest<Committable> request : requests) {
-            if (!committer.settle(request.getCommittable())) {
+            if (!settle(request.getCommittable())) {
                 request.signalAlreadyCommitted();
             }
         }
         commitMs = clock.nowMs() - began;
+    }
+
+    private boolean settle(Committable work) throws IOException {
+        try {
+            return committer.settle(work);
+        } catch (WeirException e) {
+            errors.handle(e, committer.isRestored(work));
+            throw e;
+        }
     }
 
     @Override

@@ -23,9 +23,11 @@ final class FlinkWriter<T> implements StatefulSinkWriter<T, String>, CommittingS
     private final boolean hasIds;
     private final Writer writer;
     private final Worker worker;
+    private final PermanentErrors errors;
     private boolean hasEnded;
 
-    FlinkWriter(RecordSerializer<T> serializer, Writer writer, Worker worker) {
+    FlinkWriter(RecordSerializer<T> serializer, Writer writer, Worker worker, PermanentErrors errors) {
+        this.errors = errors;
         this.serializer = serializer;
         this.writer = writer;
         this.worker = worker;
@@ -34,6 +36,14 @@ final class FlinkWriter<T> implements StatefulSinkWriter<T, String>, CommittingS
 
     @Override
     public void write(T element, Context context) throws IOException {
+        try {
+            serializeAndWrite(element, context);
+        } catch (WeirException e) {
+            throw failed(e);
+        }
+    }
+
+    private void serializeAndWrite(T element, Context context) throws IOException {
         record.clear();
         serializer.serialize(element, record);
         if (record.isSkipped()) {
@@ -60,12 +70,29 @@ final class FlinkWriter<T> implements StatefulSinkWriter<T, String>, CommittingS
 
     @Override
     public Collection<Committable> prepareCommit() throws IOException {
-        return writer.prepare(hasEnded);
+        try {
+            return writer.prepare(hasEnded);
+        } catch (WeirException e) {
+            throw failed(e);
+        }
     }
 
     @Override
     public List<String> snapshotState(long checkpoint) throws IOException {
-        return List.of(writer.snapshot(checkpoint));
+        try {
+            return List.of(writer.snapshot(checkpoint));
+        } catch (WeirException e) {
+            throw failed(e);
+        }
+    }
+
+    /** Returns the error. If no restart can fix it, the job's next attempt fails for good, or a metric shows it. */
+    private WeirException failed(WeirException error) throws IOException {
+        if (error.isPermanent() && errors.mayFailJob()) {
+            writer.stopJob(error);
+        }
+        errors.handle(error, false);
+        return error;
     }
 
     /** Never throws, and takes less than ten seconds. Otherwise Flink could end the whole TaskManager. */

@@ -34,9 +34,10 @@ final class Options implements Serializable {
             "updates",
             "folder",
             "drop-unreadable",
+            "resolve",
             "yaml");
     private static final List<String> GROUPS =
-            List.of("config.", "grant.", "limits.", "dead-letter.", "kafka.", "types.");
+            List.of("config.", "grant.", "limits.", "dead-letter.", "set-aside.", "kafka.", "types.");
 
     final Policy policy;
     /** Options that a worker gets only if its plugin opens with them. Null in the graph of an older job. */
@@ -103,7 +104,7 @@ final class Options implements Serializable {
                     PluginFile.install(files.values(), Thread.currentThread().getContextClassLoader()));
         }
         FunctionWithException<Map<String, String>, Worker, IOException> start = all -> {
-            Setup setup = new Setup(policy.pipeline, policy.sink, lane, lanes, hasIds, all);
+            Setup setup = new Setup(policy.pipeline, policy.sink, lane, lanes, hasIds, all, new FlinkStore());
             return traffic.isPresent()
                     ? Worker.writer(program, setup, traffic.get())
                     : Worker.committer(program, setup);

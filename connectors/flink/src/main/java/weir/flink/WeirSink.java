@@ -14,6 +14,7 @@ import org.apache.flink.api.connector.sink2.StatefulSinkWriter;
 import org.apache.flink.api.connector.sink2.SupportsCommitter;
 import org.apache.flink.api.connector.sink2.SupportsWriterState;
 import org.apache.flink.api.connector.sink2.WriterInitContext;
+import org.apache.flink.configuration.ExternalizedCheckpointRetention;
 import org.apache.flink.core.io.SimpleVersionedSerializer;
 import org.apache.flink.metrics.MetricGroup;
 import org.apache.flink.runtime.execution.SuppressRestartsException;
@@ -51,16 +52,16 @@ public final class WeirSink<T>
                 SupportsCommitter<Committable>,
                 SupportsPreWriteTopology<T> {
     private static final long serialVersionUID = 1;
-    private static final long GRACE_MS = 15_000;
 
     private final Options options;
     private final RecordSerializer<T> serializer;
     private final Clock clock;
     private final boolean hasNeighbours;
-    /** This field and the next two are set when Flink builds the graph. */
+    /** This field and the next three are set when Flink builds the graph. */
     private Checkpoints checkpoints;
 
     private boolean retainsCheckpoints;
+    private boolean retainsAfterCancel;
     /** Tells two submissions apart, which can have the same job id under high availability. */
     private String submission;
 
@@ -86,6 +87,9 @@ public final class WeirSink<T>
         }
         retainsCheckpoints =
                 input.getExecutionEnvironment().getCheckpointConfig().isExternalizedCheckpointsEnabled();
+        retainsAfterCancel =
+                input.getExecutionEnvironment().getCheckpointConfig().getExternalizedCheckpointRetention()
+                        == ExternalizedCheckpointRetention.RETAIN_ON_CANCELLATION;
         submission = Ids.random();
         return input;
     }
@@ -98,11 +102,13 @@ public final class WeirSink<T>
     @Override
     public StatefulSinkWriter<T, String> restoreWriter(WriterInitContext context, Collection<String> states)
             throws IOException {
-        return start(context, () -> {
+        PermanentErrors errors = errors(context, context.metricGroup());
+        return start(context, errors, () -> {
             WriterMetrics metrics = new WriterMetrics(context.metricGroup());
             openSerializer(context);
             Worker worker = worker(context, Optional.of(metrics));
             try {
+                requireRetentionForSpools(worker);
                 // After a rescale, a writer can get several states. They all name one family.
                 Optional<String> state = states.stream().findFirst();
                 Writer writer = new Writer(
@@ -114,12 +120,28 @@ public final class WeirSink<T>
                         new FlinkStore(),
                         clock);
                 metrics.watch(writer);
-                return new FlinkWriter<>(serializer, writer, worker);
+                return new FlinkWriter<>(serializer, writer, worker, errors);
             } catch (IOException | RuntimeException e) {
                 worker.close();
                 throw e;
             }
         });
+    }
+
+    /** Only the last checkpoint says which spools must be sent, and how far the source has come with them. */
+    private void requireRetentionForSpools(Worker worker) throws WeirException {
+        boolean isDeferred = worker.profiles().stream().anyMatch(profile -> profile.isDeferred);
+        if (isDeferred && !options.policy.atLeastOnce && !retainsAfterCancel) {
+            throw new WeirException(
+                    "flink-mode",
+                    "a deferred sink needs retained checkpoints for exactly-once delivery. Set `execution.checkpointing.externalized-checkpoint-retention: RETAIN_ON_CANCELLATION`");
+        }
+    }
+
+    private PermanentErrors errors(InitContext context, MetricGroup metrics) {
+        boolean hasOtherTasks = hasNeighbours || context.getTaskInfo().getNumberOfParallelSubtasks() > 1;
+        boolean mayHaveCommits = context.getRestoredCheckpointId().isPresent();
+        return new PermanentErrors(retainsCheckpoints, hasOtherTasks && mayHaveCommits, clock, metrics);
     }
 
     private void openSerializer(WriterInitContext context) throws IOException {
@@ -132,18 +154,17 @@ public final class WeirSink<T>
 
     @Override
     public Committer<Committable> createCommitter(CommitterInitContext context) throws IOException {
-        return start(context, () -> {
+        PermanentErrors errors = errors(context, context.metricGroup());
+        return start(context, errors, () -> {
             Attempt attempt = attempt(context, context.metricGroup());
             return new FlinkCommitter(
-                    options.policy, attempt, worker(context, Optional.empty()), clock, context.metricGroup());
+                    options.policy, attempt, worker(context, Optional.empty()), clock, context.metricGroup(), errors);
         });
     }
 
-    /**
-     * Ends a new job at a mistake that only the operator can mend, because Flink's default is to restart for ever. A job
-     * with a checkpoint keeps its restart strategy: its end could delete that checkpoint. A stopped job ends only if that stays.
-     */
-    private <R> R start(InitContext context, SupplierWithException<R, IOException> start) throws IOException {
+    /** Ends a new job at once at a mistake that only the operator can fix, because it has no checkpoint to lose. */
+    private <R> R start(InitContext context, PermanentErrors errors, SupplierWithException<R, IOException> start)
+            throws IOException {
         try {
             Modes.checkVersion(EnvironmentInformation.getVersion());
             if (checkpoints == null) {
@@ -158,13 +179,12 @@ public final class WeirSink<T>
             boolean mayPass = e instanceof PluginException
                     ? ((PluginException) e).mayRetry()
                     : List.of("flink-store", "flink-worker").contains(e.code());
-            if (hasNeighbours && context.getRestoredCheckpointId().isPresent()) {
-                clock.sleep(GRACE_MS);
-            }
-            boolean staysStopped = retainsCheckpoints
-                    && List.of(Writer.STOPPED_CODE, "flink-ended").contains(e.code());
-            if ((isNew && !mayPass) || staysStopped) {
+            if (isNew && !mayPass) {
                 throw new SuppressRestartsException(e);
+            }
+            errors.handle(e, true);
+            if (hasNeighbours && context.getRestoredCheckpointId().isPresent()) {
+                clock.sleep(PermanentErrors.GRACE_MS);
             }
             throw e;
         }

@@ -99,10 +99,10 @@ class MistakesTest extends OnCluster {
     }
 
     @Test
-    void aDeferredSinkIsRefusedUnderExactlyOnce() throws Exception {
+    void aDeferredSinkIsRefusedWithoutRetainedCheckpoints() throws Exception {
         try (WebhookTarget target = new WebhookTarget()) {
             Job job = endless().start(target.sink().build());
-            assertError("config-guarantee", job::awaitFailure, "is a deferred sink", "`at-least-once`");
+            assertError("flink-mode", job::awaitFailure, "a deferred sink", "RETAIN_ON_CANCELLATION");
         }
     }
 

@@ -37,6 +37,17 @@ public final class PluginException extends WeirException {
         return STOPS.contains(code());
     }
 
+    /** A restart adds the awaited columns, and avoids a conflict through a new label. */
+    @Override
+    public boolean isPermanent() {
+        return !mayRetry && awaited.isEmpty() && !isConflict();
+    }
+
+    /** Whether a part of a deferred sink cannot be sent until the operator acts. */
+    public boolean isBlockedPart() {
+        return code().equals("part-refused") || code().equals("part-unknown");
+    }
+
     /** Whether the same request can succeed later without the operator. */
     public boolean mayRetry() {
         return mayRetry;

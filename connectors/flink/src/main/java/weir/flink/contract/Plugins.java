@@ -36,6 +36,14 @@ public interface Plugins {
     /** Returns the milliseconds until the next call, if the part needs one. Another thread may call this. */
     OptionalLong tick(int part, boolean last) throws IOException;
 
+    /** Sets the folder in which the following calls store and find the spools of a deferred sink. */
+    default void keepSpoolsIn(String folder) {}
+
+    /** Whether this part is a deferred sink. */
+    default boolean isDeferred(int part) {
+        return part < profiles().size() && profiles().get(part).isDeferred;
+    }
+
     /** Whether this part writes to the target with this name. */
     default boolean writesTo(int part, String target) {
         return part < profiles().size() && profiles().get(part).isKnownAs(target);

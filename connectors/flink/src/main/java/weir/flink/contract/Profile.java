@@ -16,7 +16,17 @@ public final class Profile {
 
     public final boolean hasTimer;
 
-    public Profile(String target, List<String> alsoKnownAs, long lifetimeMs, long quietMs, boolean hasTimer) {
+    /** Whether the sink sends a transaction's records only in its commit, from a spool. */
+    public final boolean isDeferred;
+
+    public Profile(
+            String target,
+            List<String> alsoKnownAs,
+            long lifetimeMs,
+            long quietMs,
+            boolean hasTimer,
+            boolean isDeferred) {
+        this.isDeferred = isDeferred;
         this.target = target;
         this.alsoKnownAs = List.copyOf(alsoKnownAs);
         this.lifetimeMs = lifetimeMs;

@@ -92,6 +92,7 @@ final class Aborts {
     }
 
     private void abortPart(Register register, Label label, int part, Occasion occasion) throws IOException {
+        plugins.keepSpoolsIn(register.spools());
         Retry.Call<Void> abort = () -> {
             plugins.abort(label, part);
             return null;

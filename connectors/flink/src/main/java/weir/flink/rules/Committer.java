@@ -41,7 +41,7 @@ public final class Committer {
     public boolean settle(Committable work) throws IOException {
         timer.check();
         Register register = new Register(store, Family.stored(work.family, policy));
-        if (work.epoch <= attempt.restored) {
+        if (isRestored(work)) {
             Ending.refuseEnded(register);
         }
         if (work instanceof Commit) {
@@ -51,14 +51,27 @@ public final class Committer {
         return true;
     }
 
+    /** Whether this work comes from the checkpoint that the task was restored from. */
+    public boolean isRestored(Committable work) {
+        return work.epoch <= attempt.restored;
+    }
+
     private boolean commit(Register register, Commit commit) throws IOException {
         Label label = commit.label;
         boolean isNew = false;
-        for (Prepared part : commit.parts) {
-            isNew |= commitPart(register, label, part);
+        // The target of a deferred sink forgets its idempotency keys, so a marked transaction is never sent again.
+        boolean hasSpools = commit.parts.stream().anyMatch(part -> plugins.isDeferred(part.part));
+        if (!hasSpools || !register.confirms(label)) {
+            plugins.keepSpoolsIn(register.spools());
+            for (Prepared part : commit.parts) {
+                isNew |= commitPart(register, label, part);
+            }
         }
         // One file vouches for all parts, so it must follow the last commit.
         register.add(label, Kind.DONE, List.of());
+        if (hasSpools) {
+            register.removeSpools(label);
+        }
         register.remove(label, Kind.OPEN);
         Label earlier = newestDone.put(label.writer, label);
         if (earlier != null && earlier.epoch < label.epoch) {
@@ -80,7 +93,19 @@ public final class Committer {
             return false;
         }
         Verdict verdict = Retry.patiently(clock, "commit " + label.at(part.part), () -> plugins.commit(label, part));
-        if (verdict == Verdict.LOST) {
+        if (verdict == Verdict.LOST && plugins.isDeferred(part.part)) {
+            // A committer that Flink has replaced may just have finished the transaction.
+            if (!register.confirms(label)) {
+                giveUp(
+                        register,
+                        label,
+                        part,
+                        "flink-transaction-lost",
+                        "may lack its records, because " + register.family.path()
+                                + " has neither an intact spool nor a mark of the commit. Restore that folder, or restore an earlier savepoint with the option `fork` set to `"
+                                + policy.forkAlso(register.family.id) + "`, which writes other records twice");
+            }
+        } else if (verdict == Verdict.LOST) {
             giveUp(
                     register,
                     label,

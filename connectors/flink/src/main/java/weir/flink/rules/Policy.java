@@ -19,7 +19,7 @@ public final class Policy implements Serializable {
 
     public final String pipeline;
     public final String sink;
-    final boolean atLeastOnce;
+    public final boolean atLeastOnce;
     /** This field and the next four are null without their option. */
     public final String register;
 

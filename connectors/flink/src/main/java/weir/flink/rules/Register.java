@@ -7,9 +7,13 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
 import weir.flink.contract.Label;
+import weir.flink.contract.Plugins;
 import weir.flink.rules.Entry.Kind;
 
-/** The files of one family. If they are lost, so are the clean-up and the guards, but no record. */
+/**
+ * The files of one family. If they are lost, so are the clean-up and the guards. Records are lost only with the spools of a
+ * deferred sink.
+ */
 final class Register {
     private static final String VOID = ".void";
 
@@ -63,6 +67,21 @@ final class Register {
     boolean confirms(Label label) throws IOException {
         return entries(names(), Kind.DONE).stream()
                 .anyMatch(done -> done.label.writer.equals(label.writer) && done.label.epoch >= label.epoch);
+    }
+
+    /** The folder in which the workers of a deferred sink keep their files. Each name begins with a label and a dot. */
+    String spools() {
+        return path("spools");
+    }
+
+    /** Deletes all files that the workers have stored for a transaction. */
+    void removeSpools(Label label) throws IOException {
+        for (String name : store.list(spools())) {
+            if (name.startsWith(label.at(Plugins.SINK) + ".")
+                    || name.startsWith(label.at(Plugins.DEAD_LETTERS) + ".")) {
+                store.delete(Family.join(spools(), name));
+            }
+        }
     }
 
     /** The text of a file that is no entry. */

@@ -27,7 +27,7 @@ final class Retry {
                 return call.run();
             } catch (PluginException e) {
                 long left = deadline - clock.nowMs();
-                if (left <= 0 || e.isConflict() || e.code().equals("handle-format")) {
+                if (left <= 0 || e.isConflict() || e.isBlockedPart() || e.code().equals("handle-format")) {
                     throw e;
                 }
                 LOG.warn("Cannot {}, and will retry: {}", what, e.getMessage());

@@ -119,13 +119,19 @@ public final class Writer {
             hasBegun = true;
         }
         awaited = register.note(attempt.jobKey + AWAITED).orElse("");
+        plugins.keepSpoolsIn(register.spools());
         plugins.begin(open, awaited);
+    }
+
+    /** Makes each later attempt of this job fail at its start, after Flink has repeated the pending commits. */
+    public void stopJob(WeirException error) throws IOException {
+        register.addNote(attempt.jobKey + STOPPED, error.getMessage());
     }
 
     /** Holds an error back until the first snapshot has swept. That snapshot fails, so the dropped records come again. */
     private void defer(PluginException error) throws IOException {
         if (error.stopsJob()) {
-            register.addNote(attempt.jobKey + STOPPED, error.getMessage());
+            stopJob(error);
         }
         if (!error.awaited().isEmpty() && !error.awaited().equals(awaited)) {
             register.addNote(attempt.jobKey + AWAITED, error.awaited());

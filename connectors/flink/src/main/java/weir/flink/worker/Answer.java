@@ -13,6 +13,7 @@ import weir.flink.contract.PluginException;
 final class Answer {
     private static final int MOST_BYTES = 64 << 20;
     private static final int ANSWER = 128;
+    private static final int FILE = 253;
     private static final int BUSY = 254;
     private static final int ERROR = 255;
 
@@ -45,14 +46,22 @@ final class Answer {
         return kind == BUSY;
     }
 
+    /** Such a frame asks for an operation on the job's shared storage. */
+    boolean isFileOperation() {
+        return kind == FILE;
+    }
+
+    boolean hasMore() {
+        return fields.hasRemaining();
+    }
+
     boolean fits(Request request) {
         return kind == ERROR || kind == request.kind + ANSWER;
     }
 
     Answer orThrow() throws PluginException {
         if (kind == ERROR) {
-            throw new PluginException(text(), text(), bool(), u32(), text())
-                    .awaiting(fields.hasRemaining() ? text() : "");
+            throw new PluginException(text(), text(), bool(), u32(), text()).awaiting(hasMore() ? text() : "");
         }
         return this;
     }

@@ -29,11 +29,16 @@ final class Pipe implements AutoCloseable {
     private final WorkerLog log;
     private final Thread logger;
     private final Thread sender;
+    private final BlockingQueue<Answer> fileOperations = new LinkedBlockingQueue<>();
     private final BlockingQueue<Call> unsent = new LinkedBlockingQueue<>();
     /** The lock of this object guards these two. */
     private final Queue<Call> unanswered = new ArrayDeque<>();
 
     private String death;
+
+    /** Null if this pipe stores no files. */
+    private volatile Thread fileServer;
+
     private volatile long lastHeard = System.nanoTime();
 
     /** A request on its way. */
@@ -89,6 +94,25 @@ final class Pipe implements AutoCloseable {
         return thread;
     }
 
+    /** Runs the worker's file operations on a thread of their own, so that slow storage does not look like silence. */
+    void serve(SharedFiles files) {
+        fileServer = daemon("files", () -> {
+            try {
+                while (!hasEnded()) {
+                    unsent.add(new Call(Request.FILE_RESULT, List.of(files.run(fileOperations.take()))));
+                }
+            } catch (InterruptedException expected) {
+                // The worker has ended.
+            } finally {
+                files.close();
+            }
+        });
+    }
+
+    private synchronized boolean hasEnded() {
+        return death != null;
+    }
+
     /** Returns at once. The fields must not change until the answer. */
     synchronized Call send(Request request, List<Buffer> fields) throws WeirException {
         if (death != null) {
@@ -127,7 +151,9 @@ final class Pipe implements AutoCloseable {
             while (true) {
                 Answer answer = Answer.read(in);
                 lastHeard = System.nanoTime();
-                if (!answer.isBusy()) {
+                if (answer.isFileOperation()) {
+                    fileOperations.add(answer);
+                } else if (!answer.isBusy()) {
                     deliver(answer);
                 }
             }
@@ -174,6 +200,9 @@ final class Pipe implements AutoCloseable {
         unanswered.forEach(call -> call.ended.countDown());
         unanswered.clear();
         sender.interrupt();
+        if (fileServer != null) {
+            fileServer.interrupt();
+        }
     }
 
     private synchronized WeirException died() {

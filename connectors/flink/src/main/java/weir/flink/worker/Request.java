@@ -10,7 +10,9 @@ enum Request {
     COMMIT(6),
     ABORT(7),
     TICK(8),
-    LOGIN(9);
+    LOGIN(9),
+    /** Gets no response. */
+    FILE_RESULT(10);
 
     final int kind;
 

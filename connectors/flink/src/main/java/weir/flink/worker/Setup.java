@@ -1,6 +1,7 @@
 package weir.flink.worker;
 
 import java.util.Map;
+import weir.flink.rules.Store;
 
 /** What a worker opens its plugins with. */
 public final class Setup {
@@ -13,7 +14,18 @@ public final class Setup {
     /** They still hold their variables, which only the worker resolves. */
     final Map<String, String> options;
 
-    public Setup(String pipeline, String sink, int lane, int lanes, boolean hasIds, Map<String, String> options) {
+    /** Lists and deletes the spools of a deferred sink. */
+    final Store store;
+
+    public Setup(
+            String pipeline,
+            String sink,
+            int lane,
+            int lanes,
+            boolean hasIds,
+            Map<String, String> options,
+            Store store) {
+        this.store = store;
         this.pipeline = pipeline;
         this.sink = sink;
         this.lane = lane;

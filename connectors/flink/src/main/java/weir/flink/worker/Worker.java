@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicLong;
 import weir.flink.contract.Label;
 import weir.flink.contract.Plugins;
 import weir.flink.contract.Prepared;
@@ -17,6 +18,7 @@ public final class Worker implements Plugins, AutoCloseable {
     private static final int PROTOCOL = 1;
     private static final int WRITER = 0;
     private static final int COMMITTER = 1;
+    private static final int DEFERRED = 3;
     /** A busy worker sends a frame every two seconds, and ends a long call by itself. */
     static final long SILENCE_MS = 60_000;
 
@@ -26,6 +28,8 @@ public final class Worker implements Plugins, AutoCloseable {
     private final Pipe pipe;
     private final List<Profile> profiles = new ArrayList<>();
     private final Batches batches;
+    private final SharedFiles files;
+    private final AtomicLong recordsSetAside = new AtomicLong();
 
     public static Worker writer(Program program, Setup setup, Traffic traffic) throws IOException {
         return start(program, setup, WRITER, traffic);
@@ -49,6 +53,8 @@ public final class Worker implements Plugins, AutoCloseable {
 
     private Worker(Pipe pipe, Setup setup, int role, Traffic traffic) throws IOException {
         this.pipe = pipe;
+        files = new SharedFiles(setup.store);
+        pipe.serve(files);
         greet(pipe);
         Buffer open = new Buffer()
                 .u8(role)
@@ -59,7 +65,8 @@ public final class Worker implements Plugins, AutoCloseable {
                 .bool(setup.hasIds)
                 .u32(setup.options.size());
         setup.options.forEach((key, value) -> open.text(key).text(value));
-        Answer opened = pipe.call(Request.OPEN, open);
+        // The last field says that this side stores files for the worker.
+        Answer opened = pipe.call(Request.OPEN, open.bool(true));
         long batchBytes = opened.u32();
         long batchRecords = opened.u32();
         boolean isText = !setup.options.getOrDefault("format", "opaque").equals("opaque");
@@ -85,12 +92,16 @@ public final class Worker implements Plugins, AutoCloseable {
         for (long left = answer.u32(); left > 0; left--) {
             otherNames.add(answer.text());
         }
-        // The worker has checked this field, the guarantee.
-        answer.u8();
+        boolean isDeferred = answer.u8() == DEFERRED;
         long lifetimeS = answer.i64();
         long quietMs = answer.u32() + answer.u32();
         return new Profile(
-                target, otherNames, lifetimeS == 0 ? Profile.FOR_EVER : 1000 * lifetimeS, quietMs, answer.bool());
+                target,
+                otherNames,
+                lifetimeS == 0 ? Profile.FOR_EVER : 1000 * lifetimeS,
+                quietMs,
+                answer.bool(),
+                isDeferred);
     }
 
     @Override
@@ -130,7 +141,22 @@ public final class Worker implements Plugins, AutoCloseable {
     public Verdict commit(Label label, Prepared prepared) throws IOException {
         Buffer request =
                 transaction(label, prepared.part).text(prepared.handleFormat).bytes(prepared.handle);
-        return VERDICTS.get(pipe.call(Request.COMMIT, request).u8());
+        Answer answer = pipe.call(Request.COMMIT, request);
+        Verdict verdict = VERDICTS.get(answer.u8());
+        if (answer.hasMore()) {
+            recordsSetAside.addAndGet(answer.i64());
+        }
+        return verdict;
+    }
+
+    /** The number of records that this worker's commits have set aside. */
+    public long recordsSetAside() {
+        return recordsSetAside.get();
+    }
+
+    @Override
+    public void keepSpoolsIn(String folder) {
+        files.useFolder(folder);
     }
 
     @Override

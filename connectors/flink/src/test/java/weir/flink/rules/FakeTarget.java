@@ -81,8 +81,8 @@ final class FakeTarget {
 
     private final class FakeWorker implements Plugins {
         private final List<Profile> profiles = List.of(
-                new Profile(name, otherNames, lifetimeMs, QUIET_MS, hasTimer),
-                new Profile("dead\nletters", List.of(), Profile.FOR_EVER, 0, false));
+                new Profile(name, otherNames, lifetimeMs, QUIET_MS, hasTimer, false),
+                new Profile("dead\nletters", List.of(), Profile.FOR_EVER, 0, false, false));
         private Label open;
 
         @Override
