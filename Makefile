@@ -216,7 +216,7 @@ for-flink: install-kafka install-postgres install-mysql install-s3 install-icebe
 for-guides: $(addprefix install-,kafka postgres mysql s3 parquet iceberg clickhouse debezium) compiled-steps
 for-crashes-long for-kills-long: install-postgres
 for-sink-crashes-long for-verify-long: servers
-for-flink-long: install-kafka install-postgres install-flink flink-dev
+for-flink-long: install-clickhouse install-kafka install-postgres install-flink flink-dev
 for-faults-long: install-parquet install-postgres
 for-servers-long: servers sdk-tools compiled-steps install-flink flink-dev
 for-libraries-long: compiled-libraries install-broker install-kafka install-mongodb install-meilisearch
@@ -373,6 +373,7 @@ lint-scripts: ## Check the scripts with shellcheck, and the alert rules with pro
 run-lint-scripts:
 	@scripts/lint.sh
 	@scripts/tools.sh promtool && promtool check rules --lint-fatal docs/alerts.yml && promtool test rules tests/monitoring/alerts.test.yml
+	@promtool check rules --lint-fatal docs/flink-alerts.yml && promtool test rules tests/monitoring/flink-alerts.test.yml
 
 run-lint-docs: docs
 

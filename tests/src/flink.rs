@@ -127,14 +127,7 @@ impl Cluster {
             rest,
             processes: Vec::new(),
         };
-        let options = [&QUICK_START[..], &["-Xmx448m", "-XX:MaxMetaspaceSize=256m"]].concat();
-        let manager = cluster.java(
-            &options,
-            "org.apache.flink.runtime.entrypoint.StandaloneSessionClusterEntrypoint",
-        );
-        cluster
-            .processes
-            .push(cluster.spawn(manager, "jobmanager")?);
+        cluster.processes.push(cluster.start_job_manager()?);
         for index in 0..task_managers {
             cluster.processes.push(cluster.start_task_manager(index)?);
         }
@@ -186,6 +179,44 @@ impl Cluster {
         old.kill().and_then(|()| old.wait())?;
         self.processes[1 + index] = self.start_task_manager(index)?;
         Ok(())
+    }
+
+    /// Kills the JobManager, and starts another. Without high availability, the new one has no job.
+    pub fn replace_job_manager(&mut self) -> anyhow::Result<()> {
+        let old = &mut self.processes[0];
+        old.kill().and_then(|()| old.wait())?;
+        self.processes[0] = self.start_job_manager()?;
+        let task_managers = self.processes.len() - 1;
+        self.until("the TaskManagers register again", || {
+            Ok((self.get("overview")["taskmanagers"] == task_managers).then_some(()))
+        })
+    }
+
+    /// Restarts a cluster of one TaskManager with Flink's reporter for Prometheus. Returns the URLs
+    /// of the JobManager's and the TaskManager's metrics.
+    pub fn report_to_prometheus(&mut self) -> anyhow::Result<[String; 2]> {
+        let ports = [free_port()?, free_port()?];
+        let plugins = self.folder.join("plugins");
+        std::fs::create_dir_all(&plugins)?;
+        let reporter = self.home.join("plugins/metrics-prometheus");
+        std::os::unix::fs::symlink(reporter, plugins.join("prometheus"))?;
+        let file = self.folder.join("conf/config.yaml");
+        let config = std::fs::read_to_string(&file)?;
+        let with_port = |port| {
+            format!(
+                "{config}metrics.reporter.prom.port: {port}\nmetrics.reporter.prom.factory.class: \
+                 org.apache.flink.metrics.prometheus.PrometheusReporterFactory\n"
+            )
+        };
+        std::fs::write(&file, with_port(ports[1]))?;
+        self.replace_task_manager(0)?;
+        let url = |port| format!("http://127.0.0.1:{port}/metrics");
+        self.until("the TaskManager reports", || {
+            Ok(ureq::get(url(ports[1])).call().ok().map(drop))
+        })?;
+        std::fs::write(&file, with_port(ports[0]))?;
+        self.replace_job_manager()?;
+        Ok(ports.map(url))
     }
 
     /// Kills a worker, or for an odd number a TaskManager, whose workers must then end. Returns
@@ -266,6 +297,15 @@ impl Cluster {
 
     fn url(&self, path: &str) -> String {
         format!("http://127.0.0.1:{}/{path}", self.rest)
+    }
+
+    fn start_job_manager(&self) -> anyhow::Result<Child> {
+        let options = [&QUICK_START[..], &["-Xmx448m", "-XX:MaxMetaspaceSize=256m"]].concat();
+        let manager = self.java(
+            &options,
+            "org.apache.flink.runtime.entrypoint.StandaloneSessionClusterEntrypoint",
+        );
+        self.spawn(manager, "jobmanager")
     }
 
     fn start_task_manager(&self, index: usize) -> anyhow::Result<Child> {

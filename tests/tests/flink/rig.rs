@@ -25,20 +25,25 @@ pub(super) struct Rig {
     fed: Cell<u64>,
 }
 
+/// The cluster that the running tests share, and its folder.
+pub(super) fn shared_cluster() -> Arc<(Cluster, Project)> {
+    let mut last = SHARED.lock().unwrap_or_else(PoisonError::into_inner);
+    let shared = last.upgrade().unwrap_or_else(|| {
+        let folder = Project::default();
+        Arc::new((Cluster::of(&folder, 1, 40).unwrap(), folder))
+    });
+    *last = Arc::downgrade(&shared);
+    shared
+}
+
 impl Rig {
     pub(super) fn new(sinks: &'static [&'static str]) -> Self {
         Self::on(Kafka::shared(), sinks)
     }
 
     pub(super) fn on(kafka: &'static Kafka, sinks: &'static [&'static str]) -> Self {
-        let mut last = SHARED.lock().unwrap_or_else(PoisonError::into_inner);
-        let shared = last.upgrade().unwrap_or_else(|| {
-            let folder = Project::default();
-            Arc::new((Cluster::of(&folder, 1, 40).unwrap(), folder))
-        });
-        *last = Arc::downgrade(&shared);
         let rig = Self {
-            shared,
+            shared: shared_cluster(),
             kafka,
             name: kafka.topic(2),
             db: Database::default(),

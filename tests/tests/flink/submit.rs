@@ -173,7 +173,7 @@ async fn one_pipeline_of_each_moves_with_its_own_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deferred_sink_moves_only_at_least_once_and_without_set_aside() {
+async fn a_deferred_sink_has_set_aside_on_flink_only_with_exactly_once() {
     let (pipe, webhook) = (Pipe::new(Kafka::shared()), Webhook::start());
     let (project, source) = (&pipe.project, pipe.source("format: json"));
     let configure = |more: &str, delivery: &str| {
@@ -184,27 +184,15 @@ async fn a_deferred_sink_moves_only_at_least_once_and_without_set_aside() {
         );
         project.config(&paths::plugins(), &pipeline);
     };
-    configure("", "exactly-once");
-    refused(
-        project,
-        &[],
-        &[
-            "config-not-on-flink",
-            "sink out is a deferred sink",
-            "a Flink checkpoint does not store the sink's records",
-        ],
-    )
-    .await;
-    configure("set_aside: { folder: . }", "at-least-once");
-    refused(project, &[], &["`set_aside` cannot run on Flink"]).await;
+    project.folder("refused");
+    let set_aside = "set_aside: { folder: ./refused }";
+    configure(set_aside, "at-least-once");
+    refused(project, &[], &["set `delivery` to `exactly-once`"]).await;
     assert!(!project.join("weir.db").exists());
-    configure("", "at-least-once");
+    configure(set_aside, "exactly-once");
     says(
         &submitted(project, &[]).await,
-        &[
-            "sink.out.delivery=at-least-once",
-            &webhook.address.replace(':', r"\u003a"),
-        ],
+        &["set_aside", &webhook.address.replace(':', r"\u003a")],
     );
 }
 

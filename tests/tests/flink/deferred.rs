@@ -1,0 +1,271 @@
+//! Deferred sinks deliver exactly once on a real cluster.
+
+use std::process::Command;
+
+use weir_tests::flink::Cluster;
+use weir_tests::flink::commands::outcome;
+use weir_tests::letters;
+use weir_tests::webhook::{Reply, Webhook};
+
+use super::deferred_job::{DeferredJob, ids_at, ids_of};
+use super::rig::{refused, shared_cluster};
+
+const SET_ASIDE: &str = "set_aside: { folder: ./refused }";
+
+fn until(cluster: &Cluster, what: &str, holds: impl Fn() -> bool) {
+    cluster.until(what, || Ok(holds().then_some(()))).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pipeline_goes_to_flink_is_rescaled_and_comes_back_despite_lost_responses() {
+    let shared = shared_cluster();
+    let cluster = &shared.0;
+    let webhook = Webhook::start();
+    webhook.reply(|number, _| match number % 5 {
+        3 => Reply::DropAnswer,
+        _ => Reply::Accept,
+    });
+    let sink = webhook.sink("max_records: 10");
+    let job = DeferredJob::new(&sink, 3);
+    let on_a_host = async || {
+        job.feed(50);
+        job.configure(&sink, "follow: false");
+        job.project.run(0).await;
+        job.configure(&sink, "");
+    };
+    let duplicates = || job.duplicates(cluster, &[], || ids_at(&webhook));
+
+    on_a_host().await;
+    job.feed(100);
+    let first = job.submit(cluster, &["--parallelism", "2"]).unwrap();
+    assert_eq!(duplicates(), 0);
+    job.feed(100);
+    let savepoint = cluster.stop(&first, false).unwrap();
+    let flags = ["--parallelism", "3", "--savepoint", &savepoint];
+    let second = job.submit(cluster, &flags).unwrap();
+    job.feed(100);
+    assert_eq!(duplicates(), 0);
+    let savepoint = cluster.stop(&second, false).unwrap();
+    let mut revert = cluster.revert(&job.project, &job.name);
+    outcome(revert.args(["--savepoint", &savepoint])).unwrap();
+    on_a_host().await;
+
+    assert_eq!(duplicates(), 0);
+    assert!(webhook.keys_with_two_bodies().is_empty());
+    assert_eq!(job.files("/spools/"), [std::path::Path::new(""); 0]);
+}
+
+/// The job is cancelled while the first half of a refused part is on its way. The next job must not
+/// send the whole part again, and must still find the bad record in the second half.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bad_record_is_set_aside_alone_although_the_job_ends_between_the_halves() {
+    const BAD: u64 = 13;
+    let shared = shared_cluster();
+    let cluster = &shared.0;
+    let webhook = Webhook::start();
+    let refuses_bad = |otherwise: Reply| {
+        webhook.reply(move |_, request| match ids_of(request).contains(&BAD) {
+            true => Reply::status(400, "a bad record"),
+            false => otherwise.clone(),
+        });
+    };
+    refuses_bad(Reply::Hold);
+    let job = DeferredJob::new(&format!("{}, {SET_ASIDE}", webhook.sink("split: true")), 1);
+    job.feed(16);
+    let first = job.submit(cluster, &[]).unwrap();
+    until(cluster, "a half is sent", || !ids_at(&webhook).is_empty());
+    let checkpoint = cluster.cancel(&first).unwrap().unwrap();
+    assert_eq!(job.files(".split.").len(), 1);
+
+    refuses_bad(Reply::Accept);
+    webhook.release();
+    let second = job.submit(cluster, &["--savepoint", &checkpoint]).unwrap();
+    assert_eq!(job.duplicates(cluster, &[BAD], || ids_at(&webhook)), 0);
+    cluster.stop(&second, false).unwrap();
+    let set_aside = letters::in_folder(&job.project.join("refused"));
+    let values = Vec::from_iter(set_aside.iter().map(|letter| letter.value()));
+    assert_eq!(values, [format!(r#"{{"id":{BAD}}}"#).into_bytes()]);
+}
+
+/// A savepoint of a running job holds a transaction that the job then commits. A target without
+/// any memory of idempotency keys would duplicate its records if a restore sent them again.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_sends_nothing_that_is_marked_and_stops_without_mark_and_spool() {
+    let shared = shared_cluster();
+    let cluster = &shared.0;
+    let webhook = Webhook::start();
+    webhook.reply(|_, _| Reply::Hold);
+    let job = DeferredJob::new(&webhook.sink(""), 1);
+    job.feed(10);
+    let first = job.submit(cluster, &[]).unwrap();
+    until(cluster, "the part is sent", || !ids_at(&webhook).is_empty());
+    let checkpoint = cluster.cancel(&first).unwrap().unwrap();
+    let kept = job.project.join("kept").display().to_string();
+    let original = checkpoint.trim_start_matches("file:");
+    outcome(Command::new("cp").args(["-r", original, &kept])).ok();
+    webhook.accept();
+    webhook.release();
+    let restore = || job.submit(cluster, &["--savepoint", &kept]);
+    let second = restore().unwrap();
+    until(cluster, "the spool is deleted", || {
+        job.files("/spools/").is_empty()
+    });
+    cluster.cancel(&second).unwrap();
+
+    let requests = webhook.requests().len();
+    let third = restore().unwrap();
+    cluster.stop(&third, false).unwrap();
+    assert_eq!(webhook.requests().len(), requests);
+    assert_eq!(job.duplicates(cluster, &[], || ids_at(&webhook)), 0);
+
+    for mark in job.files(".done") {
+        std::fs::remove_file(mark).unwrap();
+    }
+    refused(restore(), "neither an intact spool nor a mark");
+    assert_eq!(webhook.requests().len(), requests);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_part_fails_the_job_and_set_aside_lets_it_continue() {
+    let shared = shared_cluster();
+    let cluster = &shared.0;
+    let webhook = Webhook::start();
+    let sink = webhook.sink("split: true");
+    let job = DeferredJob::new(&sink, 1);
+    let first = job.submit(cluster, &[]).unwrap();
+    webhook.reply(|_, request| match ids_of(request).contains(&2) {
+        true => Reply::status(400, "a bad record"),
+        false => Reply::Accept,
+    });
+    job.feed(8);
+    cluster.reaches(&first, "FAILED").unwrap();
+    weir_tests::host::says(&cluster.failures(&first), &["part-refused", "`set_aside`"]);
+
+    job.configure(&format!("{sink}, {SET_ASIDE}"), "");
+    let flags = ["--savepoint", &job.last_checkpoint()];
+    let second = job.submit(cluster, &flags).unwrap();
+    assert_eq!(job.duplicates(cluster, &[2], || ids_at(&webhook)), 0);
+    cluster.stop(&second, false).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn exactly_once_needs_retained_checkpoints() {
+    let shared = shared_cluster();
+    let cluster = &shared.0;
+    let webhook = Webhook::start();
+    let job = DeferredJob::new(&webhook.sink(""), 1);
+    job.feed(3);
+    let retention = "-Dexecution.checkpointing.externalized-checkpoint-retention=";
+    let without = format!("{retention}NO_EXTERNALIZED_CHECKPOINTS");
+    refused(job.submit(cluster, &[&without]), "RETAIN_ON_CANCELLATION");
+    let with = format!("{retention}RETAIN_ON_CANCELLATION");
+    let second = job.submit(cluster, &[&with, "--again"]).unwrap();
+    assert_eq!(job.duplicates(cluster, &[], || ids_at(&webhook)), 0);
+    cluster.stop(&second, false).unwrap();
+}
+
+mod flink_long {
+    use doris_emulator::ColumnType;
+    use weir_tests::clickhouse::{ClickHouse, PASSWORD};
+    use weir_tests::emulator::Emulator;
+    use weir_tests::moments::Moments;
+    use weir_tests::paths;
+    use weir_tests::project::Project;
+
+    use super::*;
+
+    const RECORDS: u64 = 300_000;
+    /// The records are fed in this many portions: one before each failure, and one at the end.
+    const PORTIONS: u64 = 6;
+
+    /// Delivers `RECORDS` records through killed workers, a killed TaskManager, a killed JobManager
+    /// and a rescale. Each kill comes while a commit is sending. Returns the number of duplicates.
+    fn duplicates_after_failures(sink: &str, ids: impl Fn() -> Vec<u64>) -> usize {
+        let folder = Project::default();
+        let mut cluster = Cluster::of(&folder, 2, 2).unwrap();
+        let mut moments = Moments::new("deferred sinks on Flink");
+        let job = DeferredJob::new(sink, 6);
+        job.submit(&cluster, &["--parallelism", "2"]).unwrap();
+        let feed_until_sending = |cluster: &Cluster| {
+            let earlier = job.files(".begun.");
+            job.feed(RECORDS / PORTIONS);
+            until(cluster, "a commit begins", || {
+                job.files(".begun.").iter().any(|it| !earlier.contains(it))
+            });
+        };
+        for number in 0..4 {
+            feed_until_sending(&cluster);
+            cluster.kill(number, &mut moments).unwrap();
+        }
+        feed_until_sending(&cluster);
+        cluster.replace_job_manager().unwrap();
+        let flags = ["--parallelism", "3", "--savepoint", &job.last_checkpoint()];
+        let last = job.submit(&cluster, &flags).unwrap();
+        job.feed(RECORDS / PORTIONS);
+        job.duplicates(&cluster, &[], &ids);
+        cluster.stop(&last, false).unwrap();
+        job.duplicates(&cluster, &[], &ids)
+    }
+
+    fn losing_responses() -> Webhook {
+        let webhook = Webhook::start();
+        webhook.reply(|number, _| match number % 20 {
+            7 => Reply::DropAnswer,
+            _ => Reply::Accept,
+        });
+        webhook
+    }
+
+    #[test]
+    fn each_record_arrives_once_at_an_http_target() {
+        let webhook = losing_responses();
+        let sink = webhook.sink("max_records: 500");
+        assert_eq!(duplicates_after_failures(&sink, || ids_at(&webhook)), 0);
+        assert!(webhook.keys_with_two_bodies().is_empty());
+    }
+
+    #[test]
+    fn each_record_arrives_once_in_clickhouse() {
+        let server = ClickHouse::start();
+        server.sql(
+            "CREATE TABLE orders (id UInt64) ENGINE = MergeTree ORDER BY id SETTINGS \
+             non_replicated_deduplication_window = 10000",
+        );
+        server.drop_answers(10);
+        let sink = format!(
+            "plugin: clickhouse, config: {{ url: 'http://{}', table: orders, user: weir, \
+             password: {PASSWORD}, max_records: 2000 }}",
+            server.address
+        );
+        let ids = || {
+            let rows = server.sql("SELECT id FROM orders");
+            rows.iter().map(|id| id.parse().unwrap()).collect()
+        };
+        assert_eq!(duplicates_after_failures(&sink, ids), 0);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn each_record_arrives_once_in_decoupled_doris() {
+        let project = Project::default();
+        let emulator = Emulator::start(&project.folder("doris")).await;
+        emulator.speak("cloud").await;
+        let columns = [("id", ColumnType::Bigint)];
+        emulator.create_table("shop", "orders", &columns).await;
+        let sink = format!(
+            "plugin: doris-decoupled, grant: {{ http: {} }}, config: {{ fe: ['{}'], database: \
+             shop, table: orders, user: root, max_records: 2000 }}",
+            emulator.grants(),
+            emulator.fe()
+        );
+        let control = emulator.control().to_string();
+        let ids = || {
+            let mut read = Command::new(paths::binary("read_rows"));
+            let rows = read.args([&control, "shop", "orders"]).output().unwrap();
+            let rows = serde_json::Deserializer::from_slice(&rows.stdout);
+            let rows = rows.into_iter::<serde_json::Value>();
+            rows.map(|row| row.unwrap()["id"].as_u64().unwrap())
+                .collect()
+        };
+        assert_eq!(duplicates_after_failures(&sink, ids), 0);
+    }
+}
