@@ -145,13 +145,8 @@ impl<G: Exports> Instance<G> {
                 ));
             }
             Ok(Err(StartError::Instantiate(error))) => {
-                let (code, message) = trap::explain(
-                    &error,
-                    Call::Start,
-                    kind,
-                    &mut store,
-                    log.take_crash(),
-                );
+                let (code, message) =
+                    trap::explain(&error, Call::Start, kind, &mut store, log.take_crash());
                 return Err(refuse(code, message).with_log(log.tail()));
             }
             Err(_) => {

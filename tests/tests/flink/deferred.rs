@@ -52,7 +52,8 @@ async fn a_pipeline_goes_to_flink_is_rescaled_and_comes_back_despite_lost_respon
 
     assert_eq!(duplicates(), 0);
     assert!(webhook.keys_with_two_bodies().is_empty());
-    assert_eq!(job.files("/spools/"), [std::path::Path::new(""); 0]);
+    let left = job.files("/spools/");
+    assert!(left.is_empty(), "{left:?}");
 }
 
 /// The job is cancelled while the first half of a refused part is on its way. The next job must not

@@ -153,8 +153,9 @@ async fn a_replaced_host_cannot_split() {
             Err(LedgerError::Fenced { .. })
         ));
     }
+    let third = host(&ledger, 3).await.unwrap();
     assert!(matches!(
-        host(&ledger, 3).await.unwrap().about("key", "key"),
+        PieceNote::of(|fact, key| third.has(fact, key), "key", "key"),
         PieceNote::Nothing
     ));
 }
