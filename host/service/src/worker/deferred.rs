@@ -111,6 +111,7 @@ impl DeferredCommitter {
         let OpenRequest { pipeline, sink, .. } = &self.request;
         let answers = self.settings.answers.clone();
         let notes = Arc::new(FileNotes::new(files.clone(), label.clone(), answers));
+        let set_aside = self.config.set_aside.clone();
         let committer = SpoolCommitter::new(CommitterSetup {
             pipeline: pipeline.clone(),
             sink: sink.clone(),
@@ -120,9 +121,11 @@ impl DeferredCommitter {
             keys: Keys::new(label.as_str(), pipeline, sink),
             folder: Arc::new(files),
             notes: notes.clone(),
-            set_aside: self.config.set_aside.as_ref().map(|config| SetAside {
-                folder: Arc::new(SpoolFolder::at(&config.folder)),
-                at_most: config.at_most,
+            set_aside: Box::new(move || {
+                set_aside.as_ref().map(|config| SetAside {
+                    folder: Arc::new(SpoolFolder::at(&config.folder)),
+                    at_most: config.at_most,
+                })
             }),
             has_steps: self.settings.has_steps,
         });

@@ -63,6 +63,7 @@ pub(crate) fn adapt(
             decided: adapter_setup.decided.clone(),
             begun: Mutex::default(),
         };
+        let configured = Arc::clone(&sink);
         let mut committer = SpoolCommitter::new(CommitterSetup {
             pipeline: pipeline.clone(),
             sink: id.clone(),
@@ -70,7 +71,7 @@ pub(crate) fn adapt(
             keys: Keys::new(&adapter_setup.ledger.to_string(), pipeline, id),
             folder: spools.folder.clone(),
             notes: Arc::new(notes),
-            set_aside: sink.set_aside(),
+            set_aside: Box::new(move || configured.set_aside()),
             has_steps: adapter_setup.has_steps,
         });
         committer.host = Some(HostServices {

@@ -75,8 +75,8 @@ pub struct CommitterSetup {
     pub folder: Arc<dyn Folder>,
     /// The durable facts about parts.
     pub notes: Arc<dyn PartNotes>,
-    /// Where refused parts go, if the user allows that.
-    pub set_aside: Option<SetAside>,
+    /// Returns where refused parts go, if the user allows that. It is called for each refusal.
+    pub set_aside: Box<dyn Fn() -> Option<SetAside> + Send + Sync>,
     /// Whether steps have made the records.
     pub has_steps: bool,
 }

@@ -42,7 +42,7 @@ impl SpoolCommitter {
             self.error(Call::Send, codes::PART_REFUSED, format!("{refusal}; {why}"))
                 .with_target(code, answer.retry_after())
         };
-        let aside = self.setup.set_aside.as_ref().ok_or_else(|| {
+        let aside = (self.setup.set_aside)().ok_or_else(|| {
             waits("the part waits, because the sink has no `set_aside`".to_owned())
         })?;
         let details = LetterDetails {
@@ -60,7 +60,7 @@ impl SpoolCommitter {
         .map_err(|stop| waits(stop.message))?;
         let file = self
             .write_aside(
-                aside,
+                &aside,
                 key,
                 lines,
                 (!is_doubtful).then_some(transaction.epoch),
