@@ -53,7 +53,9 @@ async fn the_report_for_people_has_a_line_for_each_case_and_a_sum_on_stderr() {
     let last: Vec<&str> = run
         .stderr
         .lines()
-        .skip_while(|line| !line.ends_with(": 2 passed, 0 failed, 0 not applicable"))
+        .skip_while(|line| {
+            !line.ends_with(": 2 passed, 0 failed, 0 not applicable, with the seed 1")
+        })
         .skip(1)
         .collect();
     assert!(
