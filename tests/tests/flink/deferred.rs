@@ -254,7 +254,7 @@ mod flink_long {
         emulator.create_table("shop", "orders", &columns).await;
         let sink = format!(
             "plugin: doris-decoupled, grant: {{ http: {} }}, config: {{ fe: ['{}'], database: \
-             shop, table: orders, user: root, max_records: 2000 }}",
+             shop, table: orders, user: root }}",
             emulator.grants(),
             emulator.fe()
         );

@@ -74,7 +74,12 @@ mod flink_long {
         job.feed(1);
         let scrape = |url| ureq::get(url).call()?.body_mut().read_to_string();
         let shown = cluster.until("a metric names the error", || {
-            let all = scrape(&urls[0])? + &scrape(&urls[1])?;
+            // Flink's reporter can drop a request while a restart replaces the job's metrics.
+            let (Ok(of_job_manager), Ok(of_task_manager)) = (scrape(&urls[0]), scrape(&urls[1]))
+            else {
+                return Ok(None);
+            };
+            let all = of_job_manager + &of_task_manager;
             Ok(all.contains(r#"code="plugin_bad_data""#).then_some(all))
         });
         let shown = shown.unwrap();
