@@ -25,7 +25,7 @@ impl Routed {
         Self(project)
     }
 
-    /// Adds an input file with a record for each id and kind.
+    /// Writes an input file with one JSON record for each pair of an id and a kind.
     fn send(&self, file: &str, records: &[(u32, &str)]) {
         let line = |(id, kind): &(u32, &str)| format!("{}\n", json!({ "id": id, "kind": kind }));
         self.0.write(

@@ -47,7 +47,7 @@ struct State {
 }
 
 impl InstanceRuntime {
-    /// Starts it with its first file operation.
+    /// Creates the runtime, and starts `first`, the first file operation of the instance, on it.
     pub(super) fn new<T: Send + 'static>(
         first: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<(Self, JoinHandle<T>)> {

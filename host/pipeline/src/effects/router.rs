@@ -152,7 +152,8 @@ impl Router {
             .is_some_and(|start| batch.source_record(index).unwrap_or(batch.number(index)) < *start)
     }
 
-    /// Asks the next generation for sinks of these tables. Fails if they exceed `max_tables`.
+    /// Remembers these tables, so that the pipeline opens a sink for each when it next starts.
+    /// Fails if they exceed `max_tables`.
     pub(crate) fn add_tables(&self, tables: BTreeSet<String>) -> Result<(), Stop> {
         let mut remembered = self.memory.lock();
         let all = &remembered.new_tables | &tables;

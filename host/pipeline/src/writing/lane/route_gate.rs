@@ -89,7 +89,8 @@ impl RouteGate {
         Admission::Hold
     }
 
-    /// The destinations of the records of the next batch that has passed.
+    /// Removes and returns the destination of each record of the oldest batch that this gate has
+    /// let through.
     pub(super) fn take_destinations(&self) -> Vec<Destination> {
         self.lock().passed.pop_front().unwrap_or_default()
     }
