@@ -140,6 +140,7 @@ pub(crate) fn new_store(
         hooks: Hooks {
             client: client.clone(),
             failure: None,
+            body_starts: Default::default(),
         },
         tls: opened.tls,
         authorities: opened.authorities,

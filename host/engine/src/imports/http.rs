@@ -12,6 +12,7 @@
 
 mod body;
 mod connect;
+mod empty_writes;
 mod expect;
 pub(crate) mod handler;
 mod pool;
@@ -34,6 +35,7 @@ use wasmtime_wasi_http::p2::bindings::http::types::ErrorCode;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 
 use self::body::{ReceivedBody, SentBody};
+use self::empty_writes::BodyStarts;
 use self::expect::Expectations;
 use self::pool::{Endpoint, Pool};
 use crate::capabilities::{Asked, Grants, HostPort};
@@ -44,12 +46,16 @@ use crate::limits::{
     HTTP_WRITE_BYTES, MAX_HOST_BYTES, MAX_HTTP_REQUESTS,
 };
 
+/// The interface, as wasmtime-wasi-http adds it to a linker.
+const TYPES_INTERFACE: &str = "wasi:http/types@0.2.12";
+
 /// Replaces some functions in a linker that has wasmtime's already.
 pub(crate) fn add_to_linker(
     linker: &mut wasmtime::component::Linker<crate::store::State>,
 ) -> wasmtime::Result<()> {
     linker.allow_shadowing(true);
     unsent::add_to_linker(linker)?;
+    empty_writes::add_to_linker(linker)?;
     handler::add_to_linker(linker)?;
     linker.allow_shadowing(false);
     Ok(())
@@ -341,6 +347,7 @@ pub(crate) struct Hooks {
     pub(crate) client: Arc<Client>,
     /// How the next request fails. Only the conformance suite sets it.
     pub(crate) failure: Option<WriteFailure>,
+    pub(crate) body_starts: BodyStarts,
 }
 
 type Sent = Result<

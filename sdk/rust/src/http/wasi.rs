@@ -70,9 +70,9 @@ impl WasiUpload {
 }
 
 impl Upload for WasiUpload {
-    /// wasi:http does not report `100 Continue`, but the host takes nothing from the body's queue
-    /// before it arrives. This method therefore waits until more empty writes have been accepted
-    /// than the queue holds. Empty writes send nothing to the server.
+    /// wasi:http does not report `100 Continue`, but the host accepts only a few empty writes
+    /// before it arrives. This method therefore waits until the host has accepted more than that.
+    /// Empty writes send nothing to the server.
     fn accepted(&self, until_ms: u64) -> bool {
         (0..EMPTY_WRITES).all(|_| self.write_some(&[], until_ms).is_ok()) && !self.ended()
     }

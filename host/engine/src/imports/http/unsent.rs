@@ -9,14 +9,12 @@ use wasmtime_wasi_http::p2::bindings::http::types;
 use wasmtime_wasi_http::p2::types::{HostOutgoingRequest, HostOutgoingResponse};
 use wasmtime_wasi_http::{FieldMap, WasiHttpCtxView, WasiHttpView as _};
 
+use super::TYPES_INTERFACE;
 use crate::limits::MAX_UNSENT_REQUESTS;
 use crate::store::State;
 
-/// The interface, as wasmtime-wasi-http adds it to a linker.
-const INTERFACE: &str = "wasi:http/types@0.2.12";
-
 pub(super) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    let mut interface = linker.instance(INTERFACE)?;
+    let mut interface = linker.instance(TYPES_INTERFACE)?;
     interface.func_wrap(
         "[constructor]outgoing-request",
         |mut store, (headers,): (Resource<FieldMap>,)| {
