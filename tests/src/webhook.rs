@@ -178,6 +178,11 @@ impl Webhook {
         self.reply(|_, _| Reply::Accept);
     }
 
+    /// Forgets all idempotency keys, so that it stores a repeated request again.
+    pub fn forget_keys(&self) {
+        self.state().known_keys.clear();
+    }
+
     /// Answers the requests that it [holds](Reply::Hold).
     pub fn release(&self) {
         self.released.send_replace(());

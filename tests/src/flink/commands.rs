@@ -86,6 +86,25 @@ impl Cluster {
         })
     }
 
+    /// How many records the sources of a job have read, as far as Flink's metrics show.
+    pub fn records_read(&self, job: &str) -> u64 {
+        let vertices = self.get(&format!("jobs/{job}"))["vertices"].take();
+        let Some(source) = vertices[0]["id"].as_str() else {
+            return 0;
+        };
+        let metrics = format!("jobs/{job}/vertices/{source}/subtasks/metrics");
+        let names = self.get(&metrics);
+        let names = names.as_array().into_iter().flatten();
+        let mut names = names.filter_map(|metric| metric["id"].as_str());
+        let is_of_source =
+            |name: &&str| name.starts_with("Source") && name.ends_with(".numRecordsIn");
+        let Some(name) = names.find(is_of_source) else {
+            return 0;
+        };
+        let sum = self.get(&format!("{metrics}?get={name}"))[0]["sum"].as_f64();
+        sum.unwrap_or_default() as u64
+    }
+
     /// The latest exceptions of a job, as text.
     pub fn failures(&self, job: &str) -> String {
         self.get(&format!("jobs/{job}/exceptions")).to_string()

@@ -2,19 +2,14 @@
 
 use std::process::Command;
 
-use weir_tests::flink::Cluster;
 use weir_tests::flink::commands::outcome;
+use weir_tests::host::says;
 use weir_tests::letters;
 use weir_tests::webhook::{Reply, Webhook};
 
-use super::deferred_job::{DeferredJob, ids_at, ids_of};
+use super::deferred_job::{DeferredJob, SET_ASIDE, ids_at, ids_of, until};
+use super::deferred_targets::{DeferredTarget as _, DorisTable};
 use super::rig::{refused, shared_cluster};
-
-const SET_ASIDE: &str = "set_aside: { folder: ./refused }";
-
-fn until(cluster: &Cluster, what: &str, holds: impl Fn() -> bool) {
-    cluster.until(what, || Ok(holds().then_some(()))).unwrap();
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pipeline_goes_to_flink_is_rescaled_and_comes_back_despite_lost_responses() {
@@ -140,7 +135,7 @@ async fn a_refused_part_fails_the_job_and_set_aside_lets_it_continue() {
     });
     job.feed(8);
     cluster.reaches(&first, "FAILED").unwrap();
-    weir_tests::host::says(&cluster.failures(&first), &["part-refused", "`set_aside`"]);
+    says(&cluster.failures(&first), &["part-refused", "`set_aside`"]);
 
     job.configure(&format!("{sink}, {SET_ASIDE}"), "");
     let flags = ["--savepoint", &job.last_checkpoint()];
@@ -165,108 +160,50 @@ async fn exactly_once_needs_retained_checkpoints() {
     cluster.stop(&second, false).unwrap();
 }
 
-mod flink_long {
-    use doris_emulator::ColumnType;
-    use weir_tests::clickhouse::{ClickHouse, PASSWORD};
-    use weir_tests::emulator::Emulator;
-    use weir_tests::moments::Moments;
-    use weir_tests::paths;
-    use weir_tests::project::Project;
-
-    use super::*;
-
-    const RECORDS: u64 = 300_000;
-    /// The records are fed in this many portions: one before each failure, and one at the end.
-    const PORTIONS: u64 = 6;
-
-    /// Delivers `RECORDS` records through killed workers, a killed TaskManager, a killed JobManager
-    /// and a rescale. Each kill comes while a commit is sending. Returns the number of duplicates.
-    fn duplicates_after_failures(sink: &str, ids: impl Fn() -> Vec<u64>) -> usize {
-        let folder = Project::default();
-        let mut cluster = Cluster::of(&folder, 2, 2).unwrap();
-        let mut moments = Moments::new("deferred sinks on Flink");
-        let job = DeferredJob::new(sink, 6);
-        job.submit(&cluster, &["--parallelism", "2"]).unwrap();
-        let feed_until_sending = |cluster: &Cluster| {
-            let earlier = job.files(".begun.");
-            job.feed(RECORDS / PORTIONS);
-            until(cluster, "a commit begins", || {
-                job.files(".begun.").iter().any(|it| !earlier.contains(it))
-            });
-        };
-        for number in 0..4 {
-            feed_until_sending(&cluster);
-            cluster.kill(number, &mut moments).unwrap();
-        }
-        feed_until_sending(&cluster);
-        cluster.replace_job_manager().unwrap();
-        let flags = ["--parallelism", "3", "--savepoint", &job.last_checkpoint()];
-        let last = job.submit(&cluster, &flags).unwrap();
-        job.feed(RECORDS / PORTIONS);
-        job.duplicates(&cluster, &[], &ids);
-        cluster.stop(&last, false).unwrap();
-        job.duplicates(&cluster, &[], &ids)
-    }
-
-    fn losing_responses() -> Webhook {
-        let webhook = Webhook::start();
-        webhook.reply(|number, _| match number % 20 {
-            7 => Reply::DropAnswer,
-            _ => Reply::Accept,
+/// Doris forgets its labels while the job is down in the middle of a commit. Only the operator can
+/// tell whether the table has the part, and the test follows the error's advice for both answers.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_option_resolve_answers_for_a_part_that_doris_has_forgotten() {
+    let shared = shared_cluster();
+    let cluster = &shared.0;
+    let doris = DorisTable::start().await;
+    let job = DeferredJob::new(&doris.sink(), 1);
+    let mut running = job.submit(cluster, &[]).unwrap();
+    // An empty table would prove that a part has not arrived.
+    job.feed(1);
+    assert_eq!(job.duplicates(cluster, &[], || doris.ids()), 0);
+    for answer in ["committed", "lost"] {
+        until(cluster, "all spools are sent", || {
+            job.files("/spools/").is_empty()
         });
-        webhook
-    }
+        let stored = doris.ids().len();
+        match answer {
+            "committed" => doris.stop_responding(),
+            _ => doris.hold_loads(),
+        }
+        job.feed(1);
+        until(cluster, "the part is sent", || {
+            doris.ids().len() > stored || doris.holds_a_load()
+        });
+        let checkpoint = cluster.cancel(&running).unwrap().unwrap();
+        doris.lose_some_responses();
+        doris.forget_keys();
 
-    #[test]
-    fn each_record_arrives_once_at_an_http_target() {
-        let webhook = losing_responses();
-        let sink = webhook.sink("max_records: 500");
-        assert_eq!(duplicates_after_failures(&sink, || ids_at(&webhook)), 0);
-        assert!(webhook.keys_with_two_bodies().is_empty());
-    }
-
-    #[test]
-    fn each_record_arrives_once_in_clickhouse() {
-        let server = ClickHouse::start();
-        server.sql(
-            "CREATE TABLE orders (id UInt64) ENGINE = MergeTree ORDER BY id SETTINGS \
-             non_replicated_deduplication_window = 10000",
-        );
-        server.drop_answers(10);
-        let sink = format!(
-            "plugin: clickhouse, config: {{ url: 'http://{}', table: orders, user: weir, \
-             password: {PASSWORD}, max_records: 2000 }}",
-            server.address
-        );
-        let ids = || {
-            let rows = server.sql("SELECT id FROM orders");
-            rows.iter().map(|id| id.parse().unwrap()).collect()
+        let failure = match job.submit(cluster, &["--savepoint", &checkpoint]) {
+            Err(error) => error.to_string(),
+            Ok(restored) => {
+                cluster.reaches(&restored, "FAILED").unwrap();
+                cluster.failures(&restored)
+            }
         };
-        assert_eq!(duplicates_after_failures(&sink, ids), 0);
+        says(&failure, &["part-unknown", "the option `resolve`"]);
+        let mut quoted = failure.split('`').skip(1).step_by(2);
+        let advised = quoted.find(|text| text.contains(answer)).expect(&failure);
+        let option = format!("--option=resolve={advised}");
+        let flags = ["--savepoint", &checkpoint, &option];
+        running = job.submit(cluster, &flags).unwrap();
+        job.feed(1);
+        assert_eq!(job.duplicates(cluster, &[], || doris.ids()), 0);
     }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn each_record_arrives_once_in_decoupled_doris() {
-        let project = Project::default();
-        let emulator = Emulator::start(&project.folder("doris")).await;
-        emulator.speak("cloud").await;
-        let columns = [("id", ColumnType::Bigint)];
-        emulator.create_table("shop", "orders", &columns).await;
-        let sink = format!(
-            "plugin: doris-decoupled, grant: {{ http: {} }}, config: {{ fe: ['{}'], database: \
-             shop, table: orders, user: root }}",
-            emulator.grants(),
-            emulator.fe()
-        );
-        let control = emulator.control().to_string();
-        let ids = || {
-            let mut read = Command::new(paths::binary("read_rows"));
-            let rows = read.args([&control, "shop", "orders"]).output().unwrap();
-            let rows = serde_json::Deserializer::from_slice(&rows.stdout);
-            let rows = rows.into_iter::<serde_json::Value>();
-            rows.map(|row| row.unwrap()["id"].as_u64().unwrap())
-                .collect()
-        };
-        assert_eq!(duplicates_after_failures(&sink, ids), 0);
-    }
+    cluster.stop(&running, false).unwrap();
 }

@@ -10,6 +10,10 @@ use weir_tests::kafka::{Kafka, Record};
 use weir_tests::project::Project;
 use weir_tests::webhook::{Request, Webhook};
 
+/// The key of a sink that sets refused records aside, in the project's folder `refused`.
+pub(super) const SET_ASIDE: &str = "set_aside: { folder: ./refused }";
+pub(super) const BAD_RECORD: &str = r#"{"id":"no number"}"#;
+
 pub(super) struct DeferredJob {
     pub(super) project: Project,
     /// The name of the pipeline, and of its topic.
@@ -56,6 +60,14 @@ impl DeferredJob {
         Kafka::shared().write(&self.name, records);
     }
 
+    /// Writes the next 15 ids to one partition, with [`BAD_RECORD`] after the third.
+    pub(super) fn feed_with_bad_record(&self) {
+        let ids = self.fed.replace(self.fed.get() + 15)..self.fed.get();
+        let mut records = Vec::from_iter(ids.map(|id| Record::of(json!({ "id": id }))));
+        records.insert(3, Record::of(BAD_RECORD));
+        Kafka::shared().write(&self.name, records);
+    }
+
     pub(super) fn submit(&self, cluster: &Cluster, flags: &[&str]) -> anyhow::Result<String> {
         outcome(cluster.submit(&self.project).args(flags))
     }
@@ -93,6 +105,10 @@ impl DeferredJob {
         let newest = all.into_iter().max_by_key(written).unwrap();
         newest.parent().unwrap().display().to_string()
     }
+}
+
+pub(super) fn until(cluster: &Cluster, what: &str, holds: impl Fn() -> bool) {
+    cluster.until(what, || Ok(holds().then_some(()))).unwrap();
 }
 
 fn all_files(folder: &Path) -> Vec<PathBuf> {
