@@ -11,16 +11,23 @@ import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /** An HTTP server that keeps the first body of each idempotency key. */
 public final class WebhookTarget implements Target, AutoCloseable {
     private final Map<String, String> bodies = new ConcurrentHashMap<>();
+    private final AtomicInteger failuresLeft = new AtomicInteger();
     private final HttpServer server;
 
     public WebhookTarget() throws IOException {
         server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
         server.createContext("/orders", this::store);
         server.start();
+    }
+
+    /** Responds to so many requests with the status 503, and stores none of them. */
+    public void failNextRequests(int count) {
+        failuresLeft.set(count);
     }
 
     @Override
@@ -46,8 +53,12 @@ public final class WebhookTarget implements Target, AutoCloseable {
 
     private void store(HttpExchange exchange) throws IOException {
         String body = new String(exchange.getRequestBody().readAllBytes(), UTF_8);
-        bodies.putIfAbsent(exchange.getRequestHeaders().getFirst("Idempotency-Key"), body);
-        exchange.sendResponseHeaders(200, -1);
+        if (failuresLeft.getAndDecrement() > 0) {
+            exchange.sendResponseHeaders(503, -1);
+        } else {
+            bodies.putIfAbsent(exchange.getRequestHeaders().getFirst("Idempotency-Key"), body);
+            exchange.sendResponseHeaders(200, -1);
+        }
         exchange.close();
     }
 }
