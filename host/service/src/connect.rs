@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | [`configs`] | lets each sink validate its own config, offline |
 //! | `changes`, `labels` | warn about change streams, and about targets that forget labels |
+//! | `upserts` | warns about an upsert whose records arrive in no fixed order |
 //! | `pipeline` | checks one pipeline against its live source and targets |
 //! | `keys`, `schemas` | find the fields and the schemas of the records that a run would read next |
 //! | `trial` | tries those records against the steps and the sinks |
@@ -19,6 +20,7 @@ mod labels;
 mod pipeline;
 mod schemas;
 mod trial;
+mod upserts;
 
 use std::collections::BTreeMap;
 
@@ -102,6 +104,7 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
             findings.warn(id, place.bucket().warnings());
         }
         findings.warn(id, changes::warnings(pipeline, plugins));
+        findings.warn(id, upserts::warnings(pipeline, plugins));
         let endpoints = ConfiguredPipeline::new(id, pipeline, config, plugins);
         let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
             Ok(inputs) => inputs,

@@ -10,7 +10,7 @@ use weir_records::source::{
     BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES, Read, Source, SourceError,
     SplitReader, Undecodable,
 };
-use weir_records::{Column, Input};
+use weir_records::{Batch, Column, Input};
 
 use crate::clock;
 use crate::evaluate::Record;
@@ -92,13 +92,28 @@ pub struct SampleSize {
     pub waits: bool,
 }
 
-/// Records in reading order, and the schema of the first ones. The last field is the CSV header of
-/// a batch from [`Sample::next`], if it differs from the first file's.
+/// Reads the next batch of a bounded split, or its next undecodable record. At the end of the
+/// split, it returns `None`, and sets `reader` to `None`.
+pub async fn next_batch(
+    reader: &mut Option<Box<dyn SplitReader>>,
+) -> Result<Option<Result<Batch, Box<Undecodable>>>, SourceError> {
+    while let Some(open) = reader {
+        match open.read(&LIMITS).await? {
+            Read::Batch(batch) => return Ok(Some(Ok(batch))),
+            Read::Undecodable(record) => return Ok(Some(Err(Box::new(record)))),
+            Read::Skipped => {}
+            Read::Idle => clock::sleep(PAUSE).await,
+            Read::End => *reader = None,
+        }
+    }
+    Ok(None)
+}
+
+/// Records in reading order, and the schema of the first ones.
 #[derive(Default)]
 pub struct Sample(
     pub Vec<Result<Record, Box<Undecodable>>>,
     pub Option<std::sync::Arc<weir_records::schema::Schema>>,
-    pub Option<weir_records::schema::Header>,
 );
 
 impl Sample {
@@ -114,27 +129,14 @@ impl Sample {
     /// Reads the next batch of a bounded split. At the end of the split, the sample is empty and
     /// `reader` is set to `None`.
     pub async fn next(reader: &mut Option<Box<dyn SplitReader>>) -> Result<Self, SourceError> {
-        while let Some(open) = reader {
-            match open.read(&LIMITS).await? {
-                Read::Batch(batch) => {
-                    return Ok(Self(
-                        batch
-                            .values()
-                            .map(|value| Ok(value.map(Vec::from)))
-                            .collect(),
-                        batch.schema,
-                        batch.header,
-                    ));
-                }
-                Read::Undecodable(record) => {
-                    return Ok(Self(vec![Err(Box::new(record))], None, None));
-                }
-                Read::Skipped => {}
-                Read::Idle => clock::sleep(PAUSE).await,
-                Read::End => *reader = None,
+        Ok(match next_batch(reader).await? {
+            Some(Ok(batch)) => {
+                let records = batch.values().map(|value| Ok(value.map(Vec::from)));
+                Self(records.collect(), batch.schema)
             }
-        }
-        Ok(Self::default())
+            Some(Err(record)) => Self(vec![Err(record)], None),
+            None => Self::default(),
+        })
     }
 
     /// The records that the source could decode.

@@ -22,6 +22,7 @@ mod frozen_with_locks;
 pub(crate) mod job;
 mod json_log;
 mod lanes;
+mod large_inputs;
 mod lease;
 mod ledger_down;
 mod leftovers;

@@ -1,17 +1,25 @@
 //! Guesses the types of fields from their values. A guessed type takes each of these values without
 //! a change. `seen` finds the type of one field. `conventions` finds how all records write null,
-//! numbers and dates.
+//! numbers and dates. `values` collects a field's values for all conventions in one pass, and
+//! `usual` recognises the most frequent spellings quickly.
 
 mod conventions;
 mod seen;
+#[cfg(test)]
+mod tests;
+mod usual;
+mod values;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
+use crate::json::{Layout, quick};
 use crate::time::Order;
-use crate::{Mark, Value, csv, json};
+use crate::{Mark, csv, json};
 pub use conventions::Conventions;
 use conventions::FieldStats;
 use seen::Seen;
+use values::FieldValues;
 
 /// Another name for [`Conventions`]. Released sinks may use it through the Rust SDK.
 pub type Habits = Conventions;
@@ -56,6 +64,10 @@ pub struct Guess {
     places: BTreeMap<String, usize>,
     /// For CSV: the place of the field that each cell of a row belongs to.
     cells: Vec<usize>,
+    /// For JSON: the layout of an earlier record, with the place of each value's field.
+    layout: Layout<usize>,
+    /// For JSON: a buffer for the current record's values, each with the place of its field.
+    members: Vec<(Range<usize>, usize)>,
     is_csv: bool,
     reading: Reading,
 }
@@ -63,8 +75,15 @@ pub struct Guess {
 #[derive(Default)]
 struct Field {
     name: String,
-    seen: Seen,
-    stats: FieldStats,
+    values: FieldValues,
+    /// The word that means null in this field.
+    null: Option<&'static str>,
+}
+
+impl Field {
+    fn seen(&self, reading: Reading) -> Seen {
+        self.values.seen(reading, self.null)
+    }
 }
 
 impl Guess {
@@ -88,7 +107,8 @@ impl Guess {
         }
     }
 
-    /// Call it before the first record.
+    /// Sets how the values are read. `is_strict` and `keeps_local_times` must be final before the
+    /// first record. The other settings also apply to the records that were added earlier.
     #[must_use]
     pub fn with(self, reading: Reading) -> Self {
         Self { reading, ..self }
@@ -112,30 +132,88 @@ impl Guess {
         self.fields.len() - 1
     }
 
+    /// Makes `word` mean null in the named CSV fields, and in no other field. That also applies to
+    /// the records that were added earlier. `word` comes from [`Guess::conventions`].
+    pub fn set_null(&mut self, word: &'static str, names: &[String]) {
+        for field in &mut self.fields {
+            field.null = names.contains(&field.name).then_some(word);
+        }
+    }
+
     /// Takes one record.
     pub fn add(&mut self, record: &[u8]) {
         if self.is_csv {
-            for (place, cell) in self
-                .cells
-                .iter()
-                .zip(csv::fields(record).map_while(Result::ok))
-            {
-                if let Some(cell) = cell.as_deref().map(String::from_utf8_lossy)
-                    && let Some(field) = self.fields.get_mut(*place)
-                {
-                    field.stats.add_cell(&cell);
-                    field.seen.add_cell(&cell, self.reading);
-                }
-            }
-            return;
+            self.add_row(record);
+        } else {
+            self.add_object(record);
         }
-        for (name, written) in json::members(record).into_iter().flatten() {
+    }
+
+    fn add_row(&mut self, row: &[u8]) {
+        let cells = csv::split(csv::without_line_end(row)).map_while(Result::ok);
+        for (place, written) in self.cells.iter().zip(cells) {
+            if let Some(field) = self.fields.get_mut(*place) {
+                field.values.add_cell(written, self.reading);
+            }
+        }
+    }
+
+    fn add_object(&mut self, record: &[u8]) {
+        let Ok(text) = json::utf8(record) else {
+            return;
+        };
+        if !self.find_members_by_layout(record) {
+            self.find_members(record);
+        }
+        for (span, place) in &self.members {
+            if let Some(field) = self.fields.get_mut(*place)
+                && let Some(value) = text.get(span.clone()).and_then(json::value)
+            {
+                field.values.add_value(&value, self.reading);
+            }
+        }
+    }
+
+    /// Returns whether the record is valid, and has the known layout.
+    fn find_members_by_layout(&mut self, record: &[u8]) -> bool {
+        self.members.clear();
+        let end = self.layout.walk(record, 0, |start, place| {
+            let (end, _) = quick::value(record, start)?;
+            self.members.push((start..end, *place));
+            Some(end)
+        });
+        end == Some(record.len())
+    }
+
+    /// Also learns the record's layout. Finds no member in an invalid record.
+    fn find_members(&mut self, record: &[u8]) {
+        self.members.clear();
+        let Ok(members) = json::members(record) else {
+            return;
+        };
+        for (name, written) in members {
+            let start = written.as_ptr().addr() - record.as_ptr().addr();
             let place = self.place_of(&name);
-            if let Some((field, value)) = self.fields.get_mut(place).zip(json::value(written)) {
-                if let Value::Text(text) = &value {
-                    field.stats.add_text(text);
-                }
-                field.seen.add_value(&value, self.reading);
+            self.members.push((start..start + written.len(), place));
+        }
+        self.layout.learn(record, self.members.iter().cloned());
+    }
+
+    /// Adds the records that `later` has taken, so that several threads can each read a share of
+    /// the records. The fields that only `later` has come last.
+    pub fn merge(&mut self, later: &Self) {
+        for (place, other) in later.fields.iter().enumerate() {
+            // A CSV header can repeat a name, so the same place is tried first.
+            let has_same_place = self
+                .fields
+                .get(place)
+                .is_some_and(|it| it.name == other.name);
+            let place = match has_same_place {
+                true => place,
+                false => self.place_of(&other.name),
+            };
+            if let Some(field) = self.fields.get_mut(place) {
+                field.values.merge(&other.values);
             }
         }
     }
@@ -150,15 +228,14 @@ impl Guess {
         self.fields
             .iter_mut()
             .filter(|field| field.name == name)
-            .for_each(|field| field.seen.declare(kind));
+            .for_each(|field| field.values.declare(kind));
     }
 
     /// Whether a sink would reject a record for a field without a name, such as the index that
     /// pandas writes.
     pub fn has_unnamed_values(&self) -> bool {
-        self.fields
-            .iter()
-            .any(|field| field.name.is_empty() && (!self.is_csv || field.seen.has_values()))
+        let mut unnamed = self.fields.iter().filter(|field| field.name.is_empty());
+        unnamed.any(|field| !self.is_csv || field.seen(self.reading).has_values())
     }
 
     /// Another name for [`Guess::conventions`]. Released sinks may call it through the Rust SDK.
@@ -167,10 +244,10 @@ impl Guess {
     }
 
     /// Finds the spellings of null, numbers and dates with which more fields would get a type. The
-    /// caller should guess again with them.
+    /// caller can apply them with [`Guess::with`] and [`Guess::set_null`].
     pub fn conventions(&self) -> Conventions {
         Conventions::of(
-            &Vec::from_iter(self.fields.iter().map(|field| &field.stats)),
+            &Vec::from_iter(self.fields.iter().map(|field| &field.values.stats)),
             self.reading,
         )
     }
@@ -180,41 +257,40 @@ impl Guess {
     pub fn typed_fields(&self) -> Vec<String> {
         self.fields
             .iter()
-            .filter(|field| field.stats.is_typed())
+            .filter(|field| field.values.stats.is_typed())
             .map(|field| field.name.clone())
             .collect()
     }
 
     /// One column for each field that has a name.
     pub fn columns(&self) -> Vec<Column> {
-        let has_commas = self
-            .fields
-            .iter()
-            .any(|field| field.stats.proves_decimal_commas(self.reading));
-        let has_points = self
-            .fields
-            .iter()
-            .any(|field| field.stats.has_decimal_points());
-        let doubts_points = self.reading.decimal_mark.is_none()
-            && (has_commas || self.reading.has_semicolons && !has_points);
-        let column = |Field { name, seen, stats }: &Field| {
-            let is_doubted = doubts_points && stats.has_doubtful_points();
-            let kind = if is_doubted {
-                "string".to_owned()
-            } else {
-                seen.kind(self.reading)
-            };
-            let doubt = stats.doubt(self.reading).filter(|_| kind == "string");
-            Column {
-                name: name.clone(),
-                kind,
-                note: doubt.map(str::to_owned).or_else(|| seen.note(self.reading)),
-            }
-        };
-        self.fields
-            .iter()
-            .filter(|field| !field.name.is_empty())
-            .map(column)
-            .collect()
+        let fields = self.fields.iter();
+        let fields = fields.map(|it| (it.name.as_str(), it.seen(self.reading), &it.values.stats));
+        columns_of(&Vec::from_iter(fields), self.reading)
     }
+}
+
+/// Decides the columns, given the name of each field and what its values have in common.
+fn columns_of(fields: &[(&str, Seen, &FieldStats)], reading: Reading) -> Vec<Column> {
+    let all_stats = || fields.iter().map(|(_, _, stats)| stats);
+    let has_commas = all_stats().any(|stats| stats.proves_decimal_commas(reading));
+    let has_points = all_stats().any(|stats| stats.has_decimal_points());
+    let doubts_points =
+        reading.decimal_mark.is_none() && (has_commas || reading.has_semicolons && !has_points);
+    let column = |(name, seen, stats): &(&str, Seen, &FieldStats)| {
+        let is_doubted = doubts_points && stats.has_doubtful_points();
+        let kind = if is_doubted {
+            "string".to_owned()
+        } else {
+            seen.kind(reading)
+        };
+        let doubt = stats.doubt(reading).filter(|_| kind == "string");
+        Column {
+            name: (*name).to_owned(),
+            kind,
+            note: doubt.map(str::to_owned).or_else(|| seen.note(reading)),
+        }
+    };
+    let named = fields.iter().filter(|(name, ..)| !name.is_empty());
+    named.map(column).collect()
 }

@@ -7,7 +7,8 @@
 //! | `source`, `bucket` | interpret `--from`, and find the settings of an S3 bucket |
 //! | `target`, `servers` | interpret the URL of `--to`, and ask a cluster for its servers |
 //! | `password` | keeps the URL's password out of the configuration |
-//! | `inference` | reads the source, and infers its format and the types of its fields |
+//! | `pass` | reads the records of the source once, on all cores |
+//! | `inference` | turns that pass into the types of the fields |
 //! | `files`, `footer` | infer the keys of a `file` or `s3` source |
 //! | `parquet` | reconciles the schemas of Parquet files |
 //! | `names` | names the pipeline and its table |
@@ -22,6 +23,7 @@ mod footer;
 mod inference;
 pub(super) mod names;
 mod parquet;
+mod pass;
 mod password;
 mod preview;
 mod servers;

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::Reading;
 use super::seen::{is_boolean, time, with_point};
+use super::usual::{PlainNumber, Usual};
 use crate::time::Order;
 use crate::{Mark, Number};
 
@@ -15,6 +16,12 @@ const NULLS: [&str; 15] = [
     "NA", "NULL", "null", "N/A", "n/a", "#N/A", "NaN", "nan", "None", "?", "-", "--", ".", "..",
     "***",
 ];
+
+/// The word for a missing value that a cell has, if it has one.
+#[inline]
+pub(super) fn null_word(cell: &str) -> Option<&'static str> {
+    NULLS.into_iter().find(|word| *word == cell)
+}
 
 /// How the records are written, as far as they prove it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,7 +76,7 @@ impl FieldStats {
     pub(super) fn add_cell(&mut self, cell: &str) {
         if cell.is_empty() {
             self.has_empty_cell = true;
-        } else if let Some(word) = NULLS.into_iter().find(|word| *word == cell) {
+        } else if let Some(word) = null_word(cell) {
             self.words.insert(word);
         } else {
             let is_integer = cell.bytes().all(|byte| byte.is_ascii_digit());
@@ -88,10 +95,68 @@ impl FieldStats {
 
     /// Adds a JSON string, which is never read as a number or as null.
     pub(super) fn add_text(&mut self, text: &str) {
+        self.add_no_number();
+        self.add_time(text);
+    }
+
+    /// The same as [`Self::add_cell`], for a cell that holds a plain number.
+    #[inline]
+    pub(super) fn add_number_cell(&mut self, number: &PlainNumber<'_>) {
+        let has_point = number.mark == Some(Mark::Point);
+        let has_comma = number.mark == Some(Mark::Comma);
+        let may_have_thousands = number.size_with_thousands().is_some();
+        self.has_point |= has_point;
+        self.comma_lead += if has_comma { 1 } else { -1 };
+        self.is_plain_number &= !has_comma;
+        self.is_comma_number &= !has_point || may_have_thousands;
+        self.is_point_number &= !has_comma || may_have_thousands;
+        self.is_boolean = false;
+        self.add_no_time();
+    }
+
+    /// The same as [`Self::add_cell`], for a usual cell that holds no number.
+    pub(super) fn add_usual_cell(&mut self, usual: &Usual<'_>) {
+        self.is_boolean &= matches!(usual, Usual::Boolean);
+        self.add_usual_text(usual);
+    }
+
+    /// The same as [`Self::add_text`], for a usual JSON string.
+    pub(super) fn add_usual_text(&mut self, usual: &Usual<'_>) {
+        self.add_no_number();
+        match usual {
+            Usual::Date | Usual::Timestamp { .. } => self.has_values = true,
+            Usual::Number(_) | Usual::Boolean | Usual::Text => self.add_no_time(),
+        }
+    }
+
+    fn add_no_number(&mut self) {
         self.is_plain_number = false;
         self.is_comma_number = false;
         self.is_point_number = false;
-        self.add_time(text);
+    }
+
+    #[inline]
+    fn add_no_time(&mut self) {
+        self.has_values = true;
+        self.is_plain_time = false;
+        self.is_day_first = false;
+        self.is_month_first = false;
+    }
+
+    /// Adds all values that `other` has counted.
+    pub(super) fn merge(&mut self, other: &Self) {
+        self.words.extend(&other.words);
+        self.has_empty_cell |= other.has_empty_cell;
+        self.has_values |= other.has_values;
+        self.has_point |= other.has_point;
+        self.comma_lead += other.comma_lead;
+        self.is_plain_number &= other.is_plain_number;
+        self.is_comma_number &= other.is_comma_number;
+        self.is_point_number &= other.is_point_number;
+        self.is_day_first &= other.is_day_first;
+        self.is_month_first &= other.is_month_first;
+        self.is_plain_time &= other.is_plain_time;
+        self.is_boolean &= other.is_boolean;
     }
 
     fn add_time(&mut self, text: &str) {
@@ -192,7 +257,7 @@ impl Conventions {
             Order::MonthFirst
         });
         Self {
-            null: null_word(fields).or(any(|field| field.has_empty_cell).then_some("")),
+            null: likeliest_null(fields).or(any(|field| field.has_empty_cell).then_some("")),
             decimal_mark,
             date_order,
         }
@@ -200,7 +265,7 @@ impl Conventions {
 }
 
 /// The word that keeps the most fields from their types.
-fn null_word(fields: &[&FieldStats]) -> Option<&'static str> {
+fn likeliest_null(fields: &[&FieldStats]) -> Option<&'static str> {
     let count = |word: &str| {
         fields
             .iter()

@@ -15,7 +15,22 @@ const SPARE_DIGITS: usize = 3;
 /// A longer word is unlikely to stand for a missing value.
 const LONGEST_NULL: usize = 8;
 
-#[derive(Default)]
+/// What one number needs of its column.
+#[derive(Clone, Copy, Default)]
+pub(super) struct NumberSize {
+    /// The digits that the value needs before its point.
+    pub(super) whole_digits: usize,
+    /// The digits that the value needs after its point.
+    pub(super) scale: usize,
+    pub(super) beyond_long: bool,
+    pub(super) beyond_double: bool,
+    /// The digits that are written after the point, also zeros at the end.
+    pub(super) written_decimals: usize,
+    /// Whether it ends like `1.50`.
+    pub(super) is_padded: bool,
+}
+
+#[derive(Clone, Default)]
 pub(super) struct Seen {
     class: Class,
     /// The most digits that a number needs before its point, and behind it.
@@ -60,9 +75,31 @@ enum Class {
     Nested,
 }
 
+impl Class {
+    /// The class of a field that has values of both classes.
+    #[inline]
+    fn joined(self, other: Self) -> Self {
+        use Class::{Code, Date, FineTime, Mixed, Nested, Nothing, Number, Quoted, Text, Time};
+        match (self, other) {
+            _ if self == other => self,
+            (Nothing, class) | (class, Nothing) => class,
+            (Nested, _) | (_, Nested) => Nested,
+            (Date | Time, Date | Time) => Time,
+            (Date | Time | FineTime, Date | Time | FineTime) => FineTime,
+            (Number | Code, Number | Code) => Code,
+            (Quoted | Text, Quoted | Text) => Text,
+            _ => Mixed,
+        }
+    }
+}
+
 impl Seen {
     pub(super) fn has_values(&self) -> bool {
         self.class != Class::Nothing
+    }
+
+    pub(super) fn is_beyond_double(&self) -> bool {
+        self.beyond_double
     }
 
     pub(super) fn declare(&mut self, kind: &str) {
@@ -86,15 +123,42 @@ impl Seen {
     }
 
     fn add_text(&mut self, text: &str, reading: Reading) {
-        let (class, has_zone) = class_of_text(text, reading);
-        if class == Class::Time || class == Class::Date && reading.keeps_local_times {
-            *(if has_zone {
-                &mut self.has_zone
-            } else {
-                &mut self.lacks_zone
-            }) = true;
+        match class_of_text(text, reading) {
+            (Class::Date, _) => self.add_date(reading),
+            (Class::Time, has_zone) => self.add_timestamp(has_zone),
+            (class, _) => self.add_class(class),
         }
-        self.add_class(class);
+    }
+
+    pub(super) fn add_date(&mut self, reading: Reading) {
+        self.lacks_zone |= reading.keeps_local_times;
+        self.add_class(Class::Date);
+    }
+
+    pub(super) fn add_timestamp(&mut self, has_zone: bool) {
+        self.has_zone |= has_zone;
+        self.lacks_zone |= !has_zone;
+        self.add_class(Class::Time);
+    }
+
+    /// Adds a JSON string that is neither a number nor a time.
+    pub(super) fn add_string(&mut self) {
+        self.add_class(Class::Text);
+    }
+
+    /// Adds `count` CSV cells with this text, which is no number, boolean or time.
+    #[inline]
+    pub(super) fn add_text_cells(&mut self, cell: &[u8], count: u64) {
+        if !self.has_other_text {
+            self.note_word(&String::from_utf8_lossy(cell));
+        }
+        self.text_lead += count as i64;
+        self.class = self.class.joined(Class::Text);
+    }
+
+    fn note_word(&mut self, text: &str) {
+        self.has_other_text |=
+            text.len() > LONGEST_NULL || self.word.get_or_insert_with(|| text.to_owned()) != text;
     }
 
     pub(super) fn add_cell(&mut self, cell: &str, reading: Reading) {
@@ -116,8 +180,7 @@ impl Seen {
             None if is_boolean(cell) => self.add_class(Class::Boolean),
             None => {
                 if !self.has_other_text && class_of_text(cell, reading).0 == Class::Text {
-                    self.has_other_text = cell.len() > LONGEST_NULL
-                        || self.word.get_or_insert_with(|| cell.to_owned()) != cell;
+                    self.note_word(cell);
                 }
                 self.add_text(cell, reading);
             }
@@ -128,44 +191,73 @@ impl Seen {
         let Some(plain) = spelling(text) else {
             return self.add_class(Class::Text);
         };
-        self.add_class(Class::Number);
         let size = plain.trim_start_matches('-');
         let (whole, fraction) = size.split_once('.').unwrap_or((size, ""));
         // Only a huge or a tiny number keeps an exponent.
-        self.whole_digits = self.whole_digits.max(if size.contains('e') {
+        let whole_digits = if size.contains('e') {
             MAX_PRECISION + 1
         } else {
             whole.len()
-        });
-        self.scale = self.scale.max(fraction.len());
-        self.beyond_long |= text.parse::<i64>().is_err();
-        self.beyond_double |= text
-            .parse::<f64>()
-            .ok()
-            .and_then(|float| spelling(&format!("{float:e}")))
-            != Some(plain);
-        let decimals = text
+        };
+        let double = text.parse::<f64>().ok();
+        let as_double = double.and_then(|double| spelling(&format!("{double:e}")));
+        let written_decimals = text
             .split_once('.')
             .filter(|_| !text.contains(['e', 'E']))
             .map_or(0, |(_, fraction)| fraction.len());
-        let (least, most) = self.written_decimals.unwrap_or((decimals, decimals));
-        self.written_decimals = Some((least.min(decimals), most.max(decimals)));
-        self.is_padded |= decimals >= 2 && text.ends_with('0');
+        self.add_number_size(NumberSize {
+            whole_digits,
+            scale: fraction.len(),
+            beyond_long: text.parse::<i64>().is_err(),
+            beyond_double: as_double.as_ref() != Some(&plain),
+            written_decimals,
+            is_padded: written_decimals >= 2 && text.ends_with('0'),
+        });
     }
 
+    #[inline]
+    pub(super) fn add_number_size(&mut self, size: NumberSize) {
+        self.add_class(Class::Number);
+        self.whole_digits = self.whole_digits.max(size.whole_digits);
+        self.scale = self.scale.max(size.scale);
+        self.beyond_long |= size.beyond_long;
+        self.beyond_double |= size.beyond_double;
+        self.add_written_decimals(size.written_decimals, size.written_decimals);
+        self.is_padded |= size.is_padded;
+    }
+
+    #[inline]
+    fn add_written_decimals(&mut self, least: usize, most: usize) {
+        let (known_least, known_most) = self.written_decimals.unwrap_or((least, most));
+        self.written_decimals = Some((known_least.min(least), known_most.max(most)));
+    }
+
+    #[inline]
     fn add_class(&mut self, class: Class) {
-        use Class::{Code, Date, FineTime, Mixed, Nested, Nothing, Number, Quoted, Text, Time};
-        self.text_lead += if class == Text { 1 } else { -1 };
-        self.class = match (self.class, class) {
-            (Nothing, _) => class,
-            (known, _) if known == class => class,
-            (Nested, _) | (_, Nested) => Nested,
-            (Date | Time, Date | Time) => Time,
-            (Date | Time | FineTime, Date | Time | FineTime) => FineTime,
-            (Number | Code, Number | Code) => Code,
-            (Quoted | Text, Quoted | Text) => Text,
-            _ => Mixed,
-        };
+        self.text_lead += if class == Class::Text { 1 } else { -1 };
+        self.class = self.class.joined(class);
+    }
+
+    /// Adds all values that `other` has seen.
+    pub(super) fn merge(&mut self, other: &Self) {
+        self.class = self.class.joined(other.class);
+        self.whole_digits = self.whole_digits.max(other.whole_digits);
+        self.scale = self.scale.max(other.scale);
+        self.beyond_long |= other.beyond_long;
+        self.beyond_double |= other.beyond_double;
+        if let Some((least, most)) = other.written_decimals {
+            self.add_written_decimals(least, most);
+        }
+        self.is_padded |= other.is_padded;
+        self.has_zone |= other.has_zone;
+        self.lacks_zone |= other.lacks_zone;
+        if let Some(word) = &other.word {
+            self.note_word(word);
+        }
+        self.has_other_text |= other.has_other_text;
+        self.has_empty_cell |= other.has_empty_cell;
+        self.text_lead += other.text_lead;
+        self.declared = self.declared.take().or_else(|| other.declared.clone());
     }
 
     /// The schema's type, unless a value speaks against it.

@@ -142,9 +142,10 @@ fn pipeline_entry(
         columns,
         basis,
         bad_records,
+        lanes,
         ..
     } = inference;
-    let mut lines = Vec::from_iter(each.into_iter().chain([source]));
+    let mut lines = Vec::from_iter(each.into_iter().chain([source]).chain(lanes));
     if !columns.is_empty() {
         let types = columns.iter().map(|Column { name, kind, note }| YamlEntry {
             note: note.clone(),

@@ -1,5 +1,5 @@
-//! Infers the keys of a `file` or `s3` source. The files are read again each time a pass shows that
-//! the source needs another key.
+//! Infers the keys of a `file` or `s3` source. The files are read once. They are read again only if
+//! they turn out to need a key that changes how they are cut into records, such as `footer`.
 
 use std::path::Path;
 
@@ -9,15 +9,21 @@ use weir_records::source::{MAX_RECORD_BYTES, SourceError};
 use weir_sources::layout::{FirstFile, Header, Layout, Table};
 use weir_sources::sample::FileSample;
 use weir_sources::{SourceConfig, codes};
-use weir_steps::guess::{Conventions, Reading};
+use weir_steps::guess::Reading;
 use weir_steps::names::plain;
 
-use super::inference::{Inference, InferencePass, no_table, parse};
+use super::inference::{Inference, no_table, parse};
+use super::pass::{InferencePass, cores};
 use super::preview::shorten;
 use super::yaml::{YamlEntry, YamlValue, values};
 
 /// The most members of a ZIP archive whose columns are compared.
 const MAX_COMPARED_MEMBERS: usize = 50;
+
+/// One lane loads fewer bytes of records than this in a moment.
+const MIN_BYTES_FOR_LANES: u64 = 32 << 20;
+/// Each lane has its own connection and transaction at the target, which may allow only a few.
+const MAX_LANES: usize = 8;
 
 /// A `file` or `s3` source with the keys that are known so far.
 pub(super) struct FileSource<'a> {
@@ -74,7 +80,8 @@ impl FileSource<'_> {
                 pass = self.read().await?;
             }
         }
-        let pass = self.add_conventions(pass).await?;
+        self.add_conventions(&mut pass);
+        let lanes = self.lanes(&pass).await?;
         if self.is_upsert {
             self.keys.push(YamlEntry::new("ordered", true));
             self.keys.push(YamlEntry::new("replaced", "read"));
@@ -82,7 +89,29 @@ impl FileSource<'_> {
             self.keys.push(YamlEntry::new("replaced", "stop"));
         }
         let source = YamlEntry::block("source", vec![YamlEntry::block(self.kind, self.keys)]);
-        pass.into_inference(source, table.is_none(), self.reading)
+        let inference = pass.into_inference(source, table.is_none(), self.reading)?;
+        Ok(Inference { lanes, ..inference })
+    }
+
+    /// The pipeline's key `lanes`, for a large input that has several splits. An upsert keeps one
+    /// lane, because its result depends on the order of the records.
+    async fn lanes(&self, pass: &InferencePass) -> Result<Option<YamlEntry>, SourceError> {
+        if self.is_upsert || pass.bytes < MIN_BYTES_FOR_LANES {
+            return Ok(None);
+        }
+        let most = cores().min(MAX_LANES);
+        let mut splits = pass.splits;
+        if splits < most {
+            // A source divides large files only if it has several lanes.
+            let config = self.config(None)?;
+            let state = Default::default();
+            let mut source = config.kind().open(self.folder, most as u32, &state)?;
+            source.prepare().await?;
+            splits = source.discover(&Default::default()).await?.len();
+        }
+        let lanes = splits.min(most);
+        let note = "the lanes load in parallel; with 1, the rows arrive in the order of the files";
+        Ok((lanes > 1).then(|| YamlEntry::new("lanes", lanes).with_note(note)))
     }
 
     fn config(&self, more: Option<(&str, &str)>) -> Result<SourceConfig, SourceError> {
@@ -212,44 +241,37 @@ impl FileSource<'_> {
         })
     }
 
-    /// Applies the conventions that `pass` has found, and returns a pass that has used them.
-    async fn add_conventions(&mut self, pass: InferencePass) -> Result<InferencePass, SourceError> {
-        let conventions = pass.apply_conventions(&mut self.reading);
-        let word = match conventions.null {
-            _ if conventions == Conventions::default() => return Ok(pass),
-            None => return self.read().await,
-            Some("") => {
-                self.keys.push(YamlEntry::new("null", ""));
-                return self.read().await;
-            }
-            Some(word) => word,
+    /// Applies the conventions that `pass` has found, to the source's keys and to the pass itself.
+    fn add_conventions(&mut self, pass: &mut InferencePass) {
+        let Some(word) = pass.apply_conventions(&mut self.reading).null else {
+            return;
         };
-        // A column can stay text although its values look like numbers. It then keeps the word.
-        let others = self.keys.len();
-        let mut columns = pass.guess.typed_fields();
-        loop {
-            self.keys.truncate(others);
-            if !columns.is_empty() {
-                self.keys.extend([
-                    YamlEntry::new("null", word).with_note(
-                        "this word appears among numbers or times; it means null only in the \
-                         `null_columns`",
-                    ),
-                    YamlEntry::new("null_columns", columns.clone()),
-                ]);
-            }
-            let pass = self.read().await?;
-            let guessed = pass.guess.columns();
-            let count = columns.len();
-            columns.retain(|name| {
-                guessed
-                    .iter()
-                    .any(|column| column.name == *name && column.kind != "string")
-            });
-            if columns.len() == count {
-                return Ok(pass);
-            }
+        if word.is_empty() {
+            self.keys.push(YamlEntry::new("null", ""));
+            pass.first_records.set_null(word, None);
+            return;
         }
+        // A column can stay text although its values look like numbers. It then keeps the word.
+        let mut columns = pass.guess.typed_fields();
+        pass.guess.set_null(word, &columns);
+        let guessed = pass.guess.columns();
+        columns.retain(|name| {
+            guessed
+                .iter()
+                .any(|it| it.name == *name && it.kind != "string")
+        });
+        pass.guess.set_null(word, &columns);
+        if columns.is_empty() {
+            return;
+        }
+        self.keys.extend([
+            YamlEntry::new("null", word).with_note(
+                "this word appears among numbers or times; it means null only in the \
+                 `null_columns`",
+            ),
+            YamlEntry::new("null_columns", columns.clone()),
+        ]);
+        pass.first_records.set_null(word, Some(columns));
     }
 }
 

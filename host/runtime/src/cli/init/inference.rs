@@ -1,33 +1,22 @@
-//! Reads a source for `weir init`, and infers the source's settings and the types of its fields.
+//! What `weir init` infers from the records of a source: above all, the types of their fields.
 
 use std::path::Path;
 
-use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::Value;
 use weir_records::Format;
-use weir_records::schema::{Schema, Wanted};
-use weir_records::source::{Source, SourceError};
+use weir_records::source::SourceError;
 use weir_service::sample::{self, Sample, SampleSize};
-use weir_service::units::{counted, grouped, size};
-use weir_sources::{SourceConfig, codes};
-use weir_steps::guess::{Column, Conventions, Guess, Reading};
-use weir_steps::{csv, json};
+use weir_service::units::{counted, size};
+use weir_sources::SourceConfig;
+use weir_steps::guess::{Column, Reading};
 
-use super::footer::TrailingLines;
-use super::parquet::FileSchemas;
-use super::preview::{PREVIEW_RECORDS, Preview, PreviewRecord};
+use super::pass::{InferencePass, MAX_BYTES};
+use super::preview::Preview;
 use super::yaml::YamlEntry;
 use crate::error::code;
 
-/// The inference reads at most 1 GiB of records from files.
-const MAX_BYTES: u64 = 1 << 30;
-/// After this many bytes of records from Parquet files, only the first batch of each further split
-/// is read, for its schema.
-const MAX_PARQUET_BYTES: u64 = 64 << 20;
 /// The most records that are read from a topic.
 const TOPIC_RECORDS: usize = 10_000;
-/// The maximum number of fields, and so of columns in the table that Weir creates.
-const MAX_FIELDS: usize = 1000;
 
 /// What `weir init` has inferred about a source.
 pub(super) struct Inference {
@@ -49,25 +38,8 @@ pub(super) struct Inference {
     pub(super) basis: String,
     /// Describes the records that cannot be decoded, if there are some.
     pub(super) bad_records: Option<String>,
-}
-
-/// The statistics of one pass over a source's records.
-#[derive(Default)]
-pub(super) struct InferencePass {
-    pub(super) guess: Guess,
-    /// For Parquet files, which need no guess.
-    schemas: Option<FileSchemas>,
-    /// The CSV header of the current batch. Empty for JSON.
-    header: Vec<String>,
-    has_other_headers: bool,
-    first_records: Vec<PreviewRecord>,
-    pub(super) trailing: TrailingLines,
-    records: u64,
-    bytes: u64,
-    bad_records: u64,
-    pub(super) first_bad: Option<SourceError>,
-    /// Whether the pass has read the source to its end.
-    is_whole: bool,
+    /// The pipeline's key `lanes`, if several lanes would be faster.
+    pub(super) lanes: Option<YamlEntry>,
 }
 
 impl Inference {
@@ -84,6 +56,7 @@ impl Inference {
             reading,
             basis: String::new(),
             bad_records: None,
+            lanes: None,
         }
     }
 
@@ -118,15 +91,9 @@ impl Inference {
             },
         )
         .await?;
-        let read = |reading| {
-            let mut pass = InferencePass {
-                guess: Guess::json().with(reading),
-                ..InferencePass::default()
-            };
-            pass.add(&sample).map(|()| pass)
-        };
-        read(reading)?.apply_conventions(&mut reading);
-        read(reading)?.into_inference(line, true, reading)
+        let mut pass = InferencePass::of_sample(&sample, reading)?;
+        pass.apply_conventions(&mut reading);
+        pass.into_inference(line, true, reading)
     }
 }
 
@@ -140,152 +107,7 @@ pub(super) fn no_table(why: impl Into<String>) -> SourceError {
 }
 
 impl InferencePass {
-    pub(super) async fn of_files(
-        config: &SourceConfig,
-        folder: &Path,
-        reading: Reading,
-        allows_other_headers: bool,
-    ) -> Result<Self, SourceError> {
-        let mut source = config.kind().open(folder, 1, &Default::default())?;
-        let input = source.prepare().await?;
-        source.describe_records(Wanted::Columns);
-        if allows_other_headers {
-            source.allow_other_headers();
-        }
-        let guess = if input.format == Format::Csv {
-            Guess::csv(&input.columns)
-        } else {
-            Guess::json()
-        };
-        let mut pass = Self {
-            guess: guess.with(reading),
-            schemas: config.kind().has_schemas().then(FileSchemas::default),
-            header: if input.format == Format::Csv {
-                input.columns.clone()
-            } else {
-                Vec::new()
-            },
-            ..Self::default()
-        };
-        // The progress bar is drawn only on a terminal.
-        let bar = ProgressBar::no_length();
-        if let Ok(style) =
-            ProgressStyle::with_template("reading {wide_bar} {bytes} of {total_bytes}")
-        {
-            bar.set_style(style);
-        }
-        let read = pass.read_all(source.as_mut(), &bar).await;
-        bar.finish_and_clear();
-        read.map(|()| pass)
-    }
-
-    async fn read_all(
-        &mut self,
-        source: &mut dyn Source,
-        bar: &ProgressBar,
-    ) -> Result<(), SourceError> {
-        let splits = source.discover(&Default::default()).await?;
-        let total = source.unread_bytes().unwrap_or_default().min(MAX_BYTES);
-        let first_header = self.header.clone();
-        let mut has_skipped = false;
-        for split in splits {
-            let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
-            while reader.is_some() {
-                if self.bytes >= MAX_BYTES {
-                    return Ok(());
-                }
-                let sample = Sample::next(&mut reader).await?;
-                let header = sample.2.as_deref().unwrap_or(&first_header);
-                if *header != self.header && sample.0.iter().any(Result::is_ok) {
-                    self.guess.set_header(header);
-                    self.header.clone_from(header);
-                    self.has_other_headers = true;
-                }
-                self.add(&sample)?;
-                if self.schemas.is_some() && self.bytes >= MAX_PARQUET_BYTES {
-                    has_skipped |= reader.take().is_some();
-                }
-                // The records of a compressed file can exceed the file's size.
-                bar.set_length(total.max(self.bytes));
-                bar.set_position(self.bytes);
-            }
-            self.trailing.end_file();
-        }
-        self.is_whole = !has_skipped;
-        Ok(())
-    }
-
-    fn add(&mut self, sample: &Sample) -> Result<(), SourceError> {
-        if let Some((schemas, schema)) = self.schemas.as_mut().zip(sample.1.as_ref()) {
-            schemas.add(schema);
-        }
-        for record in &sample.0 {
-            match record {
-                Ok(None) => {}
-                Ok(Some(value)) if str::from_utf8(value).is_err() => {
-                    let message = format!(
-                        "record {} is not UTF-8; pass its encoding with `--encoding`, such as \
-                         windows-1252, gb18030, shift_jis or big5",
-                        grouped(self.records + self.bad_records + 1)
-                    );
-                    return Err(SourceError::stop(codes::BAD_UTF8, message));
-                }
-                Ok(Some(value)) => {
-                    self.add_record(value, sample.1.as_deref());
-                    self.records += 1;
-                    self.bytes += value.len() as u64 + 1;
-                }
-                Err(bad) => {
-                    self.bad_records += 1;
-                    self.trailing.add_bad(&bad.bytes);
-                    self.first_bad.get_or_insert_with(|| {
-                        SourceError::stop(bad.error.code, bad.error.message.clone())
-                    });
-                }
-            }
-            if self.guess.width() > MAX_FIELDS {
-                return Err(no_table(format!(
-                    "the records have more than {MAX_FIELDS} fields; combine some of them into \
-                     one field with a `map` step"
-                )));
-            }
-        }
-        Ok(())
-    }
-
-    fn add_record(&mut self, record: &[u8], schema: Option<&Schema>) {
-        self.trailing.add_valid();
-        if self.first_records.len() < PREVIEW_RECORDS {
-            self.first_records.push(fields_of(record, &self.header));
-        }
-        let Some((schemas, schema)) = self.schemas.as_mut().zip(schema) else {
-            return self.guess.add(record);
-        };
-        for (name, written) in json::members(record).into_iter().flatten() {
-            schemas.add_field(schema, &name, written);
-        }
-    }
-
-    /// Returns the conventions that this pass has found, such as the order of dates and the word
-    /// for null, and stores them in `reading`. If the sink has no keys for dates and decimals, only
-    /// the word for null is kept.
-    pub(super) fn apply_conventions(&self, reading: &mut Reading) -> Conventions {
-        let found = self.guess.conventions();
-        let conventions = if reading.is_strict {
-            Conventions {
-                null: found.null,
-                ..Conventions::default()
-            }
-        } else {
-            found
-        };
-        reading.has_null_word = conventions.null.is_some();
-        reading.date_order = conventions.date_order;
-        reading.decimal_mark = conventions.decimal_mark;
-        conventions
-    }
-
-    /// Turns the final pass into the result. Fails if the records do not form a table.
+    /// Turns the pass into the result. Fails if the records do not form a table.
     pub(super) fn into_inference(
         self,
         mut source: YamlEntry,
@@ -339,7 +161,7 @@ impl InferencePass {
                 .iter()
                 .map(|(column, _)| (column.name.clone(), column.kind.clone()))
                 .collect(),
-            records: self.first_records,
+            records: self.first_records.fields(),
         };
         let mut columns = Vec::new();
         for (column, is_declared) in all {
@@ -363,27 +185,7 @@ impl InferencePass {
             reading,
             basis,
             bad_records,
+            lanes: None,
         })
     }
-}
-
-/// The fields of a record that are not null. `header` is empty for JSON.
-fn fields_of(record: &[u8], header: &[String]) -> PreviewRecord {
-    if header.is_empty() {
-        let members = json::members(record)
-            .into_iter()
-            .flatten()
-            .filter(|(_, written)| *written != "null");
-        let text =
-            |written: &str| serde_json::from_str(written).unwrap_or_else(|_| written.to_owned());
-        return members
-            .map(|(name, written)| (name.into_owned(), text(written)))
-            .collect();
-    }
-    let cells = header.iter().zip(csv::fields(record).map_while(Result::ok));
-    cells
-        .filter_map(|(name, cell)| {
-            Some((name.clone(), String::from_utf8_lossy(&cell?).into_owned()))
-        })
-        .collect()
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use weir_records::schema::{self, Schema, Type};
 use weir_steps::guess::Column;
+use weir_steps::json;
 
 /// The distinct schemas of a source's files.
 #[derive(Default)]
@@ -33,8 +34,20 @@ impl FileSchemas {
             .push(schema.columns().iter().map(column).collect());
     }
 
-    /// Notes whether a field of a record is a time that microseconds cannot hold.
-    pub(super) fn add_field(&mut self, schema: &Schema, name: &str, text: &str) {
+    /// Notes the fields of a record that are times which microseconds cannot hold.
+    pub(super) fn add_record(&mut self, schema: &Schema, record: &[u8]) {
+        // Few records have seconds with more than six decimals, and only those are parsed.
+        let has_nanos =
+            |text: &[u8]| matches!(text, [b':', _, _, b'.', _, _, _, _, _, _, b'0'..=b'9']);
+        if !record.windows(":00.0000000".len()).any(has_nanos) {
+            return;
+        }
+        for (name, written) in json::members(record).into_iter().flatten() {
+            self.add_field(schema, &name, written);
+        }
+    }
+
+    fn add_field(&mut self, schema: &Schema, name: &str, text: &str) {
         let is_time = || {
             matches!(
                 schema.get(name).and_then(|column| column.kind.as_ref()),

@@ -2,16 +2,75 @@
 //! table exists.
 
 use serde_json::{Value, json};
+use weir_records::schema::Header;
+use weir_steps::{csv, json};
 
 use crate::cli::output::table;
 
 /// The number of records that a preview shows.
-pub(super) const PREVIEW_RECORDS: usize = 3;
+const PREVIEW_RECORDS: usize = 3;
 const MAX_COLUMNS: usize = 40;
 const MAX_VALUE_CHARS: usize = 24;
 
 /// The fields of one record that are not null, each with its name and its text.
 pub(super) type PreviewRecord = Vec<(String, String)>;
+
+/// The first records of a source, as they were read.
+#[derive(Default)]
+pub(super) struct FirstRecords {
+    /// Each record with its CSV header. A JSON record has none.
+    records: Vec<(Vec<u8>, Option<Header>)>,
+    /// The source's key `null`, and the columns to which it applies, if not to all.
+    null: Option<(&'static str, Option<Vec<String>>)>,
+}
+
+impl FirstRecords {
+    /// Keeps the record if the preview needs it.
+    pub(super) fn add(&mut self, record: &[u8], header: Option<&Header>) {
+        if self.records.len() < PREVIEW_RECORDS {
+            self.records.push((record.to_vec(), header.cloned()));
+        }
+    }
+
+    pub(super) fn set_null(&mut self, word: &'static str, columns: Option<Vec<String>>) {
+        self.null = Some((word, columns));
+    }
+
+    pub(super) fn fields(&self) -> Vec<PreviewRecord> {
+        let fields = |(record, header): &(Vec<u8>, Option<Header>)| match header {
+            Some(header) => self.cells(record, header),
+            None => members(record),
+        };
+        self.records.iter().map(fields).collect()
+    }
+
+    fn cells(&self, row: &[u8], header: &[String]) -> PreviewRecord {
+        let is_null = |name: &String, written: &[u8]| {
+            self.null.as_ref().is_some_and(|(word, columns)| {
+                written == word.as_bytes() && columns.as_ref().is_none_or(|it| it.contains(name))
+            })
+        };
+        let cells = csv::split(csv::without_line_end(row)).map_while(Result::ok);
+        let mut fields = Vec::new();
+        for (name, written) in header.iter().zip(cells) {
+            if let Some(cell) = csv::decode(written)
+                && !is_null(name, written)
+            {
+                fields.push((name.clone(), String::from_utf8_lossy(&cell).into_owned()));
+            }
+        }
+        fields
+    }
+}
+
+fn members(object: &[u8]) -> PreviewRecord {
+    let members = json::members(object).into_iter().flatten();
+    let text = |written: &str| serde_json::from_str(written).unwrap_or_else(|_| written.to_owned());
+    members
+        .filter(|(_, written)| *written != "null")
+        .map(|(name, written)| (name.into_owned(), text(written)))
+        .collect()
+}
 
 #[derive(Default)]
 pub(super) struct Preview {

@@ -1,0 +1,251 @@
+//! Reads the records of a source once for `weir init`. This task reads and counts them, while other
+//! threads look at their values.
+
+use std::collections::VecDeque;
+use std::path::Path;
+
+use indicatif::{ProgressBar, ProgressStyle};
+use tokio::task::JoinHandle;
+use weir_records::schema::{Header, Schema, Wanted};
+use weir_records::source::{Source, SourceError, Undecodable};
+use weir_records::{Batch, Format};
+use weir_service::sample::{self, Sample};
+use weir_service::units::grouped;
+use weir_sources::{SourceConfig, codes};
+use weir_steps::guess::{Conventions, Guess, Reading};
+use weir_steps::json;
+
+use super::footer::TrailingLines;
+use super::inference::no_table;
+use super::parquet::FileSchemas;
+use super::preview::FirstRecords;
+
+/// A pass reads at most 1 GiB of records from files.
+pub(super) const MAX_BYTES: u64 = 1 << 30;
+/// After this many bytes of records from Parquet files, only the first batch of each further split
+/// is read, for its schema.
+const MAX_PARQUET_BYTES: u64 = 64 << 20;
+/// The maximum number of fields, and so of columns in the table that Weir creates.
+const MAX_FIELDS: usize = 1000;
+
+/// The statistics of one pass over a source's records.
+#[derive(Default)]
+pub(super) struct InferencePass {
+    pub(super) guess: Guess,
+    reading: Reading,
+    /// The guesses for single batches that are still being made, in the order of the batches.
+    running: VecDeque<JoinHandle<Guess>>,
+    /// For Parquet files, which need no guess.
+    pub(super) schemas: Option<FileSchemas>,
+    /// The header of the first CSV file. `None` for other formats.
+    first_header: Option<Header>,
+    pub(super) has_other_headers: bool,
+    pub(super) first_records: FirstRecords,
+    pub(super) trailing: TrailingLines,
+    pub(super) splits: usize,
+    pub(super) records: u64,
+    pub(super) bytes: u64,
+    pub(super) bad_records: u64,
+    pub(super) first_bad: Option<SourceError>,
+    /// Whether the pass has read the source to its end.
+    pub(super) is_whole: bool,
+}
+
+/// The number of cores that this process may use.
+pub(super) fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}
+
+impl InferencePass {
+    /// For a sample of JSON records.
+    pub(super) fn of_sample(sample: &Sample, reading: Reading) -> Result<Self, SourceError> {
+        let mut pass = Self {
+            guess: new_guess(None, reading),
+            ..Self::default()
+        };
+        for record in &sample.0 {
+            match record {
+                Ok(None) => {}
+                Ok(Some(record)) => {
+                    pass.count(record, None)?;
+                    pass.guess.add(record);
+                    pass.check_width()?;
+                }
+                Err(bad) => pass.count_bad(bad),
+            }
+        }
+        Ok(pass)
+    }
+
+    pub(super) async fn of_files(
+        config: &SourceConfig,
+        folder: &Path,
+        reading: Reading,
+        allows_other_headers: bool,
+    ) -> Result<Self, SourceError> {
+        let mut source = config.kind().open(folder, 1, &Default::default())?;
+        let input = source.prepare().await?;
+        source.describe_records(Wanted::Columns);
+        if allows_other_headers {
+            source.allow_other_headers();
+        }
+        let first_header = (input.format == Format::Csv).then(|| Header::new(input.columns));
+        let mut pass = Self {
+            guess: new_guess(first_header.as_ref(), reading),
+            reading,
+            schemas: config.kind().has_schemas().then(FileSchemas::default),
+            first_header,
+            ..Self::default()
+        };
+        // The progress bar is drawn only on a terminal.
+        let bar = ProgressBar::no_length();
+        if let Ok(style) =
+            ProgressStyle::with_template("reading {wide_bar} {bytes} of {total_bytes}")
+        {
+            bar.set_style(style);
+        }
+        let read = pass.read_all(source.as_mut(), &bar).await;
+        bar.finish_and_clear();
+        pass.merge_guesses(0).await?;
+        read.map(|()| pass)
+    }
+
+    async fn read_all(
+        &mut self,
+        source: &mut dyn Source,
+        bar: &ProgressBar,
+    ) -> Result<(), SourceError> {
+        let splits = source.discover(&Default::default()).await?;
+        self.splits = splits.len();
+        let total = source.unread_bytes().unwrap_or_default().min(MAX_BYTES);
+        let most_running = cores() + 1;
+        let mut has_skipped = false;
+        for split in splits {
+            let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
+            while reader.is_some() {
+                if self.bytes >= MAX_BYTES {
+                    return Ok(());
+                }
+                match sample::next_batch(&mut reader).await? {
+                    Some(Ok(batch)) => self.add_batch(batch)?,
+                    Some(Err(bad)) => self.count_bad(&bad),
+                    None => {}
+                }
+                self.merge_guesses(most_running).await?;
+                if self.schemas.is_some() && self.bytes >= MAX_PARQUET_BYTES {
+                    has_skipped |= reader.take().is_some();
+                }
+                // The records of a compressed file can exceed the file's size.
+                bar.set_length(total.max(self.bytes));
+                bar.set_position(self.bytes);
+            }
+            self.trailing.end_file();
+        }
+        self.is_whole = !has_skipped;
+        Ok(())
+    }
+
+    fn add_batch(&mut self, batch: Batch) -> Result<(), SourceError> {
+        let header = batch.header.clone().or_else(|| self.first_header.clone());
+        self.has_other_headers |= header != self.first_header;
+        for record in batch.values().flatten() {
+            self.count(record, header.as_ref())?;
+        }
+        if let Some((schemas, schema)) = self.schemas.as_mut().zip(batch.schema.as_deref()) {
+            add_with_schema(schemas, schema, &batch);
+            return Ok(());
+        }
+        let mut guess = new_guess(header.as_ref(), self.reading);
+        self.running.push_back(tokio::task::spawn_blocking(move || {
+            for record in batch.values().flatten() {
+                guess.add(record);
+                if guess.width() > MAX_FIELDS {
+                    break;
+                }
+            }
+            guess
+        }));
+        Ok(())
+    }
+
+    /// Waits for the oldest guesses and merges them, until at most `most_running` are left.
+    async fn merge_guesses(&mut self, most_running: usize) -> Result<(), SourceError> {
+        while self.running.len() > most_running
+            && let Some(oldest) = self.running.pop_front()
+        {
+            match oldest.await {
+                Ok(guess) => self.guess.merge(&guess),
+                Err(failure) => std::panic::resume_unwind(failure.into_panic()),
+            }
+            self.check_width()?;
+        }
+        Ok(())
+    }
+
+    fn check_width(&self) -> Result<(), SourceError> {
+        if self.guess.width() <= MAX_FIELDS {
+            return Ok(());
+        }
+        Err(no_table(format!(
+            "the records have more than {MAX_FIELDS} fields; combine some of them into one field \
+             with a `map` step"
+        )))
+    }
+
+    fn count(&mut self, record: &[u8], header: Option<&Header>) -> Result<(), SourceError> {
+        if json::utf8(record).is_err() {
+            let message = format!(
+                "record {} is not UTF-8; pass its encoding with `--encoding`, such as \
+                 windows-1252, gb18030, shift_jis or big5",
+                grouped(self.records + self.bad_records + 1)
+            );
+            return Err(SourceError::stop(codes::BAD_UTF8, message));
+        }
+        self.trailing.add_valid();
+        self.first_records.add(record, header);
+        self.records += 1;
+        self.bytes += record.len() as u64 + 1;
+        Ok(())
+    }
+
+    fn count_bad(&mut self, bad: &Undecodable) {
+        self.bad_records += 1;
+        self.trailing.add_bad(&bad.bytes);
+        self.first_bad
+            .get_or_insert_with(|| SourceError::stop(bad.error.code, bad.error.message.clone()));
+    }
+
+    /// Returns the conventions that this pass has found, such as the order of dates and the word
+    /// for null, and stores them in `reading`. If the sink has no keys for dates and decimals, only
+    /// the word for null is kept.
+    pub(super) fn apply_conventions(&mut self, reading: &mut Reading) -> Conventions {
+        let found = self.guess.conventions();
+        let conventions = if reading.is_strict {
+            Conventions {
+                null: found.null,
+                ..Conventions::default()
+            }
+        } else {
+            found
+        };
+        reading.has_null_word = conventions.null.is_some();
+        reading.date_order = conventions.date_order;
+        reading.decimal_mark = conventions.decimal_mark;
+        self.guess = std::mem::take(&mut self.guess).with(*reading);
+        conventions
+    }
+}
+
+fn new_guess(header: Option<&Header>, reading: Reading) -> Guess {
+    match header {
+        Some(header) => Guess::csv(header).with(reading),
+        None => Guess::json().with(reading),
+    }
+}
+
+fn add_with_schema(schemas: &mut FileSchemas, schema: &Schema, batch: &Batch) {
+    schemas.add(schema);
+    for record in batch.values().flatten() {
+        schemas.add_record(schema, record);
+    }
+}

@@ -1,0 +1,90 @@
+//! `weir init` on files of many batches, and what `weir check` says about several lanes.
+
+use std::fmt::Write as _;
+
+use weir_tests::host::{says, weir};
+use weir_tests::parquet::Place;
+use weir_tests::project::Project;
+
+/// Returns the configuration that `weir init` writes for a file.
+async fn init(project: &Project, name: &str, contents: &str) -> String {
+    let (file, config) = (project.write(name, contents), project.join("weir.yaml"));
+    let target = format!("parquet:{}", project.join("out").display());
+    let arguments = ["init", "--from", file.to_str().unwrap(), "--to", &target];
+    let end = weir(&config, &arguments).await;
+    assert_eq!(end.code, Some(0), "{end:?}");
+    std::fs::read_to_string(config).unwrap()
+}
+
+/// Until the last row, the commas may separate thousands, and the month may come first.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_row_of_a_large_file_decides_how_all_rows_are_read() {
+    let mut rows = "id;price;day;amount;code\n".to_owned();
+    for id in 0..100_000 {
+        writeln!(rows, "{id};1,250;01.02.2026;7;{id}").unwrap();
+    }
+    rows.push_str("100000;19,999;13.02.2026;NA;007\n100001;0,125;13.02.2026;8;1\n");
+    let config = init(&Project::default(), "sales.csv", &rows).await;
+    #[rustfmt::skip]
+    says(&config, &[
+        "from all 100_002 records", "decimal_mark: comma", "date_order: dmy", "null: NA",
+        "id: long", "decimal(18,3)", "day: date", "amount: long", "code: string",
+    ]);
+    assert!(!config.contains("lanes"), "{config}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upsert_without_a_version_in_several_lanes_gets_a_warning() {
+    const WARNING: &str = "an older record can replace a newer one";
+    let project = Project::default();
+    let check = async |of_source: &str, of_sink: &str, lanes: u32| {
+        let source = format!("file: {{ path: in/*, format: json, {of_source} }}");
+        let sink = format!(
+            "plugin: doris, grant: {{ http: ['127.0.0.1:1'] }}, config: {{ fe: \
+             ['http://127.0.0.1:1'], database: shop, table: t, user: root, key: [id], {of_sink} }}"
+        );
+        let config = project.quick_config(&source, &sink, &format!("lanes: {lanes}"));
+        let end = weir(&config, &["check"]).await;
+        assert_eq!(end.code, Some(0), "{end:?}");
+        end.stdout + &end.stderr
+    };
+    let advice = ["add `ordered: true`", "set the sink's `version`"];
+    says(&check("", "", 2).await, &[WARNING, advice[0], advice[1]]);
+    for (of_source, of_sink, lanes) in
+        [("ordered: true", "", 2), ("", "version: v", 2), ("", "", 1)]
+    {
+        let said = check(of_source, of_sink, lanes).await;
+        assert!(!said.contains(WARNING), "{said}");
+    }
+}
+
+mod with_parquet {
+    use super::*;
+
+    const RECORDS: usize = 70_000;
+
+    /// Lanes can share a file of JSON lines, but not a CSV file, whose quotes may hold line feeds.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_large_file_gets_several_lanes_only_if_they_can_share_it() {
+        let text = "x".repeat(500);
+        let json = (0..RECORDS).map(|id| format!("{{\"id\":{id},\"text\":\"{text}\"}}\n"));
+        let csv = (0..RECORDS).map(|id| format!("{id},{text}\n"));
+        let has_cores = std::thread::available_parallelism().unwrap().get() > 1;
+        for (name, contents, has_lanes) in [
+            ("a.jsonl", String::from_iter(json), has_cores),
+            (
+                "a.csv",
+                format!("id,text\n{}", String::from_iter(csv)),
+                false,
+            ),
+        ] {
+            let project = Project::default();
+            let config = init(&project, name, &contents).await;
+            assert_eq!(config.contains("lanes: 2"), has_lanes, "{config}");
+            assert!(!config.contains("multiline"), "{config}");
+            project.run(0).await;
+            let digest = Place::folder(&project.join("out")).digest();
+            assert!(digest.starts_with(&format!("{RECORDS} ")), "{digest}");
+        }
+    }
+}
