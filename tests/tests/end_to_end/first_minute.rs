@@ -117,6 +117,39 @@ async fn output_that_cannot_be_written_is_a_failure() {
     );
 }
 
+#[tokio::test]
+async fn the_list_of_plugins_compiles_no_sink_and_agrees_with_their_descriptions() {
+    let project = Project::default();
+    let table = expect(&project, "plugins --cache compiled", 0).await;
+    let compiled = std::fs::read_dir(project.join("compiled")).unwrap();
+    assert_eq!(compiled.count(), 0);
+
+    let described = expect(&project, "plugins --json", 0).await;
+    let described: Value = serde_json::from_str(&described).unwrap();
+    let sinks = described["plugins"].as_array().unwrap();
+    assert!(sinks.len() >= 3, "{described}");
+    for sink in sinks {
+        let text = |pointer| sink.pointer(pointer).unwrap().as_str().unwrap();
+        let class = match text("/description/guarantee") {
+            "exactly-once" => "transactional",
+            other => other,
+        };
+        let cells = [
+            text("/name"),
+            text("/description/version"),
+            class,
+            &text("/file/digest")[..12],
+            "built-in",
+            text("/description/summary"),
+        ];
+        let expected = cells.join(" ");
+        let mut rows = table
+            .lines()
+            .map(|row| Vec::from_iter(row.split_whitespace()).join(" "));
+        assert!(rows.any(|row| row == expected), "{expected}\n{table}");
+    }
+}
+
 mod with_all_plugins {
     use super::*;
 

@@ -229,7 +229,7 @@ pub(super) struct EngineArgs {
     /// Native sinks that replace plugins in benchmarks. No flag sets them; `start_with` does.
     #[arg(skip)]
     pub(super) natives: Natives,
-    /// The WebAssembly compiler. No flag sets it, and only `weir dev` changes the default.
+    /// The WebAssembly compiler. No flag sets it. `weir dev` and `weir plugins` change the default.
     #[arg(skip)]
     pub(super) compiler: Compiler,
 }

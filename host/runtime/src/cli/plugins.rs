@@ -6,7 +6,7 @@ mod add;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use weir_engine::{AnyPlugin, EngineError, StepDescription};
+use weir_engine::{AnyPlugin, Compiler, EngineError, StepDescription};
 use weir_records::Description;
 use weir_service::units::size;
 
@@ -15,10 +15,13 @@ use super::args::{EngineArgs, InspectArgs, PluginsArgs, PluginsCommand};
 use super::check::class;
 use super::load::{load_plugin, packaged_folder, plugin_folder, refused, start_engine};
 use super::output::{Output, table};
-use crate::built_in;
+use crate::built_in::{self, BuiltInSink};
 use crate::error::Exit;
 
 pub(super) use add::AddArgs;
+
+/// The origin of a sink that is inside the binary.
+const BUILT_IN: &str = "built-in";
 
 /// Lists the built-in and packaged plugins and those of the folder, or runs a subcommand.
 pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, Failure> {
@@ -31,10 +34,10 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
         Some(folder) => (folder, true),
         None => plugin_folder(&args.config.config)?,
     };
-    let found = discover(&folder, must_exist, &args.engine).await?;
-    let bad = found.iter().filter(|(_, plugin)| plugin.is_err()).count();
+    let found = discover(&folder, must_exist, &args.engine, output.json).await?;
+    let bad = found.loaded.iter().filter(|(_, it)| it.is_err()).count();
     if output.json {
-        let all: Vec<Value> = found.iter().map(list_entry).collect();
+        let all: Vec<Value> = found.loaded.iter().map(list_entry).collect();
         output.data(&json!({ "folder": folder, "plugins": all }).to_string());
     } else {
         print_table(&found, output);
@@ -49,42 +52,54 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
 /// A plugin's name, and the result of loading it.
 type NamedPlugin = (String, Result<AnyPlugin, EngineError>);
 
-/// Loads all available plugins, sorted by name. A plugin in `folder` hides a built-in sink of the
-/// same name, and that hides a plugin that was installed with Weir's package.
+/// The available plugins.
+#[derive(Default)]
+struct AvailablePlugins {
+    /// Sorted by name.
+    loaded: Vec<NamedPlugin>,
+    not_loaded: Vec<BuiltInSink>,
+}
+
+/// Finds all available plugins. A plugin in `folder` hides a built-in sink of the same name, and
+/// that hides a plugin that was installed with Weir's package. The built-in sinks are loaded only
+/// with `needs_descriptions`.
 async fn discover(
     folder: &Path,
     must_exist: bool,
-    engine: &EngineArgs,
-) -> Result<Vec<NamedPlugin>, Failure> {
-    let engine = start_engine(engine)?;
-    let mut found = if must_exist || folder.is_dir() {
-        engine
-            .discover(folder)
-            .await
-            .map_err(|error| refused(&error))?
-    } else {
-        Vec::new()
-    };
+    args: &EngineArgs,
+    needs_descriptions: bool,
+) -> Result<AvailablePlugins, Failure> {
+    let mut found = AvailablePlugins::default();
+    if must_exist || folder.is_dir() {
+        let own = start_engine(args)?.discover(folder).await;
+        found.loaded = own.map_err(|error| refused(&error))?;
+    }
+    // A user runs few of the shipped plugins, so the quick compiler is enough to describe them.
+    let quick = start_engine(&EngineArgs {
+        compiler: Compiler::Quick,
+        ..args.clone()
+    })?;
     for name in built_in::names() {
-        if found.iter().all(|(file, _)| file != name) {
-            found.extend(
-                built_in::load(&engine, name)
-                    .await
-                    .map(|plugin| (name.to_owned(), plugin.map(AnyPlugin::Sink))),
-            );
+        if found.loaded.iter().any(|(file, _)| file == name) {
+            continue;
+        }
+        if let Some(sink) = built_in::summary(name).filter(|_| !needs_descriptions) {
+            found.not_loaded.push(sink);
+        } else if let Some(sink) = built_in::load(&quick, name).await {
+            found
+                .loaded
+                .push((name.to_owned(), sink.map(AnyPlugin::Sink)));
         }
     }
     if let Some(packaged) = packaged_folder().filter(|packaged| packaged.is_dir()) {
-        found.extend(
-            engine
-                .discover(&packaged)
-                .await
-                .map_err(|error| refused(&error))?,
-        );
+        let packaged = quick.discover(&packaged).await;
+        let mut packaged = packaged.map_err(|error| refused(&error))?;
+        packaged.retain(|(name, _)| built_in::names().all(|built_in| built_in != name));
+        found.loaded.extend(packaged);
     }
     // The sort is stable, so the first plugin of each name stays.
-    found.sort_by(|(one, _), (other, _)| one.cmp(other));
-    found.dedup_by(|(one, _), (other, _)| one == other);
+    found.loaded.sort_by(|(one, _), (other, _)| one.cmp(other));
+    found.loaded.dedup_by(|(one, _), (other, _)| one == other);
     Ok(found)
 }
 
@@ -99,9 +114,19 @@ fn list_entry((name, plugin): &NamedPlugin) -> Value {
 }
 
 /// Prints a row for each plugin that has loaded, and an error for each other one.
-fn print_table(found: &[NamedPlugin], output: Output) {
+fn print_table(found: &AvailablePlugins, output: Output) {
     let mut rows = Vec::new();
-    for (name, plugin) in found {
+    for sink in &found.not_loaded {
+        rows.push(vec![
+            sink.name.to_owned(),
+            env!("CARGO_PKG_VERSION").to_owned(),
+            class(sink.guarantee).to_owned(),
+            format!("{:.12}", sink.digest.to_string()),
+            BUILT_IN.to_owned(),
+            sink.summary.to_owned(),
+        ]);
+    }
+    for (name, plugin) in &found.loaded {
         match plugin {
             Ok(plugin) => {
                 let about = PluginSummary::of(plugin);
@@ -121,6 +146,7 @@ fn print_table(found: &[NamedPlugin], output: Output) {
             )),
         }
     }
+    rows.sort();
     output.data(&table(
         &["NAME", "VERSION", "CLASS", "SHA-256", "FROM", "SUMMARY"],
         &rows,
@@ -193,7 +219,7 @@ impl<'a> PluginSummary<'a> {
 fn origin(plugin: &AnyPlugin) -> String {
     let file = plugin.inspection();
     if file.built_in {
-        "built-in".to_owned()
+        BUILT_IN.to_owned()
     } else {
         file.path.display().to_string()
     }
