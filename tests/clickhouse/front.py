@@ -4,7 +4,8 @@ Usage: front.py FOLDER PASSWORD
 
 It follows the documented HTTP interface: the statement is the parameter `query` and then the body,
 and other parameters are settings. `POST /drop-answers?every=N` is its own: from then on, it runs
-each Nth insert, and closes the connection without an answer.
+each Nth insert, and closes the connection without an answer. `POST /formats` is its own too, and
+prints the format of each insert that has succeeded since the last such request.
 """
 
 import base64
@@ -30,16 +31,23 @@ session = Session(f"{folder / 'data'}?config-file={folder / 'config.xml'}")
 # The session has one set of settings, so requests take turns.
 turn = threading.Lock()
 drops = {"every": 0, "inserts": 0}
+formats = []
 
 
 def run(statement, settings):
     """Returns the result as tab-separated text, unless the statement names a format."""
-    named = re.search(r"\sFORMAT (\w+)\s*$", statement)
+    named = re.search(rb"\sFORMAT (\w+)\s*$", statement[-100:])
+    # Unlike the server, the library ends the data of an insert at two line feeds.
+    if binary := re.match(rb"(INSERT .*) (FORMAT RowBinary\w*)\n", statement):
+        rows = folder / "rows.bin"
+        rows.write_bytes(statement[binary.end() :])
+        statement = b"%s FROM INFILE '%s' %s" % (binary[1], bytes(rows), binary[2])
+        named = None
     try:
         for name, value in settings.items():
             quoted = value.replace("\\", "\\\\").replace("'", "\\'")
             session.query(f"SET `{name}` = '{quoted}'")
-        return session.query(statement, named[1] if named else "TabSeparated").bytes()
+        return session.query(statement, named[1].decode() if named else "TabSeparated").bytes()
     finally:
         for name in settings:
             session.query(f"SET `{name}` = DEFAULT")
@@ -67,8 +75,11 @@ class Front(http.server.BaseHTTPRequestHandler):
             if url.path == "/drop-answers":
                 drops.update(every=int(settings["every"]), inserts=0)
                 self.answer(200)
+            elif url.path == "/formats":
+                self.answer(200, b"\n".join(formats))
+                formats.clear()
             else:
-                self.query(f"{settings.pop('query', '')}\n{body.decode()}", settings)
+                self.query(settings.pop("query", "").encode() + b"\n" + body, settings)
 
     def login(self):
         if basic := self.headers["Authorization"]:
@@ -83,7 +94,9 @@ class Front(http.server.BaseHTTPRequestHandler):
             code = int(found[1]) if found else 1000
             self.answer(STATUSES.get(code, 500), str(error).encode(), code)
             return
-        if drops["every"] and statement.startswith("INSERT"):
+        if insert := re.match(rb"INSERT .* FORMAT (\w+)\n", statement):
+            formats.append(insert[1])
+        if drops["every"] and statement.startswith(b"INSERT"):
             drops["inserts"] += 1
             if drops["inserts"] % drops["every"] == 0:
                 self.close_connection = True

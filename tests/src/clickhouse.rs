@@ -68,6 +68,12 @@ impl ClickHouse {
         self.post(&format!("/drop-answers?every={every}"), "");
     }
 
+    /// The format of each insert that has succeeded since the last call.
+    pub fn take_formats(&self) -> Vec<String> {
+        let formats = self.post("/formats", "");
+        formats.lines().map(str::to_owned).collect()
+    }
+
     fn post(&self, path: &str, body: &str) -> String {
         let request = ureq::post(format!("http://{}{path}", self.address))
             .config()

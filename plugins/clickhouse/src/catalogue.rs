@@ -128,6 +128,12 @@ impl Catalogue {
         })
     }
 
+    /// Whether the server reads a time without a zone as UTC, unless its column has a zone.
+    pub(crate) fn is_utc(&mut self) -> Result<bool, Error> {
+        let zones = self.values("SELECT timezone() AS value")?;
+        Ok(zones.first().is_some_and(|zone| crate::kind::is_utc(zone)))
+    }
+
     /// The server's default for a setting of tables. `None` if the user may not read it.
     pub(crate) fn table_default(&mut self, setting: &str) -> Result<Option<String>, Error> {
         match self.values(&format!(

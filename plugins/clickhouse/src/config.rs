@@ -13,7 +13,11 @@ use weir_sdk::table::changes::Deleted;
 use weir_sdk::table::{Unknown, ddl};
 use weir_sdk::{Error, Format, Role, Setup};
 
+use crate::row_binary;
+
 pub(crate) const TOKEN: &str = "insert_deduplication_token";
+const SKIPS_UNKNOWN_FIELDS: &str = "input_format_skip_unknown_fields";
+const CHECKS_TYPES: &str = "input_format_with_types_use_header";
 /// A user's profile must not turn off deduplication, hide an error, or cut a part into several
 /// blocks. The sink sets those that the server has.
 pub(crate) const SETTINGS: [(&str, &str); 18] = [
@@ -27,7 +31,7 @@ pub(crate) const SETTINGS: [(&str, &str); 18] = [
     ("input_format_parallel_parsing", "0"),
     ("input_format_with_names_use_header", "1"),
     // The sink judges them itself.
-    ("input_format_skip_unknown_fields", "1"),
+    (SKIPS_UNKNOWN_FIELDS, "1"),
     ("input_format_column_name_matching_mode", "match_case"),
     ("max_insert_block_size", "1048449"),
     ("max_insert_block_size_bytes", "0"),
@@ -141,8 +145,8 @@ impl Config {
         }
     }
 
-    /// `known` are the names of the server's settings.
-    pub(crate) fn inserter(
+    /// For inserts in the format of the input. `known` are the names of the server's settings.
+    pub(crate) fn text_inserter(
         &self,
         relation: &str,
         known: &[String],
@@ -157,21 +161,42 @@ impl Config {
                 ));
             }
         };
-        let (mark, statement) = (
-            if self.url.contains('?') { '&' } else { '?' },
-            format!("INSERT INTO {relation} FORMAT {format}"),
-        );
+        self.inserter(relation, format, known_settings(known), setup)
+    }
+
+    /// For inserts in RowBinary. The server must refuse a header that does not fit the table, so
+    /// this is `None` if `url` changes that check.
+    pub(crate) fn binary_inserter(
+        &self,
+        relation: &str,
+        known: &[String],
+        setup: &Setup,
+    ) -> Result<Option<Http>, Error> {
+        if setup.input.format != Format::Json || self.url.contains(CHECKS_TYPES) {
+            return Ok(None);
+        }
+        let settings = known_settings(known)
+            .filter(|(name, _)| *name != SKIPS_UNKNOWN_FIELDS)
+            .chain([(SKIPS_UNKNOWN_FIELDS, "0"), (CHECKS_TYPES, "1")]);
+        self.inserter(relation, row_binary::FORMAT, settings, setup)
+            .map(Some)
+    }
+
+    fn inserter(
+        &self,
+        relation: &str,
+        format: &str,
+        settings: impl Iterator<Item = (&'static str, &'static str)>,
+        setup: &Setup,
+    ) -> Result<Http, Error> {
+        let mark = if self.url.contains('?') { '&' } else { '?' };
+        let statement = format!("INSERT INTO {relation} FORMAT {format}");
         let mut url = format!(
             "{}{mark}query={}",
             self.url,
             utf8_percent_encode(&statement, NON_ALPHANUMERIC)
         );
-        url.extend(
-            SETTINGS
-                .iter()
-                .filter(|(name, _)| known.iter().any(|known| known == name))
-                .map(|(name, value)| format!("&{name}={value}")),
-        );
+        url.extend(settings.map(|(name, value)| format!("&{name}={value}")));
         self.open(&url, true, setup)
     }
 
@@ -200,4 +225,10 @@ impl Config {
             },
         )
     }
+}
+
+/// Those of [`SETTINGS`] whose names are `known`.
+fn known_settings(known: &[String]) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let is_known = |(name, _): &(&str, &str)| known.iter().any(|known| known == name);
+    SETTINGS.into_iter().filter(is_known)
 }

@@ -17,6 +17,7 @@ use crate::changes::ChangeRows;
 use crate::config::{Config, Missing};
 use crate::kind;
 use crate::respell::{self, Respelling};
+use crate::row_binary::BinaryInsert;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum RowKind {
@@ -27,7 +28,7 @@ enum RowKind {
 }
 
 pub(crate) struct Fields {
-    columns: Vec<Column>,
+    pub(crate) columns: Vec<Column>,
     matcher: Matcher,
     /// Present if the sink applies deletes.
     changes: Option<ChangeRows>,
@@ -156,6 +157,15 @@ impl Fields {
             ends,
             absent: Vec::new(),
         }))
+    }
+
+    /// Appends a batch of JSON records to `insert`. Returns `None` if it cannot take one.
+    pub(crate) fn encode(&self, batch: Batch<'_>, insert: &mut BinaryInsert<'_>) -> Option<()> {
+        for (_, record) in batch.values().ok()? {
+            let (row, _) = self.as_row(record?).ok()?;
+            insert.add(&row)?;
+        }
+        Some(())
     }
 
     /// Returns a JSON record as the row that the table gets.
@@ -290,7 +300,7 @@ pub(crate) fn refusal(batch: Batch<'_>, Rejection { index, reason }: &Rejection)
     ))
 }
 
-fn allow_unknown(config: &Config, name: &str) -> Result<(), String> {
+pub(crate) fn allow_unknown(config: &Config, name: &str) -> Result<(), String> {
     if config.unknown_fields == Unknown::Reject {
         return Err(format!(
             "the field {name:?} has no column that the sink writes; add a column, or set \

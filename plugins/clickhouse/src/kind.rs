@@ -7,13 +7,22 @@ use weir_sdk::table::number;
 
 type Checked = Result<(), &'static str>;
 
-/// From the server's spelling.
-pub(crate) fn column(name: &str, sql: &str) -> Column {
+/// The name of a type, and the arguments in its brackets.
+pub(crate) fn parts(sql: &str) -> (&str, Vec<&str>) {
     let (base, inner) = sql
         .strip_suffix(')')
         .and_then(|text| text.split_once('('))
         .unwrap_or((sql, ""));
-    let arguments = split(inner, ',');
+    (base, split(inner, ','))
+}
+
+pub(crate) fn is_utc(zone: &str) -> bool {
+    matches!(zone, "UTC" | "Etc/UTC")
+}
+
+/// From the server's spelling.
+pub(crate) fn column(name: &str, sql: &str) -> Column {
+    let (base, arguments) = parts(sql);
     let last = arguments.last().copied().unwrap_or_default();
     let size = |index: usize| {
         arguments

@@ -4,7 +4,7 @@
 //! In reading order: `config` turns the keys into those of the HTTP sink. `catalogue` asks the
 //! server, `repeats` refuses a table that would double rows, and `fields` the records that it would
 //! change. `respell` rewrites the values that it would misread, and `changes` handles keys and
-//! deletes.
+//! deletes. `row_binary` is the fast way for ordinary JSON records, and `insert` chooses the way.
 //! `kind` maps its types to the SDK's model, and `ddl` creates and changes the table.
 
 mod catalogue;
@@ -12,21 +12,24 @@ mod changes;
 mod config;
 mod ddl;
 mod fields;
+mod insert;
 mod kind;
 mod repeats;
 mod respell;
+mod row_binary;
 
 use weir_http_sender::Http;
 use weir_sdk::deferred::{DeferredSink, Part};
-use weir_sdk::error::Cause;
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::table::model::{Keeper, Table};
-use weir_sdk::{Batch, Column, Error, Format, Input, Profile, RecordBatch, Role, Setup, schema};
+use weir_sdk::{Error, Format, Profile, Role, Setup, schema};
 
 use catalogue::Catalogue;
 use changes::ChangeRows;
-use config::Config;
+use config::{Config, Missing};
 use fields::Fields;
+use insert::{MAX_BINARY_REFUSALS, stored_nothing};
+use row_binary::BinaryColumns;
 
 weir_sdk::export!(ClickHouse, deferred, migrate);
 
@@ -36,11 +39,18 @@ struct ClickHouse {
     catalogue: Catalogue,
     keeper: Keeper,
     /// From the last look at the table, until a request fails.
-    ready: Option<(Http, Fields)>,
+    ready: Option<KnownTable>,
+    /// How often the server has refused a part in RowBinary, and then taken it as JSON.
+    binary_refusals: u32,
 }
 
-/// A part in the spelling of the table. It has no batches if they need no other.
-type Spelled = (Input, Vec<RecordBatch>);
+/// What the sink has learned from a look at the table.
+struct KnownTable {
+    table: catalogue::Table,
+    fields: Fields,
+    text_inserter: Http,
+    binary: Option<(Http, BinaryColumns)>,
+}
 
 impl ClickHouse {
     /// Shows the keeper the table as it is now. Returns whether the table exists.
@@ -61,7 +71,7 @@ impl ClickHouse {
         })
     }
 
-    fn inspect(&mut self) -> Result<(Http, Fields), Error> {
+    fn inspect(&mut self) -> Result<KnownTable, Error> {
         let table = self
             .catalogue
             .find(self.config.database.as_deref(), &self.config.table)?;
@@ -71,90 +81,43 @@ impl ClickHouse {
         let columns = model.columns.clone();
         self.keeper.see(model);
         let settings = self.catalogue.settings()?;
-        Ok((
-            self.config
-                .inserter(&table.relation(), &settings, &self.setup)?,
-            Fields::new(columns, ChangeRows::new(&self.config, &table), &self.config),
-        ))
+        let relation = table.relation();
+        let (config, setup) = (&self.config, &self.setup);
+        let text_inserter = config.text_inserter(&relation, &settings, setup)?;
+        let mut binary = None;
+        if self.binary_refusals < MAX_BINARY_REFUSALS
+            && let Some(inserter) = config.binary_inserter(&relation, &settings, setup)?
+        {
+            // Even so, a change must have its key and its version.
+            let allows_missing = config.missing_fields == Missing::Default && !config.is_keyed();
+            let is_utc = self.catalogue.is_utc()?;
+            binary = Some((
+                inserter,
+                BinaryColumns::new(&columns, is_utc, allows_missing),
+            ));
+        }
+        Ok(KnownTable {
+            fields: Fields::new(columns, ChangeRows::new(config, &table), config),
+            table,
+            text_inserter,
+            binary,
+        })
     }
 
-    /// Looks again before it blames a record, because the table may have changed.
-    fn ready_for(&mut self, part: Part<'_>) -> Result<((Http, Fields), Spelled), Error> {
-        self.keeper.options.header =
-            (part.input.format == Format::Csv).then(|| part.input.columns.clone());
-        if let Some(ready) = self.ready.take()
-            && let Ok(spelled) = self.check(&ready.1, part)
-        {
-            return Ok((ready, spelled));
-        }
+    /// Creates or changes the table if the records need that, and inspects it.
+    fn prepare_table(&mut self) -> Result<KnownTable, Error> {
+        let inspected = self.follow_schemas().and_then(|()| self.inspect());
+        inspected.map_err(stored_nothing)
+    }
+
+    fn follow_schemas(&mut self) -> Result<(), Error> {
         if self.keeper.options.follows() {
             self.see()?;
             if let Some(statement) = self.keeper.plan(&schema::all_in_hand())? {
                 statement.run(|| self.catalogue.run(&statement.sql).map(drop))?;
             }
         }
-        let ready = self.inspect()?;
-        self.check(&ready.1, part).map(|spelled| (ready, spelled))
-    }
-
-    fn check(&mut self, fields: &Fields, part: Part<'_>) -> Result<Spelled, Error> {
-        let input = fields.respelled(part.input);
-        let schemas = schema::in_hand();
-        let may_change = schemas.iter().any(Option::is_some);
-        let mut changed = Vec::new();
-        for (batch, schema) in part.batches().zip(&schemas) {
-            let rejections = self.keeper.pass(schema.as_deref(), batch, |batch| {
-                let rejections = fields.check(&self.config, &input, schema.as_deref(), batch)?;
-                changed.push(match fields.respelled_values(&input, batch)? {
-                    Some(values) => Some(RecordBatch {
-                        values,
-                        ..copy(batch)
-                    }),
-                    None => may_change.then(|| copy(batch)),
-                });
-                Ok(rejections)
-            })?;
-            if let Some(first) = rejections.first() {
-                return Err(fields::refusal(batch, first));
-            }
-        }
-        if changed.iter().all(Option::is_none) {
-            return Ok((input, Vec::new()));
-        }
-        let batches = changed
-            .into_iter()
-            .zip(part.batches())
-            .map(|(changed, batch)| changed.unwrap_or_else(|| copy(batch)));
-        Ok((input, batches.collect()))
-    }
-}
-
-fn copy(
-    Batch {
-        split,
-        first,
-        count,
-        framing,
-        bytes,
-        ends,
-        absent,
-        ..
-    }: Batch<'_>,
-) -> RecordBatch {
-    let values = Column {
-        bytes: bytes.into(),
-        ends: ends.into(),
-        absent: absent.into(),
-    };
-    RecordBatch {
-        split: split.into(),
-        first,
-        count,
-        framing,
-        values,
-        keys: None,
-        timestamps: None,
-        headers: None,
+        Ok(())
     }
 }
 
@@ -189,13 +152,14 @@ impl DeferredSink for ClickHouse {
             config,
             setup: setup.clone(),
             ready: None,
+            binary_refusals: 0,
         };
         if setup.role != Role::Probe {
             return Ok(sink);
         }
         sink.see()?;
         if sink.keeper.open(setup, &schema::all_in_hand())? {
-            let (_, fields) = sink.inspect()?;
+            let fields = sink.inspect()?.fields;
             let input = fields.respelled(&setup.input);
             fields.warn_of_misfit(&sink.config, &input.columns);
             sink.keeper.try_first_records(|schema, batch| {
@@ -224,17 +188,12 @@ impl DeferredSink for ClickHouse {
     }
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
-        let ((mut inserter, fields), (input, batches)) = self
-            .ready_for(part)
-            .map_err(|error| error.with_cause(Cause::StoredNothing))?;
-        let mut part = if batches.is_empty() {
-            part
-        } else {
-            Part::new(&input, &batches)
-        };
-        part.input = &input;
-        inserter.deliver(key, part)?;
-        self.ready = Some((inserter, fields));
-        Ok(())
+        self.keeper.options.header =
+            (part.input.format == Format::Csv).then(|| part.input.columns.clone());
+        if let Some(known) = self.ready.take() {
+            return self.send_part(key, part, known, false);
+        }
+        let known = self.prepare_table()?;
+        self.send_part(key, part, known, true)
     }
 }

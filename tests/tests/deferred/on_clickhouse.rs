@@ -1,5 +1,7 @@
 //! The `clickhouse` sink on ClickHouse's engine.
 
+mod row_binary;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -80,7 +80,12 @@ pub(crate) fn exception(answer: &Answer) -> Option<Exception> {
         252 if says(&["Too many partitions"]) => (Some(ErrorKind::BadData), true),
         // A constraint.
         469 => (Some(ErrorKind::BadData), true),
-        _ if says(&["(at row ", "(while reading the value of key "]) => {
+        _ if says(&[
+            "(at row ",
+            "(while reading the value of key ",
+            "(while reading header)",
+        ]) =>
+        {
             (Some(ErrorKind::BadData), true)
         }
         // A bad value in an expression, perhaps after the rows of another partition.

@@ -96,9 +96,16 @@ impl Http {
     /// Sends a part without a warning about the target. There is no answer if all its records are
     /// skipped.
     pub fn deliver(&mut self, key: &str, part: Part<'_>) -> Result<Option<Answer>, Error> {
-        let Some(mut call) = self.call(key, part).map_err(|error| self.unsent(error))? else {
-            return Ok(None);
-        };
+        let call = self.call(key, part).map_err(|error| self.unsent(error))?;
+        call.map(|call| self.deliver_call(key, call)).transpose()
+    }
+
+    /// Sends a part that the caller has encoded.
+    pub fn deliver_body(&mut self, key: &str, body: Vec<u8>) -> Result<Answer, Error> {
+        self.deliver_call(key, self.call_with_body(key, body))
+    }
+
+    fn deliver_call(&mut self, key: &str, mut call: Call) -> Result<Answer, Error> {
         let mut answer = self.exchange(call.clone(), Some(key))?;
         for _ in 0..MAX_REDIRECTS {
             let Some(path) = self.redirected(&answer, key) else {
@@ -133,7 +140,7 @@ impl Http {
                 error
             }
         })?;
-        Ok(Some(answer))
+        Ok(answer)
     }
 
     /// Posts a text to `url`, with the sink's headers and without a key, and returns the answer's
@@ -160,17 +167,19 @@ impl Http {
 
     /// The request for a part, unless all its records are skipped. The records reach only its body.
     pub(crate) fn call(&self, key: &str, part: Part<'_>) -> Result<Option<Call>, Error> {
+        let body = self.config.encoding.body(part)?;
+        Ok(body.map(|body| self.call_with_body(key, body)))
+    }
+
+    fn call_with_body(&self, key: &str, body: Vec<u8>) -> Call {
         let Config {
             url,
             head,
-            encoding,
             chunked,
             limits,
             ..
         } = &self.config;
-        let Some(bytes) = encoding.body(part)?.map(Rc::new) else {
-            return Ok(None);
-        };
+        let bytes = Rc::new(body);
         let answer_limit = clickhouse::answer_limit(&self.config, bytes.len());
         let body = if *chunked {
             Body::Chunked(bytes)
@@ -183,12 +192,12 @@ impl Http {
             &head.path(url, key),
             *limits,
         );
-        Ok(Some(Call {
+        Call {
             headers: head.headers(key),
             body,
             answer_limit,
             ..call
-        }))
+        }
     }
 
     /// Succeeds if the answer says that the target holds the part.
