@@ -173,6 +173,7 @@ test-languages: ## Test the SDKs, new sinks, the examples, registries, and the p
 test-monitoring: ## Test health, the alert rules and the dashboard in real outages, under Prometheus
 test-steps: ## Test filter, map and window
 test-flink: ## Test the worker, and the connector on a MiniCluster
+test-kubernetes: ## Test the manifest for Kubernetes on a real API server, and its rolling update
 test-guides: ## Follow each guide of the manual, on real servers and the Doris emulator
 test-release: ## Test the release build: large inputs, instruction counts and Flink
 test-install: ## Install each package on a fresh Debian system, and run Weir there; needs root
@@ -213,6 +214,7 @@ for-disks: install-prometheus
 for-steps: install-postgres install-s3 compiled-steps
 for-flink: install-kafka install-postgres install-mysql install-s3 install-iceberg install-flink compiled-steps flink-dev
 	@scripts/tools.sh valkey python && scripts/build-on-sdk.sh build/guests guest-examples/valkey-c
+for-kubernetes: install-kubernetes install-kafka install-postgres
 for-guides: $(addprefix install-,kafka postgres mysql s3 parquet iceberg clickhouse debezium) compiled-steps
 for-crashes-long for-kills-long: install-postgres
 for-sink-crashes-long for-verify-long: servers

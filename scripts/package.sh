@@ -30,6 +30,7 @@ install -Dm 644 -t "$tree/lib/weir/plugins" build/steps/vrl.wasm
 install -Dm 644 -t "$tree/lib/weir" build/weir-flink.jar
 install -Dm 644 -t "$tree/etc/weir" packaging/weir.yaml
 install -Dm 644 -t "$tree/lib/systemd/system" packaging/weir.service
+install -Dm 644 -t "$doc/packaging" packaging/kubernetes.yaml
 install -Dm 644 packaging/licenses.txt "$doc/licenses/README"
 
 mkdir -p "$tree"/share/{man/man1,bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}

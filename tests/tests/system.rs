@@ -19,6 +19,7 @@ mod golden;
 mod guides;
 mod iceberg_plugin;
 mod kafka;
+mod kubernetes;
 mod languages;
 mod monitoring;
 mod mysql_plugin;
