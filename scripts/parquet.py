@@ -6,6 +6,7 @@
   parquet.py digest PLACE                 prints the number of rows, and a hash of them
   parquet.py convert JSONL FILE COLUMNS NAME=TYPE...   converts a file with DuckDB, in one thread
   parquet.py sql STATEMENTS               runs them in DuckDB, in one thread
+  parquet.py sql-on-all-cores STATEMENTS  the same with the default number of threads
 
 PLACE is a folder, or `ENDPOINT BUCKET/PATH ACCESS_KEY SECRET_KEY`. The readers find the files
 themselves, and take columns from folders such as `day=1`.
@@ -132,6 +133,10 @@ def sql(statements: str) -> None:
     connect(threads=1).execute(statements)
 
 
+def sql_on_all_cores(statements: str) -> None:
+    connect().execute(statements)
+
+
 COMMANDS = {
     "table": table,
     "json": json_lines,
@@ -139,6 +144,7 @@ COMMANDS = {
     "digest": digest,
     "convert": convert,
     "sql": sql,
+    "sql-on-all-cores": sql_on_all_cores,
 }
 if len(sys.argv) < 3 or sys.argv[1] not in COMMANDS:
     sys.exit(__doc__)

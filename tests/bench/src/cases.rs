@@ -3,9 +3,11 @@
 mod changes;
 mod checkpoint;
 mod connector;
+mod deferred_on_flink;
 mod distance;
 mod doris;
 mod file;
+mod first_job;
 mod formats;
 mod generated;
 mod growth;
@@ -28,6 +30,7 @@ mod start;
 mod state;
 mod tables;
 mod vrl;
+mod wide_kafka;
 mod window;
 
 use std::cell::OnceCell;
@@ -65,6 +68,10 @@ pub(crate) enum Case {
     /// Wide and nested records into Parquet, out of it and through steps, beside DuckDB with one
     /// thread
     Shapes,
+    /// `weir init` and `weir run` from a file into Parquet, beside DuckDB with its defaults
+    FirstJob,
+    /// Wide records from Kafka into Doris, ClickHouse and PostgreSQL
+    WideKafka,
     /// Records made on the spot into files, beside Apache Flink
     Generated,
     /// Orders summed up by minute and product, beside Apache Flink
@@ -74,6 +81,8 @@ pub(crate) enum Case {
     State,
     /// Weir's sinks on Apache Flink, beside Flink's own
     Connector,
+    /// The HTTP sink on Apache Flink: exactly once beside at least once
+    DeferredOnFlink,
     /// The Doris sink beside a bare HTTP client that sends the same bytes
     Doris,
     /// The HTTP sink beside a bare HTTP client, and its memory while the target is down
@@ -134,10 +143,13 @@ impl Case {
             Self::File => file::measure(bench),
             Self::Parquet => parquet::measure(bench),
             Self::Shapes => shapes::measure(bench),
+            Self::FirstJob => first_job::measure(bench),
+            Self::WideKafka => wide_kafka::measure(bench),
             Self::Generated => generated::measure(bench),
             Self::Window => window::measure(bench),
             Self::State => state::measure(bench),
             Self::Connector => connector::measure(bench),
+            Self::DeferredOnFlink => deferred_on_flink::measure(bench),
             Self::Doris => doris::measure(bench),
             Self::Http => http::measure(bench),
             Self::Kafka => kafka::measure(bench),

@@ -85,7 +85,7 @@ fn configure(project: &Runner, webhook: &Webhook, source: &str) -> anyhow::Resul
 }
 
 /// Compares the lines that arrive during a run with the input.
-fn checked(
+pub(super) fn checked(
     webhook: &Webhook,
     expected: &Content,
     run: impl FnOnce() -> anyhow::Result<Usage>,

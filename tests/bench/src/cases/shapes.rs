@@ -16,6 +16,7 @@ use crate::measure::{self, Usage};
 use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
+pub(super) use jobs::{BASKETS, Shape, TRIPS, VISITS};
 use jobs::{JOBS, Job, Work};
 
 const DICE: &str = include_str!("../../shapes/dice.sql");
@@ -55,6 +56,20 @@ fn measure_job(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<Row> {
         .against(weir, tenth, Figure::Peak, Some(super::FLAT)))
 }
 
+/// Writes records of a shape into a file, whose `ending` determines the format.
+pub(super) fn make_file(
+    bench: &Bench,
+    shape: &Shape,
+    ending: &str,
+    records: u64,
+) -> anyhow::Result<PathBuf> {
+    let file = bench.join(&format!("shape-{records}.{ending}"));
+    let rows = format!("create view rows as select range as i from range({records})");
+    let copy = format!("copy ({}) to {}", shape.query, quoted(&file));
+    sql(bench, &format!("{DICE}{rows}; {copy}"))?;
+    Ok(file)
+}
+
 struct Input {
     file: PathBuf,
     /// The digest of DuckDB's output.
@@ -63,16 +78,7 @@ struct Input {
 
 impl Input {
     fn make(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<Self> {
-        let file = bench.join(&format!("shape-{records}.{}", job.format));
-        let rows = format!("create view rows as select range as i from range({records})");
-        sql(
-            bench,
-            &format!(
-                "{DICE}{rows}; copy ({}) to {}",
-                job.shape.query,
-                quoted(&file)
-            ),
-        )?;
+        let file = make_file(bench, &job.shape, job.format, records)?;
         in_duckdb(bench, job, &file)?;
         Ok(Self {
             file,
@@ -147,6 +153,6 @@ fn sql(bench: &Bench, statements: &str) -> anyhow::Result<Usage> {
     measure::run(script("parquet.sh").args(["sql", statements]), &bench.log())
 }
 
-fn quoted(file: &Path) -> String {
+pub(super) fn quoted(file: &Path) -> String {
     format!("'{}'", file.display().to_string().replace('\'', "''"))
 }

@@ -11,11 +11,11 @@ pub(super) struct Job {
     pub(super) goal: f64,
 }
 
-pub(super) struct Shape {
+pub(crate) struct Shape {
     /// Makes a record for each `i` of `rows`.
     pub(super) query: &'static str,
     /// The key `columns` of the file sink.
-    pub(super) columns: &'static str,
+    pub(crate) columns: &'static str,
     /// The same types.
     pub(super) in_duckdb: &'static str,
 }
@@ -31,7 +31,7 @@ pub(super) enum Work {
     },
 }
 
-const BASKETS: Shape = Shape {
+pub(crate) const BASKETS: Shape = Shape {
     query: include_str!("../../../shapes/baskets.sql"),
     columns: "id: long, created: local_timestamp, customer: 'struct<id: long, name: string, \
               address: struct<city: string, zip: string>>', items: 'list<struct<sku: string, \
@@ -53,7 +53,7 @@ const SHIPMENTS: Shape = Shape {
                 'date', handover: 'text', carrier: 'text', remark: 'text'",
 };
 
-const TRIPS: Shape = Shape {
+pub(crate) const TRIPS: Shape = Shape {
     query: include_str!("../../../shapes/trips.sql"),
     columns: "vendor: int, began: local_timestamp, ended: local_timestamp, passengers: int, \
               distance: double, tariff: int, forwarded: string, origin: int, destination: int, \
@@ -66,7 +66,7 @@ const TRIPS: Shape = Shape {
                 'double', airport: 'double'",
 };
 
-const VISITS: Shape = Shape {
+pub(crate) const VISITS: Shape = Shape {
     query: include_str!("../../../shapes/visits.sql"),
     columns: "",
     in_duckdb: "id: 'bigint', seen: 'text', visitor: 'text', account: 'bigint', kind: 'text', \
