@@ -6,6 +6,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.OutputStream;
 import java.nio.ByteBuffer;
 import weir.flink.contract.PluginException;
 
@@ -34,8 +35,8 @@ final class Answer {
     }
 
     private static ByteBuffer take(InputStream in, int length) throws IOException {
-        byte[] bytes = in.readNBytes(length);
-        if (bytes.length < length) {
+        byte[] bytes = new byte[length];
+        if (in.readNBytes(bytes, 0, length) < length) {
             throw new EOFException();
         }
         return ByteBuffer.wrap(bytes).order(LITTLE_ENDIAN);
@@ -86,6 +87,13 @@ final class Answer {
         byte[] bytes = new byte[fields.getInt()];
         fields.get(bytes);
         return bytes;
+    }
+
+    /** Writes what {@link #bytes} would return, without a copy. */
+    void writeBytesTo(OutputStream out) throws IOException {
+        int length = fields.getInt();
+        out.write(fields.array(), fields.arrayOffset() + fields.position(), length);
+        fields.position(fields.position() + length);
     }
 
     String text() {

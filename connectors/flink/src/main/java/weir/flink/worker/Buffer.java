@@ -4,6 +4,7 @@ import static java.nio.ByteOrder.LITTLE_ENDIAN;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.OutputStream;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
@@ -52,6 +53,15 @@ final class Buffer {
 
     Buffer bytes(byte[] value) {
         return u32(value.length).raw(value);
+    }
+
+    /** Like {@link #bytes}, for the next {@code most} bytes of a stream, or for all that it has left. */
+    Buffer bytesOf(InputStream in, int most) throws IOException {
+        int at = grow(Integer.BYTES + most);
+        int count = in.readNBytes(bytes, at + Integer.BYTES, most);
+        INTS.set(bytes, at, count);
+        size -= most - count;
+        return this;
     }
 
     Buffer text(String value) {

@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.FileNotFoundException;
 import java.io.IOException;
-import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
 import org.apache.flink.core.fs.FSDataInputStream;
@@ -81,7 +80,7 @@ final class SharedFiles {
             IOUtils.closeQuietly(writing.remove(path));
             writing.put(path, files.create(path, FileSystem.WriteMode.OVERWRITE));
         } else if (operation == APPEND) {
-            writing.get(path).write(frame.bytes());
+            frame.writeBytesTo(writing.get(path));
         } else if (operation == CLOSE) {
             try (FSDataOutputStream out = writing.remove(path)) {
                 // A distributed file system makes a file durable in `close`, and an object store may refuse a sync.
@@ -115,9 +114,7 @@ final class SharedFiles {
         if (reading.getPos() != offset) {
             reading.seek(offset);
         }
-        byte[] bytes = new byte[length];
-        int count = reading.readNBytes(bytes, 0, length);
-        return done(count == length ? bytes : Arrays.copyOf(bytes, count));
+        return new Buffer().u8(DONE).bytesOf(reading, length);
     }
 
     private static Buffer done(byte[] bytes) {
