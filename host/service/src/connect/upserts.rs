@@ -19,7 +19,8 @@ pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<Stri
         let plugin = plugins.get(&sink.plugin);
         let can_compare_versions = plugin.is_some_and(|plugin| has_key(plugin, "version"));
         let config: Value = serde_json::from_str(&sink.config_json).unwrap_or_default();
-        if can_compare_versions && config.get("key").is_some() && config.get("version").is_none() {
+        let has_key_columns = config.pointer("/key/0").is_some();
+        if can_compare_versions && has_key_columns && config.get("version").is_none() {
             warnings.push(format!(
                 "sink {id} has a `key` and no `version`, so an older record can replace a newer \
                  one: {cause}, or set the sink's `version`"
