@@ -79,8 +79,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
             Vec::from_iter(columns).join(", ")
         ));
         let sink = format!(
-            "plugin: clickhouse, config: {{ url: 'http://{}/{query}', table: trips, user: weir, \
-             password: {PASSWORD} }}",
+            "plugin: clickhouse, grant: {{ http: ['{0}'] }}, config: {{ url: \
+             'http://{0}/{query}', table: trips, user: weir, password: {PASSWORD} }}",
             clickhouse.address
         );
         load(&sink, &|| {
