@@ -310,7 +310,7 @@ fn write_uuid(text: &[u8], out: &mut Vec<u8>) -> Option<()> {
     Some(())
 }
 
-/// Writes the lowest `bytes` bytes, little-endian.
+/// Appends an integer in little-endian order. `bytes` is the width of the column's type.
 #[inline]
 fn write_integer(integer: i128, bytes: usize, out: &mut Vec<u8>) {
     // Copying a fixed size is much faster in WebAssembly.

@@ -99,7 +99,7 @@ impl FieldStats {
         self.add_time(text);
     }
 
-    /// The same as [`Self::add_cell`], for a cell that holds a plain number.
+    /// Adds a CSV cell that is already parsed as a number.
     #[inline]
     pub(super) fn add_number_cell(&mut self, number: &PlainNumber<'_>) {
         let has_point = number.mark == Some(Mark::Point);
@@ -114,13 +114,13 @@ impl FieldStats {
         self.add_no_time();
     }
 
-    /// The same as [`Self::add_cell`], for a usual cell that holds no number.
+    /// Adds a CSV cell that [`Usual::of`] has classified as something other than a number.
     pub(super) fn add_usual_cell(&mut self, usual: &Usual<'_>) {
         self.is_boolean &= matches!(usual, Usual::Boolean);
         self.add_usual_text(usual);
     }
 
-    /// The same as [`Self::add_text`], for a usual JSON string.
+    /// Adds a JSON string that [`Usual::of`] has classified, without parsing it again.
     pub(super) fn add_usual_text(&mut self, usual: &Usual<'_>) {
         self.add_no_number();
         match usual {
