@@ -10,7 +10,7 @@ use crate::conformance::documents::Documents;
 use crate::conformance::verification::{HISTORIES, Verification, table_cases, verify};
 
 const REFUSAL: &str = "a-record-that-the-target-refuses-is-rejected-alone";
-const KEYS: &str = "types: { id: long key }\nrefused: { quantity: -1 }";
+pub(super) const KEYS: &str = "types: { id: long key }\nrefused: { quantity: -1 }";
 const ITEMS: &str = "records that the target rejects one by one, as in the items of a bulk request";
 
 /// The sink's config, more keys of the file, and the case that must notice.
@@ -66,7 +66,12 @@ const BREACHES: &[(&str, &str, &str)] = &[
 ];
 
 /// Writes a `verify.yaml` with these options of the sink, and these further keys.
-fn write_config(project: &Project, server: &Documents, config: &str, keys: &str) -> PathBuf {
+pub(super) fn write_config(
+    project: &Project,
+    server: &Documents,
+    config: &str,
+    keys: &str,
+) -> PathBuf {
     let (address, read) = (server.address, server.read());
     project.write(
         "verify.yaml",
@@ -211,34 +216,6 @@ async fn a_plugins_log_stays_out_of_the_report() {
     )
     .await;
     assert_eq!((run.code, run.stderr.as_str()), (Some(0), ""), "{run:#?}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_failed_history_is_shrunk_and_the_printed_command_repeats_it() {
-    let project = Project::default();
-    let server = Documents::start().await;
-    let file = write_config(&project, &server, "breach: ignores-deletes", KEYS);
-    let plugin = paths::test_guests().join("faithless-copy.wasm");
-    let (plugin, file) = (plugin.to_str().unwrap(), file.to_str().unwrap());
-    let case = "a-copy-removes-the-row-of-a-delete";
-    let first = verify(&[plugin, "--config", file, "--only", case]).await;
-    let (_, command) = first.stdout.split_once("repeat    weir verify ").unwrap();
-    let arguments: Vec<&str> = command.split_whitespace().collect();
-    let seed = arguments.last().unwrap();
-    assert!(
-        first.stderr.contains(&format!("with the seed {seed}")),
-        "{first:#?}"
-    );
-
-    let again = verify(&[&arguments[..], &["--json"]].concat()).await;
-    let failed = &again.report()["cases"][0];
-    assert_eq!(failed["seed"].to_string(), *seed, "{again:#?}");
-    let lines = failed["history"].as_array().unwrap().iter();
-    let records = lines
-        .filter_map(|line| line.as_str())
-        .filter(|line| line.contains("__deleted"));
-    let are_deletes = Vec::from_iter(records.map(|line| line.contains(r#""__deleted":true"#)));
-    assert_eq!(are_deletes, [false, true], "{again:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

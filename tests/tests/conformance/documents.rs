@@ -18,6 +18,16 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
+/// After this many reads without a write, the suite is waiting for rows that are wrong.
+const READS_OF_A_WAIT: u32 = 8;
+
+/// The requests that get no answer, from the first write after the suite has found wrong rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outage {
+    OfWrites,
+    OfAllRequests,
+}
+
 /// Serves until it is dropped.
 pub(crate) struct Documents {
     pub(crate) address: SocketAddr,
@@ -31,14 +41,22 @@ struct Store {
     put_once: BTreeSet<String>,
     /// Whether each task has succeeded.
     tasks: Vec<bool>,
+    outage: Option<Outage>,
+    reads_since_a_write: u32,
+    is_down: bool,
 }
 
 impl Documents {
     pub(crate) async fn start() -> Self {
-        let (store, listener) = (
-            Arc::<Mutex<Store>>::default(),
-            TcpListener::bind("127.0.0.1:0").await.unwrap(),
-        );
+        Self::start_with(None).await
+    }
+
+    pub(crate) async fn start_with(outage: Option<Outage>) -> Self {
+        let store = Arc::new(Mutex::new(Store {
+            outage,
+            ..Store::default()
+        }));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let accepting = tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
@@ -48,10 +66,10 @@ impl Documents {
         Self { address, accepting }
     }
 
-    /// The key `read` of a verification.
+    /// The key `read` of a verification. The command fails if it gets no answer.
     pub(crate) fn read(&self) -> String {
         format!(
-            "read: [bash, -c, 'exec 3<>/dev/tcp/127.0.0.1/{} && echo all >&3 && cat <&3']",
+            "read: [bash, -c, 'exec 3<>/dev/tcp/127.0.0.1/{} && echo all >&3 && grep -a ^ <&3']",
             self.address.port()
         )
     }
@@ -68,6 +86,8 @@ async fn serve(client: TcpStream, store: Arc<Mutex<Store>>) -> Option<()> {
     let (mut client, mut line) = (BufReader::new(client), String::new());
     client.read_line(&mut line).await.ok()?;
     let words: Vec<&str> = line.strip_suffix('\n')?.split('\t').collect();
+    let is_served = store.lock().unwrap().serves(words[0] == "all");
+    is_served.then_some(())?;
     let answer = store.lock().unwrap().answer(words[0], &words[1..]);
     client
         .write_all(format!("{answer}\n").as_bytes())
@@ -76,6 +96,19 @@ async fn serve(client: TcpStream, store: Arc<Mutex<Store>>) -> Option<()> {
 }
 
 impl Store {
+    fn serves(&mut self, is_read: bool) -> bool {
+        if is_read {
+            self.reads_since_a_write += 1;
+        } else {
+            self.is_down |= std::mem::take(&mut self.reads_since_a_write) >= READS_OF_A_WAIT;
+        }
+        match self.outage.filter(|_| self.is_down) {
+            Some(Outage::OfWrites) => is_read,
+            Some(Outage::OfAllRequests) => false,
+            None => true,
+        }
+    }
+
     fn answer(&mut self, verb: &str, items: &[&str]) -> String {
         match verb {
             "bulk" => Vec::from_iter(items.iter().map(|item| self.apply(item))).join(" "),

@@ -6,6 +6,7 @@ mod documents;
 mod faithful;
 mod faithless;
 mod mistakes;
+mod seeds;
 mod server;
 mod steps;
 mod using;

@@ -47,14 +47,15 @@ pub(crate) struct Verification {
     pub(crate) stderr: String,
 }
 
-/// Runs it with these arguments. Unless they choose a seed, the random histories begin with the
-/// seed 1, and the variable `VERIFY_SEEDS` may ask for more than one.
+/// Runs it with these arguments. Unless they choose a seed, the random histories have the seed in
+/// the variable `VERIFY_SEED`, or else 1. `VERIFY_SEEDS` may ask for several seeds from there on.
 pub(crate) async fn verify(arguments: &[&str]) -> Verification {
     let mut command = Command::new(paths::binary("weir"));
     command.arg("verify").args(arguments);
     if !arguments.contains(&"--seed") {
-        let seeds = std::env::var("VERIFY_SEEDS").unwrap_or_else(|_| "1".to_owned());
-        command.args(["--seed", "1", "--seeds", &seeds]);
+        for (flag, variable) in [("--seed", "VERIFY_SEED"), ("--seeds", "VERIFY_SEEDS")] {
+            command.args([flag, std::env::var(variable).as_deref().unwrap_or("1")]);
+        }
     }
     command
         .env("NO_COLOR", "1")

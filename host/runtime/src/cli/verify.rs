@@ -51,6 +51,10 @@ async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit
         .map_err(failure)?;
     let counts = |case: &Case| suite.runs_by_default(case) || args.only.contains(&case.name);
     chosen.retain(counts);
+    // A run that is interrupted, or that exceeds the time limit of a CI job, prints no summary.
+    if args.seed.is_none() && !output.json {
+        output.tell(&format!("to repeat this run, add `--seed {seed}`"));
+    }
     let mut reports = Vec::new();
     for case in &chosen {
         reports.push(shown(suite.run(case).await, args, output)?);

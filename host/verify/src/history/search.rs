@@ -43,7 +43,7 @@ pub(crate) async fn search(trial: &mut Trial, themes: &[Theme], adds_dimensions:
             let history = generate(rng.fork(), *theme, &variations, adds_dimensions);
             match player.play(&history).await {
                 Err(CaseExit::Breach(breach)) => {
-                    let shrunk = shrink(&mut player, history, breach).await?;
+                    let shrunk = shrink(&mut player, history, breach).await;
                     return Err(CaseExit::Breach(shrunk).with_seed(seed));
                 }
                 other => other?,

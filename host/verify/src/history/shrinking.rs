@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use weir_pipeline::clock;
 
 use super::player::Player;
-use super::{Action, Change, Epoch, History, VersionOrder};
+use super::{Action, Change, Epoch, History, PlannedBatch, VersionOrder};
 use crate::answer::{Breach, CaseExit, Checked};
 
 /// After this time, the suite reports the shortest history that it has found.
@@ -45,13 +45,24 @@ const CHANGE_SIMPLIFICATIONS: [fn(&mut Change); 5] = [
 ];
 
 /// Returns the breach of the shortest failing history, with that history's transcript. `history` is
-/// the one that `player` has just played, and `breach` is its result.
+/// the one that `player` has just played, and `breach` is its result. That breach is returned if
+/// the sink does not fail again, or if the target stops working meanwhile.
 pub(super) async fn shrink(
     player: &mut Player<'_>,
     history: History,
     mut breach: Box<Breach>,
-) -> Checked<Box<Breach>> {
+) -> Box<Breach> {
     breach.history = player.transcript.lines();
+    match shortest_breach(player, history).await {
+        Ok(Some(shrunk)) => shrunk,
+        Ok(None) | Err(_) => breach,
+    }
+}
+
+async fn shortest_breach(
+    player: &mut Player<'_>,
+    history: History,
+) -> Checked<Option<Box<Breach>>> {
     // A wrong target would make each play wait for as long as a slow target may take.
     let delay = player.trial.bench.target.longest_delay();
     player.trial.set_patience(delay * 3);
@@ -63,13 +74,26 @@ pub(super) async fn shrink(
     shrinker.run().await?;
     let Shrinker { player, best, .. } = shrinker;
     player.trial.set_patience(delay * 3 + LAST_PATIENCE);
-    match player.play(&best).await {
-        Ok(()) => Ok(breach),
-        Err(CaseExit::Breach(mut shrunk)) => {
-            shrunk.history = player.transcript.lines();
-            Ok(shrunk)
-        }
-        Err(other) => Err(other),
+    let Err(CaseExit::Breach(mut shrunk)) = player.play(&best).await else {
+        return Ok(None);
+    };
+    shrunk.history = player.transcript.lines();
+    // While the target is down, every history fails, so the shortest one says nothing.
+    player.play(&one_ordinary_record()).await?;
+    Ok(Some(shrunk))
+}
+
+fn one_ordinary_record() -> History {
+    let batch = PlannedBatch {
+        changes: vec![Change::default()],
+        ..PlannedBatch::default()
+    };
+    let epoch = Epoch {
+        batches: vec![batch],
+        ..Epoch::default()
+    };
+    History {
+        epochs: vec![epoch],
     }
 }
 
