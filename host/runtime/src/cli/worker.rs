@@ -1,7 +1,7 @@
 //! `weir worker` serves one sink over stdin and stdout, for the Flink connector.
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io;
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::path::Path;
 use std::pin::pin;
@@ -60,13 +60,11 @@ async fn serve(engine: &EngineArgs) -> io::Result<Exit> {
         let answer = loop {
             tokio::select! {
                 answer = &mut answering => break answer.unwrap_or_else(Answer::Error),
-                Some(operation) = operations.recv() => {
-                    stdout.write_all(&Answer::File(operation).encode())?;
-                }
-                () = tokio::time::sleep(BUSY_EVERY) => stdout.write_all(&Answer::Busy.encode())?,
+                Some(operation) = operations.recv() => Answer::File(operation).write_to(&mut stdout)?,
+                () = tokio::time::sleep(BUSY_EVERY) => Answer::Busy.write_to(&mut stdout)?,
             }
         };
-        stdout.write_all(&answer.encode())?;
+        answer.write_to(&mut stdout)?;
         if matches!(answer, Answer::Error(error) if error.code == code::WORKER_PROTOCOL) {
             return Ok(Exit::Usage);
         }

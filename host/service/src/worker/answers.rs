@@ -1,8 +1,9 @@
 //! Encodes the frames that a worker sends to its caller.
 
+use std::io::{self, Write};
 use std::time::Duration;
 
-use bytes::BufMut as _;
+use bytes::{BufMut as _, Bytes};
 use weir_protocol::{Retry, Verdict};
 use weir_records::secrets::hide;
 use weir_records::source::MAX_BATCH_RECORDS;
@@ -75,16 +76,18 @@ pub struct PreparedSinkTransaction {
 }
 
 impl Answer {
-    /// Encodes the whole frame, including its length prefix.
-    pub fn encode(&self) -> Vec<u8> {
+    /// Writes the whole frame, including its length prefix.
+    pub fn write_to(&self, pipe: &mut impl Write) -> io::Result<()> {
         let mut fields = Vec::new();
         let kind = self.write(&mut fields);
-        [
-            &(fields.len() as u32 + 1).to_le_bytes()[..],
-            &[kind],
-            &fields,
-        ]
-        .concat()
+        // The contents of a file are the frame's last bytes, and go to the pipe without a copy.
+        let contents: &[Bytes] = match self {
+            Self::File(FileOperation::Append(_, pieces)) => pieces,
+            _ => &[],
+        };
+        let length = 1 + fields.len() as u32 + total_bytes(contents);
+        pipe.write_all(&[&length.to_le_bytes()[..], &[kind], &fields].concat())?;
+        contents.iter().try_for_each(|piece| pipe.write_all(piece))
     }
 
     /// Appends the frame's fields to `out`, and returns the frame's kind.
@@ -232,13 +235,17 @@ fn put_file_operation(out: &mut Vec<u8>, operation: &FileOperation) {
     out.put_u8(number);
     put_bytes(out, name);
     match operation {
-        FileOperation::Append(_, bytes) => put_bytes(out, bytes),
+        FileOperation::Append(_, pieces) => out.put_u32_le(total_bytes(pieces)),
         FileOperation::Read(_, offset, length) => {
             out.put_u64_le(*offset);
             out.put_u32_le(*length);
         }
         _ => {}
     }
+}
+
+fn total_bytes(pieces: &[Bytes]) -> u32 {
+    pieces.iter().map(|piece| piece.len() as u32).sum()
 }
 
 fn put_error(out: &mut Vec<u8>, error: &WorkerError) {

@@ -24,8 +24,8 @@ const MARKER_INTERVAL: Duration = Duration::from_secs(1);
 pub enum FileOperation {
     /// Creates or replaces a file, and opens it for writing.
     Create(String),
-    /// Appends to an open file.
-    Append(String, Bytes),
+    /// Appends these pieces to an open file.
+    Append(String, Vec<Bytes>),
     /// Closes an open file, and makes it durable.
     Close(String),
     /// Reads a number of bytes from an offset on, or fewer at the end of the file.
@@ -93,6 +93,7 @@ impl CallerFiles {
             files: self.clone(),
             name: name.to_owned(),
             unsent: Vec::new(),
+            unsent_bytes: 0,
         }
     }
 }
@@ -153,30 +154,35 @@ impl Folder for CallerFiles {
 struct CallerFile {
     files: CallerFiles,
     name: String,
-    /// Appended bytes that do not fill a frame yet.
-    unsent: Vec<u8>,
+    /// Appended pieces that do not fill a frame yet. They are not copied on their way to the pipe.
+    unsent: Vec<Bytes>,
+    unsent_bytes: usize,
 }
 
 impl CallerFile {
     async fn send(&mut self) -> io::Result<()> {
-        let mut bytes = Bytes::from(std::mem::take(&mut self.unsent));
-        while !bytes.is_empty() {
-            let chunk = bytes.split_to(bytes.len().min(2 * CHUNK_BYTES));
-            let append = FileOperation::Append(self.name.clone(), chunk);
-            self.files.require(append).await?;
+        if self.unsent.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        self.unsent_bytes = 0;
+        let append = FileOperation::Append(self.name.clone(), std::mem::take(&mut self.unsent));
+        self.files.require(append).await.map(drop)
     }
 }
 
 #[async_trait]
 impl NewFile for CallerFile {
     async fn append(&mut self, pieces: Vec<Bytes>) -> io::Result<()> {
-        for piece in pieces {
-            self.unsent.extend_from_slice(&piece);
-        }
-        if self.unsent.len() >= CHUNK_BYTES {
-            self.send().await?;
+        for mut piece in pieces {
+            while !piece.is_empty() {
+                let room = CHUNK_BYTES - self.unsent_bytes;
+                let fitting = piece.split_to(piece.len().min(room));
+                self.unsent_bytes += fitting.len();
+                self.unsent.push(fitting);
+                if self.unsent_bytes == CHUNK_BYTES {
+                    self.send().await?;
+                }
+            }
         }
         Ok(())
     }

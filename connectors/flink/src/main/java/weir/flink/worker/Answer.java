@@ -26,20 +26,24 @@ final class Answer {
         kind = u8();
     }
 
-    static Answer read(InputStream in) throws IOException {
-        int length = take(in, Integer.BYTES).getInt();
+    static Answer read(InputStream in, SpareArray spare) throws IOException {
+        int length = fill(new byte[Integer.BYTES], in, Integer.BYTES).getInt();
         if (length < 1 || length > MOST_BYTES) {
             throw new IOException("its output is not a valid frame");
         }
-        return new Answer(take(in, length));
+        return new Answer(fill(spare.take(length), in, length));
     }
 
-    private static ByteBuffer take(InputStream in, int length) throws IOException {
-        byte[] bytes = new byte[length];
+    private static ByteBuffer fill(byte[] bytes, InputStream in, int length) throws IOException {
         if (in.readNBytes(bytes, 0, length) < length) {
             throw new EOFException();
         }
-        return ByteBuffer.wrap(bytes).order(LITTLE_ENDIAN);
+        return ByteBuffer.wrap(bytes, 0, length).order(LITTLE_ENDIAN);
+    }
+
+    /** Lets a later frame use the memory of this one, whose fields must not be read afterwards. */
+    void releaseTo(SpareArray spare) {
+        spare.keep(fields.array());
     }
 
     /** Such a frame only shows that the worker is alive. */

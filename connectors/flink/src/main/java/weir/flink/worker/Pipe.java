@@ -31,6 +31,7 @@ final class Pipe implements AutoCloseable {
     private final Thread sender;
     private final BlockingQueue<Answer> fileOperations = new LinkedBlockingQueue<>();
     private final BlockingQueue<Call> unsent = new LinkedBlockingQueue<>();
+    private final SpareArray spare = new SpareArray();
     /** The lock of this object guards these two. */
     private final Queue<Call> unanswered = new ArrayDeque<>();
 
@@ -99,7 +100,10 @@ final class Pipe implements AutoCloseable {
         fileServer = daemon("files", () -> {
             try {
                 while (!hasEnded()) {
-                    unsent.add(new Call(Request.FILE_RESULT, List.of(files.run(fileOperations.take()))));
+                    Answer operation = fileOperations.take();
+                    Buffer result = files.run(operation);
+                    operation.releaseTo(spare);
+                    unsent.add(new Call(Request.FILE_RESULT, List.of(result)));
                 }
             } catch (InterruptedException expected) {
                 // The worker has ended.
@@ -149,7 +153,7 @@ final class Pipe implements AutoCloseable {
     private void receiveAll() {
         try (InputStream in = process.getInputStream()) {
             while (true) {
-                Answer answer = Answer.read(in);
+                Answer answer = Answer.read(in, spare);
                 lastHeard = System.nanoTime();
                 if (answer.isFileOperation()) {
                     fileOperations.add(answer);
