@@ -9,4 +9,4 @@ pub(crate) mod kind;
 mod schema;
 mod shown;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -11,6 +11,7 @@
 //! | --- | --- |
 //! | `domain` | describes the values that a column can hold |
 //! | `check` | checks one value against one column |
+//! | `ordinary` | recognises the JSON records that need no such check |
 //! | `compare` | compares a schema with a table, without I/O |
 //! | `constant` | turns a field's default into a value for a DDL statement |
 //! | `migration` | compares a schema with the previous one, and plans what the stored rows need |
@@ -27,6 +28,7 @@ mod field_rule;
 mod keeper;
 mod migration;
 mod options;
+mod ordinary;
 #[cfg(test)]
 mod tests;
 mod validator;
@@ -39,6 +41,7 @@ pub use constant::Constant;
 pub use domain::{Domain, Scalar};
 pub use keeper::{Keeper, Statement};
 pub use options::{Keys, Options};
+pub use ordinary::{OrdinaryRecords, OrdinaryValues};
 #[cfg(feature = "parquet")]
 pub(crate) use validator::BatchValidator;
 

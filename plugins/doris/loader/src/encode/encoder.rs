@@ -4,10 +4,13 @@
 //! With the key `deleted`, each line has Doris's delete sign. A delete keeps only its key and its
 //! version. Doris validates it like any row, so its NOT NULL columns get the zero of their type.
 
+use std::collections::BTreeSet;
+
 use weir_sdk::formats::time::TimeZone;
-use weir_sdk::formats::{Value, json};
+use weir_sdk::formats::{Value, json, short};
 use weir_sdk::schema::{Clock, Schema, Type};
 use weir_sdk::table::changes::Part;
+use weir_sdk::table::model::{OrdinaryRecords, OrdinaryValues};
 use weir_sdk::{Batch, Error, Rejection, context};
 
 use crate::config::checked::DorisConfig;
@@ -71,7 +74,16 @@ impl JsonRowEncoder {
             .collect();
         let mut bytes = Vec::with_capacity(batch.bytes.len() + batch.bytes.len() / 4);
         let mut rejections = Vec::new();
+        let mut ordinary = OrdinaryRecords::default();
         for (index, record) in batch.values()? {
+            if let Some(record) = record
+                && ordinary.contains(record)
+                && short::find(record, b'\n').is_none()
+            {
+                bytes.extend_from_slice(record);
+                bytes.push(b'\n');
+                continue;
+            }
             let start = bytes.len();
             let read = record
                 .ok_or_else(|| NO_VALUE.to_owned())
@@ -79,6 +91,7 @@ impl JsonRowEncoder {
             let Err(reason) =
                 read.and_then(|record| self.push_line(&record, &value_writers, &mut bytes))
             else {
+                self.learn(record.unwrap_or_default(), &value_writers, &mut ordinary);
                 continue;
             };
             bytes.truncate(start);
@@ -99,6 +112,35 @@ impl JsonRowEncoder {
             count: batch.count - rejections.len() as u32,
             rejections,
         })
+    }
+
+    /// Tells `ordinary` which records with the fields of this accepted one can be sent unchanged.
+    /// CSV rows and change events always need to be written again.
+    fn learn(&self, record: &[u8], writers: &[ValueWriter<'_>], ordinary: &mut OrdinaryRecords) {
+        let RecordReader {
+            config,
+            slots,
+            matcher,
+            cells,
+        } = &self.reader;
+        if cells.is_some() || config.takes_changes() {
+            return;
+        }
+        let mut seen = BTreeSet::new();
+        let mut values_of = |name: &str| {
+            let index = matcher.exact(name).filter(|index| seen.insert(*index))?;
+            let slot = slots.get(index).filter(|slot| slot.field == name)?;
+            let values = writers.get(index)?.ordinary_values(&slot.column.kind);
+            let is_not_null = slot.column.is_nullable == Some(false);
+            Some(if is_not_null {
+                values.without_null()
+            } else {
+                values
+            })
+        };
+        ordinary.learn(record, |name| {
+            values_of(name).unwrap_or(OrdinaryValues::NONE)
+        });
     }
 
     /// Parses one record, and returns each column with its value. If `warns` is true, also logs a
@@ -271,3 +313,6 @@ fn push_member(name: &str, written: &str, out: &mut Vec<u8>) {
     // Compact the value, because a nested one may contain line feeds.
     json::write_compact(written.as_bytes(), out);
 }
+
+#[cfg(test)]
+mod tests;

@@ -4,7 +4,7 @@
 //! what follows, needs all fields of a struct in their order, and turns an invalid item into NULL.
 
 use weir_sdk::formats::{Number, Value, json};
-use weir_sdk::table::model::Scalar;
+use weir_sdk::table::model::{OrdinaryValues, Scalar};
 
 use crate::encode::scalar::{Strictness, ValueWriter, text_of};
 use crate::table::kind::{DorisType, TypeShape};
@@ -28,6 +28,20 @@ impl ValueWriter<'_> {
                 Ok(())
             }
             _ => self.write_nested(column, kind, value, out),
+        }
+    }
+
+    /// JSON values that [`ValueWriter::write`] accepts, and whose meaning it leaves to Doris.
+    pub(crate) fn ordinary_values(&self, kind: &DorisType) -> OrdinaryValues {
+        let TypeShape::Single(scalar) = kind.shape else {
+            return OrdinaryValues::NONE;
+        };
+        let values = OrdinaryValues::of(&scalar.into());
+        let rewrites_zones = self.times.is_local || self.times.zone.is_some();
+        if rewrites_zones {
+            values.without_zones()
+        } else {
+            values
         }
     }
 

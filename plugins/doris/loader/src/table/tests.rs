@@ -25,7 +25,7 @@ fn edited(name: &str, edit: impl Fn(&str) -> String) -> DorisTable {
     .unwrap()
 }
 
-fn table(name: &str) -> DorisTable {
+pub(crate) fn table(name: &str) -> DorisTable {
     edited(name, str::to_owned)
 }
 

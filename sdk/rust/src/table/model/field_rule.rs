@@ -3,7 +3,7 @@
 use weir_formats::{Value, json};
 
 use super::validator::ValueEdit;
-use super::{Checker, Column, Fault, Options, Scalar};
+use super::{Checker, Column, Fault, Options, OrdinaryValues, Scalar};
 use crate::schema;
 use crate::table::Unknown;
 use crate::table::number::Guard;
@@ -77,6 +77,21 @@ impl FieldRule {
             || self.narrow.is_some()
             || self.numerals.is_some()
             || self.drop_not_null_sql.is_some()
+    }
+
+    /// JSON values that [`FieldRule::check_value`] accepts, and that need no rewrite.
+    pub(super) fn ordinary_values(&self) -> OrdinaryValues {
+        if self.mismatch.is_some() || self.edit.is_some() || self.renames {
+            return OrdinaryValues::NONE;
+        }
+        let mut values = OrdinaryValues::of(&self.typed_column.domain);
+        for column in self.narrow.iter().chain(&self.numerals) {
+            values = values.and(OrdinaryValues::of(&column.domain));
+        }
+        if self.is_required || self.drop_not_null_sql.is_some() {
+            values = values.without_null();
+        }
+        values
     }
 
     pub(super) fn check_value(

@@ -9,7 +9,7 @@ use weir_formats::changes::DELETED;
 use weir_formats::{Field, Picker, Rows, Value};
 
 use super::field_rule::{FieldRule, Violation};
-use super::{Checker, Column, Options, Scalar, boolean};
+use super::{Checker, Column, Options, OrdinaryRecords, OrdinaryValues, Scalar, boolean};
 use crate::error::refused;
 use crate::schema::{self, Respelled, Schema};
 use crate::table::respell;
@@ -20,6 +20,8 @@ pub(super) use edit::ValueEdit;
 /// Applies the field rules of one schema to each batch of that schema.
 pub(crate) struct BatchValidator {
     field_rules: Vec<FieldRule>,
+    /// For each field with a rule, the JSON values that pass it unchanged.
+    ordinary_values: BTreeMap<String, OrdinaryValues>,
     /// The fields whose numbers are rewritten as times: all except those in numeric columns.
     time_fields: Schema,
     /// Whether the schema is that of a change stream, with the field `__deleted`.
@@ -33,8 +35,15 @@ impl BatchValidator {
                 .iter()
                 .any(|rule| rule.keeps_numeric_times && rule.field == name)
         });
+        let mut ordinary_values = BTreeMap::new();
+        for rule in &field_rules {
+            let values = ordinary_values.entry(rule.field.clone());
+            let values = values.or_insert(OrdinaryValues::ALL);
+            *values = values.and(rule.ordinary_values());
+        }
         Self {
             field_rules,
+            ordinary_values,
             time_fields,
             has_deletes: schema.get(DELETED).is_some(),
         }
@@ -166,9 +175,13 @@ impl BatchValidator {
         };
         let mut rejections = Vec::new();
         let mut has_warned = false;
+        let mut ordinary = OrdinaryRecords::default();
         'records: for (index, record) in batch.values()? {
+            let Some(record) = record.filter(|record| !ordinary.contains(record)) else {
+                continue;
+            };
             // Skip a record that cannot be parsed. The sink will reject it.
-            let Some(Ok(fields)) = record.map(|record| picker.pick(record)) else {
+            let Ok(fields) = picker.pick(record) else {
                 continue;
             };
             let is_delete = marker
@@ -214,8 +227,16 @@ impl BatchValidator {
             }
             if !edits.is_empty() {
                 edited.replace(index, &edits);
+            } else if input.format == Format::Json && !is_delete {
+                // A delete is no example for other records, because it may lack required fields.
+                ordinary.learn(record, |field| self.ordinary_values_of(field));
             }
         }
         Ok(rejections)
+    }
+
+    fn ordinary_values_of(&self, field: &str) -> OrdinaryValues {
+        let values = self.ordinary_values.get(field);
+        values.copied().unwrap_or(OrdinaryValues::ALL)
     }
 }
