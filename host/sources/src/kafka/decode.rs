@@ -168,11 +168,10 @@ impl Decoder {
                 "the value is not UTF-8; `format: opaque` passes on any bytes unchanged".to_owned(),
             ));
         };
-        let checked = self
-            .validate
-            .then(|| serde_json::from_str::<IgnoredAny>(text))
-            .transpose();
-        checked
+        if !self.validate || weir_formats::json::quick::is_value(value) {
+            return Ok(());
+        }
+        serde_json::from_str::<IgnoredAny>(text)
             .map(drop)
             .map_err(|error| (codes::BAD_JSON, format!("the value is not JSON: {error}")))
     }

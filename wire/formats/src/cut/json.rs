@@ -10,6 +10,7 @@ use super::{
     BYTE_ORDER_MARK, Cut, CutLimits, Problem, ProblemKind, Records, Window, batch_buffer, too_long,
     unterminated,
 };
+use crate::json::{self, Layout, quick};
 
 pub(super) fn cut(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<Cut, Problem> {
     let begin = match mark_length(window) {
@@ -60,6 +61,7 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
     }
     let mut found = Values::new(limits.ends);
     let (mut start, mut lines) = (0, 0);
+    let mut layout = None;
     for feed in memchr_iter(b'\n', fits) {
         let line = fits.get(start..feed).unwrap_or_default();
         if found.count == limits.records || feed + 1 - start > limits.record_bytes {
@@ -68,7 +70,10 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
         if is_blank(line) {
             found.leave_out(fits);
         } else {
-            if validate && let Err(problem) = check_value(line, start) {
+            if validate
+                && !has_layout(line, layout.get_or_insert_with(|| layout_of(line)))
+                && let Err(problem) = check_value(line, start)
+            {
                 // Report bad UTF-8 first. It is the more serious problem, and it has an exact
                 // offset.
                 check_utf8(fits.get(..feed).unwrap_or(fits))?;
@@ -208,7 +213,25 @@ fn check_utf8(bytes: &[u8]) -> Result<(), Problem> {
     }
 }
 
+/// The layout of a valid object. For any other line, it is a layout that no line has.
+fn layout_of(line: &[u8]) -> Layout {
+    let mut layout = Layout::default();
+    if let Ok(members) = json::members(line) {
+        layout.learn_members(line, members.map(|(_, value)| value));
+    }
+    layout
+}
+
+/// Whether a line has this layout and valid values. It is then valid JSON, except for its UTF-8.
+fn has_layout(line: &[u8], layout: &Layout) -> bool {
+    let end = layout.walk(line, 0, |start, ()| Some(quick::value(line, start)?.0));
+    end == Some(line.len())
+}
+
 fn check_value(line: &[u8], start: usize) -> Result<(), Problem> {
+    if quick::is_value(line) {
+        return Ok(());
+    }
     match serde_json::from_slice::<IgnoredAny>(line) {
         Ok(_) => Ok(()),
         Err(error) => Err(Problem {

@@ -18,6 +18,12 @@ pub fn value(bytes: &[u8], at: usize) -> Option<(usize, bool)> {
     Some((end, !is_unusual))
 }
 
+/// Whether the bytes are one valid value, except for its UTF-8. White space may surround it.
+#[inline]
+pub fn is_value(bytes: &[u8]) -> bool {
+    value(bytes, space(bytes, 0)).is_some_and(|(end, _)| space(bytes, end) == bytes.len())
+}
+
 /// A boolean, an object or a list.
 #[inline(never)]
 fn other_value(bytes: &[u8], start: usize) -> Option<(usize, bool)> {

@@ -243,14 +243,13 @@ impl Rest<'_> {
                 .take_while(|byte| byte.is_ascii_alphabetic())
                 .count(),
         );
-        let begins = |name: &str| {
-            name.as_bytes()
-                .get(..word.len())
-                .is_some_and(|start| start.eq_ignore_ascii_case(word))
-        };
-        let (place, _) = (1..)
+        // The first three letters tell the names apart.
+        let initials = word.first_chunk::<3>()?.map(|it| it.to_ascii_lowercase());
+        let (place, name) = (1..)
             .zip(names)
-            .find(|(_, name)| word.len() >= 3 && begins(name))?;
+            .find(|(_, name)| name.as_bytes().first_chunk() == Some(&initials))?;
+        let start = name.as_bytes().get(..word.len())?;
+        start.eq_ignore_ascii_case(word).then_some(())?;
         self.0 = rest;
         Some(place)
     }
