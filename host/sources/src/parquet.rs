@@ -1,7 +1,7 @@
 //! Turns the rows of a Parquet file into JSON lines.
 //!
 //! The `parquet` crate decodes the `footer` and the `pages`. The `plan` says how the values of the
-//! `columns` nest in JSON, `rows` makes batches of them, and `reader` does that on a blocking
+//! `columns` nest in JSON, `rows` makes batches of them, and `reader` does that on its own
 //! thread. `hints` applies what the writer noted in the footer, which includes an `arrow` schema.
 
 mod arrow;

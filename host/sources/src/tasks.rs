@@ -15,8 +15,8 @@ pub(crate) async fn blocking<T: Send + 'static>(
         .map_err(|error| interrupted(&error))?
 }
 
-/// The error for an interrupted blocking task, as at runtime shutdown.
-pub(crate) fn interrupted(error: &tokio::task::JoinError) -> SourceError {
+/// The error for blocking work that has not run to its end, as at runtime shutdown.
+pub(crate) fn interrupted(error: &dyn std::error::Error) -> SourceError {
     SourceError {
         code: codes::UNREADABLE,
         message: format!("reading was interrupted: {error}"),

@@ -501,16 +501,25 @@ pub fn write_line(record: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
 /// Appends a JSON string with the fewest escapes.
 #[inline]
 pub fn write_text(text: &str, out: &mut Vec<u8>) {
+    if !write_unescaped(text.as_bytes(), out) {
+        // Writing text to memory cannot fail.
+        let _ = serde_json::to_writer(out, text);
+    }
+}
+
+/// Appends UTF-8 text as a JSON string. Appends nothing and returns false if it needs an escape.
+#[inline(always)]
+pub(crate) fn write_unescaped(text: &[u8], out: &mut Vec<u8>) -> bool {
     let start = out.len();
     out.push(b'"');
-    append(out, text.as_bytes());
+    append(out, text);
     // In its new place, a short text has enough bytes before it for a search in one step.
     if plain_text(out, start + 1) == out.len() {
-        return out.push(b'"');
+        out.push(b'"');
+        return true;
     }
     out.truncate(start);
-    // Writing text to memory cannot fail.
-    let _ = serde_json::to_writer(out, text);
+    false
 }
 
 /// Appends valid JSON without its white space.

@@ -8,6 +8,7 @@ use parquet::data_type::{
 use parquet::errors::Result;
 use parquet::schema::types::ColumnDescPtr;
 use weir_formats::decode::parquet::{Meaning, write_float};
+use weir_formats::short;
 
 use super::pages::{ChunkPages, refused};
 use super::plan::{Levels, NodeShape, PlanNode, is_half_float};
@@ -121,7 +122,7 @@ impl ColumnBuffer {
 
     /// Writes the column's next value as JSON. Returns `None` if no value is left, and an error if
     /// the value does not fit its type.
-    #[inline]
+    #[inline(always)]
     fn write(&mut self, out: &mut Vec<u8>) -> Option<Result<(), &'static str>> {
         let at = self.next_value;
         let meaning = self.meaning;
@@ -183,7 +184,7 @@ pub(super) struct RowWriter<'a> {
 }
 
 impl RowWriter<'_> {
-    #[inline]
+    #[inline(always)]
     pub(super) fn write(&mut self, node: &PlanNode) -> Option<()> {
         let first = self.columns.get_mut(node.columns.start)?;
         if let Some(level) = node.defined_at
@@ -201,12 +202,13 @@ impl RowWriter<'_> {
         Some(())
     }
 
+    #[inline(never)]
     fn write_nested(&mut self, node: &PlanNode) -> Option<()> {
         match &node.shape {
             NodeShape::Value => None,
             NodeShape::Struct(fields) => {
                 for (before, field) in fields {
-                    self.out.extend_from_slice(before);
+                    short::append(self.out, before);
                     self.write(field)?;
                 }
                 self.out.push(b'}');
@@ -261,7 +263,7 @@ impl RowWriter<'_> {
         for column in self.columns.get_mut(node.columns.clone())? {
             column.next_entry += 1;
         }
-        self.out.extend_from_slice(text);
+        short::append(self.out, text);
         Some(())
     }
 }

@@ -1,12 +1,16 @@
-//! Reads one split of a Parquet file. The decoding runs on a blocking thread, and its panics become
-//! errors.
+//! Reads one split of a Parquet file. The decoding runs on a thread of its own, and its panics
+//! become errors.
+//!
+//! The threads of a pool would take turns. glibc keeps freed memory for each thread, so each of
+//! them would come to hold the buffers of a whole row group.
 
 use std::cell::Cell;
 use std::ops::Range;
 use std::panic::{self, AssertUnwindSafe};
-use std::sync::Once;
+use std::sync::{Once, mpsc};
+use std::thread;
 
-use tokio::task::JoinHandle;
+use tokio::sync::oneshot;
 use weir_protocol::SplitId;
 use weir_records::source::{BatchLimits, Read, SourceError};
 
@@ -16,13 +20,14 @@ use crate::store::StoredObject;
 use crate::tasks::interrupted;
 
 pub(crate) struct ParquetReader {
-    rows: Option<Box<RowReader>>,
-    /// The running read, which owns the row reader meanwhile. If a call of `read` is cancelled, the
-    /// next call resumes the wait.
-    reading: Option<JoinHandle<ReadOutcome>>,
+    warnings: Vec<String>,
+    /// The thread ends when this is dropped.
+    requests: mpsc::Sender<(BatchLimits, oneshot::Sender<ReadOutcome>)>,
+    /// The running read. If a call of `read` is cancelled, the next call resumes the wait.
+    reading: Option<oneshot::Receiver<ReadOutcome>>,
 }
 
-type ReadOutcome = (Box<RowReader>, Result<Read, SourceError>);
+type ReadOutcome = Result<Read, SourceError>;
 
 impl ParquetReader {
     /// Opens the row groups that begin within `bytes`, and skips their `first` rows. This call
@@ -36,35 +41,40 @@ impl ParquetReader {
         has_schema: bool,
     ) -> Result<Self, SourceError> {
         let name = stored.entry.name.clone();
-        let rows = guarded(&name, || {
+        let mut rows = guarded(&name, || {
             RowReader::open(stored, split, &bytes, first, max_record, has_schema)
         })?;
-        Ok(Self {
-            rows: Some(Box::new(rows)),
+        let (requests, received) = mpsc::channel();
+        let reader = Self {
+            warnings: std::mem::take(&mut rows.warnings),
+            requests,
             reading: None,
-        })
-    }
-
-    /// The warnings about the file's columns. Call this before the first read.
-    pub(crate) fn warnings(&self) -> impl Iterator<Item = &String> {
-        self.rows.iter().flat_map(|rows| &rows.warnings)
-    }
-
-    pub(crate) async fn read(&mut self, limits: BatchLimits) -> Result<Read, SourceError> {
-        if let Some(mut rows) = self.rows.take() {
-            self.reading = Some(tokio::task::spawn_blocking(move || {
-                let name = rows.name().to_owned();
-                let read = guarded(&name, || rows.read(&limits));
-                (rows, read)
-            }));
-        }
-        let Some(reading) = &mut self.reading else {
-            return Ok(Read::End);
         };
-        let (rows, read) = reading.await.map_err(|error| interrupted(&error))?;
-        self.rows = Some(rows);
+        let serve = move || {
+            for (limits, reply) in received {
+                drop(reply.send(guarded(&name, || rows.read(&limits))));
+            }
+        };
+        let thread = thread::Builder::new().name("weir-parquet".to_owned());
+        thread.spawn(serve).map_err(|error| interrupted(&error))?;
+        Ok(reader)
+    }
+
+    /// The warnings about the file's columns.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = &String> {
+        self.warnings.iter()
+    }
+
+    pub(crate) async fn read(&mut self, limits: BatchLimits) -> ReadOutcome {
+        let reading = self.reading.get_or_insert_with(|| {
+            let (reply, reading) = oneshot::channel();
+            // If the thread has ended, the wait for its reply fails.
+            drop(self.requests.send((limits, reply)));
+            reading
+        });
+        let outcome = reading.await;
         self.reading = None;
-        read
+        outcome.map_err(|error| interrupted(&error))?
     }
 }
 

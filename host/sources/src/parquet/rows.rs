@@ -119,7 +119,7 @@ impl RowReader {
         Ok(rows)
     }
 
-    pub(super) fn name(&self) -> &str {
+    fn name(&self) -> &str {
         &self.file.stored.entry.name
     }
 

@@ -3,8 +3,8 @@
 pub use super::temporal::Unit;
 use super::temporal::{self, Temporal};
 use super::{Bytes, describe, scalar};
-use crate::json;
 use crate::types::Type;
+use crate::{json, short};
 
 /// The Julian day of 1970-01-01.
 const JULIAN_1970: i64 = 2_440_588;
@@ -92,9 +92,9 @@ impl Meaning {
                 out,
             )?,
             (Self::Unsigned, _) => {
-                out.extend_from_slice(digits.format(value.cast_unsigned()).as_bytes())
+                short::append(out, digits.format(value.cast_unsigned()).as_bytes())
             }
-            _ => out.extend_from_slice(digits.format(value).as_bytes()),
+            _ => short::append(out, digits.format(value).as_bytes()),
         }
         Ok(())
     }
@@ -118,6 +118,7 @@ impl Meaning {
         let text = || json::utf8(value).map_err(|_| "its text is not UTF-8");
         let wrong_length = |_| "its value has the wrong length";
         match self {
+            Self::Text if short::is_ascii(value) && json::write_unescaped(value, out) => {}
             Self::Text => json::write_text(text()?, out),
             Self::Document if super::checked_json(value).is_ok() => json::write_compact(value, out),
             Self::Document => json::write_text(text()?, out),

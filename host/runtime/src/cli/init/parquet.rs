@@ -37,9 +37,7 @@ impl FileSchemas {
     /// Notes the fields of a record that are times which microseconds cannot hold.
     pub(super) fn add_record(&mut self, schema: &Schema, record: &[u8]) {
         // Few records have seconds with more than six decimals, and only those are parsed.
-        let has_nanos =
-            |text: &[u8]| matches!(text, [b':', _, _, b'.', _, _, _, _, _, _, b'0'..=b'9']);
-        if !record.windows(":00.0000000".len()).any(has_nanos) {
+        if !json::utf8(record).is_ok_and(has_seconds_with_nanos) {
             return;
         }
         for (name, written) in json::members(record).into_iter().flatten() {
@@ -128,4 +126,12 @@ impl FileSchemas {
             is_declared,
         )
     }
+}
+
+/// Whether the text has a part such as `:05.1234567`.
+fn has_seconds_with_nanos(text: &str) -> bool {
+    text.match_indices('.').any(|(point, _)| {
+        let (before, after) = text.as_bytes().split_at(point + 1);
+        matches!(before, [.., b':', _, _, b'.']) && after.get(6).is_some_and(u8::is_ascii_digit)
+    })
 }
