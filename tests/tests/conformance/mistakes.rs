@@ -147,17 +147,6 @@ mod faults_long {
         assert_passes(Pattern::Simple).await;
     }
 
-    /// From apache/beam#39999. The mistake shows only if one of the few items that fail for a
-    /// moment is also a refused record. Not every seed has such a history, so a default run can
-    /// miss it.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn miscounts_after_a_retry_with_several_seeds() {
-        let mistake = Some("miscounts-after-a-retry");
-        let flags = ["--only", HISTORIES, "--seed", "1", "--seeds", "5"];
-        let run = run(Pattern::Changes, mistake, Failures::Commands, &flags).await;
-        assert_eq!(run.code, Some(7), "\n{}{}", run.stdout, run.stderr);
-    }
-
     // `tests/guests/mistaken-client/src/mistake.rs` describes each mistake.
     mistakes! {
         caches_columns, Changes, "Altinity/clickhouse-sink-connector#924";
@@ -174,6 +163,7 @@ mod faults_long {
         ignores_item_statuses, Simple, "elastic/logstash#1631";
         joins_key_columns, Changes, "dlt-hub/dlt#4274";
         lets_the_store_choose_ids, Keyed, "uken/fluent-plugin-elasticsearch#318";
+        miscounts_after_a_retry, Changes, "apache/beam#39999";
         miscounts_after_skipped_records, Keyed, "uken/fluent-plugin-elasticsearch#437";
         omits_the_split_from_ids, Keyed, "svix/svix-webhooks#2429";
         rejects_the_whole_request, Changes, "confluentinc/kafka-connect-elasticsearch#447";

@@ -162,6 +162,7 @@ impl Generator<'_> {
                         };
                         batches.push(self.batch_for(many, mix));
                     }
+                    batches.push(self.every_third_refused(many));
                 }
             }
             if failure.only != Some(Operation::Upserts) && self.varies(Dimension::Deletes) {
@@ -172,6 +173,17 @@ impl Generator<'_> {
                 self.push_with(vec![batch], Some(Event::Failure(index)));
             }
         }
+    }
+
+    /// Of any three neighbours that fail at first, one is refused in its retry. A sink that then
+    /// reports a wrong index probably rejects a valid record.
+    fn every_third_refused(&mut self, keys: &[Key]) -> PlannedBatch {
+        let mut batch = self.batch_for(keys, Mix::default());
+        let first = self.rng.usize(..3);
+        for change in batch.changes.iter_mut().skip(first).step_by(3) {
+            change.action = Action::Refused;
+        }
+        batch
     }
 
     fn large(&mut self) {
