@@ -70,7 +70,7 @@ pub(crate) enum Case {
     Shapes,
     /// `weir init` and `weir run` from a file into Parquet, beside DuckDB with its defaults
     FirstJob,
-    /// Wide records from Kafka into Doris, ClickHouse and PostgreSQL
+    /// Wide and nested records from Kafka into every sink, beside Flink and Debezium's JDBC sink
     WideKafka,
     /// Records made on the spot into files, beside Apache Flink
     Generated,

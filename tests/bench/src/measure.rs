@@ -149,6 +149,17 @@ pub(crate) fn family_cpu_seconds(pid: u32) -> anyhow::Result<f64> {
     }
 }
 
+/// The CPU time that the whole machine has used since it started, in seconds.
+pub(crate) fn machine_cpu_seconds() -> anyhow::Result<f64> {
+    let stat = std::fs::read_to_string("/proc/stat")?;
+    let fields = stat.split_whitespace().skip(1);
+    let ticks = Vec::from_iter(fields.map_while(|field| field.parse::<u64>().ok()));
+    let [user, nice, system, _idle, _io_wait, irq, soft_irq, ..] = ticks[..] else {
+        bail!("/proc/stat does not begin with the times of all processors")
+    };
+    Ok((user + nice + system + irq + soft_irq) as f64 / TICKS_PER_SECOND)
+}
+
 struct Stat {
     parent: u64,
     own_ticks: u64,

@@ -142,7 +142,7 @@ fn weir(bench: &Bench, source: &str, checkpoint: &str, sink: &str) -> anyhow::Re
     project.run(Host::Weir)
 }
 
-fn head(table: &Table) -> anyhow::Result<Value> {
+pub(super) fn head(table: &Table) -> anyhow::Result<Value> {
     table
         .metadata()
         .get("snapshots")

@@ -1,148 +1,166 @@
-//! JSON records with 19 fields from a real broker, into the sinks for Doris, ClickHouse and
-//! PostgreSQL. The CPU time is Weir's own.
+//! Wide and nested JSON records from a real broker, into every built-in sink. Beside them run Flink
+//! with Doris's own connector, and Kafka Connect with Debezium's JDBC sink.
 
-use std::cell::Cell;
+mod peers;
+mod records;
+mod targets;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 
-use anyhow::{bail, ensure};
-use weir_tests::clickhouse::{ClickHouse, PASSWORD};
-use weir_tests::database::Database;
-use weir_tests::emulator::Emulator;
+use anyhow::{Context as _, ensure};
 use weir_tests::kafka::{Kafka, Record};
 use weir_tests::paths;
 
 use super::Bench;
-use super::doris::DATABASE;
-use super::shapes::{TRIPS, make_file};
+use super::shapes::make_file;
 use crate::host::Host;
-use crate::measure::Usage;
+use crate::measure::{Usage, machine_cpu_seconds};
 use crate::report::{Goal, Row};
-use crate::series::{Contestant, Figure, rehearse, rounds};
+use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
+use peers::Peers;
+use records::{NESTED, Records, WIDE};
+use targets::{Table, Targets};
 
 /// The records, as a part of those of the large cases.
 const PART: u64 = 20;
-/// The CPU time for a deferred sink, as a multiple of that for Doris.
-const TO_DORIS: Goal = Goal::AtMost(2.0);
+
+const DORIS: &str = "Doris";
+const FLINK: &str = "Flink into Doris, warm";
+const JDBC: &str = "JDBC sink into PostgreSQL, warm";
+
+/// Creates an empty table for some records.
+type NewTable = for<'a> fn(&'a Targets, &Records) -> anyhow::Result<Table<'a>>;
+
+/// Each job of Weir, the job that it is compared with, and the goal for the ratio of CPU times.
+const SINKS: [(&str, NewTable, &str, Option<f64>); 10] = [
+    (DORIS, Targets::doris, FLINK, Some(1.0 / 3.0)),
+    ("decoupled Doris", Targets::decoupled, DORIS, Some(2.0)),
+    ("ClickHouse", Targets::clickhouse, DORIS, Some(2.0)),
+    ("PostgreSQL", Targets::postgres, JDBC, Some(0.25)),
+    ("MySQL", Targets::mysql, DORIS, None),
+    ("Kafka", Targets::kafka, DORIS, None),
+    ("HTTP", Targets::http, DORIS, None),
+    ("files with Parquet", Targets::files, DORIS, None),
+    ("S3 with Parquet", Targets::s3, DORIS, None),
+    ("Iceberg", Targets::iceberg, DORIS, None),
+];
+
+/// The runs of all jobs on one topic.
+struct Comparison<'a> {
+    bench: &'a Bench,
+    topic: String,
+    count: u64,
+    /// For each job, what each run has cost the rest of the machine: the target and the broker.
+    servers_cpu: RefCell<BTreeMap<&'static str, Vec<f64>>>,
+}
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
-    let records = (bench.arguments.records() / PART).max(100);
-    let kafka = Kafka::start(&["--optimised"]);
-    let topic = kafka.topic(1);
-    let file = make_file(bench, &TRIPS, "json", records)?;
-    let lines = BufReader::new(File::open(&file)?).lines();
-    kafka.write(&topic, lines.map_while(Result::ok).map(Record::of));
-    std::fs::remove_file(&file)?;
+    let targets = Targets::start(bench)?;
+    let peers = Peers::start(bench, &targets.kafka)?;
+    let mut rows = Vec::new();
+    for records in [WIDE, NESTED] {
+        let comparison = Comparison::fill_topic(bench, &targets.kafka, &records)?;
+        let series = comparison.run(&targets, &peers, &records)?;
+        rows.extend(comparison.rows(&series, records.name)?);
+    }
+    Ok(rows)
+}
 
-    let project = bench.project("wide-kafka");
-    let source = kafka.source(&format!("topics: [{topic}], format: json, follow: false"));
-    let load = |sink: &str, rows: &dyn Fn() -> anyhow::Result<u64>| -> anyhow::Result<Usage> {
-        let pipeline =
-            format!("trips: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }} }}");
-        project.write(
-            "ledger: sqlite://weir.db",
-            &paths::plugins(),
-            &pipeline,
-            &[],
-        )?;
-        let usage = project.run(Host::Weir)?;
-        let rows = rows()?;
-        ensure!(rows == records, "{rows} of {records} rows");
+impl<'a> Comparison<'a> {
+    fn fill_topic(bench: &'a Bench, kafka: &Kafka, records: &Records) -> anyhow::Result<Self> {
+        let count = (bench.arguments.records() / PART).max(100);
+        let topic = kafka.topic(1);
+        let file = make_file(bench, &records.shape, "json", count)?;
+        let lines = BufReader::new(File::open(&file)?).lines();
+        kafka.write(&topic, lines.map_while(Result::ok).map(Record::of));
+        std::fs::remove_file(&file)?;
+        Ok(Self {
+            bench,
+            topic,
+            count,
+            servers_cpu: RefCell::default(),
+        })
+    }
+
+    fn run(
+        &self,
+        targets: &Targets,
+        peers: &Peers,
+        records: &Records,
+    ) -> anyhow::Result<Vec<Runs>> {
+        let mut contestants = Vec::new();
+        for (name, new_table, ..) in SINKS {
+            contestants.push(Contestant::new(name, self.count, move || {
+                self.run_weir(name, &targets.kafka, &new_table(targets, records)?)
+            }));
+        }
+        contestants.push(Contestant::new(FLINK, self.count, || {
+            let table = targets.doris(records)?;
+            self.fill(FLINK, &table, || peers.flink(&self.topic, targets, &table))
+        }));
+        if let Some(schema) = records.connect_schema() {
+            contestants.push(Contestant::new(JDBC, self.count, move || {
+                let table = targets.postgres(records)?;
+                let job = || peers.jdbc(&self.topic, self.count, &schema, targets, &table);
+                self.fill(JDBC, &table, job)
+            }));
+        }
+        rehearse(&mut contestants)?;
+        self.servers_cpu.take();
+        rounds(self.bench.arguments.runs, contestants)
+    }
+
+    fn run_weir(&self, name: &'static str, kafka: &Kafka, table: &Table) -> anyhow::Result<Usage> {
+        let keys = format!("topics: [{}], format: json, follow: false", self.topic);
+        let (source, sink) = (kafka.source(&keys), &table.sink);
+        // A target remembers the labels and keys of a pipeline's name.
+        let pipeline = format!(
+            "{}: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }} }}",
+            table.name
+        );
+        let project = self.bench.project("wide-kafka");
+        let ledger = "ledger: sqlite://weir.db";
+        project.write(ledger, &paths::plugins(), &pipeline, &[])?;
+        self.fill(name, table, || project.run(Host::Weir))
+    }
+
+    /// Runs a job, and counts the rows of its table.
+    fn fill(
+        &self,
+        name: &'static str,
+        table: &Table,
+        job: impl FnOnce() -> anyhow::Result<Usage>,
+    ) -> anyhow::Result<Usage> {
+        let before = machine_cpu_seconds()?;
+        let usage = job()?;
+        let servers = (machine_cpu_seconds()? - before - usage.cpu).max(0.0);
+        let mut all = self.servers_cpu.borrow_mut();
+        all.entry(name).or_default().push(servers);
+        let rows = (table.count)()?;
+        ensure!(rows == self.count, "{name}: {rows} of {} rows", self.count);
         Ok(usage)
-    };
+    }
 
-    let coupled = Emulator::start_discarding(&bench.empty("coupled")?);
-    let decoupled = Emulator::start_discarding(&bench.empty("decoupled")?);
-    let dialect = serde_json::json!({ "dialect": "cloud" });
-    decoupled.client.change_settings(&dialect)?;
-    let tables = Cell::new(0);
-    let into_doris = |emulator: &Emulator, plugin: &str| {
-        let table = format!("trips_{}", tables.replace(tables.get() + 1));
-        emulator.client.create_table(&doris_table(&table))?;
-        let (fe, grants) = (emulator.fe(), emulator.grants());
-        let sink = format!(
-            "plugin: {plugin}, grant: {{ http: {grants} }}, config: {{ fe: ['{fe}'], database: \
-             {DATABASE}, table: {table}, user: root }}"
-        );
-        load(&sink, &|| {
-            Ok(emulator.client.table_counts(DATABASE, &table)?.rows)
-        })
-    };
-
-    let clickhouse = ClickHouse::start();
-    let into_clickhouse = |query: &str| {
-        let columns = columns(["Int32", "Float64", "DateTime64(6, 'UTC')", "String"]);
-        let columns = columns.map(|(name, kind)| format!("{name} Nullable({kind})"));
-        clickhouse.sql(&format!(
-            "CREATE OR REPLACE TABLE trips ({}) ENGINE = MergeTree ORDER BY tuple() SETTINGS \
-             non_replicated_deduplication_window = 10000",
-            Vec::from_iter(columns).join(", ")
-        ));
-        let sink = format!(
-            "plugin: clickhouse, grant: {{ http: ['{0}'] }}, config: {{ url: \
-             'http://{0}/{query}', table: trips, user: weir, password: {PASSWORD} }}",
-            clickhouse.address
-        );
-        load(&sink, &|| {
-            Ok(clickhouse
-                .sql("SELECT count() FROM trips")
-                .concat()
-                .parse()?)
-        })
-    };
-
-    let postgres = Database::default();
-    let into_postgres = || {
-        let columns = columns(["int", "double precision", "timestamp", "text"]);
-        let columns = Vec::from_iter(columns.map(|(name, kind)| format!("{name} {kind}")));
-        postgres.sql("drop table if exists trips");
-        let keys = postgres.table("trips", &columns.join(", "), "prepared");
-        load(&postgres.sink(&keys), &|| Ok(postgres.count("trips")))
-    };
-
-    let mut contestants = vec![
-        Contestant::new("Doris", records, || into_doris(&coupled, "doris")),
-        Contestant::new("decoupled Doris", records, || {
-            into_doris(&decoupled, "doris-decoupled")
-        }),
-        Contestant::new("ClickHouse", records, || into_clickhouse("")),
-        Contestant::new("ClickHouse, only JSON", records, || {
-            into_clickhouse("?input_format_with_types_use_header=1")
-        }),
-        Contestant::new("PostgreSQL", records, into_postgres),
-    ];
-    rehearse(&mut contestants)?;
-    let series = rounds(bench.arguments.runs, contestants)?;
-    let [doris, again, decoupled, binary, json, postgres] = series.as_slice() else {
-        bail!("six series were expected")
-    };
-    let compare = |runs, goal| Row::of(runs).against(runs, doris, Figure::Cpu, goal);
-    Ok(vec![
-        Row::of(doris),
-        compare(again, None),
-        compare(decoupled, Some(TO_DORIS)),
-        compare(binary, Some(TO_DORIS)),
-        compare(json, None),
-        compare(postgres, None),
-    ])
-}
-
-/// The name and the type of each column of the trips. `types` has a target's types for integers,
-/// floating-point numbers, timestamps and text.
-fn columns<T: Copy>(types: [T; 4]) -> impl Iterator<Item = (&'static str, T)> {
-    const NAMES: [&str; 4] = ["int", "double", "local_timestamp", "string"];
-    let columns = TRIPS
-        .columns
-        .split(", ")
-        .filter_map(|it| it.split_once(": "));
-    columns.filter_map(move |(name, kind)| {
-        let place = NAMES.iter().position(|known| *known == kind)?;
-        Some((name, types[place]))
-    })
-}
-
-fn doris_table(name: &str) -> doris_emulator::TableSpec {
-    use doris_emulator::ColumnType::{Datetime, Double, Int, String};
-    let columns = Vec::from_iter(columns([Int, Double, Datetime, String]));
-    weir_tests::emulator::nullable_table(DATABASE, name, &columns)
+    fn rows(&self, series: &[Runs], kind: &str) -> anyhow::Result<Vec<Row>> {
+        let find = |name: &str| series.iter().find(|runs| runs.what == name);
+        let doris = find(DORIS).context("the series for Doris is missing")?;
+        let mut rows = Vec::new();
+        for runs in series {
+            let sink = SINKS.iter().find(|(name, ..)| *name == runs.what);
+            let (other, goal) = sink
+                .and_then(|(.., other, goal)| Some((find(other)?, goal.map(Goal::AtMost))))
+                .unwrap_or((doris, None));
+            let mut row = Row::of(runs).against(runs, other, Figure::Cpu, goal);
+            row.what = format!("{kind}: {}", runs.what);
+            rows.push(row);
+            if let Some(seconds) = self.servers_cpu.borrow().get(runs.what.as_str()) {
+                let what = "  the target and the broker";
+                rows.push(Row::value(what, seconds.iter().copied(), "CPU-seconds"));
+            }
+        }
+        Ok(rows)
+    }
 }
