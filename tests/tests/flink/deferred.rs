@@ -1,6 +1,8 @@
 //! Deferred sinks deliver exactly once on a real cluster.
 
 use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use weir_tests::flink::commands::outcome;
 use weir_tests::host::says;
@@ -59,19 +61,31 @@ async fn a_bad_record_is_set_aside_alone_although_the_job_ends_between_the_halve
     let shared = shared_cluster();
     let cluster = &shared.0;
     let webhook = Webhook::start();
-    let refuses_bad = |otherwise: Reply| {
-        webhook.reply(move |_, request| match ids_of(request).contains(&BAD) {
-            true => Reply::status(400, "a bad record"),
-            false => otherwise.clone(),
+    // A barrier can cut the records, so a part without the bad record may come first.
+    let has_sent_a_half = Arc::new(AtomicBool::new(false));
+    let refuses_bad = |to_halves: Reply| {
+        let (has_sent_a_half, mut has_refused) = (has_sent_a_half.clone(), false);
+        webhook.reply(move |_, request| {
+            if ids_of(request).contains(&BAD) {
+                has_refused = true;
+                Reply::status(400, "a bad record")
+            } else if has_refused {
+                has_sent_a_half.store(true, Ordering::Relaxed);
+                to_halves.clone()
+            } else {
+                Reply::Accept
+            }
         });
     };
     refuses_bad(Reply::Hold);
     let job = DeferredJob::new(&format!("{}, {SET_ASIDE}", webhook.sink("split: true")), 1);
     job.feed(16);
     let first = job.submit(cluster, &[]).unwrap();
-    until(cluster, "a half is sent", || !ids_at(&webhook).is_empty());
+    until(cluster, "a half is sent", || {
+        has_sent_a_half.load(Ordering::Relaxed)
+    });
     let checkpoint = cluster.cancel(&first).unwrap().unwrap();
-    assert_eq!(job.files(".split.").len(), 1);
+    assert!(!job.files(".split.").is_empty());
 
     refuses_bad(Reply::Accept);
     webhook.release();
@@ -92,7 +106,9 @@ async fn a_restore_sends_nothing_that_is_marked_and_stops_without_mark_and_spool
     let webhook = Webhook::start();
     webhook.reply(|_, _| Reply::Hold);
     let job = DeferredJob::new(&webhook.sink(""), 1);
-    job.feed(10);
+    // A barrier could fall between two records. The restored job would then commit the second one,
+    // and a further restore would be refused.
+    job.feed(1);
     let first = job.submit(cluster, &[]).unwrap();
     until(cluster, "the part is sent", || !ids_at(&webhook).is_empty());
     let checkpoint = cluster.cancel(&first).unwrap().unwrap();
