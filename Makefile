@@ -84,10 +84,12 @@ docs: ## Build the manual as a site with a sidebar and search, and check its lin
 package: build steps flink docs ## Make a tarball and a Debian package: build/package
 	@scripts/package.sh
 
-# The tarball's name has the version, so this fails on a tag that names another.
+# The tarballs' names have the version, so this fails on a tag that names another, and if a processor is missing.
 .PHONY: draft-release
 draft-release:
-	@gh release create "$$TAG" --draft --verify-tag --notes 'See CHANGELOG.md.' build/package/{"weir-$${TAG#v}"-*.tar.gz,*.deb,SHA256SUMS}
+	@scripts/downloads.sh build/package "$${TAG#v}"
+	@gh release create "$$TAG" --draft --verify-tag --notes 'See CHANGELOG.md.' \
+		build/package/{"weir-$${TAG#v}"-{{x86_64,aarch64}-linux.tar.gz,image.tar},"weir_$${TAG#v}"_{amd64,arm64}.deb,SHA256SUMS}
 
 .PHONY: demo
 demo: setup objects ## Run the main job end to end, kill the host during the run, and verify the output's content
@@ -224,6 +226,8 @@ for-servers-long: servers sdk-tools compiled-steps install-flink flink-dev
 for-libraries-long: compiled-libraries install-broker install-kafka install-mongodb install-meilisearch
 for-new-sinks-long for-released-sinks-long: sdk-tools
 for-outages-long: servers compiled-steps
+for-arm64-long: for-tests install-parquet
+	@scripts/arm64.sh file build/plugins/{file,http}.wasm
 
 .PHONY: servers compiled-steps compiled-libraries
 servers: $(addprefix install-,postgres mysql s3 parquet iceberg clickhouse kafka debezium confluent registry)
@@ -234,7 +238,7 @@ compiled-steps: dev steps
 compiled-libraries: guests for-languages
 	@$(call COMPILE_TEST_GUESTS,libraries)
 
-.PHONY: test-long test-all release-check list-suites list-long-suites
+.PHONY: test-long test-all release-check list-suites list-long-suites list-arm64-suites
 # `make test-long PART=N` is another name for these suites.
 PART_1 := crashes-long
 PART_2 := sink-crashes-long verify-long
@@ -243,7 +247,7 @@ PART_4 := faults-long
 PART_5 := servers-long
 PART_6 = release $(if $(filter 0,$(shell id -u)),install install-from-git)
 PART_7 := libraries-long new-sinks-long released-sinks-long
-PART_8 := outages-long
+PART_8 := outages-long arm64-long
 test-long:
 	@$(MAKE) $(addprefix test-,$(or $(PART_$(PART)),$(error make one of these: $(addprefix test-,$(LONG_SUITES)))))
 test-all: setup ## Run each suite and lint that has not passed on this tree, the long ones too; it goes on where it stopped
@@ -256,6 +260,9 @@ list-suites: ## Print the targets of the short suites and the lints, as JSON
 	@$(AS_JSON) test $(LINTS) $(addprefix test-,$(filter-out $(LONG_SUITES),$(SUITES)))
 list-long-suites: ## Print the targets of the long suites, as JSON
 	@$(AS_JSON) $(addprefix test-,$(LONG_SUITES))
+# What a release runs on an arm64 machine, which also makes the packages for it.
+list-arm64-suites:
+	@$(AS_JSON) test test-install
 
 .PHONY: crash
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table

@@ -8,6 +8,10 @@ on:
         description: The target that prints the list
         required: true
         type: string
+      runner:
+        description: The machine that runs the targets
+        default: ubuntu-24.04
+        type: string
 
 permissions:
   contents: read
@@ -31,7 +35,7 @@ jobs:
       fail-fast: false
       matrix:
         target: ${{ fromJSON(needs.list.outputs.targets) }}
-    runs-on: ubuntu-24.04
+    runs-on: ${{ inputs.runner }}
     timeout-minutes: 180
     # Some servers come from Debian's packages, and some tests mount file systems.
     container:
@@ -46,8 +50,8 @@ jobs:
         uses: actions/cache/restore@v4
         with:
           path: /var/cache/weir/target
-          key: objects-${{ hashFiles('**/Cargo.lock') }}
-          restore-keys: objects-
+          key: objects-${{ runner.arch }}-${{ hashFiles('**/Cargo.lock') }}
+          restore-keys: objects-${{ runner.arch }}-
       - run: make setup-container
       - run: make "$TARGET"
       # This job builds the host, the sinks and VRL, which the others need too.
@@ -59,9 +63,8 @@ jobs:
       - if: matrix.target == 'test-install'
         uses: actions/upload-artifact@v4
         with:
-          name: packages
+          name: packages-${{ runner.arch }}
           if-no-files-found: error
           path: |
             build/package/*.tar.gz
             build/package/*.deb
-            build/package/SHA256SUMS

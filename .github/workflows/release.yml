@@ -1,4 +1,5 @@
-# Runs every suite on a tag. Then it drafts a release, with the packages that `make test-install` has tested.
+# Runs every suite on a tag. Then it drafts a release, with the packages that `make test-install` has tested on x86-64 and
+# on arm64, and an image that contains their files.
 name: release
 
 on:
@@ -19,8 +20,14 @@ jobs:
     with:
       list: list-long-suites
 
+  arm64-suites:
+    uses: ./.github/workflows/make.yml
+    with:
+      list: list-arm64-suites
+      runner: ubuntu-24.04-arm
+
   draft:
-    needs: [suites, long-suites]
+    needs: [suites, long-suites, arm64-suites]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -28,8 +35,10 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v4
         with:
-          name: packages
+          pattern: packages-*
+          merge-multiple: true
           path: build/package
+      - run: sudo apt-get update && sudo apt-get install -y buildah qemu-user-static
       - run: make draft-release
         env:
           GH_TOKEN: ${{ github.token }}

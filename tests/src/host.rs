@@ -36,6 +36,11 @@ impl Host {
         Self::spawn("weir", config, arguments, &[], config.with_extension("log"))
     }
 
+    /// The same with another of the [binaries](crate::paths::binary).
+    pub fn start_binary(name: &str, config: &Path) -> Self {
+        Self::spawn(name, config, &[], &[], config.with_extension("log"))
+    }
+
     /// Starts the host with fault points, which ends itself at one: its name, and after a colon at
     /// which pass. A signal ends the process then.
     pub fn start_to_crash(config: &Path, point: &str) -> Self {

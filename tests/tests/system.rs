@@ -8,6 +8,7 @@
     reason = "a test that cannot go on must say so and end"
 )]
 
+mod arm64;
 mod changes;
 mod conformance;
 mod deferred;
