@@ -16,7 +16,8 @@ const ARM64: &str = "weir-arm64";
 const ORDERS: u64 = 20_000;
 const SHORT_EPOCHS: &str = "checkpoint: { records: 500 }";
 
-/// Orders with one second between them, with text and decimals.
+/// Returns the input, with one order for each second. `line` formats an order from its id, its time,
+/// its product and its price.
 fn orders(line: impl Fn(u64, &str, &str, &str) -> String) -> String {
     let mut text = String::new();
     for id in 0..ORDERS {

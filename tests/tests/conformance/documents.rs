@@ -66,7 +66,8 @@ impl Documents {
         Self { address, accepting }
     }
 
-    /// The key `read` of a verification. The command fails if it gets no answer.
+    /// The option `read` for `verify.yaml`: a command that prints all rows, and fails if this server
+    /// does not respond.
     pub(crate) fn read(&self) -> String {
         format!(
             "read: [bash, -c, 'exec 3<>/dev/tcp/127.0.0.1/{} && echo all >&3 && grep -a ^ <&3']",

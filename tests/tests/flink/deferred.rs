@@ -85,7 +85,7 @@ async fn a_bad_record_is_set_aside_alone_although_the_job_ends_between_the_halve
         has_sent_a_half.load(Ordering::Relaxed)
     });
     let checkpoint = cluster.cancel(&first).unwrap().unwrap();
-    assert!(!job.files(".split.").is_empty());
+    assert_eq!(job.files(".split.").len(), 1);
 
     refuses_bad(Reply::Accept);
     webhook.release();

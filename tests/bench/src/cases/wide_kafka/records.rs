@@ -66,7 +66,7 @@ impl Records {
         columns
     }
 
-    /// The same as a list for `CREATE TABLE`.
+    /// The definitions of the columns for `CREATE TABLE`, with a target's `types`.
     pub(super) fn definitions(&self, types: [&str; 5]) -> String {
         let columns = self.columns(types).into_iter();
         Vec::from_iter(columns.map(|(name, sql)| format!("{name} {sql}"))).join(", ")
