@@ -6,7 +6,8 @@
 # RELEASED is a checkout of that commit, after `make for-tests steps flink-dev`. Needs sqlite3, pg_dump and jq.
 # NAME is `sinks`, or that of a pipeline NAME.yaml. expected/ in an archive holds what 0.4.0 itself made of the rest.
 set -euo pipefail
-version=0.4.0
+# The scripts of later versions source this one.
+version=${version:-0.4.0}
 # shellcheck source=tests/data/common.sh
 . "$(dirname "$0")/../common.sh"
 broker='' store=''

@@ -20,17 +20,17 @@ fn port(address: &str) -> &str {
 }
 
 /// The ledger is on `server`, or else in SQLite.
-fn unpack(name: &str, server: Option<&Server>, port: &str) -> Left {
+pub(super) fn unpack(version: &str, name: &str, server: Option<&Server>, port: &str) -> Left {
     let Some(server) = server else {
         return Left::unpack(
-            VERSION,
+            version,
             name,
             &[("PORT", port), ("LEDGER", "sqlite://weir.db")],
         );
     };
     let ledger = format!("{}&schema=upgraded", server.url());
     let left = Left::unpack(
-        VERSION,
+        version,
         &format!("{name}-postgres"),
         &[("PORT", port), ("LEDGER", &ledger)],
     );
@@ -67,9 +67,9 @@ fn records(requests: &BTreeMap<String, String>) -> Vec<&str> {
 }
 
 /// The target would now take the whole part. That would double the piece that it has stored.
-async fn finish_split(server: Option<&Server>, loses_spools: bool) {
+pub(super) async fn finish_split(version: &str, server: Option<&Server>, loses_spools: bool) {
     let webhook = Webhook::start();
-    let left = unpack("split", server, port(&webhook.address));
+    let left = unpack(version, "split", server, port(&webhook.address));
     assert!(
         left.requests("sent")
             .values()
@@ -108,8 +108,8 @@ pub(crate) async fn finish_spool_with_schemas(plugins: &Path) {
     assert_eq!(left.visible("out"), left.input());
 }
 
-async fn finish_replay(server: Option<&Server>) {
-    let left = unpack("replay", server, "");
+pub(super) async fn finish_replay(version: &str, server: Option<&Server>) {
+    let left = unpack(version, "replay", server, "");
     assert!(
         (501..600).contains(&left.visible("out").len()),
         "the replay is not half done"
@@ -131,22 +131,22 @@ async fn finish_replay(server: Option<&Server>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_split_part_stays_split() {
-    finish_split(None, false).await;
+    finish_split(VERSION, None, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repair_keeps_that_split() {
-    finish_split(None, true).await;
+    finish_split(VERSION, None, true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_half_done_replay_delivers_each_letter_once() {
-    finish_replay(None).await;
+    finish_replay(VERSION, None).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn letters_that_no_ledger_knows_are_replayed_by_their_columns() {
-    let left = unpack("replay", None, "");
+    let left = unpack(VERSION, "replay", None, "");
     let fresh = Project::default();
     for folder in ["in", "out"] {
         fresh.folder(folder);
@@ -167,12 +167,12 @@ mod on_postgres {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_split_part_stays_split() {
-        finish_split(Some(&Server::start()), false).await;
+        finish_split(VERSION, Some(&Server::start()), false).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_half_done_replay_delivers_each_letter_once() {
-        finish_replay(Some(&Server::start())).await;
+        finish_replay(VERSION, Some(&Server::start())).await;
     }
 }
 
