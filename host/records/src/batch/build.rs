@@ -184,6 +184,13 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
+    /// Creates a builder that takes values of `bytes` bytes in total without a reallocation.
+    pub fn with_capacity(bytes: usize) -> Self {
+        let mut builder = Self::default();
+        builder.values.bytes.reserve_exact(bytes);
+        builder
+    }
+
     /// Whether another record fits. The first always does.
     pub fn has_room(&self, value: Option<&[u8]>, limits: &BatchLimits) -> bool {
         let bytes = self.values.bytes()

@@ -7,6 +7,8 @@
 //! values' lengths, and the XXH3 of its values with a line feed after each. A length has four
 //! bytes, and is all ones for a null. Other numbers have eight. All are little-endian.
 
+use std::hash::Hasher as _;
+
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 use twox_hash::XxHash3_64;
@@ -14,6 +16,10 @@ use weir_protocol::{PipelineId, SinkId};
 use weir_records::Batch;
 
 use super::parts::{is_text, runs};
+
+/// Values are copied together and hashed in pieces of this size, which stay in the CPU's cache. The
+/// size does not affect the hash.
+const HASHED_AT_ONCE_BYTES: usize = 16 * 1024;
 
 /// Derives the idempotency keys for the parts of one sink.
 #[derive(Clone, Debug)]
@@ -79,12 +85,18 @@ fn hash_of_values(run: &Batch) -> u64 {
     if is_text(run) {
         return XxHash3_64::oneshot(&run.bytes);
     }
-    let mut text = Vec::with_capacity(run.bytes.len() + run.count as usize);
+    let mut hash = XxHash3_64::new();
+    let mut text = Vec::new();
     for value in run.values() {
         text.extend_from_slice(value.unwrap_or_default());
         text.push(b'\n');
+        if text.len() >= HASHED_AT_ONCE_BYTES {
+            hash.write(&text);
+            text.clear();
+        }
     }
-    XxHash3_64::oneshot(&text)
+    hash.write(&text);
+    hash.finish()
 }
 
 /// Formats the first 128 bits of a hash as a UUID, with the version and the variant of RFC 9562.

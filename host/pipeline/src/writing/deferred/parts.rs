@@ -216,7 +216,7 @@ fn join_records(first: &Batch, run: &[Batch]) -> Batch {
         timestamp: UNKNOWN_TIMESTAMP,
         headers: Vec::new(),
     };
-    let mut joined = BatchBuilder::default();
+    let mut joined = BatchBuilder::with_capacity(run.iter().map(|piece| piece.bytes.len()).sum());
     for piece in run {
         for index in 0..piece.count {
             let metadata = piece.metadata(index);

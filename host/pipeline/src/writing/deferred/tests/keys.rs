@@ -33,6 +33,12 @@ fn the_framing_does_not_change_a_key() {
         key(&[text("a", 3, &["x", "", "yz"])]),
         key(&[bare("a", 3, &[Some("x"), Some(""), Some("yz")])])
     );
+    // These values are hashed in several pieces if they have no line feeds.
+    let long = "0123456789".repeat(10);
+    assert_eq!(
+        key(&[text("a", 0, &vec![long.as_str(); 1000])]),
+        key(&[bare("a", 0, &vec![Some(long.as_str()); 1000])])
+    );
 }
 
 /// The target drops a part whose key it knows. After a restore of the ledger, the same epoch can
