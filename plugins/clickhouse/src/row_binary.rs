@@ -8,7 +8,7 @@ mod encoding;
 
 use std::collections::BTreeMap;
 
-use weir_sdk::formats::json::{self, Cursor};
+use weir_sdk::formats::json::{self, Cursor, Layout};
 use weir_sdk::table::model::Column;
 
 use encoding::{Encoding, write_length, write_text};
@@ -66,6 +66,9 @@ pub(crate) struct BinaryInsert<'a> {
     header: Vec<&'a BinaryColumn>,
     /// For each column of the table, its place in the header.
     header_places: Vec<Option<usize>>,
+    /// The text around the first record's values, as far as they are those of the header's first
+    /// columns. A record with the same text needs no look-up of those names.
+    layout: Layout<&'a Encoding>,
     body: Vec<u8>,
     relies_on_columns: bool,
 }
@@ -86,6 +89,7 @@ impl<'a> BinaryInsert<'a> {
             may_drop,
             header: Vec::new(),
             header_places: vec![None; table.columns.len()],
+            layout: Layout::default(),
             body: Vec::new(),
             relies_on_columns: false,
         }
@@ -96,6 +100,7 @@ impl<'a> BinaryInsert<'a> {
         let text = json::utf8(record).ok()?;
         if self.header.is_empty() {
             self.write_header(record)?;
+            self.learn_layout(record)?;
         }
         let start = self.body.len();
         if self.add_in_order(text).is_some() {
@@ -154,12 +159,46 @@ impl<'a> BinaryInsert<'a> {
         Some(())
     }
 
+    fn learn_layout(&mut self, first_record: &[u8]) -> Option<()> {
+        let mut values = Vec::new();
+        for ((name, written), column) in json::members(first_record).ok()?.zip(&self.header) {
+            let Some(encoding) = column.encoding.as_ref().filter(|_| column.name == name) else {
+                break;
+            };
+            let start = written.as_ptr().addr() - first_record.as_ptr().addr();
+            values.push((start..start + written.len(), encoding));
+        }
+        let end = values.last().map_or(0, |(place, _)| place.end);
+        self.layout.learn(first_record.get(..end)?, values);
+        Some(())
+    }
+
+    /// Writes values for as long as the record has the layout. Returns their number, and the end of
+    /// the last one.
+    #[inline(never)]
+    fn add_by_layout(&mut self, record: &str) -> Option<(usize, usize)> {
+        let (mut count, mut end) = (0, Some(0));
+        self.layout.walk(record.as_bytes(), 0, |start, encoding| {
+            // White space before a value ends the layout, because `write` does not skip it.
+            record
+                .as_bytes()
+                .get(start)
+                .filter(|first| **first > b' ')?;
+            end = encoding.write(record, start, &mut self.body);
+            count += 1;
+            end
+        });
+        Some((count, end?))
+    }
+
     /// Writes each value as soon as it is read. Fails if the fields are not in the header's order.
     fn add_in_order(&mut self, record: &str) -> Option<()> {
-        let mut cursor = Cursor::new(record);
-        (cursor.peek()? == b'{').then_some(())?;
-        cursor.enter();
-        let mut next = 0;
+        let (mut next, passed) = self.add_by_layout(record)?;
+        let mut cursor = Cursor::at(record, passed);
+        if next == 0 {
+            (cursor.peek()? == b'{').then_some(())?;
+            cursor.enter();
+        }
         while cursor.has_more(b'}')? {
             let expected = self.header.get(next);
             if !expected.is_some_and(|column| cursor.pass_label(&column.label)) {
@@ -172,7 +211,8 @@ impl<'a> BinaryInsert<'a> {
                 next = place;
             }
             let encoding = self.header.get(next)?.encoding.as_ref()?;
-            encoding.write(&mut cursor, &mut self.body)?;
+            let end = encoding.write(record, cursor.passed(), &mut self.body)?;
+            cursor = Cursor::at(record, end);
             next += 1;
         }
         (cursor.passed() == record.len()).then_some(())?;
@@ -191,7 +231,7 @@ impl<'a> BinaryInsert<'a> {
             match value {
                 Some(written) => {
                     let encoding = self.header.get(place)?.encoding.as_ref()?;
-                    encoding.write(&mut Cursor::new(written), &mut self.body)?;
+                    encoding.write(written, 0, &mut self.body)?;
                 }
                 None => self.write_missing(place)?,
             }

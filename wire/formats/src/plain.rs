@@ -37,7 +37,42 @@ pub fn printed(double: f64, buffer: &mut [u8; 32]) -> &[u8] {
     buffer.split_at(buffer.len() - unused).0
 }
 
-struct Plain {
+/// Finds and reads the JSON number that begins at `at` in one step, and returns it with its end.
+/// This takes only a number of up to seven characters after its sign, without an exponent, and only
+/// if eight bytes follow the sign.
+#[inline(always)]
+pub fn short_json_number(json: &[u8], at: usize) -> Option<(Plain, usize)> {
+    let is_negative = *json.get(at)? == b'-';
+    let start = at + usize::from(is_negative);
+    let word = u64::from_le_bytes(*json.get(start..)?.first_chunk()?) ^ each(b'0');
+    let byte_at = |place: usize| word.wrapping_shr(8 * place as u32) as u8 ^ b'0';
+    let first_of = |marks: u64| marks.trailing_zeros() as usize / 8;
+
+    // The steps have no branches, because the processor cannot foresee the length of a number.
+    let others = non_digits(word);
+    let whole = first_of(others);
+    let point = usize::from(byte_at(whole) == b'.');
+    let length = first_of(others & others.wrapping_sub(point as u64));
+    let decimals = length.wrapping_sub(whole + point);
+    let has_leading_zero = (whole > 1) & (byte_at(0) == b'0');
+    let has_exponent = byte_at(length).eq_ignore_ascii_case(&b'e');
+    if (length == 8) | (whole == 0) | (decimals < point) | has_leading_zero | has_exponent {
+        return None;
+    }
+    let fraction = u64::MAX << (8 * whole);
+    let without_point = word & !fraction | (word >> 8) & fraction;
+    let number = Plain {
+        is_negative,
+        digits: join_digits(without_point << (8 * (8 - whole - decimals))),
+        whole,
+        decimals,
+    };
+    Some((number, start + length))
+}
+
+/// A number without an exponent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Plain {
     is_negative: bool,
     /// Without the point. It is wrong if there are more than [`U64_DIGITS`].
     digits: u64,
@@ -64,8 +99,9 @@ impl Plain {
         })
     }
 
+    /// The number in units of the last of `scale` decimals, if that needs no rounding.
     #[inline(always)]
-    fn units(self, scale: usize) -> Option<i64> {
+    pub fn units(self, scale: usize) -> Option<i64> {
         if self.decimals > scale || self.whole + scale > U64_DIGITS {
             return None;
         }
@@ -73,9 +109,9 @@ impl Plain {
         Some(if self.is_negative { -units } else { units })
     }
 
-    /// Both parts of the division are exact, so it rounds only once.
+    /// The nearest double. Both parts of the division are exact, so it rounds only once.
     #[inline(always)]
-    fn double(self) -> Option<f64> {
+    pub fn double(self) -> Option<f64> {
         if self.whole + self.decimals > DOUBLE_DIGITS {
             return None;
         }
@@ -101,7 +137,6 @@ fn read_bytes(text: &[u8]) -> Option<(u64, Option<usize>)> {
 /// The same for one to eight bytes, without a loop, whose end the processor cannot foresee.
 #[inline(always)]
 fn read_word(text: &[u8]) -> Option<(u64, Option<usize>)> {
-    let each = |byte: u8| u64::from_le_bytes([byte; 8]);
     // Each byte of the word is a digit's value. The last is the highest, and zeros come before the
     // first.
     let before = u64::BITS as usize - 8 * text.len();
@@ -115,10 +150,7 @@ fn read_word(text: &[u8]) -> Option<(u64, Option<usize>)> {
             place(0)? | place(text.len() / 2)? | place(text.len() - 1)?
         }
     } ^ each(b'0') << before;
-    let (others, mut decimals) = (
-        (word | word.wrapping_add(each(0x80 - 10))) & each(0x80),
-        None,
-    );
+    let (others, mut decimals) = (non_digits(word), None);
     if others != 0 {
         let point = others.trailing_zeros() - 7;
         if !others.is_power_of_two() || (word >> point) as u8 != b'.' ^ b'0' {
@@ -130,10 +162,28 @@ fn read_word(text: &[u8]) -> Option<(u64, Option<usize>)> {
             Some(7 - point as usize / 8),
         );
     }
+    Some((join_digits(word), decimals))
+}
+
+/// A word with this byte in each place.
+#[inline(always)]
+fn each(byte: u8) -> u64 {
+    u64::from_le_bytes([byte; 8])
+}
+
+/// Sets the top bit of each byte that is above 9. A byte above 137 may also mark the next ones.
+#[inline(always)]
+fn non_digits(word: u64) -> u64 {
+    (word | word.wrapping_add(each(0x80 - 10))) & each(0x80)
+}
+
+/// Joins eight digits into one number. Each byte is a digit's value, and the last is the highest.
+#[inline(always)]
+fn join_digits(word: u64) -> u64 {
     // Each step joins two neighbours.
     let pairs = (word * 10 + (word >> 8)) & 0x00ff_00ff_00ff_00ff;
     let fours = (pairs * 100 + (pairs >> 16)) & 0x0000_ffff_0000_ffff;
-    Some(((fours & 0xffff) * 10_000 + (fours >> 32), decimals))
+    (fours & 0xffff) * 10_000 + (fours >> 32)
 }
 
 #[cfg(test)]
@@ -162,6 +212,29 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_short_json_number_reads_as_the_json_scanner_and_the_parser_read_it() {
+        const LETTERS: &[u8] = b"019.-e,\xff";
+        let mut taken = 0;
+        for (before, after) in [("", ",1234567"), ("-1", "45}     "), ("123", "E5,     ")] {
+            for choice in 0..LETTERS.len().pow(5) {
+                let letter = |place| LETTERS.get(choice / LETTERS.len().pow(place) % LETTERS.len());
+                let middle = Vec::from_iter((0..5).filter_map(letter).copied());
+                let json = [b":", before.as_bytes(), &middle, after.as_bytes()].concat();
+                let expected = crate::json::quick::value(&json, 1).and_then(|(end, _)| {
+                    let number = Plain::parse(json.get(1..end)?)?;
+                    let is_short = end - 1 - usize::from(number.is_negative) < 8;
+                    is_short.then_some((number, end))
+                });
+                let found = short_json_number(&json, 1);
+                assert_eq!(found, expected, "{}", json.escape_ascii());
+                taken += usize::from(found.is_some());
+            }
+        }
+        assert!(taken > 10_000, "{taken}");
+        assert_eq!(short_json_number(b"1}", 0), None);
     }
 
     #[test]

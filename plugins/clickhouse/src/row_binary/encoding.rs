@@ -22,6 +22,7 @@ const DATE32_DAYS: RangeInclusive<i32> = -25_567..=120_529;
 /// `DateTime64` holds: the years 1901 to 2261.
 const DATE_TIME_SECONDS: RangeInclusive<i64> = 86_400..=4_290_000_000;
 const DATE_TIME64_SECONDS: RangeInclusive<i64> = -2_177_452_800..=9_214_646_399;
+const MICROS_PER_SECOND: i64 = 1_000_000;
 
 pub(super) enum Encoding {
     Nullable(Box<Encoding>),
@@ -55,11 +56,18 @@ pub(super) struct Integer {
 
 pub(super) struct Time {
     scalar: Scalar,
-    ticks_per_second: i64,
-    seconds: RangeInclusive<i64>,
+    resolution: Resolution,
+    ticks: RangeInclusive<i64>,
     bytes: usize,
     /// Whether a time without a zone means UTC in this column.
     is_utc: bool,
+}
+
+/// How the ticks of a time column relate to microseconds.
+#[derive(Clone, Copy)]
+enum Resolution {
+    TicksPerMicro(i64),
+    MicrosPerTick(i64),
 }
 
 impl Encoding {
@@ -100,24 +108,44 @@ impl Encoding {
         })
     }
 
-    /// Reads the next value, and appends it. After `None`, the cursor and `out` are of no use.
-    #[inline]
-    pub(super) fn write(&self, cursor: &mut Cursor<'_>, out: &mut Vec<u8>) -> Option<()> {
+    /// Appends the JSON value that begins at `start`, and returns its end. After `None`, `out` is of
+    /// no use.
+    #[inline(always)]
+    pub(super) fn write(&self, json: &str, start: usize, out: &mut Vec<u8>) -> Option<usize> {
+        let bytes = json.as_bytes();
         let mut encoding = self;
         if let Self::Nullable(inner) = self {
-            if cursor.peek()? == b'n' {
+            if bytes.get(start..)?.first_chunk() == Some(b"null") {
                 out.push(NULL);
-                return cursor.value().map(drop);
+                return Some(start + "null".len());
             }
             out.push(NOT_NULL);
             encoding = inner;
         }
-        match encoding {
-            Self::Array(item) => write_items(item, *b"[]", cursor, out),
-            Self::Map(value) => write_items(value, *b"{}", cursor, out),
+        if matches!(encoding, Self::Float64 | Self::Integer(_))
+            && let Some((number, end)) = plain::short_json_number(bytes, start)
+        {
+            let Self::Integer(integer) = encoding else {
+                out.extend(number.double()?.to_le_bytes());
+                return Some(end);
+            };
+            if let Some(units) = number.units(integer.scale) {
+                return integer.write_units(units.into(), out).map(|()| end);
+            }
+        }
+        encoding.write_other(json, start, out)
+    }
+
+    /// Appends a value that is neither null nor a short number.
+    #[inline(never)]
+    fn write_other(&self, json: &str, start: usize, out: &mut Vec<u8>) -> Option<usize> {
+        match self {
+            Self::Array(item) => write_items(item, *b"[]", json, start, out),
+            Self::Map(value) => write_items(value, *b"{}", json, start, out),
             scalar => {
-                let (written, is_plain) = cursor.value()?;
-                scalar.write_scalar(written, is_plain, out)
+                let (end, is_plain) = quick::value(json.as_bytes(), start)?;
+                scalar.write_scalar(json.get(start..end)?, is_plain, out)?;
+                Some(end)
             }
         }
     }
@@ -132,11 +160,11 @@ impl Encoding {
             (Self::Float64, [b'-' | b'0'..=b'9', ..]) => {
                 let short = is_plain.then(|| plain::double(bytes)).flatten();
                 let double = short.or_else(|| number::float(bytes, f64::DIGITS, false).ok())?;
-                out.extend_from_slice(&double.to_le_bytes());
+                out.extend(double.to_le_bytes());
             }
             (Self::Float32, [b'-' | b'0'..=b'9', ..]) => {
                 let float: f32 = number::float(bytes, f32::DIGITS, false).ok()?;
-                out.extend_from_slice(&float.to_le_bytes());
+                out.extend(float.to_le_bytes());
             }
             (Self::Bool, [first @ (b't' | b'f'), ..]) => out.push(u8::from(*first == b't')),
             (Self::Time(time), _) => time.write(bytes, out)?,
@@ -185,9 +213,14 @@ impl Integer {
             [b'"', text @ .., b'"'] if self.takes_in_quotes(text) => text,
             _ => return None,
         };
-        let units = number::units(number, self.scale, false).ok()?;
-        let fits = self.range.contains(&units);
-        fits.then(|| write_integer(units, self.bytes, out))
+        self.write_units(number::units(number, self.scale, false).ok()?, out)
+    }
+
+    #[inline(always)]
+    fn write_units(&self, units: i128, out: &mut Vec<u8>) -> Option<()> {
+        self.range.contains(&units).then_some(())?;
+        write_integer(units, self.bytes, out);
+        Some(())
     }
 
     /// Whether a string holds a number as JSON would write it, and loses nothing as a number.
@@ -209,10 +242,15 @@ impl Time {
             true => (DATE_TIME64_SECONDS, 8),
             false => (DATE_TIME_SECONDS, 4),
         };
+        let ticks_per_second = 10_i64.pow(decimals as u32);
+        let resolution = match ticks_per_second {
+            ..MICROS_PER_SECOND => Resolution::MicrosPerTick(MICROS_PER_SECOND / ticks_per_second),
+            _ => Resolution::TicksPerMicro(ticks_per_second / MICROS_PER_SECOND),
+        };
         Some(Self {
             scalar,
-            ticks_per_second: 10_i64.pow(decimals as u32),
-            seconds,
+            resolution,
+            ticks: seconds.start() * ticks_per_second..=(seconds.end() + 1) * ticks_per_second - 1,
             bytes,
             is_utc,
         })
@@ -228,23 +266,20 @@ impl Time {
             }
             _ => return None,
         };
-        let fits = self
-            .seconds
-            .contains(&ticks.div_euclid(self.ticks_per_second));
+        let fits = self.ticks.contains(&ticks);
         fits.then(|| write_integer(ticks.into(), self.bytes, out))
     }
 
     #[inline]
     fn ticks_of_text(&self, text: &[u8]) -> Option<i64> {
-        const MICROS_PER_SECOND: i64 = 1_000_000;
         let (on_the_clock, zone) = iso_micros(text)?;
         let offset_minutes = zone.map(|zone| zone.minutes).or(self.is_utc.then_some(0))?;
         let micros = on_the_clock - offset_minutes * 60 * MICROS_PER_SECOND;
-        if self.ticks_per_second >= MICROS_PER_SECOND {
-            return micros.checked_mul(self.ticks_per_second / MICROS_PER_SECOND);
+        match self.resolution {
+            Resolution::TicksPerMicro(1) => Some(micros),
+            Resolution::TicksPerMicro(factor) => micros.checked_mul(factor),
+            Resolution::MicrosPerTick(divisor) => (micros % divisor == 0).then(|| micros / divisor),
         }
-        let micros_per_tick = MICROS_PER_SECOND / self.ticks_per_second;
-        (micros % micros_per_tick == 0).then(|| micros / micros_per_tick)
     }
 }
 
@@ -255,12 +290,16 @@ fn enum_value(declaration: &str) -> Option<(String, i16)> {
 }
 
 /// Writes a JSON list as an array, or an object as a map: the number of items, and then each item.
+/// Returns the end of the list or the object, with any white space after it.
+#[inline(never)]
 fn write_items(
     item: &Encoding,
     [opening, closing]: [u8; 2],
-    cursor: &mut Cursor<'_>,
+    json: &str,
+    start: usize,
     out: &mut Vec<u8>,
-) -> Option<()> {
+) -> Option<usize> {
+    let mut cursor = Cursor::at(json, start);
     (cursor.peek()? == opening).then_some(())?;
     cursor.enter();
     // One byte is enough for the usual number of items.
@@ -272,7 +311,7 @@ fn write_items(
             let (key, has_escapes) = cursor.written_name()?;
             write_string(key, has_escapes, out)?;
         }
-        item.write(cursor, out)?;
+        cursor = Cursor::at(json, item.write(json, cursor.passed(), out)?);
         count += 1;
     }
     if count < 0x80 {
@@ -282,7 +321,7 @@ fn write_items(
         write_length(count, &mut length);
         out.splice(place_of_count..=place_of_count, length);
     }
-    Some(())
+    Some(cursor.passed())
 }
 
 /// `inside` is a JSON string without its quotes.
@@ -311,11 +350,11 @@ fn write_uuid(text: &[u8], out: &mut Vec<u8>) -> Option<()> {
 }
 
 /// Appends an integer in little-endian order. `bytes` is the width of the column's type.
-#[inline]
+#[inline(always)]
 fn write_integer(integer: i128, bytes: usize, out: &mut Vec<u8>) {
     // Copying a fixed size is much faster in WebAssembly.
     let end = out.len() + bytes;
-    out.extend_from_slice(&integer.to_le_bytes());
+    out.extend(integer.to_le_bytes());
     out.truncate(end);
 }
 

@@ -139,6 +139,36 @@ async fn ordinary_values_go_as_row_binary_and_are_stored_as_from_json() {
     assert!(loaded.formats.iter().all(|format| format == BINARY));
 }
 
+/// The encoder compares a record's names with those of the part's first record, and must go on from
+/// the first difference.
+#[tokio::test(flavor = "multi_thread")]
+async fn records_that_differ_from_the_first_one_at_any_place_are_stored_as_from_json() {
+    let mut random = Rng::with_seed(86);
+    let mut fields = |id: usize| {
+        let values = COLUMNS.iter().map(|(_, ordinary, _)| ordinary).zip(0..);
+        let values = values.map(|(it, place)| format!(r#""c{place}":{}"#, value(&mut random, it)));
+        Vec::from_iter([format!(r#""id":{id}"#)].into_iter().chain(values))
+    };
+    let changes: [fn(&mut Vec<String>, usize); 5] = [
+        |_, _| {},
+        |fields, place| fields[place] = fields[place].replacen(':', ": ", 1),
+        |fields, place| fields[place].push(' '),
+        |fields, place| fields.swap(place - 1, place),
+        |fields, place| fields[place] = fields[place].replacen('c', r"\u0063", 1),
+    ];
+    let mut records = Vec::new();
+    for change in changes {
+        for place in 1..=COLUMNS.len() {
+            let mut fields = fields(records.len());
+            change(&mut fields, place);
+            records.push(format!("{{{}}}\n", fields.join(",")));
+        }
+    }
+    let loaded = load_and_compare(&records, "max_records: 1000").await;
+    assert_eq!(loaded.refused, [0; 0]);
+    assert!(loaded.formats.iter().all(|format| format == BINARY));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn each_odd_value_is_stored_or_refused_as_in_json() {
     let mut random = Rng::with_seed(86);
