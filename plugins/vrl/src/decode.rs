@@ -14,6 +14,8 @@ use crate::uses::Uses;
 use crate::{nesting, numbers};
 
 pub(crate) const NOT_UNICODE: &str = "the text is not valid Unicode";
+/// The deepest nesting that is decoded without the full parser.
+const USUAL_LEVELS: usize = 16;
 
 /// The members of a nested object that the program does not use, sorted by name.
 pub(crate) type Rest<'a> = Vec<(Cow<'a, str>, Unused<'a>)>;
@@ -61,12 +63,46 @@ impl Text {
                         .ok_or("cannot read the number")?,
                 )
             }
+            Written::Nested(text) if let Some(value) = self.usual(&mut Cursor::new(text), 0) => {
+                value
+            }
             Written::Nested(text) => {
                 numbers::check(text)?;
                 serde_json::from_str(text)
                     .map_err(|error| format!("cannot read the value: {error}"))?
             }
         })
+    }
+
+    /// Decodes the cursor's next value in one pass. `None` leaves deep nesting, and any value that
+    /// VRL cannot hold, to the full parser, which words the error.
+    fn usual(&self, cursor: &mut Cursor<'_>, level: usize) -> Option<Value> {
+        match cursor.peek()? {
+            b'{' | b'[' if level == USUAL_LEVELS => None,
+            b'{' => {
+                let mut fields = ObjectMap::new();
+                cursor.enter();
+                while cursor.has_more(b'}')? {
+                    let name = unicode(cursor.name()?).ok()?;
+                    fields.insert(name.as_ref().into(), self.usual(cursor, level + 1)?);
+                }
+                Some(Value::Object(fields))
+            }
+            b'[' => {
+                let mut items = Vec::new();
+                cursor.enter();
+                while cursor.has_more(b']')? {
+                    items.push(self.usual(cursor, level + 1)?);
+                }
+                Some(items.into())
+            }
+            _ => match cursor.value()? {
+                (written, true) if written.starts_with('"') => {
+                    Some(self.string(written.get(1..written.len() - 1)?))
+                }
+                (written, _) => self.value(json::value(written)).ok(),
+            },
+        }
     }
 
     pub(crate) fn string(&self, text: &str) -> Value {

@@ -5,7 +5,7 @@ use vrl::stdlib;
 
 use crate::guard::{self, Guard};
 use crate::wrapped::Wrapped;
-use crate::{drops, exists, nginx, syslog};
+use crate::{drops, exists, length, nginx, syslog};
 
 macro_rules! boxed {
     ($($name:ident),*) => { vec![$(Box::new(stdlib::$name)),*] };
@@ -20,7 +20,7 @@ pub(crate) fn all() -> Vec<Box<dyn Function>> {
         EndsWith, Filter, Find, Flatten, Float, Floor, ForEach, FormatInt, FormatNumber, FormatTimestamp, FromEntries,
         FromUnixTimestamp, Get, Haversine, Hmac, Includes, Integer, IpAton, IpCidrContains, IpNtoa, IpNtop, IpPton, IpSubnet,
         IpToIpv6, Ipv6ToIpV4, IsArray, IsBoolean, IsEmpty, IsFloat, IsInteger, IsIpv4, IsIpv6, IsJson, IsNull, IsNullish,
-        IsObject, IsRegex, IsString, IsTimestamp, Join, Kebabcase, Keys, Length, Log10, MapKeys, MapValues, Match, MatchAny,
+        IsObject, IsRegex, IsString, IsTimestamp, Join, Kebabcase, Keys, Log10, MapKeys, MapValues, Match, MatchAny,
         MatchArray, Md5, Merge, Mod, Object, ObjectFromArray, ParseApacheLog, ParseAwsAlbLog,
         ParseAwsCloudWatchLogSubscriptionMessage, ParseAwsVpcFlowLog, ParseBytes, ParseCef, ParseCommonLog, ParseCsv,
         ParseDuration, ParseFloat, ParseGlog, ParseInfluxDB, ParseInt, ParseKeyValue, ParseLogFmt,
@@ -33,6 +33,7 @@ pub(crate) fn all() -> Vec<Box<dyn Function>> {
     };
     all.push(Box::new(Wrapped(stdlib::Del, drops::WithoutReading)));
     all.push(Box::new(Wrapped(stdlib::Exists, exists::WithoutReading)));
+    all.push(Box::new(Wrapped(stdlib::Length, length::WithoutDecoding)));
     all.push(Box::new(Wrapped(
         stdlib::ParseJson,
         Guard(guard::exact_json),

@@ -10,6 +10,7 @@ mod functions;
 mod guard;
 mod input;
 mod layout;
+mod length;
 mod lookup;
 mod nesting;
 mod nginx;

@@ -11,6 +11,7 @@ use weir_formats::short::Interner;
 use weir_formats::{Field, Picked, Picker, Slot, Value as Written, json};
 
 use crate::decode::{self, Text, in_field};
+use crate::length;
 use crate::paths::is_same_path;
 use crate::record::{not_announced, without_secrets};
 use crate::verdicts::{self, Verdicts};
@@ -208,6 +209,14 @@ impl<'a> View<'a> {
         }
     }
 
+    /// The length of a list or an object, unless reading it would reject the record.
+    fn count(&self, path: &OwnedValuePath) -> Option<Value> {
+        match self.find(self.query(path)?)? {
+            Written::Nested(written) if decode::is_readable(written) => length::of_json(written),
+            _ => None,
+        }
+    }
+
     /// `None` for text that is not Unicode.
     fn find(&self, query: &Query) -> Option<Written<'a>> {
         let start = match &query.slot {
@@ -246,8 +255,14 @@ impl Target for View<'_> {
         })
     }
 
-    /// Only [`crate::exists`] calls this, and it ignores the value.
+    /// Only [`length`] and [`crate::exists`] call this. The latter ignores the value.
     fn target_get_mut(&mut self, at: &OwnedTargetPath) -> Result<Option<&mut Value>, String> {
+        if length::is_counting() {
+            return Ok(self.count(&at.path).map(|count| {
+                *self.placeholder = count;
+                &mut *self.placeholder
+            }));
+        }
         if at.prefix == PathPrefix::Metadata {
             return Ok(self.metadata.get_mut(&at.path));
         }

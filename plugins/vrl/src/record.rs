@@ -10,10 +10,10 @@ use vrl::value::{ObjectMap, Value};
 use weir_formats::json;
 
 use crate::decode::{self, Rest, Text, in_field};
-use crate::drops;
 use crate::input::{Cut, Form};
 use crate::paths::is_same_path;
 use crate::uses::{Field, Named};
+use crate::{drops, length};
 
 /// One serves all records of a batch.
 #[derive(Debug)]
@@ -124,6 +124,17 @@ impl<'a> Record<'a> {
         Ok(())
     }
 
+    /// The length of a list or an object that is not decoded yet.
+    fn count(&self, at: &OwnedTargetPath) -> Option<Value> {
+        let (place, inside) = self.program.find(&at.path.segments)?;
+        match self.slots.get(place)?.state {
+            State::Written(written) if self.whole.is_none() => {
+                length::of_json(decode::find(written, inside)?)
+            }
+            _ => None,
+        }
+    }
+
     /// The value that holds all of a path, if no slot does.
     #[inline(always)]
     fn root(&mut self, prefix: PathPrefix) -> Option<&mut Value> {
@@ -214,8 +225,14 @@ impl Target for Record<'_> {
         })
     }
 
-    /// Only [`crate::exists`] calls this, and it ignores the value.
+    /// Only [`length`] and [`crate::exists`] call this. The latter ignores the value.
     fn target_get_mut(&mut self, at: &OwnedTargetPath) -> Result<Option<&mut Value>, String> {
+        if length::is_counting() {
+            return Ok(self.count(at).map(|count| {
+                self.placeholder = count;
+                &mut self.placeholder
+            }));
+        }
         let exists = match self.root(at.prefix) {
             Some(root) => root.contains(&at.path),
             None => match self.slot(at)? {

@@ -32,6 +32,7 @@ const RULES: &[(&str, &str, &str, &str)] = &[
     ("infinity", JSON, "map: .a = float!(.a) * float!(.a)", r#"input: '{"a":1e300}', output: [], rejected: 1"#),
     ("no-utf8", JSON, "map: . = [1, decode_base64!(.a)]", "input: { a: /w== }, output: [], rejected: 1"),
     ("read-in-filter", JSON, "filter: exists(.a) && .a != 1", r#"input: ['{"a":1e999}', '{"a":"\ud83d"}', '[1]', '{"a":2,}'], output: [], rejected: 4"#),
+    ("length-in-filter", JSON, "filter: length!(.a) == 2", r#"input: [{ a: [1, [2, 3]] }, { a: [1] }, { a: xy }, { a: 2 }, '{"a":[1,1e999]}'], output: [{ a: [1, [2, 3]] }, { a: xy }], rejected: 2"#),
     ("half-a-pair", JSON, "map: .a = 1", r#"input: ['{"b":"\ud83d"}', '{"\ud83d":1}', '{"b":[{"\ud83d":1}]}'], output: [], rejected: 3"#),
     ("syslog", LINES, SYSLOG, "input: ['<1>1 2024-01-05T12:00:00Z h b - - - c', 'Jan 5 2024 12:00:00 h b: c'], output: [{ at: ['2024-01-05T12:00:00Z', null], host: h }, { at: ['2024-01-05T12:00:00Z', null], host: h }]"),
     ("syslog-without-time", LINES, SYSLOG, "input: ['<7>1 - h b - - - c', 'no syslog'], output: { at: [null, null], host: h }, rejected: 1"),

@@ -76,7 +76,7 @@ pub(crate) const VISITS: Shape = Shape {
                 coupon: 'text'",
 };
 
-pub(super) const JOBS: [Job; 9] = [
+pub(super) const JOBS: [Job; 10] = [
     Job {
         name: "nested JSON into Parquet",
         shape: BASKETS,
@@ -125,6 +125,18 @@ pub(super) const JOBS: [Job; 9] = [
                     struct(city text))', items: 'struct(sku text)[]', note: 'text'",
         },
         goal: 1.2,
+    },
+    Job {
+        name: "a map that counts a nested list",
+        shape: BASKETS,
+        format: "json",
+        work: Work::Step {
+            step: "map: '.count = length!(.items); .sku = .items[0].sku; del(.customer); \
+                   del(.items)'",
+            query: "select len(items) as count, created, id, note, items[1].sku as sku from given",
+            types: "id: 'bigint', created: 'text', items: 'struct(sku text)[]', note: 'text'",
+        },
+        goal: 1.5,
     },
     Job {
         name: "a map that computes three fields of 21",

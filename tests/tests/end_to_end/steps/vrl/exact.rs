@@ -24,6 +24,8 @@ const MAPS: &[(&str, &str, &str)] = &[
     (".a = 1", r#"{"\u0062":"\u00e9\/\u001F\ud83d\ude00","":{"y":1, "x":{},"y":[ ]}}"#, r#"{"":{"x":{},"y":[]},"a":1,"b":"é/\u001f😀"}"#),
     (".a = 1", "{\"k\":{ \"y\":1.50,\r\"x\":1e999,\"x\":\"\\ud800\"}}", r#"{"a":1,"k":{ "y":1.50, "x":1e999,"x":"\ud800"}}"#),
     (".b = length(.)", r#"{"a":1e999,"a":1}"#, r#"{"a":1,"b":1}"#),
+    (". = { \"n\": [length!(.a), length!(.a[1]), length!(.b), length!(.b.x), length!(.c)] }", r#"{"a":[ "],", [ ] ,{}],"b":{"x":1,"\u0078":"é","y":[]},"c":"abcd"}"#, r#"{"n":[3,0,2,2,4]}"#),
+    (".a[3] = 1; del(.b.x); .n = [length(.a), length!(.b)]", r#"{"a":[1],"b":{"x":1,"y":2}}"#, r#"{"a":[1,null,null,1],"b":{"y":2},"n":[4,1]}"#),
     (".a.c = del(.a.x)", r#"{"a":{"x":1,"d":2.0,"b":"\u0041"}}"#, r#"{"a":{"b":"A","c":1,"d":2.0}}"#),
     ("del(.a.x, compact: true); del(.b.x, compact: true)", r#"{"a":{"x":1},"b":{"x":1,"y":2}}"#, r#"{"b":{"y":2}}"#),
     ("if .a == 1 { . = { \"c\": .b } }", r#"{"a":1,"b":2,"z":3}"#, r#"{"c":2}"#),
@@ -129,6 +131,8 @@ async fn reading_only_the_used_fields_changes_no_result() {
          exists(.c[0])",
         ".x = del(.c[0], compact: true); del(.a.a, compact: true); del(.b.a); .y = .b",
         ". = { \"a\": .a.b, \"b\": .b }; del(.a); .c = .b.c",
+        ".x = [length(.a) ?? -1, length(.a.b) ?? -1, length(.c[-1]) ?? -1]; del(.c[0]); .y = \
+         length(.c) ?? -1",
         "%a = .a; del(%a.b); .b = %a; del(.ab)",
         ".x = [.a.a.b, .a.a, .a.b[1], .a[0].a, .a[1][-1], .c[-1].b, .c[-2], .c.c.c]; del(.a); \
          del(.c[0]); del(.b.b[-1])",
