@@ -116,8 +116,9 @@ impl InferencePass {
     ) -> Result<Inference, SourceError> {
         let bad_records = self.first_bad.map(|first| {
             format!(
-                "{} cannot be decoded; the first error is: {first}",
-                counted(self.bad_records, "record")
+                "{} cannot be decoded; the first error is: {}",
+                counted(self.bad_records, "record"),
+                first.to_string().trim_end_matches('.')
             )
         });
         if self.bad_records > self.records
