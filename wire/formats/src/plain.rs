@@ -226,7 +226,9 @@ mod tests {
                 let expected = crate::json::quick::value(&json, 1).and_then(|(end, _)| {
                     let number = Plain::parse(json.get(1..end)?)?;
                     let is_short = end - 1 - usize::from(number.is_negative) < 8;
-                    is_short.then_some((number, end))
+                    // The scanner ends `01` after the zero, and leaves the error to its caller.
+                    let is_whole = !json.get(end)?.is_ascii_digit();
+                    (is_short && is_whole).then_some((number, end))
                 });
                 let found = short_json_number(&json, 1);
                 assert_eq!(found, expected, "{}", json.escape_ascii());
