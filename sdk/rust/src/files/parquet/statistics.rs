@@ -1,6 +1,8 @@
 //! Counts and bounds the values of a column. A wrong bound makes readers skip rows, so a doubtful
 //! one is left out.
 
+use std::cmp::Ordering;
+
 use parquet::basic::Type as Physical;
 use parquet::data_type::ByteArray;
 use parquet::file::statistics::{Statistics as Stored, ValueStatistics};
@@ -196,7 +198,28 @@ fn extremes<'a>(kind: Kind, values: impl Iterator<Item = &'a [u8]>) -> Option<[&
         (_, Kind::Decimal { .. }) => extremes_by(values, |value| {
             (value.first().map(|sign| sign.cast_signed()), value)
         }),
-        _ => extremes_by(values, |value| value),
+        _ => extremes_by(values, ByWords),
+    }
+}
+
+/// Orders bytes as a slice does, but compares eight at a time. In WebAssembly, `memcmp` goes byte by
+/// byte, and values such as URLs and times have long common beginnings.
+#[derive(Clone, Copy, PartialEq)]
+struct ByWords<'a>(&'a [u8]);
+
+impl PartialOrd for ByWords<'_> {
+    #[inline(always)]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        let (mut own, mut other) = (self.0, other.0);
+        while let Some((own_word, own_rest)) = own.split_first_chunk()
+            && let Some((other_word, other_rest)) = other.split_first_chunk()
+        {
+            if u64::from_le_bytes(*own_word) != u64::from_le_bytes(*other_word) {
+                return u64::from_be_bytes(*own_word).partial_cmp(&u64::from_be_bytes(*other_word));
+            }
+            (own, other) = (own_rest, other_rest);
+        }
+        own.partial_cmp(other)
     }
 }
 
@@ -243,4 +266,27 @@ fn cut_text(text: &[u8], characters: usize) -> String {
         .chars()
         .take(characters)
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_give_the_order_of_bytes() {
+        let mut values = Vec::new();
+        for length in 0..20 {
+            values.push(vec![b'a'; length]);
+            for (place, byte) in (0..length).flat_map(|place| [(place, 0), (place, u8::MAX)]) {
+                let byte_at = |at| if at == place { byte } else { b'a' };
+                values.push((0..length).map(byte_at).collect());
+            }
+        }
+        for one in &values {
+            for other in &values {
+                let order = ByWords(one).partial_cmp(&ByWords(other));
+                assert_eq!(order, one.partial_cmp(other), "{one:?}, {other:?}");
+            }
+        }
+    }
 }
