@@ -57,6 +57,12 @@ pub(crate) trait ObjectStore: Send + Sync {
     /// content that `entry` describes.
     fn read(&self, entry: &ObjectEntry, range: Range<u64>) -> Result<Bytes, SourceError>;
 
+    /// How many bytes of a Parquet file a reader fetches at once, and keeps in memory. Each request
+    /// to a bucket costs time and money, so the default is large.
+    fn parquet_read_bytes(&self) -> u64 {
+        16 * 1024 * 1024
+    }
+
     /// Whether an object is complete. Returns false if a program may still be writing it.
     fn is_whole(&self, _entry: &ObjectEntry) -> bool {
         true

@@ -145,6 +145,11 @@ impl ObjectStore for FolderStore {
         read.map(|()| bytes.into()).map_err(failed)
     }
 
+    /// A local read is cheap, and large buffers of changing sizes would fragment the heap.
+    fn parquet_read_bytes(&self) -> u64 {
+        2 * 1024 * 1024
+    }
+
     /// Whether a followed file is complete. Only Parquet files are followed here, and their writer
     /// ends them with magic bytes. After a permanent read error this returns true, so that the
     /// reader reports the error.

@@ -23,9 +23,7 @@ use crate::common::errors::stop;
 use crate::store::StoredObject;
 use crate::tasks::lock;
 
-/// The size of one request. It fetches as many row groups as fit. For a larger row group, this
-/// budget is divided among the columns.
-const READ_BYTES: u64 = 16 * 1024 * 1024;
+/// The smallest request for the pages of one column.
 const SMALLEST_READ_BYTES: u64 = 64 * 1024;
 /// The maximum number of rows that the columns buffer at once. They buffer fewer if the rows would
 /// give more than [`HELD_BYTES`] of JSON.
@@ -231,17 +229,20 @@ impl RowReader {
         };
         let bytes = extent(group);
         self.unloaded = group.num_rows().try_into()?;
+        // One request fetches as many row groups as fit into this budget. For a larger row group,
+        // the budget is divided among the columns.
+        let budget = self.file.stored.store.parquet_read_bytes();
         if self.window.get(bytes.clone()).is_none() {
             self.window = FetchedBytes::default();
-            if bytes.end - bytes.start <= READ_BYTES {
+            if bytes.end - bytes.start <= budget {
                 let window = FetchedBytes::read(
                     &self.file.stored,
-                    bytes.start..self.end.min(bytes.start + READ_BYTES),
+                    bytes.start..self.end.min(bytes.start + budget),
                 );
                 self.window = window.map_err(|error| self.file.fail(error))?;
             }
         }
-        let step = (READ_BYTES / group.num_columns().max(1) as u64).max(SMALLEST_READ_BYTES);
+        let step = (budget / group.num_columns().max(1) as u64).max(SMALLEST_READ_BYTES);
         for (column, meaning) in group.columns().iter().zip(&self.plan.meanings) {
             let pages = ChunkPages::new(&self.file, column, self.unloaded, &self.window, step)?;
             self.columns.push(ColumnBuffer::new(
