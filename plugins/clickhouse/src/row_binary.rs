@@ -165,8 +165,7 @@ impl<'a> BinaryInsert<'a> {
             let Some(encoding) = column.encoding.as_ref().filter(|_| column.name == name) else {
                 break;
             };
-            let start = written.as_ptr().addr() - first_record.as_ptr().addr();
-            values.push((start..start + written.len(), encoding));
+            values.push((json::range_in(first_record, written), encoding));
         }
         let end = values.last().map_or(0, |(place, _)| place.end);
         self.layout.learn(first_record.get(..end)?, values);

@@ -219,10 +219,8 @@ impl Layout {
 /// Locates the JSON value `written`, which must be a slice of `record`.
 #[inline(always)]
 fn locate(record: &str, written: &str, is_plain: bool) -> ValueLocation {
-    let (start, bytes) = (
-        written.as_ptr().addr() - record.as_ptr().addr(),
-        written.as_bytes(),
-    );
+    let start = json::range_in(record.as_bytes(), written).start;
+    let bytes = written.as_bytes();
     let form = match bytes.first() {
         Some(b'-' | b'0'..=b'9') => numbers::plain_decimal(record.as_bytes(), start)
             .and_then(|(_, spelt)| spelt)

@@ -56,9 +56,10 @@ impl Template {
             if let Some(Value::Text(text)) = json::value(written)
                 && let Some(index) = text.strip_prefix(MARK)
             {
-                let start = written.as_ptr().addr() - out.bytes.as_ptr().addr();
-                pieces.push((out.bytes.get(done..start)?.to_vec(), index.parse().ok()?));
-                done = start + written.len();
+                let range = json::range_in(&out.bytes, written);
+                let before = out.bytes.get(done..range.start)?;
+                pieces.push((before.to_vec(), index.parse().ok()?));
+                done = range.end;
             }
         }
         Some(Self {

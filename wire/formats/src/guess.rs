@@ -192,9 +192,8 @@ impl Guess {
             return;
         };
         for (name, written) in members {
-            let start = written.as_ptr().addr() - record.as_ptr().addr();
             let place = self.place_of(&name);
-            self.members.push((start..start + written.len(), place));
+            self.members.push((json::range_in(record, written), place));
         }
         self.layout.learn(record, self.members.iter().cloned());
     }

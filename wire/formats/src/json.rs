@@ -14,7 +14,7 @@ pub use crate::search::plain_text;
 use crate::short::{append, find, is_same};
 use crate::{Value, plain, search};
 pub use cursor::Cursor;
-pub use layout::Layout;
+pub use layout::{Layout, range_in};
 
 /// How many levels of objects and lists a field can reach into.
 pub const MAX_DEPTH: usize = 128;

@@ -171,7 +171,8 @@ fn each(byte: u8) -> u64 {
     u64::from_le_bytes([byte; 8])
 }
 
-/// Sets the top bit of each byte that is above 9. A byte above 137 may also mark the next ones.
+/// Sets the top bit of each byte that is above 9. For a byte above 137, the addition carries into
+/// the next higher byte, which may then be marked although it is 9.
 #[inline(always)]
 fn non_digits(word: u64) -> u64 {
     (word | word.wrapping_add(each(0x80 - 10))) & each(0x80)

@@ -8,6 +8,14 @@ use crate::short;
 /// One comparison covers this many bytes. In WebAssembly, `memcmp` would go byte by byte.
 const PIECE_BYTES: usize = size_of::<u128>();
 
+/// The range of `record` at which `value` lies. The value must be a slice of that record, such as
+/// one from [`members`](super::members).
+#[inline(always)]
+pub fn range_in(record: &[u8], value: &str) -> Range<usize> {
+    let start = value.as_ptr().addr() - record.as_ptr().addr();
+    start..start + value.len()
+}
+
 /// The text around the values of a JSON object. Each value has a note `T` of the caller.
 #[derive(Debug)]
 pub struct Layout<T = ()>(Vec<Piece<T>>);
@@ -31,11 +39,7 @@ impl<T> Default for Layout<T> {
 impl Layout {
     /// Learns from a valid object and its values, as [`members`](super::members) gives them.
     pub fn learn_members<'a>(&mut self, record: &'a [u8], values: impl Iterator<Item = &'a str>) {
-        let start = |value: &str| value.as_ptr().addr() - record.as_ptr().addr();
-        self.learn(
-            record,
-            values.map(|value| (start(value)..start(value) + value.len(), ())),
-        );
+        self.learn(record, values.map(|value| (range_in(record, value), ())));
     }
 }
 

@@ -82,9 +82,9 @@ fn expected_texts(line: &[u8]) -> Option<Vec<ExpectedText>> {
     let mut done = 0;
     for (key, value) in json::members(line).ok()? {
         key.strip_prefix(|first: char| first.is_alphanumeric() || "_@$".contains(first))?;
-        let start = value.as_ptr().addr() - line.as_ptr().addr();
-        texts.push(line.get(done..start)?);
-        done = start + value.len();
+        let range = json::range_in(line, value);
+        texts.push(line.get(done..range.start)?);
+        done = range.end;
     }
     let (opening, between) = texts.split_first()?;
     between

@@ -221,10 +221,8 @@ impl OrdinaryRecords {
             return;
         }
         if let Ok(members) = json::members(record) {
-            let values = members.map(|(name, written)| {
-                let start = written.as_ptr().addr() - record.as_ptr().addr();
-                (start..start + written.len(), values_of(&name))
-            });
+            let values =
+                members.map(|(name, written)| (json::range_in(record, written), values_of(&name)));
             self.layout.learn(record, values);
         }
     }
