@@ -217,6 +217,11 @@ impl Place {
         String::from_utf8(self.run(&["digest"])).unwrap()
     }
 
+    /// The number of rows.
+    pub fn count(&self) -> u64 {
+        self.digest().split(' ').next().unwrap().parse().unwrap()
+    }
+
     /// The `read` command of `weir verify`, which prints the same.
     pub fn read_command(&self) -> Vec<String> {
         [

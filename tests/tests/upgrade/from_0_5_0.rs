@@ -2,7 +2,7 @@
 
 use weir_tests::postgres::Server;
 
-use super::from_0_4_0::{finish_replay, finish_split, unpack};
+use super::unfinished::{finish_replay, finish_split, unpack};
 
 const VERSION: &str = "0.5.0";
 

@@ -6,3 +6,4 @@ mod from_0_3_0;
 pub(crate) mod from_0_4_0;
 mod from_0_5_0;
 mod left;
+mod unfinished;

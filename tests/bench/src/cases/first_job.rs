@@ -92,8 +92,7 @@ fn in_duckdb(bench: &Bench, file: &Path, records: u64) -> anyhow::Result<Usage> 
 
 /// The two programs can choose different types, so only the rows are counted.
 fn expect_rows(folder: &Path, records: u64) -> anyhow::Result<()> {
-    let digest = Place::folder(folder).digest();
-    let rows = digest.split(' ').next().unwrap_or_default();
-    ensure!(rows == records.to_string(), "{rows} of {records} rows");
+    let rows = Place::folder(folder).count();
+    ensure!(rows == records, "{rows} of {records} rows");
     Ok(())
 }

@@ -184,7 +184,7 @@ impl Targets {
             self.folder.display(),
             parquet_keys(records)
         );
-        let count = || rows_in(&Place::folder(&self.folder));
+        let count = || Ok(Place::folder(&self.folder).count());
         Ok(Table::new(&self.new_name(), sink, count))
     }
 
@@ -192,7 +192,7 @@ impl Targets {
         let lake = Lake::new(self.catalog.bucket.clone(), &json!({}));
         let sink = lake.sink().replace(PREFIX, &parquet_keys(records));
         Ok(Table::new(&self.new_name(), sink, move || {
-            let rows = rows_in(&lake.place());
+            let rows = Ok(lake.place().count());
             lake.files().iter().for_each(|key| lake.bucket.delete(key));
             rows
         }))
@@ -214,9 +214,4 @@ impl Targets {
 fn parquet_keys(records: &Records) -> String {
     let columns = records.shape.columns;
     format!("prefix: part, format: parquet, columns: {{ {columns} }}")
-}
-
-fn rows_in(place: &Place) -> anyhow::Result<u64> {
-    let digest = place.digest();
-    Ok(digest.split(' ').next().unwrap_or_default().parse()?)
 }
