@@ -23,6 +23,7 @@
 //! | | `commits`, `tables` | obey or refuse the commit logs in a folder |
 //! | | `config` | holds the keys of the `s3` source |
 //! | `parquet` | `reader`, `rows`, `columns`, `plan` | turn the rows of a Parquet file into JSON lines |
+//! | | `threads`, `ahead` | decode the next batch while the sinks work |
 //! | | `hints`, `arrow` | read what a file's writer says about its columns |
 //! | | `footer`, `pages`, `thrift`, `errors` | fetch a file's parts, within limits |
 //! | `store` | | defines what buckets and folders have in common |

@@ -22,6 +22,7 @@ mod many;
 mod names;
 mod objects;
 mod order;
+mod parquet;
 pub(super) mod races;
 mod ranges;
 mod reading;

@@ -1,32 +1,33 @@
 //! Reads one split of a Parquet file. The decoding runs on a thread of its own, and its panics
 //! become errors.
-//!
-//! The threads of a pool would take turns. glibc keeps freed memory for each thread, so each of
-//! them would come to hold the buffers of a whole row group.
 
 use std::cell::Cell;
 use std::ops::Range;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Once, mpsc};
-use std::thread;
 
 use tokio::sync::oneshot;
 use weir_protocol::SplitId;
 use weir_records::source::{BatchLimits, Read, SourceError};
 
+use super::ahead::ReadAhead;
 use super::errors::refusal;
 use super::rows::RowReader;
+use super::threads::DecoderThread;
 use crate::store::StoredObject;
 use crate::tasks::interrupted;
 
 pub(crate) struct ParquetReader {
     warnings: Vec<String>,
-    /// The thread ends when this is dropped.
-    requests: mpsc::Sender<(BatchLimits, oneshot::Sender<ReadOutcome>)>,
+    /// `None` once the split has ended.
+    thread: Option<DecoderThread>,
+    /// The thread's job ends when this is dropped.
+    requests: mpsc::Sender<Request>,
     /// The running read. If a call of `read` is cancelled, the next call resumes the wait.
     reading: Option<oneshot::Receiver<ReadOutcome>>,
 }
 
+type Request = (BatchLimits, oneshot::Sender<ReadOutcome>);
 type ReadOutcome = Result<Read, SourceError>;
 
 impl ParquetReader {
@@ -41,23 +42,33 @@ impl ParquetReader {
         has_schema: bool,
     ) -> Result<Self, SourceError> {
         let name = stored.entry.name.clone();
-        let mut rows = guarded(&name, || {
-            RowReader::open(stored, split, &bytes, first, max_record, has_schema)
-        })?;
-        let (requests, received) = mpsc::channel();
-        let reader = Self {
-            warnings: std::mem::take(&mut rows.warnings),
-            requests,
-            reading: None,
+        let open = move |record| {
+            let (stored, split) = (stored.clone(), split.clone());
+            RowReader::open(stored, split, &bytes, record, max_record, has_schema)
         };
+        let mut rows = guarded(&name, || open(first))?;
+        let (requests, received) = mpsc::channel::<Request>();
+        let warnings = std::mem::take(&mut rows.warnings);
         let serve = move || {
+            let mut reader = ReadAhead::new(rows);
             for (limits, reply) in received {
-                drop(reply.send(guarded(&name, || rows.read(&limits))));
+                let outcome = guarded(&name, || reader.read(&limits, &open));
+                let has_ended = matches!(outcome, Ok(Read::End));
+                drop(reply.send(outcome));
+                if has_ended {
+                    return;
+                }
+                // After a failure, the next read opens the split again, and reports what it finds.
+                drop(guarded(&name, || reader.read_ahead()));
             }
         };
-        let thread = thread::Builder::new().name("weir-parquet".to_owned());
-        thread.spawn(serve).map_err(|error| interrupted(&error))?;
-        Ok(reader)
+        let thread = DecoderThread::run(serve).map_err(|error| interrupted(&error))?;
+        Ok(Self {
+            warnings,
+            thread: Some(thread),
+            requests,
+            reading: None,
+        })
     }
 
     /// The warnings about the file's columns.
@@ -68,12 +79,17 @@ impl ParquetReader {
     pub(crate) async fn read(&mut self, limits: BatchLimits) -> ReadOutcome {
         let reading = self.reading.get_or_insert_with(|| {
             let (reply, reading) = oneshot::channel();
-            // If the thread has ended, the wait for its reply fails.
+            // If the thread's job has ended, the wait for its reply fails.
             drop(self.requests.send((limits, reply)));
             reading
         });
         let outcome = reading.await;
         self.reading = None;
+        if matches!(outcome, Ok(Ok(Read::End)))
+            && let Some(thread) = self.thread.take()
+        {
+            thread.release();
+        }
         outcome.map_err(|error| interrupted(&error))?
     }
 }

@@ -117,6 +117,11 @@ impl RowReader {
         Ok(rows)
     }
 
+    /// The number of the next record.
+    pub(super) fn next_record(&self) -> u64 {
+        self.next
+    }
+
     fn name(&self) -> &str {
         &self.file.stored.entry.name
     }

@@ -126,6 +126,11 @@ impl BlockReader {
         Ok(true)
     }
 
+    /// Whether the bytes come from a decompressor or a download.
+    pub(super) fn is_stream(&self) -> bool {
+        matches!(self.input, BlockInput::Stream(_))
+    }
+
     /// The last bytes before the read offset.
     pub(super) fn recent(&self) -> &[u8] {
         &self.recent

@@ -222,6 +222,7 @@ impl FileReader {
                     NextItem::Records(cut) => {
                         starved = cut.taken == 0;
                         if let Some(batch) = self.hand_out(cut) {
+                            self.fetch_ahead(&limits);
                             return Ok(Read::Batch(batch));
                         }
                     }

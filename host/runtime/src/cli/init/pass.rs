@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::path::Path;
 
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::task::JoinHandle;
 use weir_records::schema::{Header, Schema, Wanted};
@@ -120,19 +121,18 @@ impl InferencePass {
         let total = source.unread_bytes().unwrap_or_default().min(MAX_BYTES);
         let most_running = cores() + 1;
         let mut has_skipped = false;
-        for split in splits {
+        let mut splits = splits.into_iter();
+        while !self.has_enough_parquet()
+            && let Some(split) = splits.next()
+        {
             let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
             while reader.is_some() {
                 if self.bytes >= MAX_BYTES {
                     return Ok(());
                 }
-                match sample::next_batch(&mut reader).await? {
-                    Some(Ok(batch)) => self.add_batch(batch)?,
-                    Some(Err(bad)) => self.count_bad(&bad),
-                    None => {}
-                }
+                self.add(sample::next_batch(&mut reader).await?)?;
                 self.merge_guesses(most_running).await?;
-                if self.schemas.is_some() && self.bytes >= MAX_PARQUET_BYTES {
+                if self.has_enough_parquet() {
                     has_skipped |= reader.take().is_some();
                 }
                 // The records of a compressed file can exceed the file's size.
@@ -141,7 +141,35 @@ impl InferencePass {
             }
             self.trailing.end_file();
         }
-        self.is_whole = !has_skipped;
+        let source = &*source;
+        let first_batch = async |split| {
+            let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
+            sample::next_batch(&mut reader).await
+        };
+        let mut first_batches = stream::iter(splits).map(first_batch).buffered(cores());
+        while self.bytes < MAX_BYTES {
+            let Some(read) = first_batches.try_next().await? else {
+                self.is_whole = !has_skipped;
+                break;
+            };
+            has_skipped |= read.is_some();
+            self.add(read)?;
+        }
+        Ok(())
+    }
+
+    /// Whether the source reads Parquet, and the pass has seen [`MAX_PARQUET_BYTES`] of it.
+    fn has_enough_parquet(&self) -> bool {
+        self.schemas.is_some() && self.bytes >= MAX_PARQUET_BYTES
+    }
+
+    /// Adds the result of one read, which is `None` at the end of a split.
+    fn add(&mut self, read: Option<Result<Batch, Box<Undecodable>>>) -> Result<(), SourceError> {
+        match read {
+            Some(Ok(batch)) => self.add_batch(batch)?,
+            Some(Err(bad)) => self.count_bad(&bad),
+            None => {}
+        }
         Ok(())
     }
 

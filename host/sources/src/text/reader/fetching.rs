@@ -1,5 +1,6 @@
 //! Fills the reader's buffer without blocking the async runtime.
 
+use weir_formats::cut::CutLimits;
 use weir_records::source::SourceError;
 
 use super::{Exhausted, FileReader, ReaderInput};
@@ -29,6 +30,25 @@ impl FileReader {
         {
             return self.apply_fetch(Ok(fetched));
         }
+        self.start_fetch();
+        self.finish_fetch().await
+    }
+
+    /// Starts the fetch that the next read would begin with, so that another core decompresses or
+    /// downloads while the sinks work. The position does not move, and the next read reports a
+    /// failure.
+    pub(super) fn fetch_ahead(&mut self, limits: &CutLimits) {
+        let is_due = self.ready_blocks().is_some_and(|blocks| {
+            blocks.is_stream()
+                && blocks.buffer.window().len() < limits.bytes.min(blocks.block_bytes)
+        });
+        if is_due && self.exhausted.is_none() {
+            self.start_fetch();
+        }
+    }
+
+    /// Starts a fetch on a blocking thread.
+    fn start_fetch(&mut self) {
         if let ReaderInput::Ready(mut blocks) =
             std::mem::replace(&mut self.blocks, ReaderInput::Closed)
         {
@@ -37,7 +57,6 @@ impl FileReader {
                 (blocks, fetched)
             }));
         }
-        self.finish_fetch().await
     }
 
     /// Waits for the running fetch. If this call is cancelled, the next call resumes the wait.
