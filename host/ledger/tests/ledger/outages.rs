@@ -384,17 +384,28 @@ async fn a_server_that_cannot_be_reached_is_unavailable() {
 mod faults_long {
     use super::*;
 
+    /// The number of requests that create a ledger. It grows with each migration.
+    async fn requests_of_a_creation() -> u64 {
+        let proxy = Proxy::before(&postgres::url_of_new_schema()).await;
+        proxy.fail(At::Number(u64::MAX), Fault::Before);
+        let _ledger = PostgresLedger::open(&PostgresUrl::parse(proxy.url()).unwrap(), true)
+            .await
+            .unwrap();
+        proxy.asked().all
+    }
+
     #[tokio::test]
     async fn creation_that_is_cut_anywhere_leaves_nothing_or_a_whole_ledger() {
+        let requests = requests_of_a_creation().await;
+        assert!(requests > 0);
         for fault in [Fault::Before, Fault::After] {
-            for number in 1.. {
-                assert!(number < MOST_QUESTIONS);
+            for number in 1..=requests {
                 let text = postgres::url_of_new_schema();
                 let proxy = Proxy::before(&text).await;
                 proxy.fail(At::Number(number), fault);
                 let cut =
                     PostgresLedger::open(&PostgresUrl::parse(proxy.url()).unwrap(), true).await;
-                let happened = proxy.heal();
+                assert!(proxy.heal(), "question {number} of {requests} never came");
                 let made = match &cut {
                     Ok((ledger, created)) => {
                         assert!(created);
@@ -408,9 +419,6 @@ mod faults_long {
                     .unwrap();
                 assert!(made.is_none_or(|id| id == ledger.id()));
                 assert_eq!(ledger.pipelines().await.unwrap(), []);
-                if !happened {
-                    break;
-                }
             }
         }
     }
