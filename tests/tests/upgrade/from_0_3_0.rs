@@ -112,7 +112,7 @@ async fn lost_rows_are_written_again_from_that_folder() {
 }
 
 mod on_postgres {
-    use weir_tests::postgres::{Server, psql};
+    use weir_tests::postgres::Server;
 
     use super::*;
 
@@ -124,15 +124,7 @@ mod on_postgres {
             "state-ledger",
             &[("LEDGER", &format!("{}&schema=upgraded", server.url()))],
         );
-        assert!(
-            psql(server.url())
-                .arg("-f")
-                .arg(left.project.join("ledger.sql"))
-                .output()
-                .unwrap()
-                .status
-                .success()
-        );
+        left.load_ledger(&server);
         finish_windows(&left, false).await;
     }
 }

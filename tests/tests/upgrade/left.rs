@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use weir_tests::host::{Host, weir};
 use weir_tests::kafka::Kafka;
+use weir_tests::postgres::{Server, psql};
 use weir_tests::project::Project;
 use weir_tests::{compare, paths};
 
@@ -37,6 +38,13 @@ impl Left {
             config: project.write("weir.yaml", config),
             project,
         }
+    }
+
+    /// Restores the archive's dump of a PostgreSQL ledger on `server`.
+    pub(super) fn load_ledger(&self, server: &Server) {
+        let dump = self.project.join("ledger.sql");
+        let output = psql(server.url()).arg("-f").arg(dump).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
     }
 
     /// The folders of the file sinks.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use weir_tests::host::{says, weir};
-use weir_tests::postgres::{Server, psql};
+use weir_tests::postgres::Server;
 use weir_tests::webhook::Webhook;
 
 use super::left::{Left, files};
@@ -28,15 +28,7 @@ pub(super) fn unpack(version: &str, name: &str, server: Option<&Server>, port: &
         &format!("{name}-postgres"),
         &[("PORT", port), ("LEDGER", &ledger)],
     );
-    assert!(
-        psql(server.url())
-            .arg("-f")
-            .arg(left.project.join("ledger.sql"))
-            .output()
-            .unwrap()
-            .status
-            .success()
-    );
+    left.load_ledger(server);
     left
 }
 
