@@ -72,11 +72,14 @@ impl Cluster {
     pub fn cancel(&self, job: &str) -> anyhow::Result<Option<String>> {
         ureq::patch(self.url(&format!("jobs/{job}"))).send_empty()?;
         self.reaches(job, "CANCELED")?;
-        Ok(
-            self.get(&format!("jobs/{job}/checkpoints"))["latest"]["completed"]["external_path"]
-                .as_str()
-                .map(str::to_owned),
-        )
+        Ok(self.last_checkpoint(job))
+    }
+
+    /// The path of a job's last completed checkpoint, if it has one.
+    pub fn last_checkpoint(&self, job: &str) -> Option<String> {
+        self.get(&format!("jobs/{job}/checkpoints"))["latest"]["completed"]["external_path"]
+            .as_str()
+            .map(str::to_owned)
     }
 
     /// Waits for a state of a job.

@@ -110,7 +110,7 @@ fn abandon_takes_a_savepoint_past_deleted_records() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lane_that_keeps_failing_piles_nothing_up() {
+async fn a_failing_lane_piles_nothing_up_until_the_job_fails() {
     let rig = Rig::new(&["a"]);
     let job = rig.deliver(&["--parallelism=2", "-Dexecution.checkpointing.interval=50ms"]);
     rig.kafka.write(&rig.name, [Record::of(BAD)]);
@@ -122,8 +122,9 @@ async fn a_lane_that_keeps_failing_piles_nothing_up() {
         std::thread::sleep(Duration::from_millis(200));
         assert!(rig.db.unfinished() <= 10);
     }
-    rig.revert(&["--savepoint", &rig.cluster().cancel(&job).unwrap().unwrap()])
-        .unwrap();
+    rig.cluster().reaches(&job, "FAILED").unwrap();
+    let checkpoint = rig.cluster().last_checkpoint(&job).unwrap();
+    rig.revert(&["--savepoint", &checkpoint]).unwrap();
     rig.on_a_host(&rig.letters("")).await;
 }
 

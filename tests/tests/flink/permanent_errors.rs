@@ -32,10 +32,9 @@ async fn a_rejected_record_fails_the_job_and_is_replayed_beside_a_running_host()
     let failures = rig.cluster().failures(&first);
     says(&failures, &["record-rejected", "add a dead-letter sink"]);
 
-    let checkpoints = rig.cluster().get(&format!("jobs/{first}/checkpoints"));
-    let checkpoint = &checkpoints["latest"]["completed"]["external_path"];
+    let checkpoint = rig.cluster().last_checkpoint(&first).unwrap();
     rig.configure("", &rig.letters(""));
-    let second = rig.deliver(&["--savepoint", checkpoint.as_str().unwrap()]);
+    let second = rig.deliver(&["--savepoint", &checkpoint]);
     let dead = rig.project.join("dead");
     rig.until("the dead letter is written", || {
         !weir_tests::letters::in_folder(&dead).is_empty()
