@@ -217,7 +217,7 @@ impl Place {
         String::from_utf8(self.run(&["digest"])).unwrap()
     }
 
-    /// The number of rows.
+    /// The number of rows in all Parquet files of this place.
     pub fn count(&self) -> u64 {
         self.digest().split(' ').next().unwrap().parse().unwrap()
     }

@@ -19,9 +19,9 @@ use crate::tasks::interrupted;
 
 pub(crate) struct ParquetReader {
     warnings: Vec<String>,
-    /// `None` once the split has ended.
+    /// The thread that decodes this split. It is released for another split when this one ends.
     thread: Option<DecoderThread>,
-    /// The thread's job ends when this is dropped.
+    /// Asks the thread for a read. The thread stops serving this split when this is dropped.
     requests: mpsc::Sender<Request>,
     /// The running read. If a call of `read` is cancelled, the next call resumes the wait.
     reading: Option<oneshot::Receiver<ReadOutcome>>,
@@ -58,7 +58,8 @@ impl ParquetReader {
                 if has_ended {
                     return;
                 }
-                // After a failure, the next read opens the split again, and reports what it finds.
+                // An error here is not lost: the next read opens the split again, and returns the
+                // error if it recurs.
                 drop(guarded(&name, || reader.read_ahead()));
             }
         };
@@ -79,7 +80,7 @@ impl ParquetReader {
     pub(crate) async fn read(&mut self, limits: BatchLimits) -> ReadOutcome {
         let reading = self.reading.get_or_insert_with(|| {
             let (reply, reading) = oneshot::channel();
-            // If the thread's job has ended, the wait for its reply fails.
+            // A failed send needs no handling here: it drops `reply`, so the wait below fails.
             drop(self.requests.send((limits, reply)));
             reading
         });

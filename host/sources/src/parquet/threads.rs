@@ -13,7 +13,7 @@ use crate::tasks::lock;
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// The threads that have finished a split.
+/// The threads that have finished decoding a split, and wait for another one.
 static IDLE: Mutex<Vec<DecoderThread>> = Mutex::new(Vec::new());
 
 /// A thread that runs jobs in order. It ends after its last job, once this value is dropped.

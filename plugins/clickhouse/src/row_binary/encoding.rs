@@ -63,8 +63,8 @@ pub(super) struct Time {
     is_utc: bool,
 }
 
-/// How a time column's unit relates to a microsecond. ClickHouse calls that unit a tick: a second in
-/// `DateTime`, and a millisecond in `DateTime64(3)`.
+/// How a time column's unit relates to a microsecond. ClickHouse calls that unit a tick: a second
+/// in `DateTime`, and a millisecond in `DateTime64(3)`.
 #[derive(Clone, Copy)]
 enum Resolution {
     TicksPerMicro(i64),

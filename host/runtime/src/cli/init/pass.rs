@@ -141,6 +141,7 @@ impl InferencePass {
             }
             self.trailing.end_file();
         }
+        // Only Parquet splits can be left here. Each gives its first batch, for its schema.
         let source = &*source;
         let first_batch = async |split| {
             let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
@@ -163,7 +164,8 @@ impl InferencePass {
         self.schemas.is_some() && self.bytes >= MAX_PARQUET_BYTES
     }
 
-    /// Adds the result of one read, which is `None` at the end of a split.
+    /// Adds a batch or an undecodable record to the statistics. `None` is the end of a split, and
+    /// adds nothing.
     fn add(&mut self, read: Option<Result<Batch, Box<Undecodable>>>) -> Result<(), SourceError> {
         match read {
             Some(Ok(batch)) => self.add_batch(batch)?,
