@@ -22,8 +22,8 @@
 //! | | `bucket`, `folder` | list and fetch objects |
 //! | | `commits`, `tables` | obey or refuse the commit logs in a folder |
 //! | | `config` | holds the keys of the `s3` source |
-//! | `parquet` | `reader`, `rows`, `columns`, `plan` | turn the rows of a Parquet file into JSON lines |
-//! | | `threads`, `ahead` | decode the next batch while the sinks work |
+//! | `parquet` | `reader`, `threads`, `ahead` | read a split on a thread, one batch ahead of the sinks |
+//! | | `rows`, `columns`, `plan` | turn the rows of a Parquet file into JSON lines |
 //! | | `hints`, `arrow` | read what a file's writer says about its columns |
 //! | | `footer`, `pages`, `thrift`, `errors` | fetch a file's parts, within limits |
 //! | `store` | | defines what buckets and folders have in common |
