@@ -131,6 +131,11 @@ impl BlockReader {
         matches!(self.input, BlockInput::Stream(_))
     }
 
+    /// Whether the buffer holds less than a batch of `batch_bytes`, and less than a block.
+    pub(super) fn runs_low(&self, batch_bytes: usize) -> bool {
+        self.buffer.window().len() < batch_bytes.min(self.block_bytes)
+    }
+
     /// The last bytes before the read offset.
     pub(super) fn recent(&self) -> &[u8] {
         &self.recent

@@ -194,11 +194,8 @@ impl FileReader {
             let block_bytes = block_bytes(&limits, &self.position);
             let blocks = self.blocks().await?;
             blocks.block_bytes = block_bytes;
-            let held = blocks.buffer.window().len();
-            if self.exhausted.is_none()
-                && (starved || held < limits.bytes.min(block_bytes))
-                && !self.at_bound()
-            {
+            let needs_bytes = starved || blocks.runs_low(limits.bytes);
+            if needs_bytes && self.exhausted.is_none() && !self.at_bound() {
                 self.fetch().await?;
             }
             if self.unconfirmed_encoding.is_some() {

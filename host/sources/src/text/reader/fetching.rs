@@ -38,10 +38,9 @@ impl FileReader {
     /// downloads while the sinks work. The position does not move, and the next read reports a
     /// failure.
     pub(super) fn fetch_ahead(&mut self, limits: &CutLimits) {
-        let is_due = self.ready_blocks().is_some_and(|blocks| {
-            blocks.is_stream()
-                && blocks.buffer.window().len() < limits.bytes.min(blocks.block_bytes)
-        });
+        let is_due = self
+            .ready_blocks()
+            .is_some_and(|blocks| blocks.is_stream() && blocks.runs_low(limits.bytes));
         if is_due && self.exhausted.is_none() {
             self.start_fetch();
         }
