@@ -119,13 +119,20 @@ impl InferencePass {
         let splits = source.discover(&Default::default()).await?;
         self.splits = splits.len();
         let total = source.unread_bytes().unwrap_or_default().min(MAX_BYTES);
+        let show_progress = |bytes: u64| {
+            // The records of a compressed file can exceed the file's size.
+            bar.set_length(total.max(bytes));
+            bar.set_position(bytes);
+        };
+        let source = &*source;
+        let open = async |split| source.open(&split, source.beginnings().get(&split)).await;
         let most_running = cores() + 1;
         let mut has_skipped = false;
         let mut splits = splits.into_iter();
         while !self.has_enough_parquet()
             && let Some(split) = splits.next()
         {
-            let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
+            let mut reader = Some(open(split).await?);
             while reader.is_some() {
                 if self.bytes >= MAX_BYTES {
                     return Ok(());
@@ -135,16 +142,13 @@ impl InferencePass {
                 if self.has_enough_parquet() {
                     has_skipped |= reader.take().is_some();
                 }
-                // The records of a compressed file can exceed the file's size.
-                bar.set_length(total.max(self.bytes));
-                bar.set_position(self.bytes);
+                show_progress(self.bytes);
             }
             self.trailing.end_file();
         }
         // Only Parquet splits can be left here. Each gives its first batch, for its schema.
-        let source = &*source;
         let first_batch = async |split| {
-            let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
+            let mut reader = Some(open(split).await?);
             sample::next_batch(&mut reader).await
         };
         let mut first_batches = stream::iter(splits).map(first_batch).buffered(cores());
@@ -155,6 +159,7 @@ impl InferencePass {
             };
             has_skipped |= read.is_some();
             self.add(read)?;
+            show_progress(self.bytes);
         }
         Ok(())
     }
