@@ -27,9 +27,11 @@
 //! | | `value`, `scalar`, `time` | check values, and rewrite them for Doris |
 //! | | `objects` | finds unknown keys and trailing text in JSON lines |
 //! | | `flat`, `skip` | skip JSON lines with known keys quickly |
+//! | | `nested` | finds the end of a JSON object or array |
 //! | | `rows` | frames records as rows, without checking values |
 //! | | `headers` | builds the headers for a load's format and columns |
 //! | | `csv`, `swar` | re-encode CSV rows, eight bytes at a time |
+//! | | `vector` | searches and compares many bytes at once |
 //! | | `gzip` | compresses a load's body |
 //! | `table` | `catalogue` | fetches the table's schema, and keeps the latest |
 //! | | `ddl` | writes the statements that create or alter the table |

@@ -11,13 +11,12 @@
 
 use weir_sdk::formats::json;
 
-/// The longest text between two values, such as `,"id":`, that this fast path can compare.
-const TEXT_BYTES: usize = 32;
-/// The number of bytes that are searched for delimiters at once: one for each bit of a `u64`.
-const BLOCK_BYTES: usize = 64;
+use crate::encode::vector::{self, BLOCK_BYTES, TEXT_BYTES};
+
 const DELIMITERS: [u8; 3] = *b",}\n";
 
-/// The text that must begin at one delimiter of a line, padded with zeros.
+/// The text that must begin at one delimiter of a line, padded with zeros. This fast path cannot
+/// compare a text that is longer than [`TEXT_BYTES`].
 struct ExpectedText {
     text: [u8; TEXT_BYTES],
     /// Has all bits set in the bytes of `text` that are not padding.
@@ -31,6 +30,11 @@ impl ExpectedText {
         text.get_mut(..wanted.len())?.copy_from_slice(wanted);
         mask.get_mut(..wanted.len())?.fill(u8::MAX);
         Some(Self { text, mask })
+    }
+
+    #[inline(always)]
+    fn is_at(&self, found: &[u8; TEXT_BYTES]) -> bool {
+        vector::matches(found, &self.text, &self.mask)
     }
 }
 
@@ -54,14 +58,12 @@ pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8])
         let Some(searched) = block.first_chunk() else {
             break;
         };
-        let mut delimiters = vector::delimiters(searched);
+        let mut delimiters = vector::positions(searched, DELIMITERS);
         while delimiters != 0 {
             let at = delimiters.trailing_zeros() as usize;
             delimiters &= delimiters - 1;
             match (pending, block.get(at..).and_then(<[u8]>::first_chunk)) {
-                ([expected, later @ ..], Some(found)) if vector::is_at(expected, found) => {
-                    pending = later
-                }
+                ([expected, later @ ..], Some(found)) if expected.is_at(found) => pending = later,
                 _ => break 'blocks,
             }
             if pending.is_empty() {
@@ -93,72 +95,4 @@ fn expected_texts(line: &[u8]) -> Option<Vec<ExpectedText>> {
         .chain([line.get(done..)?, &[b"\n", *opening].concat()])
         .map(ExpectedText::new)
         .collect()
-}
-
-/// The search and the comparison, with WebAssembly's SIMD instructions.
-#[cfg(target_family = "wasm")]
-mod vector {
-    use std::arch::wasm32::{
-        u8x16_bitmask, u8x16_eq, u8x16_splat, u64x2, v128, v128_and, v128_any_true, v128_or,
-        v128_xor,
-    };
-
-    use super::{BLOCK_BYTES, DELIMITERS, ExpectedText, TEXT_BYTES};
-
-    #[inline]
-    #[target_feature(enable = "simd128")]
-    fn load(bytes: &[u8], at: usize) -> v128 {
-        let word = |at| {
-            bytes
-                .get(at..)
-                .and_then(<[u8]>::first_chunk)
-                .map_or(0, |word| u64::from_le_bytes(*word))
-        };
-        u64x2(word(at), word(at + 8))
-    }
-
-    #[inline]
-    #[target_feature(enable = "simd128")]
-    pub(super) fn delimiters(block: &[u8; BLOCK_BYTES]) -> u64 {
-        let bits = |at| {
-            let is = |delimiter| u8x16_eq(load(block, at), u8x16_splat(delimiter));
-            u64::from(u8x16_bitmask(v128_or(
-                v128_or(is(DELIMITERS[0]), is(DELIMITERS[1])),
-                is(DELIMITERS[2]),
-            ))) << at
-        };
-        bits(0) | bits(16) | bits(32) | bits(48)
-    }
-
-    #[inline]
-    #[target_feature(enable = "simd128")]
-    pub(super) fn is_at(expected: &ExpectedText, found: &[u8; TEXT_BYTES]) -> bool {
-        let differences = |at| {
-            v128_and(
-                v128_xor(load(found, at), load(&expected.text, at)),
-                load(&expected.mask, at),
-            )
-        };
-        !v128_any_true(v128_or(differences(0), differences(16)))
-    }
-}
-
-/// A byte-by-byte replacement for the SIMD functions, for tests on the native target.
-#[cfg(not(target_family = "wasm"))]
-mod vector {
-    use super::{BLOCK_BYTES, DELIMITERS, ExpectedText, TEXT_BYTES};
-
-    pub(super) fn delimiters(block: &[u8; BLOCK_BYTES]) -> u64 {
-        block.iter().rev().fold(0, |bits, byte| {
-            bits << 1 | u64::from(DELIMITERS.contains(byte))
-        })
-    }
-
-    pub(super) fn is_at(expected: &ExpectedText, found: &[u8; TEXT_BYTES]) -> bool {
-        found
-            .iter()
-            .zip(expected.mask)
-            .map(|(byte, mask)| byte & mask)
-            .eq(expected.text)
-    }
 }

@@ -12,6 +12,7 @@ use weir_sdk::{Batch, Error, Framing, Rejection};
 
 use crate::encode::csv::{self, CsvLayout};
 use crate::encode::headers::BodyFormat;
+use crate::encode::vector;
 
 /// The encoded rows of one batch, ready for a load's body, and the records that were rejected.
 #[derive(Debug, Default)]
@@ -105,6 +106,8 @@ pub(crate) fn rows<'a>(
     }
     let mut bytes = Vec::with_capacity(records.len() + ends.len());
     let mut rejections = Vec::new();
+    // One search in the whole batch is quicker than one in each record.
+    let replaces_line_feeds = format == BodyFormat::Json && vector::contains(records, b'\n');
     let mut absent = absent.iter().copied().peekable();
     let mut start = 0;
     for (index, &end) in (0..count).zip(ends.iter()) {
@@ -119,8 +122,11 @@ pub(crate) fn rows<'a>(
             Err(NO_VALUE)
         } else if is_blank(record) {
             Err(EMPTY)
+        } else if format == BodyFormat::Csv {
+            csv::push_row(&mut bytes, record, fields)
         } else {
-            push_row(&mut bytes, format, fields, record)
+            push_line(&mut bytes, record, replaces_line_feeds);
+            Ok(())
         };
         if let Err(reason) = pushed {
             rejections.push(Rejection {
@@ -136,26 +142,17 @@ pub(crate) fn rows<'a>(
     })
 }
 
-/// Appends one record as one row, or returns the reason for rejecting it.
-fn push_row(
-    bytes: &mut Vec<u8>,
-    format: BodyFormat,
-    fields: &CsvLayout,
-    record: &[u8],
-) -> Result<(), &'static str> {
-    match format {
-        BodyFormat::Csv => return csv::push_row(bytes, record, fields),
-        // Valid JSON has line feeds only as white space, so a space is equivalent.
-        BodyFormat::Json if weir_formats::short::find(record, b'\n').is_some() => bytes.extend(
-            record
-                .iter()
-                .map(|byte| if *byte == b'\n' { b' ' } else { *byte }),
-        ),
-        // In CSV, a line feed is inside quotes, where Doris treats it as part of the value.
-        BodyFormat::Json | BodyFormat::CsvAsGiven => bytes.extend_from_slice(record),
+/// Appends one record and a line feed. With `replaces_line_feeds`, each line feed inside the record
+/// becomes a space, which is equivalent in valid JSON. In CSV, such a line feed is inside quotes,
+/// where Doris treats it as part of the value.
+fn push_line(bytes: &mut Vec<u8>, record: &[u8], replaces_line_feeds: bool) {
+    if replaces_line_feeds && weir_formats::short::find(record, b'\n').is_some() {
+        let replace = |byte: &u8| if *byte == b'\n' { b' ' } else { *byte };
+        bytes.extend(record.iter().map(replace));
+    } else {
+        bytes.extend_from_slice(record);
     }
     bytes.push(b'\n');
-    Ok(())
 }
 
 /// Whether the batch has an empty record. A batch without ends is not checked.

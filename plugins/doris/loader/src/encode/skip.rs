@@ -6,6 +6,7 @@
 
 use weir_sdk::formats::json::Layout;
 
+use crate::encode::nested;
 use crate::encode::swar::every;
 
 /// The bytes that the search for the end of a short value reads: a quote and three eight-byte
@@ -90,7 +91,7 @@ fn end_in<const IS_TEXT: bool>(bytes: &[u8; 8]) -> Option<usize> {
 fn skip_value(value: &[u8]) -> Option<&[u8]> {
     match value {
         [b'"', text @ ..] => skip_text(text),
-        [b'{' | b'[', ..] => skip_nested(value),
+        [b'{' | b'[', ..] => nested::skip(value),
         _ => skip_to_end::<false>(value),
     }
 }
@@ -104,23 +105,6 @@ fn skip_text(mut rest: &[u8]) -> Option<&[u8]> {
             [b'"', after @ ..] => return Some(after),
             [b'\\', b' '..=u8::MAX, after @ ..] => rest = after,
             _ => return None,
-        }
-    }
-}
-
-/// Skips a JSON object or array. Returns `None` if it does not end within the line.
-fn skip_nested(mut rest: &[u8]) -> Option<&[u8]> {
-    let mut depth = 0_usize;
-    loop {
-        let (byte, after) = rest.split_first()?;
-        rest = after;
-        match byte {
-            b'"' => rest = skip_text(rest)?,
-            b'{' | b'[' => depth += 1,
-            b'}' | b']' if depth == 1 => return Some(rest),
-            b'}' | b']' => depth -= 1,
-            b'\n' => return None,
-            _ => {}
         }
     }
 }
@@ -150,6 +134,7 @@ mod tests {
     use weir_sdk::formats::json;
 
     use super::*;
+    use crate::encode::vector::BLOCK_BYTES;
 
     const LINE: &str =
         r#"{"id":-17.5, "a key of more than sixteen bytes":"ü \"x\\","n":{"a":["}",{}]},"t":true}"#;
@@ -163,7 +148,7 @@ mod tests {
                 .unwrap()
                 .map(|(_, value)| value),
         );
-        let lines = [line, b"\n", &[b' '; WINDOW_BYTES]].concat();
+        let lines = [line, b"\n", &[b' '; BLOCK_BYTES]].concat();
         let (count, rest) = skip_lines(&layout, &lines);
         assert_eq!(
             count,
@@ -174,7 +159,7 @@ mod tests {
                 .filter(|byte| **byte == b'\n')
                 .count()
         );
-        count > 0 && rest.len() == WINDOW_BYTES
+        count > 0 && rest.len() == BLOCK_BYTES
     }
 
     #[test]
