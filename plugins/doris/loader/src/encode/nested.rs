@@ -31,7 +31,8 @@ pub(super) fn skip(mut rest: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Follows JSON strings from one block into the next.
+/// Finds the JSON strings in consecutive blocks. A string or an escape can begin in one block and
+/// end in a later one.
 #[derive(Default)]
 struct Strings {
     /// Whether the previous block ended inside a string.
@@ -41,7 +42,7 @@ struct Strings {
 }
 
 impl Strings {
-    /// The bytes of the next block that are inside a string.
+    /// Sets a bit for each byte of `block` that is inside a string.
     #[inline(always)]
     fn find_in(&mut self, block: &[u8; BLOCK_BYTES]) -> u64 {
         let quotes = positions(block, *b"\"") & !self.find_escaped(block);
@@ -55,7 +56,7 @@ impl Strings {
         inside
     }
 
-    /// The bytes of the next block that a backslash escapes.
+    /// Sets a bit for each byte of `block` that a backslash escapes.
     #[inline(always)]
     fn find_escaped(&mut self, block: &[u8; BLOCK_BYTES]) -> u64 {
         let mut escaped = u64::from(self.is_escaping);
@@ -75,7 +76,7 @@ impl Strings {
 mod tests {
     use super::*;
 
-    /// The length of the value at the start of `text`.
+    /// The number of bytes that `skip` skips at the start of `text`.
     fn length(text: &str) -> Option<usize> {
         let padded = format!("{text}{}", " ".repeat(BLOCK_BYTES));
         skip(padded.as_bytes()).map(|after| padded.len() - after.len())

@@ -106,7 +106,8 @@ pub(crate) fn rows<'a>(
     }
     let mut bytes = Vec::with_capacity(records.len() + ends.len());
     let mut rejections = Vec::new();
-    // One search in the whole batch is quicker than one in each record.
+    // Most batches have no line feed in any record. One search of the whole batch shows that, and
+    // is quicker than a search of each record.
     let replaces_line_feeds = format == BodyFormat::Json && vector::contains(records, b'\n');
     let mut absent = absent.iter().copied().peekable();
     let mut start = 0;

@@ -3,9 +3,9 @@
 
 pub(super) use target::{matches, positions};
 
-/// The number of bytes that are searched at once: one for each bit of a `u64`.
+/// The number of bytes that `positions` searches at once: one for each bit of a `u64`.
 pub(super) const BLOCK_BYTES: usize = 64;
-/// The number of bytes that are compared at once.
+/// The number of bytes that `matches` compares at once.
 pub(super) const TEXT_BYTES: usize = 32;
 
 /// Whether `bytes` has the byte `wanted`.
