@@ -21,6 +21,24 @@ pub fn digits(bytes: &[u8], at: usize) -> usize {
     first(bytes, at, Class::NoDigit)
 }
 
+/// The first place from `at` on where the two bytes of `wanted` follow each other.
+#[cfg(feature = "cut")]
+#[inline]
+pub(crate) fn pair(bytes: &[u8], mut at: usize, wanted: [u8; 2]) -> Option<usize> {
+    let word_at = |at: usize| Some(u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?));
+    let [first, second] = wanted.map(|byte| u64::from_le_bytes([byte; 8]));
+    while let Some((word, shifted)) = word_at(at).zip(word_at(at + 1)) {
+        // A byte of `differences` is zero where the pair begins.
+        let differences = (word ^ first) | (shifted ^ second);
+        match Class::Byte(0).in_word(differences) {
+            0 => at += 8,
+            found => return Some(at + found.trailing_zeros() as usize / 8),
+        }
+    }
+    let rest = bytes.get(at..)?;
+    Some(at + rest.windows(2).position(|two| two == wanted)?)
+}
+
 #[derive(Clone, Copy, Debug)]
 enum Class {
     Byte(u8),
@@ -138,6 +156,19 @@ fn first_in_words(bytes: &[u8], mut at: usize, class: Class) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(feature = "cut")]
+    #[test]
+    fn a_pair_is_found_at_each_place() {
+        for length in 2..30 {
+            for place in 0..length - 1 {
+                let bytes =
+                    Vec::from_iter((0..length).map(|at| if at <= place { b',' } else { b'N' }));
+                let found = [0, place, place + 1].map(|at| pair(&bytes, at, *b",N"));
+                assert_eq!(found, [Some(place), Some(place), None], "{bytes:?}");
+            }
+        }
+    }
 
     #[test]
     fn each_byte_is_found_at_each_place_if_it_is_of_the_class() {

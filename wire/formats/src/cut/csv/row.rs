@@ -1,6 +1,6 @@
 //! Normalizes a row for the sinks: RFC 4180 with commas, and an unquoted `\N` for NULL.
 
-use memchr::memchr3;
+use memchr::{memchr, memchr3};
 
 use super::super::{Dialect, ProblemKind};
 use crate::search;
@@ -18,18 +18,61 @@ pub(super) fn push_row(
     if !dialect.has_quotes() {
         return super::unquoted::push_row(out, row, dialect);
     }
-    if dialect.null.is_none()
-        && !row.iter().fold(false, |special, byte| {
-            special | matches!(byte, b'"' | b',' | b'\n' | b'\r')
-        })
-    {
-        let separator = dialect.separator;
-        out.extend(
-            row.iter()
-                .map(|byte| if *byte == separator { b',' } else { *byte }),
-        );
+    if needs_no_quotes(row, dialect.separator) {
+        push_without_quotes(out, row, dialect);
         return Ok(());
     }
+    push_each_field(out, row, dialect)
+}
+
+/// Whether the row has no quote, and none of its fields needs quotes between commas.
+fn needs_no_quotes(row: &[u8], separator: u8) -> bool {
+    let has_other_commas = separator != b',' && memchr(b',', row).is_some();
+    !has_other_commas && memchr3(b'"', b'\n', b'\r', row).is_none()
+}
+
+/// Appends a row that [`needs_no_quotes`]. The bytes between its NULL fields are copied at once,
+/// which is faster than copying each field.
+fn push_without_quotes(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) {
+    let separator = dialect.separator;
+    let row_start = out.len();
+    let mut copied = 0;
+    if let Some(null) = dialect.null.as_deref() {
+        let (mut index, mut counted) = (0, 0);
+        for start in possible_nulls(row, separator, null) {
+            let end = search::byte(row, start, separator);
+            if !is_same(null, row.get(start..end).unwrap_or_default()) {
+                continue;
+            }
+            index += bytecount::count(row.get(counted..start).unwrap_or_default(), separator);
+            counted = start;
+            if dialect.has_null_at(index) {
+                out.extend_from_slice(row.get(copied..start).unwrap_or_default());
+                out.extend_from_slice(NULL);
+                copied = end;
+            }
+        }
+    }
+    out.extend_from_slice(row.get(copied..).unwrap_or_default());
+    if separator != b',' {
+        for byte in out.get_mut(row_start..).unwrap_or_default() {
+            *byte = if *byte == separator { b',' } else { *byte };
+        }
+    }
+}
+
+/// The starts of some fields of a row without quotes, in ascending order. Each field that equals
+/// `null` is among them.
+fn possible_nulls(row: &[u8], separator: u8, null: &[u8]) -> impl Iterator<Item = usize> {
+    // An empty field is followed by a separator, unless it is the last field.
+    let pair = [separator, null.first().copied().unwrap_or(separator)];
+    let empty_last_field = row.ends_with(&[separator]).then_some(row.len());
+    let next_start = move |start: &usize| Some(search::pair(row, *start, pair)? + 1);
+    std::iter::successors(Some(0), next_start).chain(empty_last_field)
+}
+
+/// Appends any row of a file with quoting.
+fn push_each_field(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) -> Result<(), ProblemKind> {
     // Few rows have a byte that needs quotes in a field without them.
     let may_need_quotes = memchr3(
         if dialect.separator == b',' {
@@ -84,7 +127,7 @@ pub(super) fn push_row(
 
 /// Whether a space or a tab follows the closing quote of a field.
 pub(super) fn has_padded_quote(row: &[u8], dialect: &Dialect) -> bool {
-    if memchr::memchr(b'"', row).is_none() {
+    if memchr(b'"', row).is_none() {
         return false;
     }
     let mut start = 0;
@@ -123,6 +166,8 @@ pub(super) fn push_quoted(out: &mut Vec<u8>, text: &[u8]) {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use proptest::prelude::*;
+
     use super::*;
 
     fn row(separator: u8, null: Option<&str>, row: &str) -> String {
@@ -170,6 +215,30 @@ mod tests {
         let mut out = Vec::new();
         push_row(&mut out, b"NA,NA,NA", &dialect).unwrap();
         assert_eq!(out, br"NA,\N,NA");
+    }
+
+    proptest! {
+        #[test]
+        fn the_quick_way_writes_the_same_bytes_as_the_general_one(
+            fields in prop::collection::vec(
+                prop::sample::select(vec![
+                    "", "NA", "NAN", "N", "xNA", "-999", "ä", "0123456789 NA",
+                ]),
+                1..24,
+            ),
+            first in prop::option::weighted(0.2, prop::sample::select(vec!["1,5", "\"NA\"", "a\rb"])),
+            separator in prop::sample::select(vec![",", ";", "\t", " "]),
+            null in prop::option::of(prop::sample::select(vec!["", "NA", "-999", "1,5", ";"])),
+            null_fields in prop::option::of(prop::collection::vec(any::<bool>(), 0..24)),
+        ) {
+            let fields = Vec::from_iter(first.into_iter().chain(fields));
+            let row = fields.join(separator).into_bytes();
+            let dialect = Dialect { null_fields, ..Dialect::new(separator.as_bytes()[0], null) };
+            let (mut quick, mut general) = (b"a;b\n".to_vec(), b"a;b\n".to_vec());
+            push_row(&mut quick, &row, &dialect).unwrap();
+            push_each_field(&mut general, &row, &dialect).unwrap();
+            prop_assert_eq!(quick, general);
+        }
     }
 
     #[test]
