@@ -133,7 +133,11 @@ fn first_non_ascii(blocks: &mut BlockReader) -> io::Result<Vec<u8>> {
     let mut skipped = 0;
     loop {
         let window = blocks.buffer.window();
-        let first = window.iter().position(|byte| !byte.is_ascii());
+        // `is_ascii` checks many bytes at a time, and `position` only one.
+        let first = match window.is_ascii() {
+            true => None,
+            false => window.iter().position(|byte| !byte.is_ascii()),
+        };
         let ascii = window
             .get(..first.unwrap_or(window.len()))
             .unwrap_or_default();

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use super::Reading;
+use crate::short::is_same;
 use crate::time::{Order, Parts};
 use crate::{Mark, Number, Value};
 
@@ -147,13 +148,22 @@ impl Seen {
     }
 
     /// Adds `count` CSV cells with this text, which is no number, boolean or time.
-    #[inline]
+    #[inline(always)]
     pub(super) fn add_text_cells(&mut self, cell: &[u8], count: u64) {
         if !self.has_other_text {
-            self.note_word(&String::from_utf8_lossy(cell));
+            self.note_cell(cell);
         }
         self.text_lead += count as i64;
         self.class = self.class.joined(Class::Text);
+    }
+
+    /// Like [`Seen::note_word`], but it does not check the encoding of a repeated word again.
+    #[inline(never)]
+    fn note_cell(&mut self, cell: &[u8]) {
+        let is_known_word = |word: &String| is_same(word.as_bytes(), cell);
+        if !self.word.as_ref().is_some_and(is_known_word) {
+            self.note_word(&String::from_utf8_lossy(cell));
+        }
     }
 
     fn note_word(&mut self, text: &str) {

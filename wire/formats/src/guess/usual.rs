@@ -106,7 +106,7 @@ impl<'a> PlainNumber<'a> {
 
     /// The size of the number if its mark is the decimal mark. With `is_beyond_double`, the caller
     /// has already seen a number that a double would change, which saves that check.
-    #[inline]
+    #[inline(always)]
     pub(super) fn size(&self, is_beyond_double: bool) -> NumberSize {
         let zeros = self.fraction.iter().rev().take_while(|it| **it == b'0');
         let scale = self.fraction.len() - zeros.count();

@@ -56,7 +56,7 @@ impl FieldValues {
         self.stats.add_usual_cell(&usual);
     }
 
-    #[inline]
+    #[inline(always)]
     fn add_number_cell(&mut self, number: &PlainNumber<'_>, cell: &[u8]) {
         self.stats.add_number_cell(number);
         let Some(own_mark) = number.mark else {
