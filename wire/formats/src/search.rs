@@ -21,7 +21,7 @@ pub fn digits(bytes: &[u8], at: usize) -> usize {
     first(bytes, at, Class::NoDigit)
 }
 
-/// The first place from `at` on where the two bytes of `wanted` follow each other.
+/// The offset of the first occurrence of the two-byte string `wanted`, at or after `at`.
 #[cfg(feature = "cut")]
 #[inline]
 pub(crate) fn pair(bytes: &[u8], mut at: usize, wanted: [u8; 2]) -> Option<usize> {

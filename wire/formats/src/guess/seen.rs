@@ -157,7 +157,8 @@ impl Seen {
         self.class = self.class.joined(Class::Text);
     }
 
-    /// Like [`Seen::note_word`], but it does not check the encoding of a repeated word again.
+    /// Passes a CSV cell to [`Seen::note_word`]. A cell that equals the known word changes nothing,
+    /// so it is not converted to UTF-8 text.
     #[inline(never)]
     fn note_cell(&mut self, cell: &[u8]) {
         let is_known_word = |word: &String| is_same(word.as_bytes(), cell);

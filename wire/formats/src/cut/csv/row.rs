@@ -25,7 +25,8 @@ pub(super) fn push_row(
     push_each_field(out, row, dialect)
 }
 
-/// Whether the row has no quote, and none of its fields needs quotes between commas.
+/// Whether the row has no quote, and no field contains a comma or a line end. The normalized row
+/// then needs no quotes either.
 fn needs_no_quotes(row: &[u8], separator: u8) -> bool {
     let has_other_commas = separator != b',' && memchr(b',', row).is_some();
     !has_other_commas && memchr3(b'"', b'\n', b'\r', row).is_none()
@@ -64,14 +65,16 @@ fn push_without_quotes(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) {
 /// The starts of some fields of a row without quotes, in ascending order. Each field that equals
 /// `null` is among them.
 fn possible_nulls(row: &[u8], separator: u8, null: &[u8]) -> impl Iterator<Item = usize> {
-    // An empty field is followed by a separator, unless it is the last field.
+    // After the first field, a NULL field begins with a separator and the first byte of `null`. An
+    // empty `null` appears as two separators, or as a separator at the end of the row.
     let pair = [separator, null.first().copied().unwrap_or(separator)];
     let empty_last_field = row.ends_with(&[separator]).then_some(row.len());
     let next_start = move |start: &usize| Some(search::pair(row, *start, pair)? + 1);
     std::iter::successors(Some(0), next_start).chain(empty_last_field)
 }
 
-/// Appends any row of a file with quoting.
+/// Appends a row field by field. Unlike [`push_without_quotes`], it handles quoted fields, and adds
+/// quotes to a field that contains a comma or a line end.
 fn push_each_field(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) -> Result<(), ProblemKind> {
     // Few rows have a byte that needs quotes in a field without them.
     let may_need_quotes = memchr3(
