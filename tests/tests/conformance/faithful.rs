@@ -43,6 +43,8 @@ const EXAMPLES: &[&str] = &[
     "count-rust",
     "fetch-typescript",
     "files-cpp",
+    "files-java",
+    "files-kotlin",
     "files-zig",
     "meilisearch-typescript",
     "mongodb-go",
@@ -52,6 +54,8 @@ const EXAMPLES: &[&str] = &[
     "valkey-python",
     "valkey-rust",
     "valkey-typescript",
+    "webhook-java",
+    "webhook-kotlin",
     "words-python",
     "words-rust",
 ];
