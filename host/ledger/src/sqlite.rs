@@ -2,8 +2,9 @@
 //!
 //! It uses four connections, each opened on first use. One decides and syncs every commit. One
 //! writes heartbeats and one writes scan states, both without syncing. One reads. SQLite allows one
-//! writer at a time. A process that is frozen during a write keeps the file's lock. Other processes
-//! wait five seconds, and then fail with an error that names the lease holder.
+//! writer at a time, so the three that write take turns. A process that is frozen during a write
+//! keeps the file's lock. Other processes wait five seconds, and then fail with an error that names
+//! the lease holder.
 
 mod backup;
 mod erase;
@@ -14,6 +15,7 @@ mod session;
 #[cfg(test)]
 mod tests;
 mod witness;
+mod write_queue;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,6 +28,7 @@ pub use backup::BackupError;
 pub use reader::SqliteReader;
 use session::{FileIdentity, Purpose, Slot};
 use witness::Witness;
+use write_queue::WriteQueue;
 
 use crate::database::{Database, Work};
 use crate::lease::Doubts;
@@ -65,7 +68,8 @@ impl SqliteLedger {
         let created = open::prepare(&path, create).await?;
         let file =
             FileIdentity::of(&path).map_err(|error| open::cannot_open(&path, error.to_string()))?;
-        let slot = |purpose| Slot::new(&path, &file, purpose);
+        let write_queue = WriteQueue::default();
+        let slot = |purpose| Slot::new(&path, &file, purpose, &write_queue);
         let (decides, beats, sights, reads) = (
             slot(Purpose::Decide),
             slot(Purpose::Beat),

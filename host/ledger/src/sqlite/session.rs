@@ -15,6 +15,7 @@ use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
 use weir_protocol::PipelineId;
 
+use super::write_queue::WriteQueue;
 use crate::LedgerError;
 use crate::session::{Session, Transactional};
 use crate::sql::{Columns, OverLabels, Sql, Value};
@@ -92,17 +93,25 @@ pub(super) struct Slot {
     file: FileIdentity,
     purpose: Purpose,
     idle: Mutex<Option<SqliteConnection>>,
+    /// Shared by all slots of the ledger.
+    write_queue: WriteQueue,
     /// Signals every commit.
     commits: watch::Sender<()>,
 }
 
 impl Slot {
-    pub(super) fn new(path: &Path, file: &FileIdentity, purpose: Purpose) -> Self {
+    pub(super) fn new(
+        path: &Path,
+        file: &FileIdentity,
+        purpose: Purpose,
+        write_queue: &WriteQueue,
+    ) -> Self {
         Self {
             path: path.to_owned(),
             file: file.clone(),
             purpose,
             idle: Mutex::new(None),
+            write_queue: write_queue.clone(),
             commits: watch::Sender::new(()),
         }
     }
@@ -131,14 +140,14 @@ impl Slot {
     /// its reads stay valid.
     pub(super) async fn begin(&self) -> Result<Session<'_, SqliteConnection>, LedgerError> {
         let mut session = self.connection().await?;
-        let begin = match self.purpose {
-            Purpose::Read => query("BEGIN"),
-            Purpose::Decide | Purpose::Beat => query("BEGIN IMMEDIATE"),
+        let begun = match self.purpose {
+            Purpose::Read => query("BEGIN").execute(session.conn()).await,
+            Purpose::Decide | Purpose::Beat => {
+                let take_lock = query("BEGIN IMMEDIATE").execute(session.conn());
+                self.write_queue.in_turn(take_lock).await
+            }
         };
-        begin
-            .execute(session.conn())
-            .await
-            .map_err(|error| before_commit(&error))?;
+        begun.map_err(|error| before_commit(&error))?;
         Ok(session)
     }
 }

@@ -1,5 +1,5 @@
-//! Tests that need internals: answers lost at the commit, and the sync behaviour of each
-//! connection.
+//! Tests that need internals: answers lost at the commit, and how each connection syncs and waits
+//! for the write lock.
 
 #![allow(
     clippy::unwrap_used,
@@ -12,6 +12,7 @@ use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, query, query_scalar};
 use tempfile::TempDir;
@@ -190,6 +191,28 @@ async fn only_a_connection_that_decides_syncs_and_checkpoints() {
     let mut session = ledger.reads.connection().await.unwrap();
     let written = query("DELETE FROM pipeline").execute(session.conn()).await;
     assert!(written.is_err(), "a reading connection cannot write");
+}
+
+/// With many pipelines, the connection that decides begins each transaction as soon as its last one
+/// has ended. Heartbeats and scan states must still get the write lock.
+#[tokio::test]
+async fn a_connection_that_waits_for_the_write_lock_gets_it_before_the_next_decision() {
+    let (_folder, ledger) = ledger().await;
+    for waiting in [&ledger.beats, &ledger.sights] {
+        waiting.connection().await.unwrap().keep();
+        let first_decision = ledger.decides.begin().await.unwrap();
+        let write = async { waiting.begin().await?.rollback().await };
+        let begin_next_decision = async {
+            // After this time, SQLite retries the waiting connection only at long intervals.
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            first_decision.rollback().await.unwrap();
+            ledger.decides.begin().await.unwrap()
+        };
+        // The next decision keeps its lock until the write has ended, so the write must come first.
+        let (written, next_decision) = tokio::join!(write, begin_next_decision);
+        written.unwrap();
+        next_decision.rollback().await.unwrap();
+    }
 }
 
 /// A new connection refuses a ledger whose journal mode another program has changed.
