@@ -7,6 +7,7 @@ use weir_formats::{csv, json};
 use crate::each::{Format, Shape};
 use crate::layout::{Layout, Layouts};
 use crate::order::Order;
+use crate::paths::Span;
 use crate::uses::Named;
 
 /// The field that holds a record without fields.
@@ -16,7 +17,7 @@ pub(crate) struct Reader {
     format: Reading,
     /// Of the current record, in its order.
     values: Vec<ValueLocation>,
-    spans: Vec<Range<usize>>,
+    spans: Vec<Span>,
 }
 
 enum Reading {
@@ -58,7 +59,7 @@ pub(crate) struct Cut<'r, 'a> {
     pub(crate) text: &'a str,
     pub(crate) values: &'r [ValueLocation],
     /// Where the [paths](crate::paths) lie in the record, for its objects and lists.
-    pub(crate) spans: &'r [Range<usize>],
+    pub(crate) spans: &'r [Span],
     pub(crate) order: &'r Order,
     /// For JSON.
     pub(crate) layout: Option<&'r Layout>,
@@ -84,7 +85,7 @@ impl Reader {
         Self {
             format,
             values: Vec::new(),
-            spans: vec![0..0; program.spans],
+            spans: vec![Span::default(); program.spans],
         }
     }
 

@@ -2,13 +2,13 @@
 //! earlier one, and so share its [`Order`].
 
 use std::cell::OnceCell;
-use std::ops::Range;
 
 use weir_formats::json::{self, quick};
 use weir_formats::short::{Interner, append};
 
 use crate::input::{Form, ValueLocation};
 use crate::order::Order;
+use crate::paths::Span;
 use crate::splice::Template;
 use crate::uses::Named;
 use crate::{decode, numbers};
@@ -48,7 +48,7 @@ impl Layouts {
         record: &str,
         program: &Named,
         values: &mut Vec<ValueLocation>,
-        spans: &mut [Range<usize>],
+        spans: &mut [Span],
     ) -> Result<&Layout, String> {
         let fits = self
             .known
@@ -157,7 +157,7 @@ impl Layout {
         text: &str,
         program: &Named,
         values: &mut Vec<ValueLocation>,
-        spans: &mut [Range<usize>],
+        spans: &mut [Span],
     ) -> Option<()> {
         let record = text.as_bytes();
         values.clear();
@@ -196,7 +196,7 @@ impl Layout {
         record: &str,
         program: &Named,
         values: &[ValueLocation],
-        spans: &mut [Range<usize>],
+        spans: &mut [Span],
     ) -> Option<()> {
         for (field, index) in program
             .fields

@@ -9,6 +9,16 @@ use weir_formats::short::is_same;
 /// With the levels of a plain value below them, these are still fewer than VRL can hold.
 const MAX_SEGMENTS: usize = 16;
 
+/// What the pass over a record has found at the end of one path.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Span {
+    /// Where the value lies in the record. The range is empty if the path is missing.
+    pub(crate) range: Range<usize>,
+    /// The number of items, if the value is a list and another path leads into it. The pass visits
+    /// each item of such a list, so `length` need not read the list again.
+    pub(crate) item_count: Option<usize>,
+}
+
 /// A value, and those inside it that lie on the way to a path.
 #[derive(Debug, Default)]
 pub(crate) struct Paths {
@@ -55,26 +65,30 @@ impl Paths {
         &self,
         record: &str,
         start: usize,
-        spans: &mut [Range<usize>],
+        spans: &mut [Span],
     ) -> Option<(usize, bool)> {
-        let found = if self.inside.is_empty() {
-            quick::value(record.as_bytes(), start)
+        let ((end, is_plain), item_count) = if self.inside.is_empty() {
+            (quick::value(record.as_bytes(), start)?, None)
         } else {
-            self.find_inside(record, start, spans)
-        }?;
+            self.find_inside(record, start, spans)?
+        };
         if let Some(span) = self.span.and_then(|span| spans.get_mut(span)) {
-            *span = start..found.0;
+            *span = Span {
+                range: start..end,
+                item_count,
+            };
         }
-        Some(found)
+        Some((end, is_plain))
     }
 
+    /// Returns the result of [`Self::find`], and the number of items if the value is a list.
     #[inline(never)]
     fn find_inside(
         &self,
         record: &str,
         start: usize,
-        spans: &mut [Range<usize>],
-    ) -> Option<(usize, bool)> {
+        spans: &mut [Span],
+    ) -> Option<((usize, bool), Option<usize>)> {
         const NO_PATHS: &Paths = &Paths {
             span: None,
             later_spans: Vec::new(),
@@ -82,18 +96,19 @@ impl Paths {
         };
         // The last of two equal names wins.
         for span in &self.later_spans {
-            *spans.get_mut(*span)? = 0..0;
+            *spans.get_mut(*span)? = Span::default();
         }
         let (mut cursor, mut is_plain, mut index) = (Cursor::at(record, start), true, 0);
         let is_object = match cursor.peek()? {
             bracket @ (b'{' | b'[') => bracket == b'{',
-            _ => return quick::value(record.as_bytes(), start),
+            _ => return Some((quick::value(record.as_bytes(), start)?, None)),
         };
         cursor.enter();
         loop {
             let mark = cursor.passed();
             if !cursor.has_more(if is_object { b'}' } else { b']' })? {
-                return Some((mark + 1, is_plain));
+                let item_count = usize::try_from(index).ok().filter(|_| !is_object);
+                return Some(((mark + 1, is_plain), item_count));
             }
             let inner = match if is_object {
                 Some(cursor.written_name()?)

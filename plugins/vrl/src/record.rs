@@ -12,7 +12,7 @@ use weir_formats::json;
 use crate::decode::{self, Rest, Text, in_field};
 use crate::input::{Cut, Form};
 use crate::paths::is_same_path;
-use crate::uses::{Field, Named};
+use crate::uses::{Field, Named, Read};
 use crate::{drops, length};
 
 /// One serves all records of a batch.
@@ -34,9 +34,19 @@ pub(crate) struct Record<'a> {
 pub(crate) struct Slot<'a> {
     pub(crate) field: &'a Field,
     pub(crate) state: State<'a>,
-    /// While it is [`State::Written`]: for each of the field's `reads`, the text of its span, and
-    /// its value. `None` is a missing one.
-    reads: Vec<(&'a str, OnceCell<Option<Value>>)>,
+    /// One entry for each of the field's `reads`. They hold only in the state [`State::Written`].
+    reads: Vec<Found<'a>>,
+}
+
+/// What the current record has at a path that the program reads.
+#[derive(Clone, Debug, Default)]
+struct Found<'a> {
+    /// The text of the path's span.
+    written: &'a str,
+    /// See [`crate::paths::Span::item_count`].
+    item_count: Option<usize>,
+    /// It is decoded when the program first reads it. `None` is a missing value.
+    value: OnceCell<Option<Value>>,
 }
 
 #[derive(Debug, Default)]
@@ -53,7 +63,7 @@ impl<'a> Record<'a> {
         let slot = |field: &'a Field| Slot {
             field,
             state: State::Missing,
-            reads: vec![Default::default(); field.reads.len()],
+            reads: vec![Found::default(); field.reads.len()],
         };
         let (slots, metadata) = (
             program.fields.iter().map(slot).collect(),
@@ -102,13 +112,12 @@ impl<'a> Record<'a> {
             if matches!(location.form, Form::Nested) || is_nested && decode::is_readable(written) {
                 slot.state = State::Written(written);
                 for (read, found) in slot.field.reads.iter().zip(&mut slot.reads) {
-                    *found = (
-                        cut.spans
-                            .get(read.span)
-                            .and_then(|span| cut.text.get(span.clone()))
-                            .unwrap_or_default(),
-                        OnceCell::new(),
-                    );
+                    let span = cut.spans.get(read.span).cloned().unwrap_or_default();
+                    *found = Found {
+                        written: cut.text.get(span.range).unwrap_or_default(),
+                        item_count: span.item_count,
+                        value: OnceCell::new(),
+                    };
                 }
             } else if is_nested {
                 slot.decode(written, self.text)?;
@@ -127,11 +136,14 @@ impl<'a> Record<'a> {
     /// The length of a list or an object that is not decoded yet.
     fn count(&self, at: &OwnedTargetPath) -> Option<Value> {
         let (place, inside) = self.program.find(&at.path.segments)?;
-        match self.slots.get(place)?.state {
-            State::Written(written) if self.whole.is_none() => {
-                length::of_json(decode::find(written, inside)?)
-            }
-            _ => None,
+        let slot = self.slots.get(place)?;
+        if self.whole.is_some() || !matches!(slot.state, State::Written(_)) {
+            return None;
+        }
+        let (read, found) = slot.read(inside)?;
+        match (inside.get(read.segments..)?, found.item_count) {
+            ([], Some(count)) => Some(count.into()),
+            (rest, _) => length::of_json(decode::find(found.written, rest)?),
         }
     }
 
@@ -177,6 +189,13 @@ impl<'a> Record<'a> {
 }
 
 impl<'a> Slot<'a> {
+    /// The program's read of a path inside the field, and what the current record has there.
+    #[inline(always)]
+    fn read(&self, inside: &[OwnedSegment]) -> Option<(&Read, &Found<'a>)> {
+        let mut reads = self.field.reads.iter().zip(&self.reads);
+        reads.find(|(read, _)| is_same_path(&read.path, inside))
+    }
+
     fn decode(&mut self, written: &'a str, text: &Text) -> Result<(), String> {
         let (value, rest) = text
             .used(written, &self.field.uses)
@@ -206,21 +225,18 @@ impl Target for Record<'_> {
             State::Decoded(value, _) if inside.is_empty() => Some(value),
             State::Decoded(value, _) => value.get(inside),
             State::Written(_) => {
-                let mut reads = slot.field.reads.iter().zip(&slot.reads);
-                let (read, (span, known)) = reads
-                    .find(|(read, _)| is_same_path(&read.path, inside))
-                    .ok_or_else(unknown)?;
+                let (read, found) = slot.read(inside).ok_or_else(unknown)?;
                 let find = || match inside.get(read.segments..)? {
-                    [] => Some(*span).filter(|span| !span.is_empty()),
-                    rest => decode::find(span, rest),
+                    [] => Some(found.written).filter(|written| !written.is_empty()),
+                    rest => decode::find(found.written, rest),
                 };
-                let value = |found| {
+                let value = |written| {
                     self.text
-                        .value(json::value(found))
+                        .value(json::value(written))
                         .map_err(|reason| fail(&self.failure, reason))
                         .ok()
                 };
-                known.get_or_init(|| find().and_then(value)).as_ref()
+                found.value.get_or_init(|| find().and_then(value)).as_ref()
             }
         })
     }
