@@ -9,7 +9,7 @@ use weir_formats::short::is_same;
 /// With the levels of a plain value below them, these are still fewer than VRL can hold.
 const MAX_SEGMENTS: usize = 16;
 
-/// What the pass over a record has found at the end of one path.
+/// The position of the value at one path, noted while the record's JSON is checked.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Span {
     /// Where the value lies in the record. The range is empty if the path is missing.
@@ -81,7 +81,8 @@ impl Paths {
         Some((end, is_plain))
     }
 
-    /// Returns the result of [`Self::find`], and the number of items if the value is a list.
+    /// Checks a value that paths lead into, and sets their spans. Returns the value's end, whether
+    /// it is [plain](quick::value), and its number of items if it is a list.
     #[inline(never)]
     fn find_inside(
         &self,

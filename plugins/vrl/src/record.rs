@@ -34,18 +34,20 @@ pub(crate) struct Record<'a> {
 pub(crate) struct Slot<'a> {
     pub(crate) field: &'a Field,
     pub(crate) state: State<'a>,
-    /// One entry for each of the field's `reads`. They hold only in the state [`State::Written`].
+    /// One entry for each path that the program reads inside this field. The entries are valid
+    /// only while the field is not decoded, in the state [`State::Written`].
     reads: Vec<Found<'a>>,
 }
 
 /// What the current record has at a path that the program reads.
 #[derive(Clone, Debug, Default)]
 struct Found<'a> {
-    /// The text of the path's span.
+    /// The JSON text at the path, or an empty string if the path is missing. For a path with a
+    /// negative index or very many segments, it is the text of an enclosing value.
     written: &'a str,
-    /// See [`crate::paths::Span::item_count`].
+    /// The number of items in `written`, if that is a list whose items were already counted.
     item_count: Option<usize>,
-    /// It is decoded when the program first reads it. `None` is a missing value.
+    /// The value at the path, decoded when the program first reads it. `None` if it is missing.
     value: OnceCell<Option<Value>>,
 }
 
@@ -189,7 +191,8 @@ impl<'a> Record<'a> {
 }
 
 impl<'a> Slot<'a> {
-    /// The program's read of a path inside the field, and what the current record has there.
+    /// Looks up a path inside the field, and returns what the current record has there. Returns
+    /// `None` if the program never reads that path.
     #[inline(always)]
     fn read(&self, inside: &[OwnedSegment]) -> Option<(&Read, &Found<'a>)> {
         let mut reads = self.field.reads.iter().zip(&self.reads);
