@@ -18,7 +18,7 @@ use crate::database::Database;
 use crate::emulator::Emulator;
 use crate::flink::Cluster;
 use crate::flink::commands::outcome;
-use crate::host::{Host, says};
+use crate::host::{Host, says, weir};
 use crate::kafka::{Kafka, unique_name};
 use crate::moments::Moments;
 use crate::project::Project;
@@ -68,6 +68,7 @@ pub async fn run(kills: usize) -> anyhow::Result<()> {
 
     configure(&project, &keys, &tables);
     on_hosts(&project, &mut moments).await;
+    finish_pending_aborts(&project).await;
     let mut job = outcome(cluster.submit(&project).arg("--parallelism=2"))?;
     for kill in 0..kills {
         if kill == kills / 2 {
@@ -188,6 +189,16 @@ async fn on_hosts(project: &Project, moments: &mut Moments) {
         } else {
             assert!(host.kill().await, "{}", host.read_log());
         }
+    }
+}
+
+/// Aborts what the killed hosts have left at the targets. `weir flink submit` refuses a pipeline
+/// with pending aborts, and a host that gets SIGTERM does not wait for them, but `weir pause` does.
+/// The pipeline is resumed at once, so that hosts can run it again after it returns from Flink.
+async fn finish_pending_aborts(project: &Project) {
+    for command in ["pause", "resume"] {
+        let end = weir(&project.join("weir.yaml"), &[command, "shop"]).await;
+        assert_eq!(end.code, Some(0), "{end:?}");
     }
 }
 
