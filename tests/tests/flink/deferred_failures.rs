@@ -46,25 +46,45 @@ mod flink_long {
             self.assert_each_id_once("kills of workers and TaskManagers");
         }
 
-        /// The target has stored a half of the refused part, and the bad record is in a later half.
+        /// When the target refuses a part (one request of records), the sink splits it and sends
+        /// the halves. This kills the TaskManagers after the target has stored one half, and before
+        /// the sink has reached the bad record in a later half.
+        ///
+        /// A checkpoint can separate the bad record from the records before it, above all on a busy
+        /// machine. The target then accepts those records as a whole part, and the kill comes
+        /// before any split. In that case, the kill is repeated with new records.
         fn kill_between_the_halves(&mut self) {
+            for attempt in 1..=3 {
+                let was_split = self.kill_after_the_next_stored_part();
+                self.assert_each_id_once("a kill before the bad record is set aside");
+                assert_eq!(self.set_aside(), [BAD_RECORD.as_bytes()].repeat(attempt));
+                if was_split {
+                    return;
+                }
+            }
+            panic!("the sink has split no part before any of the kills");
+        }
+
+        /// Feeds records with a bad one among them, and replaces both TaskManagers as soon as the
+        /// target has stored some. Returns whether the sink had split a part by then.
+        fn kill_after_the_next_stored_part(&mut self) -> bool {
             until(&self.cluster, "all spools are sent", || {
                 self.job.files("/spools/").is_empty()
             });
             let stored = self.target.ids().len();
+            let earlier_set_aside = self.set_aside();
             self.target.stop_responding();
             self.job.feed_with_bad_record();
-            until(&self.cluster, "a half is stored", || {
+            until(&self.cluster, "a part is stored", || {
                 self.target.ids().len() > stored
             });
-            assert!(!self.job.files(".split.").is_empty());
-            assert!(self.set_aside().is_empty());
+            let is_split = !self.job.files(".split.").is_empty();
+            assert_eq!(self.set_aside(), earlier_set_aside);
             for index in 0..2 {
                 self.cluster.replace_task_manager(index).unwrap();
             }
             self.target.lose_some_responses();
-            self.assert_each_id_once("a kill between the halves");
-            assert_eq!(self.set_aside(), [BAD_RECORD.as_bytes()]);
+            is_split
         }
 
         fn set_aside(&self) -> Vec<Vec<u8>> {
