@@ -367,6 +367,32 @@ pub async fn advances_until<T: Debug + PartialEq>(
     }
 }
 
+/// Waits until a question with this choice is open, and answers each such question.
+pub async fn answer(config: &Path, choice: &str) {
+    let mut open = Vec::new();
+    eventually(&format!("a question offers `{choice}`"), async || {
+        let status = weir(config, &["status", "--json"]).await;
+        let status: serde_json::Value = status.stdout.parse().unwrap_or_default();
+        for (pipeline, questions) in status["questions"].as_object().into_iter().flatten() {
+            for question in questions.as_array().unwrap() {
+                let mut choices = question["choices"].as_array().unwrap().iter();
+                if choices.any(|it| it["name"] == choice) {
+                    open.push([
+                        pipeline.clone(),
+                        question["id"].as_str().unwrap().to_owned(),
+                    ]);
+                }
+            }
+        }
+        !open.is_empty()
+    })
+    .await;
+    for [pipeline, id] in &open {
+        let end = weir(config, &["resolve", pipeline, id, "--as", choice, "--yes"]).await;
+        assert_eq!(end.code, Some(0), "{end:?}");
+    }
+}
+
 /// Asserts that a log or a message has all these parts.
 #[track_caller]
 pub fn says(text: &str, parts: &[&str]) {

@@ -143,6 +143,19 @@ impl Project {
         end.log
     }
 
+    /// Deletes the ledger `weir.db`, as a user might. The witness files stay.
+    pub fn remove_ledger(&self) {
+        std::fs::remove_file(self.join("weir.db")).unwrap();
+        for log in ["weir.db-wal", "weir.db-shm"] {
+            std::fs::remove_file(self.join(log)).ok();
+        }
+    }
+
+    /// Answers the open questions that have this choice.
+    pub async fn answer(&self, choice: &str) {
+        crate::host::answer(&self.join("weir.yaml"), choice).await;
+    }
+
     /// Runs it until the host ends itself at a fault point.
     pub async fn crash_at(&self, point: &str) {
         let end = Host::start_to_crash(&self.join("weir.yaml"), point)

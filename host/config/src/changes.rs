@@ -1,13 +1,15 @@
-//! Refuses a pipeline that would silently lose the deletes of its change stream.
+//! Lets a sink apply the deletes of a change stream, and refuses a pipeline that would silently lose
+//! them.
 
 use serde::Deserialize;
+use serde_json::{Value, json};
 use weir_sources::{DELETED, SourceConfig};
 
 use crate::catalog::{Catalog, PluginFacts};
-use crate::codes;
 use crate::draft::{Draft, keys, under};
 use crate::hints::Hint;
 use crate::node::{PathSegment, YamlNode};
+use crate::{SinkConfig, codes};
 
 /// How a sink with the key `deleted` handles change streams.
 #[derive(Default, Deserialize)]
@@ -21,6 +23,40 @@ struct ChangeSupport {
 
 impl Hint for ChangeSupport {
     const KEYWORD: &str = "x-weir-changes";
+}
+
+/// Adds the options with which a sink behind a change stream applies deletes, unless its config
+/// has `deleted`, or the sink stores each change as a row by default.
+pub(crate) fn apply_deletes(sink: &mut SinkConfig, catalog: &dyn Catalog) {
+    let Some(Ok(facts)) = catalog.facts(&sink.plugin) else {
+        return;
+    };
+    let Ok(Value::Object(mut config)) = sink.config_json.parse() else {
+        return;
+    };
+    let is_optional = ChangeSupport::of(facts).is_some_and(|support| support.optional);
+    if !has_key(facts, "deleted") || is_optional || config.contains_key("deleted") {
+        return;
+    }
+    config.insert("deleted".to_owned(), json!(DELETED));
+    if has_upsert_mode(facts) {
+        config.entry("mode").or_insert(json!("upsert"));
+    }
+    sink.config_json = Value::Object(config).to_string();
+}
+
+fn has_upsert_mode(facts: &dyn PluginFacts) -> bool {
+    has_key(facts, "mode") && facts.config_schema().to_string().contains("\"upsert\"")
+}
+
+/// Whether a sink keeps the last record of each key, and has no version to tell which that is.
+pub(crate) fn needs_order(sink: &SinkConfig, catalog: &dyn Catalog) -> bool {
+    let config: Value = sink.config_json.parse().unwrap_or_default();
+    let is_keyed = config.get("mode").is_some_and(|mode| mode == "upsert")
+        || config.get("deleted").is_some_and(Value::is_string)
+        || config.pointer("/key/0").is_some();
+    let facts = catalog.facts(&sink.plugin).and_then(Result::ok);
+    is_keyed && config.get("version").is_none() && facts.is_some_and(|it| has_key(it, "version"))
 }
 
 /// Checks that the steps and the sinks of a pipeline can handle changes, if its source is a change
@@ -49,6 +85,7 @@ pub(crate) fn check(
         draft.refuse::<()>(&at, codes::CONFIG_CHANGES, message.to_owned(), help);
     }
     let at_sinks = under(at_pipeline, "sinks");
+    let mut has_copy = false;
     for name in keys(draft.node(&at_sinks)) {
         let at_sink = under(&at_sinks, &name);
         let facts = draft.plugin_facts(&at_sink, catalog);
@@ -63,8 +100,26 @@ pub(crate) fn check(
         if source.kind().omits_unchanged() {
             check_keeps_omitted_values(draft, &at_config, &name, facts);
         }
-        check_deleted_field(draft, &at_config, &name, !steps.is_empty());
+        has_copy |= applies_deletes(draft, &at_config);
+        check_deleted_field(draft, &at_config, facts, !steps.is_empty());
     }
+    for step in steps.iter().filter(|_| has_copy) {
+        let at_filter = under(step, "filter");
+        if draft.node(&at_filter).is_some() && draft.node(&under(step, "failing")).is_none() {
+            let message = "a sink keeps a copy of the table, so this filter must say what happens \
+                           to a row that fails it";
+            let help = "add `failing: delete` to the step, so that such a row leaves the copy. Or \
+                        add `failing: drop`, so that only the change is dropped, and the copy keeps \
+                        the row as it is";
+            draft.refuse::<()>(&at_filter, codes::CONFIG_CHANGES, message.to_owned(), help);
+        }
+    }
+}
+
+/// Whether a sink with the option `deleted` applies deletes, as it does unless that is `false`.
+fn applies_deletes(draft: &Draft, at_config: &[PathSegment]) -> bool {
+    let deleted = draft.node(&under(at_config, "deleted"));
+    deleted.is_none_or(|field| field.to_json() != false)
 }
 
 /// Whether a sink with this config keeps the stored value of a field that an update lacks. Every
@@ -90,8 +145,7 @@ fn check_keeps_omitted_values(
     name: &str,
     facts: &dyn PluginFacts,
 ) {
-    let applies_changes = setting(draft, at_config, "deleted").is_some();
-    if !applies_changes || keeps_missing_fields(draft, at_config, facts) {
+    if !applies_deletes(draft, at_config) || keeps_missing_fields(draft, at_config, facts) {
         return;
     }
     let help = "write `missing_fields: default` in the sink's config. If the sink cannot keep \
@@ -108,17 +162,32 @@ fn check_keeps_omitted_values(
     );
 }
 
-/// Refuses a sink whose key `deleted` is missing, or names a field that the changes do not have.
+/// Refuses a sink that cannot apply deletes in its `mode`, or whose key `deleted` names a field that the changes do not have.
 /// Steps can add any field, so the name is checked only in a pipeline without steps.
-fn check_deleted_field(draft: &mut Draft, at_config: &[PathSegment], name: &str, has_steps: bool) {
+fn check_deleted_field(
+    draft: &mut Draft,
+    at_config: &[PathSegment],
+    facts: &dyn PluginFacts,
+    has_steps: bool,
+) {
     let help = format!(
         "write `deleted: {DELETED}` in its config, or `deleted: false` to keep every change as a \
          row"
     );
     let at_deleted = under(at_config, "deleted");
     let Some(field) = draft.node(&at_deleted) else {
-        let message = format!("sink {name} would ignore the deletes of the change stream");
-        draft.refuse::<()>(at_config, codes::CONFIG_CHANGES, message, &help);
+        if has_upsert_mode(facts)
+            && setting(draft, at_config, "mode").is_some_and(|it| it != "upsert")
+        {
+            let message = "in this mode, the sink would ignore the deletes of the change stream";
+            let help = "remove `mode`, or write `deleted: false` to keep every change as a row";
+            draft.refuse::<()>(
+                &under(at_config, "mode"),
+                codes::CONFIG_CHANGES,
+                message.to_owned(),
+                help,
+            );
+        }
         return;
     };
     let names_another_field =

@@ -21,6 +21,10 @@ impl Draft {
         let lease = self.read_lease();
         let plugins = self.read_plugins_folder();
         let admin = self.read_admin();
+        let admin_hides_values = match self.value_at(&[PathSegment::Key("admin".to_owned())]) {
+            Some(raw::Admin::Full(access)) => access.remote && !access.show_values,
+            Some(raw::Admin::Address(_)) | None => false,
+        };
         let mut pipelines = self.read_pipelines(ledger.as_ref(), catalog).await;
         let patterns = self.take_patterns(&mut pipelines);
         match (ledger, lease, plugins) {
@@ -34,6 +38,7 @@ impl Draft {
                     lease,
                     plugins,
                     admin,
+                    admin_hides_values,
                     pipelines,
                     patterns,
                 })
@@ -202,6 +207,7 @@ impl Draft {
                 raw::AdminAccess {
                     listen,
                     remote: false,
+                    show_values: false,
                 },
             ),
             raw::Admin::Full(access) => (under(&at, "listen"), access),

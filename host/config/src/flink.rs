@@ -33,23 +33,22 @@ const PIPELINE_KEYS: &[&str] = &[
     "record_ids",
     "on_migration",
     "same_target",
-    "abandon",
 ];
 /// The keys of a Kafka source that a worker needs to decode values, or that its schema requires.
 const DECODING_KEYS: &str = "brokers format columns validate tombstones schema_prefix metadata \
                              registry changes key_field key_format whole_key unchanged omit names \
-                             bytes timeout abandon";
+                             bytes timeout";
 /// The keys of a Kafka source that Flink's Kafka client needs to connect.
 const CONNECTION_KEYS: &str =
     "brokers group client_id tls ca_file cert_file key_file sasl discover_every timeout";
 /// The keys of a Kafka source that say what to read. They become arguments of the Flink job.
-const SUBSCRIPTION_KEYS: &str = "topics pattern start follow";
+const SUBSCRIPTION_KEYS: &str = "topics pattern start follow may_vanish";
 const CHECKPOINT_KEYS: &[&str] = &["interval"];
 const SOURCE_KEYS: &[&str] = &["kafka"];
 const DELIVERIES: &[&str] = &["exactly-once", "at-least-once"];
 const CHANGES: &[&str] = &["debezium", "upsert"];
 const STEP_KEYS: &[&str] = &[
-    "filter", "map", "format", "plugin", "sha256", "config", "limits",
+    "filter", "failing", "map", "format", "plugin", "sha256", "config", "limits",
 ];
 const SINK_KEYS: &[&str] = &["plugin", "sha256", "config", "grant", "limits", "set_aside"];
 const DEAD_LETTER_LIMITS: &[&str] = &["stop_after", "stop_at_share", "window"];

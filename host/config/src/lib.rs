@@ -131,6 +131,8 @@ pub struct Config {
     pub plugins: PathBuf,
     /// The address of the admin server, or `None` if it is off.
     pub admin: Option<SocketAddr>,
+    /// Whether the admin server hides the texts that can quote the values of records.
+    pub admin_hides_values: bool,
     /// The pipelines by name. There is at least one, unless a pattern has no topic yet.
     pub pipelines: BTreeMap<PipelineId, PipelineConfig>,
     /// The configured pipelines whose `each` is a pattern. Their copies are among `pipelines`.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use weir_pipeline::Settings;
 use weir_pipeline::settings::{CheckpointConfig, RestartConfig};
-use weir_protocol::{Abandoned, Delivery, Epoch, Hash, PipelineId, SinkId};
+use weir_protocol::{Delivery, Hash, PipelineId, SinkId};
 use weir_sources::{Contradiction, SourceConfig};
 use weir_steps::rows::RowsOfEvents;
 
@@ -91,7 +91,10 @@ impl Draft {
         };
         let spool = ledger.and_then(|ledger| self.read_spool(at, ledger, catalog));
         let tests = self.value_or(at, "tests", Vec::new());
-        let sinks = self.read_sinks(&under(at, "sinks"), delivery, catalog);
+        let mut sinks = self.read_sinks(&under(at, "sinks"), delivery, catalog);
+        if let Some(source) = &mut source {
+            self.fit_to_keyed_sinks(at, source, (&mut sinks, steps.window.is_some()), catalog);
+        }
         if let Some(file) = source.as_mut().and_then(SourceConfig::files_mut)
             && steps.before.is_empty()
             && steps.window.is_none()
@@ -109,7 +112,6 @@ impl Draft {
         let on_migration = self.value_or(at, "on_migration", raw::OnMigration::default());
         let same_target: Option<Vec<raw::SameTarget>> =
             self.value_or(at, "same_target", Vec::new());
-        let abandon: Option<Vec<raw::Abandoned>> = self.value_or(at, "abandon", Vec::new());
         sinks::refuse_duplicates(self, at);
         changes::check(self, at, source.as_ref(), catalog);
         let (dead_letter, dead_letters) = dead_letter?.unzip();
@@ -138,7 +140,6 @@ impl Draft {
                     .into_iter()
                     .map(|same| (same.was, same.now))
                     .collect(),
-                abandon: abandon?.into_iter().filter_map(abandoned).collect(),
                 file: self.identity(),
                 definition: digest(passwords::without_literals("", written), &plugin_files)?,
                 record_ids: record_ids?.into(),
@@ -155,6 +156,29 @@ impl Draft {
             digest: digest(self.node(at)?.to_json(), &step_plugins)?,
             source_digest: digest(self.node(&under(at, "source"))?.to_json(), &[])?,
         })
+    }
+
+    /// Adds what the source and the sinks need if a sink writes by key, unless the configuration
+    /// writes it out. A window writes the row of a key only once, so it needs no order.
+    fn fit_to_keyed_sinks(
+        &self,
+        at: &[PathSegment],
+        source: &mut SourceConfig,
+        (sinks, has_window): (&mut BTreeMap<SinkId, SinkConfig>, bool),
+        catalog: &dyn Catalog,
+    ) {
+        if source.kind().gives_changes() {
+            for sink in sinks.values_mut() {
+                changes::apply_deletes(sink, catalog);
+            }
+        }
+        let at_ordered = under(&under(&under(at, "source"), source.name()), "ordered");
+        let needs_order = sinks
+            .values()
+            .any(|sink| changes::needs_order(sink, catalog));
+        if needs_order && !has_window && self.node(&at_ordered).is_none() {
+            source.keep_order();
+        }
     }
 
     /// Reads the mapping of sinks at `at`, and returns the valid ones.
@@ -180,6 +204,18 @@ impl Draft {
             let written = self.node(&under(at, "kafka"))?;
             let keys = CONNECTION_KEYS.map(|key| written.get(key).map(YamlNode::to_json));
             kafka.connection_keys = Some(Hash::of(serde_json::json!(keys).to_string().as_bytes()));
+            if written.get("tls").is_none() && kafka.exposes_secret() {
+                let message = "this login would send its secret without encryption".to_owned();
+                let help = "add `tls: true`, or write `tls: false` if the network is trusted";
+                let at_sasl = under(&under(at, "kafka"), "sasl");
+                self.refuse::<()>(&at_sasl, codes::CONFIG_BAD_VALUE, message, help);
+            }
+        }
+        let has_header = self
+            .node(&under(&under(at, source.name()), "header"))
+            .is_some();
+        if let Some(files) = source.files_mut() {
+            files.doubts_header = !has_header;
         }
         let Some(Contradiction {
             key,
@@ -295,15 +331,4 @@ fn needs_fields(sink: &SinkConfig, catalog: &dyn Catalog) -> bool {
                 .all(|(key, value)| config.get(key) == Some(value)),
             None => need.as_bool() == Some(true),
         })
-}
-
-/// Converts one entry of `abandon`. Returns `None` for an invalid sink name, which the schema check
-/// has already reported.
-fn abandoned(gone: raw::Abandoned) -> Option<Abandoned> {
-    let sink = SinkId::try_from(gone.sink).ok()?;
-    Some(Abandoned {
-        sink,
-        target: gone.target,
-        up_to: gone.up_to.map(|epoch| Epoch(epoch.0)),
-    })
 }

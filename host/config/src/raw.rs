@@ -100,6 +100,10 @@ pub(crate) struct AdminAccess {
     /// checkpoints.
     #[serde(default)]
     pub(crate) remote: bool,
+    /// With `remote`: whether the server shows the messages of errors and the reasons of dead
+    /// letters, which can quote the values of records. By default, it shows only their codes.
+    #[serde(default)]
+    pub(crate) show_values: bool,
 }
 
 /// A pipeline reads one source and writes to one or more sinks. Without `route`, every sink receives every record.
@@ -107,6 +111,7 @@ pub(crate) struct AdminAccess {
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
+#[schemars(extend("x-weir-removed" = { "abandon": "remove it; Weir asks a question instead, which you answer with `weir resolve`" }))]
 pub(crate) struct Pipeline {
     /// Creates one copy of the pipeline for each name in the list, typically one per table. With
     /// the name `items`, the pipeline `shop` becomes `shop-items`. In every string of that copy,
@@ -203,14 +208,6 @@ pub(crate) struct Pipeline {
     /// aborts the pending transactions of the old name under the new name.
     #[serde(default)]
     same_target: Vec<SameTarget>,
-    /// Declares that a target is permanently gone, so that Weir stops trying to commit or abort its
-    /// pending transactions. Records of completed checkpoints that were not yet visible in that
-    /// target stay missing there; other targets are not affected. An entry has no effect while the
-    /// sink still writes to the target, and it covers only the transactions that were pending when
-    /// you added it. Weir never abandons a target unless you list it here. If the target was only
-    /// renamed, use `same_target` instead.
-    #[serde(default)]
-    abandon: Vec<Abandoned>,
 }
 
 /// Weir creates one copy of each sink for each table that the records name. One checkpoint covers
@@ -259,25 +256,6 @@ pub(crate) struct SameTarget {
     pub(crate) was: String,
     /// The target's new name, as `weir check --connect` prints it.
     pub(crate) now: String,
-}
-
-/// Each entry identifies a target that is permanently gone, and whose pending transactions Weir
-/// abandons.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Abandoned {
-    /// The name of the sink that wrote to the target. Write it even if you have removed that sink
-    /// from the pipeline.
-    #[schemars(regex(pattern = NAME))]
-    pub(crate) sink: String,
-    /// The target's name, as the error `unsettled-obligations` shows it.
-    pub(crate) target: String,
-    /// The number of the newest epoch (checkpoint) whose transactions Weir may abandon. You need
-    /// this option if some pending transactions are newer than the entry. The error
-    /// `unsettled-obligations` then shows the value to write.
-    #[serde(default, skip_serializing)]
-    #[schemars(with = "Count")]
-    pub(crate) up_to: Option<Count>,
 }
 
 /// The records between two checkpoints form an epoch. Weir ends the epoch and takes a checkpoint as

@@ -105,6 +105,9 @@ impl StepsReader<'_> {
                 if kind != "plugin" {
                     self.refuse_unused(at, "config", &format!("beside `{kind}`"));
                 }
+                if kind != "filter" {
+                    self.refuse_unused(at, "failing", &format!("beside `{kind}`"));
+                }
                 if matches!(kind, "window" | "format") {
                     self.refuse_unused(at, "limits", &format!("beside `{kind}`"));
                     self.refuse_unused(at, "sha256", &format!("beside `{kind}`"));

@@ -12,6 +12,7 @@ use serde_json::Value as Json;
 use weir_pipeline::letter_limits::Limits;
 use weir_protocol::{Delivery, PipelineId};
 use weir_records::{Guarantee, Input};
+use weir_sources::SourceKind;
 use weir_sources::kafka::KafkaSourceConfig;
 use weir_steps::{Inputs, Steps};
 
@@ -142,7 +143,7 @@ pub async fn check(
     let delivery = draft
         .value_or(&[], "delivery", raw::DeliveryName::default())
         .map(Delivery::from);
-    let source: Option<KafkaSourceConfig> = draft.value_at(&under(&[], "kafka"));
+    let mut source: Option<KafkaSourceConfig> = draft.value_at(&under(&[], "kafka"));
     let input = source
         .as_ref()
         .map(KafkaSourceConfig::decoded_input)
@@ -156,11 +157,20 @@ pub async fn check(
     }
     .read()
     .await;
-    let sink = sinks::read(&mut draft, &[], delivery, catalog);
+    let mut sink = sinks::read(&mut draft, &[], delivery, catalog);
+    if let Some(sink) = sink
+        .as_mut()
+        .filter(|_| source.iter().any(SourceKind::gives_changes))
+    {
+        crate::changes::apply_deletes(sink, catalog);
+    }
     let updates = draft.value_or(&[], "updates", false).unwrap_or_default();
     let dead_letter = sinks::read_dead_letter(&mut draft, &[], delivery, catalog);
     let drops_unreadable = draft.value_or(&[], "drop_unreadable", false);
-    let part_answers = part_answers::read(&mut draft);
+    let (part_answers, answers) = part_answers::read(&mut draft);
+    if let Some(source) = &mut source {
+        source.answers = Some(answers);
+    }
     if !steps.before.is_empty() {
         refuse_idempotent(
             &mut draft,

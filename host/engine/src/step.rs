@@ -251,9 +251,6 @@ impl Step for Configured {
 }
 
 fn of_source(error: &PluginError) -> SourceError {
-    SourceError {
-        code: error.code(),
-        message: error.to_string(),
-        retry: error.retry() != Retry::Never,
-    }
+    let retry = error.retry() != Retry::Never;
+    SourceError::new(error.code(), error.to_string(), retry)
 }

@@ -15,6 +15,7 @@ use crate::durable::vouch;
 use crate::lease::{self, Doubts};
 use crate::pause::stored::{self as pause, ForPaused};
 use crate::pause::{PauseScope, Pauses};
+use crate::questions::{QuestionChange, Questions, stored as questions};
 use crate::reached::ProgressMark;
 use crate::rows::{self, Extent};
 use crate::schema_history;
@@ -75,6 +76,11 @@ pub(crate) trait Database: std::fmt::Debug + Send + Sync + 'static {
     /// Whether such a note outlives the process.
     fn has_witness(&self, _pipeline: &PipelineId) -> bool {
         false
+    }
+
+    /// See [`Ledger::earlier_ledgers`].
+    fn other_witnesses(&self, _pipeline: &PipelineId) -> Vec<String> {
+        Vec::new()
     }
 
     /// Runs in the transaction that takes the lease.
@@ -381,6 +387,26 @@ impl<D: Database> Ledger for D {
         let mut session = self.begin(Work::Read).await?;
         let notes = rows::notes(session.conn(), pipeline).await?;
         session.end_with(Ok(notes)).await
+    }
+
+    async fn questions(&self, only: Option<&PipelineId>) -> Result<Questions, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let questions = questions::read(session.conn(), only).await;
+        session.end_with(questions).await
+    }
+
+    async fn write_question(
+        &self,
+        pipeline: &PipelineId,
+        change: &QuestionChange,
+    ) -> Result<bool, LedgerError> {
+        let mut session = self.begin(Work::Resolve(pipeline)).await?;
+        let written = questions::write(session.conn(), pipeline, change).await;
+        session.finish(written, Step::WriteQuestion).await
+    }
+
+    fn earlier_ledgers(&self, pipeline: &PipelineId) -> Vec<String> {
+        self.other_witnesses(pipeline)
     }
 
     async fn finished(

@@ -46,6 +46,9 @@ mod liveness;
 mod migrations;
 mod pause;
 #[cfg(feature = "sql")]
+mod private;
+mod questions;
+#[cfg(feature = "sql")]
 mod reached;
 mod reader;
 mod rights;
@@ -80,6 +83,9 @@ pub use memory::MemoryLedger;
 pub use pause::{Pause, Pauses};
 #[cfg(feature = "sql")]
 pub use postgres::{PostgresFiles, PostgresLedger, PostgresReader, PostgresUrl};
+#[cfg(feature = "sql")]
+pub use private::private_file;
+pub use questions::{QuestionChange, Questions};
 pub use reader::LedgerReader;
 pub use rights::{Claim, Rights};
 #[cfg(feature = "sql")]
@@ -330,6 +336,24 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// All notes of a pipeline, sorted by their stored text. After a generation is raised, no
     /// earlier one can add to them. Fails with [`LedgerError::Corrupt`] if any note is unreadable.
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<Note>, LedgerError>;
+
+    /// The questions of the pipeline `only`, or those of all pipelines.
+    async fn questions(&self, only: Option<&PipelineId>) -> Result<Questions, LedgerError>;
+
+    /// Asks, answers or removes a question. Durable on return. Returns whether the change has
+    /// found or made its question. A rewind removes all questions of its pipeline, and
+    /// [`Ledger::resolve`] removes the one whose id is the label.
+    async fn write_question(
+        &self,
+        pipeline: &PipelineId,
+        change: &QuestionChange,
+    ) -> Result<bool, LedgerError>;
+
+    /// The witness files beside this ledger that show a checkpoint of a pipeline of this name in
+    /// another ledger, which may have been deleted.
+    fn earlier_ledgers(&self, _pipeline: &PipelineId) -> Vec<String> {
+        Vec::new()
+    }
 
     /// The next positions of [finished](Decision::finished) splits, in the order of their ids. It
     /// is empty after the last.

@@ -17,6 +17,7 @@ use crate::check::{self, DECISIONS_KEPT, Sealed};
 use crate::durable::vouch;
 use crate::lease::{self, Doubts};
 use crate::pause::{Pause, PauseScope, Pauses};
+use crate::questions::{QuestionChange, Questions};
 use crate::{Decided, Holder, LeaseAnswer, Ledger, LedgerError, PipelineSummary};
 
 /// A ledger in memory. Cloning it gives another handle to the same facts.
@@ -43,6 +44,7 @@ struct Store {
     lease: Option<(Holder, i64)>,
     configurations: Option<Vec<u8>>,
     pauses: Pauses,
+    questions: Questions,
     pipelines: BTreeMap<PipelineId, Pipeline>,
     lost_answers: VecDeque<LostAnswer>,
 }
@@ -235,6 +237,12 @@ impl Store {
         Ok(known)
     }
 
+    /// Removes the question with this id, and returns whether there was one.
+    fn remove_question(&mut self, pipeline: &PipelineId, id: &str) -> bool {
+        let questions = self.questions.entry(pipeline.clone()).or_default();
+        questions.extract_if(.., |it| it.question.id == id).count() > 0
+    }
+
     fn holder(&self) -> String {
         self.lease
             .as_ref()
@@ -305,6 +313,13 @@ impl Pipeline {
             undecided_may_exist: !self.stepped_down,
             attempts: self.attempts_of(self.generation),
         }
+    }
+
+    fn note(&mut self, added: &[Note], removed: &[Note]) {
+        for note in removed {
+            self.notes.remove(&note.to_stored());
+        }
+        self.notes.extend(added.iter().map(Note::to_stored));
     }
 
     fn attempts_of(&self, generation: Generation) -> Vec<AttemptRecord> {
@@ -700,6 +715,9 @@ impl Ledger for MemoryLedger {
             known.extend(decision, head);
             known.confirm(news);
             known.prune();
+            if decision.is_rewind() {
+                store.questions.remove(&decision.pipeline);
+            }
         } else if decision.epoch <= known.head.epoch
             && !known.decisions.contains_key(&decision.epoch)
         {
@@ -840,12 +858,49 @@ impl Ledger for MemoryLedger {
         removed: &[Note],
     ) -> Result<(), LedgerError> {
         let mut store = self.write()?;
-        let notes = &mut store.fenced(pipeline, generation)?.notes;
-        for note in removed {
-            notes.remove(&note.to_stored());
-        }
-        notes.extend(added.iter().map(Note::to_stored));
+        store.fenced(pipeline, generation)?.note(added, removed);
         Ok(())
+    }
+
+    async fn questions(&self, only: Option<&PipelineId>) -> Result<Questions, LedgerError> {
+        let mut all = self.lock().questions.clone();
+        all.retain(|id, questions| !questions.is_empty() && only.is_none_or(|only| only == id));
+        Ok(all)
+    }
+
+    async fn write_question(
+        &self,
+        pipeline: &PipelineId,
+        change: &QuestionChange,
+    ) -> Result<bool, LedgerError> {
+        let mut store = self.write()?;
+        let questions = store.questions.entry(pipeline.clone()).or_default();
+        Ok(match change {
+            QuestionChange::Ask(asked) => {
+                questions.retain(|it| it.question.id != asked.question.id);
+                questions.push(asked.clone());
+                questions.sort_by(|a, b| a.question.id.cmp(&b.question.id));
+                true
+            }
+            QuestionChange::Answer(id, answer) => questions
+                .iter_mut()
+                .find(|it| it.question.id == *id)
+                .is_some_and(|it| it.answer.get_or_insert_with(|| answer.clone()) == answer),
+            QuestionChange::Withdraw(id) => {
+                let mut all = questions.iter();
+                all.any(|it| it.question.id == *id && it.answer.is_none())
+                    && store.remove_question(pipeline, id)
+            }
+            QuestionChange::Close {
+                id,
+                generation,
+                added,
+                removed,
+            } => {
+                store.fenced(pipeline, *generation)?.note(added, removed);
+                store.remove_question(pipeline, id)
+            }
+        })
     }
 
     async fn finished(
@@ -919,6 +974,7 @@ impl Ledger for MemoryLedger {
             return Err(check::unnamed(label));
         }
         known.resolutions.insert(label.clone(), resolution.answer);
+        store.remove_question(pipeline, label.as_str());
         Ok(())
     }
 }

@@ -29,6 +29,7 @@ pub(crate) static SQLITE: LazyLock<Migrator> = migrations! {
     9 "0009_pauses.sql" "pauses";
     10 "0010_pruned_letters.sql" "pruned letters";
     11 "0011_schema_history.sql" "schema history";
+    12 "0012_questions.sql" "questions";
 };
 
 pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
@@ -45,6 +46,7 @@ pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
     10 "0010_pauses.sql" "pauses";
     11 "0011_pruned_letters.sql" "pruned letters";
     12 "0012_schema_history.sql" "schema history";
+    13 "0013_questions.sql" "questions";
 };
 
 fn migration(version: i64, description: &'static str, sql: &'static str) -> Migration {

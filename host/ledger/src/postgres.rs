@@ -15,6 +15,7 @@ mod files;
 mod open;
 mod reader;
 mod session;
+mod tls;
 mod url;
 
 use std::sync::Arc;

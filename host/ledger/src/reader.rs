@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 
-use crate::{Holder, LedgerError, Pauses, PipelineSummary, Times};
+use crate::{Holder, LedgerError, Pauses, PipelineSummary, Questions, Times};
 
 /// A ledger opened for reading, with or without a running host. It never takes the lease or writes.
 #[async_trait]
@@ -51,6 +51,9 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
 
     /// See [`Ledger::schema_history`](crate::Ledger::schema_history).
     async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
+
+    /// The [questions](crate::Ledger::questions) of all pipelines.
+    async fn questions(&self) -> Result<Questions, LedgerError>;
 
     /// See [`Ledger::pauses`](crate::Ledger::pauses).
     async fn pauses(&self) -> Result<Pauses, LedgerError>;

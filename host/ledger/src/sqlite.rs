@@ -220,6 +220,10 @@ impl Database for SqliteLedger {
         self.witness.read().contains_key(pipeline)
     }
 
+    fn other_witnesses(&self, pipeline: &PipelineId) -> Vec<String> {
+        self.witness.others_with(pipeline)
+    }
+
     async fn with_new_lease(&self, conn: &mut SqliteConnection) -> Result<(), LedgerError> {
         open::take_copy(conn, &self.path).await
     }

@@ -39,6 +39,8 @@ pub enum Step {
     /// [`Ledger::write_notes`](crate::Ledger::write_notes), and the writes of
     /// [`Queues`](crate::queues::Queues).
     WriteNotes,
+    /// [`Ledger::write_question`](crate::Ledger::write_question).
+    WriteQuestion,
     /// [`Ledger::discharge`](crate::Ledger::discharge).
     Discharge,
     /// [`Ledger::step_down`](crate::Ledger::step_down).
@@ -65,6 +67,7 @@ impl Step {
         Self::SaveScanState,
         Self::SaveSchemaHistory,
         Self::WriteNotes,
+        Self::WriteQuestion,
         Self::Discharge,
         Self::StepDown,
         Self::Resolve,
@@ -104,6 +107,7 @@ impl Step {
                 "ledger.record-attempt.after",
             ),
             Self::WriteNotes => ("ledger.note.before", "ledger.note.after"),
+            Self::WriteQuestion => ("ledger.question.before", "ledger.question.after"),
             Self::SaveScanState => ("ledger.sight.before", "ledger.sight.after"),
             Self::SaveSchemaHistory => (
                 "ledger.schema-history.before",

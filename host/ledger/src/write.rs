@@ -16,6 +16,7 @@ use weir_protocol::{
 
 use crate::check::{self, DECISIONS_KEPT, Sealed};
 use crate::letters::stored as letters;
+use crate::questions::stored as questions;
 use crate::reached::ProgressMark;
 use crate::rows::{self, to_json};
 use crate::sql::{Columns, Sql, Value, over_labels, signed};
@@ -271,6 +272,9 @@ pub(crate) async fn decide(
     name_handles(sql, pipeline, &labels, decision.epoch).await?;
     write_confirmations(sql, pipeline, confirmations).await?;
     letters::follow_decision(sql, decision).await?;
+    if decision.is_rewind() {
+        questions::remove_all(sql, pipeline).await?;
+    }
     prune(sql, pipeline, sealed.head.epoch).await?;
     crate::finished::follow_decision(sql, decision).await?;
     Ok(Outcome::Write(ProgressMark::of(&extended)?))
@@ -513,6 +517,7 @@ pub(crate) async fn resolve(
         .await?
         .filter(|named| !named.confirmed && !named.replaced);
     let named = named.ok_or_else(|| check::unnamed(label))?;
+    questions::remove(sql, pipeline, label.as_str()).await?;
     match named.resolved {
         Some(answer) if answer == resolution.answer => touch(sql, pipeline).await,
         Some(Answer::Committed) => Err(check::unnamed(label)),

@@ -14,9 +14,11 @@
 //! | | `moving`, `rewind` | move a pipeline to or from Flink, and rewind it |
 //! | `recovery` | `sweep` | aborts the undecided transactions of earlier generations |
 //! | | `settling` | retries the commit of a decided transaction, or withdraws it |
+//! | | `waiting` | asks an operator about a commit that keeps failing |
 //! | | `repair` | writes the records of a lost or withdrawn transaction again |
 //! | | `transaction_reader` | reads the contents of a prepared transaction again |
 //! | | `filled` | remembers the tables that have received records |
+//! | | `earlier_run` | looks for signs that a new pipeline has run before |
 //! | | `reconfigured`, `missing` | compare the configuration with the ledger |
 //! | | `routed` | chooses the tables for which a routed pipeline has sinks |
 //! | | `configurations` | tells a standby that its configuration has been replaced |
@@ -50,6 +52,7 @@
 //! | | `owed`, `budget` | report open obligations, and how soon they expire |
 //! | `base` | `checkpoint` | carries the operator's request for a checkpoint |
 //! | | `schema_history` | stores a copy's schemas, and the reasons why it may differ |
+//! | | `questions` | records the questions for an operator, and reads their answers |
 //! | | `ask` | retries a call of the ledger |
 //! | | `stop`, `codes` | say why a pipeline stops |
 //! | | `lease`, `shutdown` | say whether the host may continue |
@@ -65,7 +68,7 @@ mod running;
 pub use running::{host, moving, pause, resync, rewind};
 
 mod recovery;
-pub use recovery::{configurations, filled, ids, missing, reconfigured, routed};
+pub use recovery::{configurations, earlier_run, filled, ids, missing, reconfigured, routed};
 
 mod writing;
 pub use writing::{dead_letters, deferred, window};
@@ -81,8 +84,8 @@ pub use status::{budget, host_status, owed, progress};
 
 mod base;
 pub use base::{
-    checkpoint, clock, codes, faults, lease, letter_limits, schema_history, settings, shutdown,
-    stop, target_names,
+    checkpoint, clock, codes, faults, lease, letter_limits, questions, schema_history, settings,
+    shutdown, stop, target_names,
 };
 
 pub use endpoints::{Endpoints, Sink};

@@ -1,6 +1,7 @@
 //! Finds and settles what earlier generations have left.
 
 pub mod configurations;
+pub mod earlier_run;
 pub mod filled;
 pub mod ids;
 pub mod missing;
@@ -12,4 +13,5 @@ pub(crate) mod transaction_reader;
 pub mod routed;
 pub(crate) mod settling;
 pub(crate) mod sweep;
-mod unsettled;
+pub(crate) mod unsettled;
+mod waiting;

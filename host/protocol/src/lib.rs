@@ -13,9 +13,10 @@
 //! (those of a window), [`past`] (earlier configurations), [`permit`] (rights to commit and abort),
 //! [`delivery`] (rights of the weaker deliveries), [`pieces`] (rewriting a transaction in smaller
 //! ones), [`notes`] (small durable facts beside the decisions), [`rewrite`] and [`record_ids`]
-//! (decisions that depend on notes), [`requested`] (rights of a worker), `older` (detecting a
-//! restored ledger), [`state`] (state derived from facts), [`decide`] (the next step),
-//! [`invariants`] (a monitor for EO-1 to EO-10), [`error`], and [`code`] (error codes).
+//! (decisions that depend on notes), [`question`] (decisions that an operator makes), [`requested`]
+//! (rights of a worker), `older` (detecting a restored ledger), [`state`] (state derived from
+//! facts), [`decide`] (the next step), [`invariants`] (a monitor for EO-1 to EO-10), [`error`], and
+//! [`code`] (error codes).
 //!
 //! This crate must never panic or miss a case. So extra lints forbid indexing, arithmetic that can
 //! overflow, ignored results, and wildcard match arms on enums.
@@ -43,6 +44,7 @@ mod older;
 pub mod past;
 pub mod permit;
 pub mod pieces;
+pub mod question;
 pub mod record_ids;
 pub mod requested;
 pub mod rewrite;
@@ -59,6 +61,6 @@ pub use delivery::{
 pub use error::ProtocolError;
 pub use facts::*;
 pub use ids::*;
-pub use past::{Abandoned, Past};
+pub use past::Past;
 pub use permit::{AbortPermit, CommitPermit, Durable, RightToCommit};
 pub use state::PipelineState;

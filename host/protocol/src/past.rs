@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::decide::{Obligation, Unsettled};
 use crate::error::ProtocolError;
 use crate::facts::{Manifest, PipelineFacts, SinkManifest};
-use crate::ids::{Epoch, Generation, SinkId};
+use crate::ids::{Epoch, SinkId};
 use crate::state::PipelineState;
 
 /// Most removed sinks that a pipeline remembers. Beyond this limit the oldest entry is dropped, and
@@ -22,9 +21,9 @@ pub struct Past {
     /// The configuration file that names the pipeline, as an absolute path.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub config: Option<String>,
-    /// The targets that this configuration gives up.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub given_up: Vec<GivenUp>,
+    /// Manifests up to Weir 0.6.0 store the entries of the option `abandon` here. Nothing reads them.
+    #[serde(skip_serializing)]
+    pub given_up: Vec<serde_json::Value>,
     /// The first epoch of each sink that was added after the pipeline's first epoch.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub joined: BTreeMap<SinkId, Epoch>,
@@ -64,30 +63,6 @@ pub struct Destination {
     pub register: Option<String>,
 }
 
-/// A target that a configuration declares permanently gone.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Abandoned {
-    /// The sink that wrote there.
-    pub sink: SinkId,
-    /// The target, by any of its names.
-    pub target: String,
-    /// The newest epoch that is given up there. If absent, the entry covers everything owed when it
-    /// was added.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub up_to: Option<Epoch>,
-}
-
-/// An [`Abandoned`] entry, with the generation that added it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct GivenUp {
-    /// The entry from the configuration.
-    pub what: Abandoned,
-    /// The first generation with this entry. Only obligations of earlier generations are given up.
-    pub since: Generation,
-}
-
 /// A sink that does not get records any more.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -118,14 +93,21 @@ pub struct Gap {
     pub why: Missed,
 }
 
+impl Gap {
+    /// The [event](crate::question) with which an operator accepts this gap.
+    pub fn event(&self) -> String {
+        format!(
+            "sink {} misses epochs {} to {}",
+            self.sink, self.first, self.last
+        )
+    }
+}
+
 /// Why a sink misses records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Missed {
     /// The sink is new to the pipeline.
-    New {
-        /// A removed sink with the same target. The sink may only have been renamed.
-        instead_of: Option<SinkId>,
-    },
+    New,
     /// The sink was removed and added again.
     Away,
     /// It wrote to another target.
@@ -195,14 +177,7 @@ impl Manifest {
             .sinks
             .iter_mut()
             .flat_map(|sink| std::iter::once(&mut sink.target).chain(&mut sink.also_known_as));
-        let given_up = self
-            .past
-            .given_up
-            .iter_mut()
-            .map(|line| &mut line.what.target);
-        current
-            .chain(given_up)
-            .chain(self.past.left.iter_mut().flat_map(|sink| &mut sink.target))
+        current.chain(self.past.left.iter_mut().flat_map(|sink| &mut sink.target))
     }
 
     /// Replaces each name that is a key of `names`.
@@ -214,28 +189,12 @@ impl Manifest {
         }
     }
 
-    /// Records the abandoned targets of a pipeline's first configuration. Nothing is owed yet.
-    pub fn begin(&mut self, abandoned: &[Abandoned]) {
-        let since = Generation(1);
-        self.past.given_up = abandoned
-            .iter()
-            .map(|what| GivenUp {
-                what: what.clone(),
-                since,
-            })
-            .collect();
-    }
-
     /// Inherits the history from the previous generation, and returns the records that each sink
-    /// misses. `abandoned` lists the targets that the new configuration gives up.
+    /// misses.
     ///
     /// A target keeps its old names while anything is owed, so that leftovers can be settled even
     /// after several renames.
-    pub fn succeed(
-        &mut self,
-        facts: &PipelineFacts,
-        abandoned: &[Abandoned],
-    ) -> Result<Vec<Gap>, ProtocolError> {
+    pub fn succeed(&mut self, facts: &PipelineFacts) -> Result<Vec<Gap>, ProtocolError> {
         let owes_commits = PipelineState::from_facts(facts)?
             .oldest_unconfirmed()
             .is_some();
@@ -250,10 +209,6 @@ impl Manifest {
                 }
             }
         }
-        self.past.given_up = abandoned
-            .iter()
-            .map(|what| GivenUp::remember(what, facts))
-            .collect();
         Ok(self.follow_sinks(facts))
     }
 
@@ -300,23 +255,21 @@ impl Manifest {
                     && self.past.tables.get(&now.sink).is_some_and(|table| {
                         before.past.tables.values().all(|known| known != table)
                     });
-                if had >= read || is_new_table {
+                // A sink with the target of a removed one is that sink under another name.
+                let renamed = before.sinks.iter().find(|then| {
+                    !then.dead_letters && then.writes_where(now) && self.sink(&then.sink).is_none()
+                });
+                if let Some(renamed) = renamed {
+                    before.past.joined.get(&renamed.sink).copied()
+                } else if had >= read || is_new_table {
                     back.and_then(|back| back.joined)
                 } else {
-                    let instead_of = || {
-                        before
-                            .sinks
-                            .iter()
-                            .find(|then| then.writes_where(now) && self.sink(&then.sink).is_none())
-                    };
                     let why = match (back, then) {
                         (Some(_), _) => Missed::Away,
                         (None, Some(then)) => Missed::Moved {
                             from: then.shown_beside(now),
                         },
-                        (None, None) => Missed::New {
-                            instead_of: instead_of().map(|then| then.sink.clone()),
-                        },
+                        (None, None) => Missed::New,
                     };
                     gaps.push(Gap {
                         sink: now.sink.clone(),
@@ -365,56 +318,7 @@ impl PipelineFacts {
     }
 }
 
-impl GivenUp {
-    /// An entry keeps its `since` as long as every configuration lists it. A new entry starts at
-    /// the next generation.
-    fn remember(what: &Abandoned, facts: &PipelineFacts) -> Self {
-        let known = facts
-            .manifest
-            .past
-            .given_up
-            .iter()
-            .find(|known| known.what == *what);
-        Self {
-            what: what.clone(),
-            since: known.map_or(facts.generation.next(), |known| known.since),
-        }
-    }
-
-    /// Whether this entry names the obligation's sink and target, and the pipeline has left that
-    /// target.
-    fn names(&self, obligation: &Obligation) -> bool {
-        let left = match &obligation.problem {
-            Unsettled::SinkGone { .. } | Unsettled::TargetMoved { .. } => true,
-            Unsettled::FormatUnknown { .. } | Unsettled::SourceMoved { .. } => false,
-        };
-        left && self.what.sink == *obligation.owed.sink()
-            && obligation.at.contains(&self.what.target)
-    }
-
-    /// Is the obligation given up?
-    pub fn gives_up(&self, obligation: &Obligation) -> bool {
-        self.names(obligation)
-            && obligation.by < self.since
-            && self
-                .what
-                .up_to
-                .is_none_or(|up_to| obligation.epoch <= up_to)
-    }
-}
-
 impl Past {
-    /// Whether the obligation is given up. The pipeline must have left the target, and the entry
-    /// must be newer than the obligation.
-    pub fn gives_up(&self, obligation: &Obligation) -> bool {
-        self.given_up.iter().any(|line| line.gives_up(obligation))
-    }
-
-    /// Whether an entry names the obligation's target, but covers only older obligations.
-    pub fn gives_up_older_only(&self, obligation: &Obligation) -> bool {
-        !self.gives_up(obligation) && self.given_up.iter().any(|line| line.names(obligation))
-    }
-
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }

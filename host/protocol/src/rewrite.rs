@@ -110,14 +110,14 @@ pub enum RewriteRefusal {
     /// committed.
     #[error(
         "its target has responded with `unknown`, so it no longer remembers the transaction. Look \
-         for the records there, record the result with `weir resolve`, and restart the host"
+         for the records there, and record the result with `weir resolve`"
     )]
     WasUnknown,
     /// The target may have forgotten the label when the abort arrives. The abort would then succeed
     /// even if the transaction was committed.
     #[error(
-        "its target may have forgotten the label. Look for its records there, record the result \
-         with `weir resolve`, and restart the host"
+        "its target may have forgotten the label. Look for its records there, and record the \
+         result with `weir resolve`"
     )]
     TooOld,
     /// The rewrite would need more than [`MAX_PIECES`] transactions.

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+use weir_protocol::question::Question;
 use weir_protocol::{Code, Position, Positions, Slice, SplitId};
 
 use crate::batch::{Batch, Envelope, Input};
@@ -272,6 +273,10 @@ pub enum BlockCause {
     OpenTransaction,
     /// It stands for a topic that does not exist yet.
     NoTopic,
+    /// Its file ends within a line, or within compressed data, and does not grow.
+    Incomplete,
+    /// Its file cannot be opened.
+    Unreadable,
 }
 
 impl BlockCause {
@@ -281,6 +286,8 @@ impl BlockCause {
             Self::Unavailable => "unavailable",
             Self::OpenTransaction => "open-transaction",
             Self::NoTopic => "no-topic",
+            Self::Incomplete => "incomplete",
+            Self::Unreadable => "unreadable",
         }
     }
 }
@@ -452,15 +459,32 @@ pub struct SourceError {
     pub message: String,
     /// Whether a later retry may succeed without intervention.
     pub retry: bool,
+    /// The decision with which an operator can let the source continue.
+    pub question: Option<Box<Question>>,
 }
 
 impl SourceError {
-    /// An error that needs an operator.
-    pub fn stop(code: Code, message: String) -> Self {
+    /// Creates an error without a question. `retry` says whether it may go away by itself.
+    pub fn new(code: Code, message: String, retry: bool) -> Self {
         Self {
             code,
             message,
-            retry: false,
+            retry,
+            question: None,
+        }
+    }
+
+    /// An error that needs an operator.
+    pub fn stop(code: Code, message: String) -> Self {
+        Self::new(code, message, false)
+    }
+
+    /// Adds the question that an operator can answer to continue.
+    #[must_use]
+    pub fn asking(self, question: Question) -> Self {
+        Self {
+            question: Some(question.into()),
+            ..self
         }
     }
 
@@ -473,10 +497,6 @@ impl SourceError {
             error.kind(),
             InvalidInput | IsADirectory | NotADirectory | NotFound | PermissionDenied | Unsupported
         );
-        Self {
-            code,
-            message: format!("{what}: {error}"),
-            retry: !lasting,
-        }
+        Self::new(code, format!("{what}: {error}"), !lasting)
     }
 }

@@ -26,8 +26,7 @@
 //! | `rewind` | `rewind` | moves a pipeline to an older epoch, a time or offsets |
 //! | `migration` | `migration` | explains a schema migration, and clears the warnings about a copy |
 //! | `resync` | `resync` | loads a copy again from a new snapshot |
-//! | `resolve` | `resolve`, `rekey` | records a transaction's outcome, or renews a part's key |
-//! | `rewrite` | `rewrite` | replaces transactions that cannot commit |
+//! | `resolve` | `resolve` | lists a pipeline's questions, and records the answers |
 //! | `copy_state` | `copy-state` | copies state files to another state store |
 //! | `plugins` | `plugins` | lists, inspects and installs plugins |
 //! | `new` | `new` | creates the project of a sink |
@@ -94,7 +93,6 @@ mod reset;
 mod resolve;
 mod resync;
 mod rewind;
-mod rewrite;
 mod run;
 mod status;
 mod test;
@@ -203,8 +201,8 @@ async fn dispatch(
         Command::Replay(args) => replay::replay(args, output).await,
         Command::Letters(args) => replay::list(args, output).await,
         Command::Reset(args) => reset::reset(args, output).await,
-        Command::Rewrite(args) => rewrite::rewrite(args, output).await,
-        Command::Rekey(args) => resolve::rekey(args, output).await,
+        Command::Rewrite { .. } => Err(resolve::replaces("rewrite")),
+        Command::Rekey { .. } => Err(resolve::replaces("new-key")),
         Command::Close(args) => close::close(args, output).await,
         Command::Rewind(args) => rewind::set_pipeline_back(args, output).await,
         Command::Migration(args) => migration::migration(args, output).await,

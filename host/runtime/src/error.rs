@@ -52,6 +52,10 @@ pub mod code {
         PLUGIN_NOT_ADDED = "plugin-not-added", User, Never, "`weir plugins add` cannot put the plugin into the folder.";
         RELOAD_REFUSED = "reload-refused", User, Never, "The host refused a changed configuration, and keeps the old one.";
         STANDBY_OUTDATED = "standby-outdated", User, Never, "A standby does not take over, because the active host has replaced the standby's configuration.";
+        QUESTION_NOT_OPEN = "question-not-open", User, Never, "The pipeline has no such open question, or the question has no such choice.",
+            "Run `weir resolve PIPELINE` to list the open questions and their choices.";
+        USAGE_REMOVED_COMMAND = "usage-removed-command", User, Never, "The command was removed.",
+            "Use the command that the error message names.";
         USAGE_NOT_CONFIRMED = "usage-not-confirmed", User, Never, "An irreversible action was not confirmed.";
         ADMIN_MISSING = "admin-missing", User, Never, "The configuration has no admin server, so the command cannot reach the host.";
         ADMIN_UNREACHABLE = "admin-unreachable", User, Later, "No running host responds at the address of the admin server.";

@@ -31,7 +31,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use weir_pipeline::checkpoint::{CheckpointError, Checkpoints};
 use weir_pipeline::codes::INTERNAL;
-use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
+use weir_pipeline::progress::{HIDDEN, PipelineProgress, PipelineState, Progress};
 use weir_protocol::{Code, PipelineId};
 
 use crate::exit::Exit;
@@ -80,12 +80,18 @@ struct AdminState {
     /// The time of `started`, in milliseconds since 1970 UTC.
     started_ms: i64,
     remedies: Remedies,
+    /// Whether the texts that can quote the values of records are hidden.
+    hides_values: bool,
 }
 
 impl AdminState {
     /// Copies the progress, so that no pipeline waits for its lock while a response is rendered.
     fn progress(&self, now: Instant) -> Progress {
-        self.progress.borrow().as_of(now)
+        let mut progress = self.progress.borrow().as_of(now);
+        if self.hides_values {
+            progress.hide_values();
+        }
+        progress
     }
 
     /// Calls `render` with the data of a status page. A malformed query counts as an empty one.
@@ -131,6 +137,7 @@ pub async fn serve(
     progress: watch::Receiver<Progress>,
     checkpoints: Checkpoints,
     remedies: Remedies,
+    hides_values: bool,
 ) {
     let rates = rates::measure(progress.clone());
     let host = Arc::new(AdminState {
@@ -140,6 +147,7 @@ pub async fn serve(
         started: clock::now(),
         started_ms: clock::now_ms(),
         remedies,
+        hides_values,
     });
     let routes = Router::new()
         .route("/", get(status_page))
@@ -364,6 +372,9 @@ async fn checkpoint(
             StatusCode::OK,
             &json!({ "pipeline": pipeline, "epoch": epoch }),
         ),
+        Ok(Err(CheckpointError::Failed(_))) if host.hides_values => {
+            failure(StatusCode::CONFLICT, codes::CHECKPOINT_NOT_MADE, HIDDEN)
+        }
         Ok(Err(
             why @ (CheckpointError::NoPipeline(_)
             | CheckpointError::Ended

@@ -5,7 +5,6 @@
 //! | --- | --- |
 //! | [`configs`] | lets each sink validate its own config, offline |
 //! | `changes`, `labels` | warn about change streams, and about targets that forget labels |
-//! | `upserts` | warns about an upsert whose records arrive in no fixed order |
 //! | `pipeline` | checks one pipeline against its live source and targets |
 //! | `keys`, `schemas` | find the fields and the schemas of the records that a run would read next |
 //! | `trial` | tries those records against the steps and the sinks |
@@ -20,7 +19,6 @@ mod labels;
 mod pipeline;
 mod schemas;
 mod trial;
-mod upserts;
 
 use std::collections::BTreeMap;
 
@@ -30,7 +28,9 @@ use weir_ledger::{Holder, LedgerReader};
 use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::stop::Stop;
 use weir_pipeline::window::check_store;
-use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, codes, configurations, missing};
+use weir_pipeline::{
+    Endpoints as _, Settings, Sink as _, budget, codes, configurations, missing, questions,
+};
 use weir_protocol::{Code, Fault, PipelineId, SinkId};
 use weir_records::Profile;
 
@@ -74,10 +74,14 @@ impl Findings {
 
 impl Problem {
     fn of(pipeline: Option<&PipelineId>, stop: Stop) -> Self {
+        let mut message = stop.message;
+        if stop.question.is_some() {
+            message += "\n  A run stops here with a question, which you answer with `weir resolve`";
+        }
         Self {
             pipeline: pipeline.cloned(),
             code: stop.code,
-            message: stop.message,
+            message,
         }
     }
 }
@@ -104,7 +108,6 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
             findings.warn(id, place.bucket().warnings());
         }
         findings.warn(id, changes::warnings(pipeline, plugins));
-        findings.warn(id, upserts::warnings(pipeline, plugins));
         let endpoints = ConfiguredPipeline::new(id, pipeline, config, plugins);
         let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
             Ok(inputs) => inputs,
@@ -271,12 +274,12 @@ async fn read_ledger(
         .extend(unrelated_holder(&*reader, config).await);
     let configured = pipelines(config, plugins, &mut Default::default());
     for id in missing::names(&configured, &known) {
-        let Some(judged) = missing::judge(id, read_facts(id).await, &configured, &known) else {
+        let Some(judged) = missing::judge(id, read_facts(id).await, &configured) else {
             continue;
         };
         match judged {
             Ok(missing) => {
-                findings.notes.extend(missing.warnings());
+                findings.notes.extend(missing.warning());
                 findings.problems.extend(
                     missing
                         .refusal()
@@ -286,13 +289,14 @@ async fn read_ledger(
             Err(unknown) => findings.notes.push(unknown),
         }
     }
+    let asked = reader.questions().await.map_err(Stop::from_ledger)?;
     for (id, pipeline) in &configured {
-        let Some(step) = &pipeline.settings.steps.window else {
+        if pipeline.settings.steps.window.is_none() {
             continue;
-        };
+        }
         let checked = check_store(
             pipeline.endpoints.state_store(reader.id()).as_ref(),
-            step,
+            &questions::answers(&asked, id, &pipeline.settings),
             || reader.peek(id),
         )
         .await;
@@ -301,9 +305,16 @@ async fn read_ledger(
             .extend(checked.err().map(|stop| Problem::of(Some(id), stop)));
     }
     let mut stored = BTreeMap::new();
-    for id in config.pipelines.keys() {
-        let read = StoredPipeline::read(&*reader, id).await;
-        stored.insert(id.clone(), read.map_err(Stop::from_ledger)?);
+    for (id, pipeline) in &config.pipelines {
+        let answers = questions::answers(&asked, id, &pipeline.settings);
+        let read = StoredPipeline::read(&*reader, id, answers).await;
+        let mut read = read.map_err(Stop::from_ledger)?;
+        let is_new = known.iter().all(|summary| summary.pipeline != *id);
+        for other in missing::names(&configured, &known).filter(|_| is_new) {
+            read.missing
+                .extend(reader.peek(other).await.map_err(Stop::from_ledger)?);
+        }
+        stored.insert(id.clone(), read);
     }
     Ok(stored)
 }

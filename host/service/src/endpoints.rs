@@ -4,7 +4,7 @@ mod plugin_sink;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use weir_config::{Config, LedgerConfig, PipelineConfig, StateLocation};
 use weir_engine::Plugin;
@@ -15,6 +15,7 @@ use weir_pipeline::queue::QueueSource;
 use weir_pipeline::settings::RecordIds;
 use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink};
+use weir_protocol::question::AnsweredEvents;
 use weir_protocol::{Code, LedgerId, PipelineId, SinkId};
 use weir_records::source::{Source, SourceError};
 use weir_records::{Guarantee, Input};
@@ -84,6 +85,9 @@ pub struct ConfiguredPipeline {
     /// The other pipelines whose record ids may conflict with this pipeline's in an idempotent
     /// sink.
     id_conflicts: Vec<PipelineId>,
+    siblings: Vec<PipelineId>,
+    /// The operator's answers, once they have been read from the ledger.
+    answers: Arc<Mutex<Option<AnsweredEvents>>>,
 }
 
 impl ConfiguredPipeline {
@@ -110,6 +114,13 @@ impl ConfiguredPipeline {
             is_shared,
             queue: None,
             id_conflicts,
+            siblings: config
+                .pipelines
+                .keys()
+                .filter(|it| *it != id)
+                .cloned()
+                .collect(),
+            answers: Arc::default(),
         }
     }
 
@@ -133,6 +144,7 @@ impl ConfiguredPipeline {
             id: source.queue.id.clone(),
             config,
             queue: Some(source),
+            answers: Arc::default(),
             ..self.clone()
         })
     }
@@ -190,10 +202,24 @@ impl Endpoints for ConfiguredPipeline {
         if let Some(queue) = &self.queue {
             return Ok(Box::new(queue.clone()));
         }
-        self.config
-            .source
-            .kind()
-            .open(&self.folder, self.config.settings.lanes, &self.source_state)
+        let mut source = self.config.source.clone();
+        if let Some(answers) = &*self.answers.lock().unwrap_or_else(PoisonError::into_inner) {
+            source.set_answers(answers.clone());
+        }
+        let lanes = self.config.settings.lanes;
+        source.kind().open(&self.folder, lanes, &self.source_state)
+    }
+
+    fn set_answers(&self, answers: AnsweredEvents) {
+        *self.answers.lock().unwrap_or_else(PoisonError::into_inner) = Some(answers);
+    }
+
+    fn is_followed(&self) -> bool {
+        self.queue.is_none() && self.config.source.kind().follows()
+    }
+
+    fn siblings(&self) -> &[PipelineId] {
+        &self.siblings
     }
 
     fn forget_source_state(&self) {

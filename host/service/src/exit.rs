@@ -26,6 +26,8 @@ pub enum Exit {
     NotPossible = 8,
     /// `run --time-limit` ran out of time.
     TimeLimit = 9,
+    /// A bounded run has ended, but a copy may differ from its source.
+    MayDiffer = 10,
 }
 
 impl Exit {
@@ -41,6 +43,7 @@ impl Exit {
         Self::NotConformant,
         Self::NotPossible,
         Self::TimeLimit,
+        Self::MayDiffer,
     ];
 
     /// The exit status of the process.
@@ -68,6 +71,9 @@ impl Exit {
             }
             Self::TimeLimit => {
                 "`run --time-limit` ran out of time; the next run continues from there"
+            }
+            Self::MayDiffer => {
+                "`run` has delivered all records, but a copy may differ from its source"
             }
         }
     }

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use weir_config::LedgerConfig;
 use weir_ledger::{Ledger, LedgerError, LedgerReader, PostgresLedger, SqliteLedger};
 
-/// Opens the ledger for a host, and creates it if needed. Creation logs a warning, because a new
-/// ledger in the wrong place duplicates data.
+/// Opens the ledger for a host, and creates it if needed.
 pub async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, LedgerError> {
     let (ledger, created): (Arc<dyn Ledger>, bool) = match config {
         LedgerConfig::Sqlite { path } => {
@@ -19,7 +18,7 @@ pub async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, LedgerError>
         }
     };
     if created {
-        tracing::warn!(
+        tracing::info!(
             ledger = %config,
             id = %ledger.id(),
             "created a new, empty ledger: every pipeline reads its source from the beginning, or \

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
+use weir_ledger::private_file;
 use weir_pipeline::deferred::{Folder, NewFile, OpenFile};
 use weir_pipeline::window::StateStore;
 use weir_protocol::{LedgerId, PipelineId};
@@ -40,8 +41,8 @@ impl Folder for SpoolFolder {
     async fn create(&self, name: &str) -> io::Result<Box<dyn NewFile>> {
         let folder = self.0.clone();
         let path = self.0.file(name);
-        let file = spawn_blocking(move || folder.create_folder().and_then(|()| File::create(path)))
-            .await??;
+        let file =
+            spawn_blocking(move || folder.create_folder().and_then(|()| create(&path))).await??;
         Ok(Box::new(SpoolFileWriter {
             file: Arc::new(file),
             folder: self.0.path.clone(),
@@ -60,8 +61,7 @@ impl Folder for SpoolFolder {
         let path = self.0.file(name);
         // The file is not truncated, because ext4 would then flush it to the disk at once.
         spawn_blocking(move || {
-            File::options()
-                .write(true)
+            private_file()
                 .create(true)
                 .truncate(false)
                 .open(path)?
@@ -89,8 +89,12 @@ impl Folder for SpoolFolder {
     }
 }
 
+fn create(path: &Path) -> io::Result<File> {
+    private_file().create(true).truncate(true).open(path)
+}
+
 fn write_and_rename(hidden: &Path, path: &Path, contents: &[u8]) -> io::Result<()> {
-    let mut file = File::create(hidden)?;
+    let mut file = create(hidden)?;
     file.write_all(contents)?;
     file.sync_all()?;
     fs::rename(hidden, path)

@@ -42,22 +42,25 @@ weir_protocol::codes! {
         "Give every file the same header, and read files with other columns in a separate pipeline. If that header repeats a name or lacks one, list the column names under `columns`. In a ZIP archive, select the members to read with `members`.";
     TRUNCATED = "source-truncated", User, Never,
         "A file was truncated or overwritten before Weir had delivered all of it.",
-        "Put a copy of the old contents in the same folder, under a rotated name such as `app.log.1`. Or, to accept the loss of the unread data, add the split id from the message to `abandon`. To prevent this error, rotate files by renaming them.";
+        "Put a copy of the old contents in the same folder, under a rotated name such as `app.log.1`. Or, to accept the loss of the unread data, answer the question with `weir resolve`. To prevent this error, rotate files by renaming them.";
     CHANGED = "source-changed", User, Never,
         "A part of a file has changed since Weir read it.",
-        "Restore the file's earlier contents. Or, to accept the loss of the unread data, add the split id from the message to `abandon`.";
+        "Restore the file's earlier contents. Or, to accept the loss of the unread data, answer the question with `weir resolve`.";
     LOST_FILE = "source-lost-file", User, Never,
         "A file disappeared before Weir had delivered all of its records.",
-        "Move the file back into its folder, under any name. Or, to accept the loss of the unread data, add the split id from the message to `abandon`.";
+        "Move the file back into its folder, under any name. Or, to accept the loss of the unread data, answer the question with `weir resolve`.";
     COMPRESSED_BROKEN = "source-compressed-broken", User, Never,
         "A compressed file is incomplete or damaged.",
         "Replace the file with a complete copy.";
     REPLACED = "source-replaced", User, Never,
         "A file or an object was replaced with different contents after Weir had delivered records from it.",
-        "Restore the earlier contents. Or set `replaced: read` to deliver all records of the new contents; the sinks then also keep the earlier records. Or set `replaced: ignore` to skip the new contents. To load the new contents instead of the earlier records, empty the target and run `weir reset`, or let the sink upsert by a key and set `replaced: read`.";
+        "Restore the earlier contents, or answer the question with `weir resolve`. To load the new contents instead of the earlier records, empty the target and run `weir reset`. If the name is reused regularly, set `replaced: read`: that is right if the records are new each time, or if the sinks upsert them by a key.";
     OBJECT_GONE = "source-object-gone", User, Never,
         "An object or a Parquet file disappeared before Weir had delivered all of its records.",
-        "Restore the object or file under its old name. Or, to accept the loss of its unread records, add that name to `abandon`.";
+        "Restore the object or file under its old name. Or, to accept the loss of its unread records, answer the question with `weir resolve`. List files that disappear regularly under `may_vanish`.";
+    SKIPPED_FILE = "source-skipped-file", User, Never,
+        "The pattern matches a file, and it is unclear whether Weir should read it.",
+        "Follow the advice in the error message. To skip such files, list them under `exclude`.";
     ARCHIVED = "source-archived", User, Never,
         "Weir cannot read an object because it is in an archive storage class, such as S3 Glacier.",
         "Restore the object from the archive, or skip it with `exclude`.";

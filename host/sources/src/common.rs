@@ -9,4 +9,5 @@ pub(crate) mod identity;
 pub(crate) mod losses;
 pub(crate) mod pattern;
 pub(crate) mod position;
+pub(crate) mod questions;
 pub(crate) mod selection;

@@ -22,8 +22,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use weir_formats::cut::{CutLimits, Dialect, Records, Window};
-use weir_protocol::{Position, Positions, SplitId};
-use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError, SplitOrder, SplitReader};
+use weir_protocol::{Position, Positions, Slice, SplitId};
+use weir_records::source::{
+    BlockedSplit, MAX_RECORD_BYTES, Source, SourceError, SplitOrder, SplitReader,
+};
 use weir_records::{Format, Input};
 
 use crate::codes;
@@ -86,6 +88,18 @@ impl FileSource {
         })
     }
 
+    async fn open_with(
+        &self,
+        tracker: Tracker,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
+        let from = from
+            .map(|position| FilePosition::decode(&tracker.split, position))
+            .transpose()?;
+        let settings = self.settings.clone();
+        blocking(|| open::open(settings, tracker, from)).await
+    }
+
     /// Returns the first row of the first file that has one, and the column names for the sinks.
     async fn first_header(&self) -> Result<Option<FirstRow>, SourceError> {
         let settings = self.settings.clone();
@@ -103,6 +117,7 @@ impl FileSource {
                     .and_then(|contents| header::first(&contents, &path, config, config.follow))
                 {
                     Ok(Some(header)) => {
+                        header::refuse_record(&header.names, config, &path)?;
                         if let Some(warning) = header::warning(&header.names, config)
                             && scanner.first_time(warning.clone())
                         {
@@ -249,12 +264,18 @@ impl Source for FileSource {
         split: &SplitId,
         from: Option<&Position>,
     ) -> Result<Box<dyn SplitReader>, SourceError> {
-        let from = from
-            .map(|position| FilePosition::decode(split, position))
-            .transpose()?;
-        let settings = self.settings.clone();
-        let tracker = Tracker::new(self.scanner.clone(), split.clone())?;
-        blocking(|| open::open(settings, tracker, from)).await
+        self.open_with(Tracker::new(self.scanner.clone(), split.clone())?, from)
+            .await
+    }
+
+    async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
+        let mut tracker = Tracker::new(self.scanner.clone(), slice.split.clone())?;
+        tracker.is_replay = true;
+        self.open_with(tracker, slice.from.as_ref()).await
+    }
+
+    fn blocked(&self) -> Vec<BlockedSplit> {
+        self.scanner.blocked()
     }
 
     async fn changed(&self) -> Result<(), SourceError> {

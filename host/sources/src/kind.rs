@@ -172,3 +172,12 @@ pub struct Contradiction {
     /// sentence.
     pub is_about_value: bool,
 }
+
+/// The value of the schema keyword `x-weir-removed`, which all sources share.
+pub(crate) fn removed_options() -> serde_json::Value {
+    serde_json::json!({
+        "abandon": "remove it; Weir asks a question at each loss, which you answer with `weir \
+                    resolve`. Move a pattern to `may_vanish`, and replace `incomplete:TOPIC` with \
+                    `unchanged: reject`",
+    })
+}

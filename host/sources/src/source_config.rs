@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use weir_protocol::question::AnsweredEvents;
 use weir_records::source::SourceError;
 
 use crate::codes;
@@ -90,6 +91,25 @@ sources! {
 }
 
 impl SourceConfig {
+    /// Gives the source an operator's answers to its questions.
+    pub fn set_answers(&mut self, answers: AnsweredEvents) {
+        if let Self::Kafka(kafka) = self {
+            kafka.answers = Some(answers);
+        } else if let Some(files) = self.files_mut() {
+            files.answers = answers;
+        }
+    }
+
+    /// Tells the source that a sink keeps the last record of each key, and has no version. Files are
+    /// then read in order, and a Kafka source asks about records that have no order.
+    pub fn keep_order(&mut self) {
+        if let Self::Kafka(kafka) = self {
+            kafka.needs_order = true;
+        } else if let Some(files) = self.files_mut() {
+            files.ordered = true;
+        }
+    }
+
     /// The keys that files and buckets share.
     pub fn files_mut(&mut self) -> Option<&mut FileSourceConfig> {
         match self {

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use rawzip::ReaderAt;
+use weir_protocol::question::{Question, SKIP};
 use weir_records::source::SourceError;
 
 use crate::codes;
@@ -69,21 +70,27 @@ pub(crate) trait ObjectStore: Send + Sync {
     }
 }
 
+/// The event that an object has disappeared with unread records.
+pub(crate) fn loss_event(name: &str) -> String {
+    format!("loss of object {name}")
+}
+
 pub(crate) fn gone(name: &str) -> SourceError {
     stop(
         codes::OBJECT_GONE,
         format!("`{name}` is gone, and Weir has not delivered all of it"),
+    )
+    .asking(
+        Question::about([loss_event(name)])
+            .choice(SKIP, "Weir continues without the unread records."),
     )
 }
 
 /// The error for an object that was replaced during a read. It allows a retry, because the next
 /// generation compares the new content with the decided positions.
 pub(crate) fn changed(name: &str) -> SourceError {
-    SourceError {
-        code: codes::STORE_UNAVAILABLE,
-        message: format!("{name} was replaced while Weir read it"),
-        retry: true,
-    }
+    let message = format!("{name} was replaced while Weir read it");
+    SourceError::new(codes::STORE_UNAVAILABLE, message, true)
 }
 
 /// One content of an object, together with the store that can fetch it.

@@ -17,11 +17,11 @@ pub(crate) async fn blocking<T: Send + 'static>(
 
 /// The error for blocking work that has not run to its end, as at runtime shutdown.
 pub(crate) fn interrupted(error: &dyn std::error::Error) -> SourceError {
-    SourceError {
-        code: codes::UNREADABLE,
-        message: format!("reading was interrupted: {error}"),
-        retry: true,
-    }
+    SourceError::new(
+        codes::UNREADABLE,
+        format!("reading was interrupted: {error}"),
+        true,
+    )
 }
 
 /// Locks a mutex, even if a thread has panicked while it held the lock.

@@ -38,17 +38,14 @@ pub struct WindowStep {
     pub silence: Duration,
     /// What a source that ends does to windows before its end.
     pub before_end: BeforeEnd,
-    /// What its end does to windows that the clock has not passed. `None` closes them with a
-    /// warning.
-    pub at_end: Option<AtEnd>,
+    /// What its end does to windows that the clock has not passed.
+    pub at_end: AtEnd,
     /// The sink of late records. `None` drops them.
     pub late: Option<SinkId>,
     /// The stateless steps that its rows go through.
     pub after: Vec<Arc<dyn Step>>,
     /// The most bytes that open windows may take.
     pub memory: u64,
-    /// The name of a state file whose windows the operator gives up.
-    pub abandon: Option<String>,
     /// For `weir close`: read nothing, close the open windows, and end.
     pub close_only: bool,
     /// The fields that no record has had. Generations share them, so that a warning comes once.
@@ -166,11 +163,10 @@ impl WindowStep {
             wait: Duration::ZERO,
             silence: Duration::ZERO,
             before_end: BeforeEnd::default(),
-            at_end: None,
+            at_end: AtEnd::Close,
             late: None,
             after: Vec::new(),
             memory: u64::MAX,
-            abandon: None,
             close_only: false,
             missing: Arc::default(),
             warnings: Vec::new(),

@@ -70,7 +70,6 @@ impl Ends {
             },
             dead_letters: plan.has_letters().then_some(limits),
             same_target: Vec::new(),
-            abandon: Vec::new(),
             file: "weir.yaml".to_owned(),
             definition: weir_protocol::Hash::of(b"simulation"),
             record_ids: Default::default(),

@@ -9,6 +9,7 @@ use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use weir_ledger::{
     Decided, Holder, LeaseAnswer, Ledger, LedgerError, MemoryLedger, Pauses, PipelineSummary,
+    QuestionChange, Questions,
 };
 use weir_protocol::invariants::Event;
 use weir_protocol::notes::{Note, PartFact};
@@ -419,6 +420,29 @@ impl Ledger for HostLedger {
                 }
             }
             Ok(())
+        });
+        written.await
+    }
+
+    async fn questions(&self, only: Option<&PipelineId>) -> Result<Questions, LedgerError> {
+        now(self.ledger.questions(only))
+    }
+
+    /// Only the write that carries out an answer meets faults.
+    async fn write_question(
+        &self,
+        pipeline: &PipelineId,
+        change: &QuestionChange,
+    ) -> Result<bool, LedgerError> {
+        if !matches!(change, QuestionChange::Close { added, .. } if !added.is_empty()) {
+            return now(self.ledger.write_question(pipeline, change));
+        }
+        self.about_to_write().await;
+        let ledger = self.ledger.clone();
+        let pipeline = pipeline.clone();
+        let change = change.clone();
+        let written = call(&self.host, "act on an answer".to_owned(), move |_| {
+            now(ledger.write_question(&pipeline, &change))
         });
         written.await
     }

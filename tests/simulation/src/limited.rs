@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use weir_ledger::Ledger as _;
+use weir_ledger::{Ledger as _, QuestionChange};
+use weir_protocol::question::GivenAnswer;
 use weir_protocol::rewrite::{self, RewriteNotes};
 use weir_protocol::{Answer, Label, PipelineState, Resolution, Transaction};
 
@@ -57,7 +58,26 @@ impl World {
         self.calm.get() || self.dice.percent(80)
     }
 
-    /// As `weir rewrite` does, but without its checks.
+    /// Answers each open question that has this choice, as `weir resolve` does. Returns whether
+    /// there was one.
+    pub(crate) fn answer(&self, choice: &str, records: Option<u64>) -> bool {
+        let all = self.ledger.questions(None).now_or_never().unwrap().unwrap();
+        let mut open = weir_pipeline::questions::open(&all, &self.pipeline);
+        open.retain(|asked| asked.question.offers(choice));
+        for asked in &open {
+            let answer = GivenAnswer {
+                choice: choice.to_owned(),
+                records,
+            };
+            let change = QuestionChange::Answer(asked.question.id.clone(), answer);
+            let written = self.ledger.write_question(&self.pipeline, &change);
+            written.now_or_never().unwrap().unwrap();
+        }
+        !open.is_empty()
+    }
+
+    /// Writes the note with which Weir 0.6.0 asks for a rewrite, and which a host writes when it acts
+    /// on an answer.
     pub(crate) fn ask_for_rewrite(&self, transaction: &Transaction, records: u64) {
         let Some(Ok(Some(facts))) = self.ledger.peek(&self.pipeline).now_or_never() else {
             return;
@@ -92,7 +112,7 @@ pub(crate) async fn person(world: Arc<World>, limit: Limit) {
             .filter(|handle| handle.records() > limit.records)
         {
             let label = handle.transaction.label.clone();
-            if !limit.is_declared {
+            if !limit.is_declared && !world.answer("rewrite", Some(limit.records)) {
                 world.ask_for_rewrite(
                     &handle.transaction,
                     world

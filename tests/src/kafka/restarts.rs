@@ -66,7 +66,7 @@ pub fn run(rounds: usize) -> String {
         host.wait().await
     });
     assert!(
-        end.code == Some(0) && !end.log.contains("abandon"),
+        end.code == Some(0) && !end.log.contains("weir resolve"),
         "{}",
         end.log
     );

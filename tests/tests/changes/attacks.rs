@@ -148,12 +148,9 @@ async fn a_topic_that_is_made_again_stops_and_then_its_versions_continue_by_time
     Kafka::shared().delete(&stream.topic);
     Kafka::shared().create(&stream.topic, 1, &[]);
     stream.send(0, 3, &[("u", 1, "new")]);
-    let (log, abandon) = stream.stop().await;
+    let log = stream.stop().await;
     says(&log, &["kafka-topic-replaced"]);
-    assert_eq!(
-        stream.run(&abandon, "").await,
-        ["1|new", "2|deleted in the gap"]
-    );
+    assert_eq!(stream.run("", "").await, ["1|new", "2|deleted in the gap"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -162,9 +159,9 @@ async fn a_truncate_stops_and_the_advice_of_its_error_gives_the_right_table() {
     stream.send(1, 1, &[("c", 1, "gone")]);
     stream.send(0, 2, &[("c", 2, "gone"), ("t", 0, ""), ("c", 3, "after")]);
     stream.send(1, 3, &[("c", 4, "after")]);
-    let (log, abandon) = stream.stop().await;
+    let log = stream.stop().await;
     says(&log, &["change-truncate"]);
-    assert_eq!(stream.run(&abandon, "").await.len(), 4);
+    assert_eq!(stream.run("", "").await.len(), 4);
     stream.db.sql(
         &log.split('`')
             .find(|quoted| quoted.starts_with("DELETE"))
@@ -197,9 +194,7 @@ async fn a_dead_letter_leaves_the_old_row_and_with_its_version_cannot_undo_a_new
     );
     stream.send(0, 1, &[("u", 1, "__debezium_unavailable_value")]);
     assert_eq!(
-        stream
-            .run(&format!("abandon: ['incomplete:{}']", stream.topic), &keys)
-            .await,
+        stream.run("unchanged: reject", &keys).await,
         ["1|old", "2|new"]
     );
     let mut letters = letters::in_folder(&dead);

@@ -128,16 +128,12 @@ impl Stream {
         self.rows()
     }
 
-    /// Runs it into an error. Returns the log, and the `abandon` key that it advises.
-    async fn stop(&self) -> (String, String) {
+    /// Runs it into a question, and answers `skip`. Returns the log.
+    async fn stop(&self) -> String {
         self.configure("", "");
         let log = self.project.run(5).await;
-        let advice = log
-            .rsplit('`')
-            .find(|quoted| quoted.starts_with("abandon: "))
-            .unwrap()
-            .to_owned();
-        (log, advice)
+        self.project.answer("skip").await;
+        log
     }
 
     fn rows(&self) -> Vec<String> {

@@ -226,13 +226,8 @@ async fn a_truncate_stops_unless_its_table_is_skipped() {
     let log = mixed.run("changes: canal", route, STOPPED).await;
     says(&log, &["change-truncate", "copies of the table \"a\""]);
     let quoted = |start| log.rsplit('`').find(|it| it.starts_with(start)).unwrap();
-    mixed
-        .run(
-            &format!("changes: canal, {}", quoted("abandon: ")),
-            route,
-            0,
-        )
-        .await;
+    mixed.project.answer("skip").await;
+    mixed.run("changes: canal", route, 0).await;
     mixed.db.sql(&quoted("DELETE FROM").replace('…', "a"));
     assert_eq!([mixed.rows("a"), mixed.rows("b")], [["2|new"], ["1|kept"]]);
 }

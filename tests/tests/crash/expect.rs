@@ -208,6 +208,7 @@ impl Point {
             (
                 LedgerStep::Resolve
                 | LedgerStep::WriteNotes
+                | LedgerStep::WriteQuestion
                 | LedgerStep::WritePause
                 | LedgerStep::SaveSchemaHistory,
                 Some(_),

@@ -165,6 +165,8 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
         LedgerStep::SaveScanState => &[(Scenario::Window, &[1])],
         // Only the pipeline of `crate::deferred` passes it.
         LedgerStep::WriteNotes => &[],
+        // Only a pipeline with a question passes it.
+        LedgerStep::WriteQuestion => &[],
         // Only `weir pause` and `weir resume` pass it.
         LedgerStep::WritePause => &[],
         // Only a copy of a database table passes it.

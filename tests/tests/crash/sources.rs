@@ -23,13 +23,15 @@ const READS: &[(&str, &str)] = &[
     ("schema_history", "reads"),
     ("notes", "reads"),
     ("configurations", "reads"),
+    ("questions", "reads"),
+    ("earlier_ledgers", "reads"),
     ("finished", "reads"),
     ("pauses", "reads"),
     ("for_paused", "only makes another handle"),
     ("paused_pipeline", "is known since the handle was made"),
     (
         "withdraw",
-        "has the points of `write_notes`, and is crashed by the tests of `weir rewrite`",
+        "has the points of `write_notes`, and is crashed by the tests of rewrites",
     ),
     (
         "replace_names",
@@ -128,6 +130,8 @@ fn every_step_has_a_scenario() -> Result<(), String> {
             || deferred::passes(step)
             // `end_to_end/pause.rs` of the system tests crashes commands around this step.
             || step == Step::Ledger(weir_ledger::Step::WritePause)
+            // `end_to_end/questions.rs` and `end_to_end/wishes.rs` crash around this step.
+            || step == Step::Ledger(weir_ledger::Step::WriteQuestion)
             // `tables/migrations.rs` and `tables/resync.rs` of the system tests crash around these
             // steps.
             || step == Step::Ledger(weir_ledger::Step::SaveSchemaHistory)

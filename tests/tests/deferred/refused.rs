@@ -184,8 +184,10 @@ async fn an_operator_gives_a_new_key_to_a_part_whose_error_the_target_remembers(
         .await;
     let key = pipeline.webhook.requests()[0].key.clone().unwrap();
     host.says(&key).await;
+    host.says("--as new-key").await;
     assert!(host.kill().await);
-    pipeline.command(&["rekey", "orders", &key, "--yes"]).await;
+    pipeline.project.answer("new-key").await;
+    pipeline.project.crash_at("ledger.question.after").await;
     pipeline.project.crash_at("sink.send.after").await;
     pipeline.finish().await;
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
-use weir_tests::host::{CommandEnd, Host, HostEnd, weir};
+use weir_tests::host::{CommandEnd, Host, HostEnd, answer, weir};
 use weir_tests::project::Project;
 use weir_tests::{paths, pipeline};
 
@@ -218,17 +218,14 @@ async fn a_pipeline_that_reads_everything_again_under_a_new_name_says_so() {
         check(&shop.config(&[shop.pipeline("shop-orders", "a.jsonl", "orders", "", "")])).await;
     assert!(
         told.code == Some(0)
-            && told.stderr.contains(
-                "If shop-orders is orders under another name, every record is written again"
-            ),
+            && told
+                .stderr
+                .contains("pipeline orders, which this configuration does not have, has delivered"),
         "{told:?}"
     );
     let elsewhere =
         check(&shop.config(&[shop.pipeline("shop-orders", "b.jsonl", "orders", "", "")])).await;
-    assert!(
-        !elsewhere.stderr.contains("under another name"),
-        "{elsewhere:?}"
-    );
+    assert!(!elsewhere.stderr.contains("has delivered"), "{elsewhere:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -364,54 +361,32 @@ async fn quiet(witness: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_old_line_under_abandon_gives_up_nothing_that_is_owed_later() {
+async fn an_old_answer_gives_up_nothing_that_is_owed_later() {
     let shop = Shop::open().await;
-    let fe = shop.emulator.fe().replace("http://", "");
-    let target = format!("doris://shop.orders@{fe}");
-    let into = |table: &str, up_to: &str| {
-        let line = format!("  abandon: [{{ sink: doris, target: \"{target}\"{up_to} }}]\n");
-        shop.config(&[shop.pipeline("orders", "*.jsonl", table, &line, "")])
+    let into = |table: &str| shop.config(&[shop.pipeline("orders", "*.jsonl", table, "", "")]);
+    let answers = async |table: &str, code: &str| {
+        let config = into(table);
+        let before = log(&config);
+        let end = run(&config, &[]).await;
+        assert_eq!(end.code, Some(5), "{}", end.log);
+        assert!(since(&end, &before).contains(code), "{}", end.log);
+        answer(&config, "skip").await;
     };
-    shop.write("a.jsonl", 0);
-    for starts in 1..=2 {
-        let end = run(&into("others", ""), &[]).await;
+    for round in 0..2 {
+        shop.write(&format!("{round}.jsonl"), round * RECORDS);
+        std::fs::remove_file(into("orders").with_extension("log")).ok();
+        shop.die_owing(&into("orders")).await;
+        assert_eq!(check(&into("others")).await.code, Some(8));
+        answers("others", "unsettled-obligations").await;
+        answers("others", "sink-gap").await;
+        shop.write(&format!("{round}-more.jsonl"), (round + 2) * RECORDS);
+        assert_eq!(run(&into("others"), &[]).await.code, Some(0));
         assert_eq!(
-            (end.code, end.log.matches("has no effect").count()),
-            (Some(0), starts),
-            "{}",
-            end.log
+            (shop.rows("orders").await, shop.rows("others").await),
+            (0, (round + 1) * RECORDS)
         );
+        answers("orders", "sink-gap").await;
     }
-
-    shop.write("b.jsonl", RECORDS);
-    shop.die_owing(&into("orders", "")).await;
-    let back = into("others", "");
-    let told = check(&back).await;
-    assert_eq!(told.code, Some(8), "{told:?}");
-    let end = run(&back, &[]).await;
-    assert_eq!(end.code, Some(5), "{}", end.log);
-    let line = format!("abandon: [{{ sink: doris, target: \"{target}\", up_to: 2 }}]");
-    assert!(
-        told.stderr.contains(&line) && end.log.contains(&line),
-        "{}",
-        end.log
-    );
-
-    // Follow the message's advice to make the change anyway.
-    let end = run(&into("others", ", up_to: 2"), &[]).await;
-    assert!(
-        end.code == Some(0)
-            && end.log.contains(
-                "abandoned a pending commit or abort, as `abandon` specifies: sink doris: \
-                 transaction orders-"
-            ),
-        "{}",
-        end.log
-    );
-    assert_eq!(
-        (shop.rows("orders").await, shop.rows("others").await),
-        (0, RECORDS)
-    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -439,7 +414,12 @@ async fn a_sink_that_comes_back_or_is_new_is_told_with_the_epochs_that_it_misses
     let add = |name: &str| project.write(name, "{\"id\":1}\n".repeat(10));
     let mut before = String::new();
     let mut start = async |sinks: &[&str]| {
-        let end = run(&config(sinks), &[]).await;
+        let mut end = run(&config(sinks), &[]).await;
+        if since(&end, &before).contains("sink-gap") {
+            assert_eq!(end.code, Some(5));
+            answer(&config(sinks), "skip").await;
+            end = run(&config(sinks), &[]).await;
+        }
         assert_eq!(end.code, Some(0), "{}", end.log);
         let said = since(&end, &before).to_owned();
         before = end.log;

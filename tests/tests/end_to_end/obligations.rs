@@ -205,7 +205,7 @@ async fn a_plugin_that_cannot_commit_the_old_handles_is_refused_and_the_format_i
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sink_whose_target_is_gone_for_good_is_abandoned_by_name_and_the_others_miss_nothing() {
+async fn a_sink_whose_target_is_gone_for_good_is_given_up_and_the_others_miss_nothing() {
     let orders = Orders::new(60_000, ", rate: 20_000", "interval: 100ms").await;
     let mut host = Host::start(&orders.config, &[]);
     eventually("some epochs are visible", async || {
@@ -232,38 +232,21 @@ async fn a_sink_whose_target_is_gone_for_good_is_abandoned_by_name_and_the_other
     let (before, sink) = text.split_once("      doris:\n").unwrap();
     let (_, after) = sink.split_once("      archive:\n").unwrap();
     let without = format!("{before}      archive:\n{after}");
-    let abandon = |target: &str| {
-        let abandon =
-            format!("    abandon: [{{ sink: doris, target: \"{target}\" }}]\n    sinks:\n");
-        std::fs::write(&orders.config, without.replace("    sinks:\n", &abandon)).unwrap();
-    };
-    abandon("another place");
+    std::fs::write(&orders.config, without).unwrap();
     let refusal = [
         "sink doris: transaction orders-",
         "sink doris: generation 1 ",
-        "under the pipeline's `abandon`",
+        "`weir resolve",
     ];
-    is_refused(&orders.config, "another target abandoned", &refusal).await;
+    is_refused(&orders.config, "the sink is removed", &refusal).await;
+    weir_tests::host::answer(&orders.config, "skip").await;
     let check = weir(&orders.config, &["check", "--connect"]).await;
-    let (_, target) = check.stderr.split_once("the sink wrote to ").unwrap();
-    abandon(
-        target
-            .split_once(", and the configuration has no such sink")
-            .unwrap()
-            .0,
-    );
-    let check = weir(&orders.config, &["check", "--connect"]).await;
-    assert!(
-        check.code == Some(0) && check.stderr.contains("the next start abandons"),
-        "{check:?}"
-    );
+    assert_eq!(check.code, Some(0), "{check:?}");
     let end = Host::start(&orders.config, &[]).wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     assert!(
-        end.log.contains(
-            "abandoned a pending commit or abort, as `abandon` specifies: sink doris: transaction \
-             orders-"
-        ),
+        end.log
+            .contains("as an operator has answered: sink doris: transaction orders-"),
         "{}",
         end.log
     );

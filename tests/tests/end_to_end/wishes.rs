@@ -119,7 +119,7 @@ impl Job {
     /// Returns the log of a host whose commit is too large.
     async fn gets_stuck(&self) -> String {
         let mut host = Host::start(&self.config, &[]);
-        host.says("`weir rewrite").await;
+        host.says("Answer the question").await;
         host.kill().await;
         host.read_log()
     }
@@ -197,9 +197,11 @@ async fn a_running_host_rewrites_on_the_advised_command() {
         &format!("lanes: 1, {ONE_EPOCH}"),
     );
     let host = Host::start(&job.config, &[]);
-    host.says("`weir rewrite").await;
+    host.says("--as rewrite").await;
     assert_eq!(
-        job.follow(&host.read_log(), "weir rewrite", &[]).await.code,
+        job.follow(&host.read_log(), "weir resolve", &["--as", "rewrite"])
+            .await
+            .code,
         Some(0)
     );
     let end = host.wait().await;
@@ -211,8 +213,10 @@ async fn a_running_host_rewrites_on_the_advised_command() {
     job.is_whole();
     assert_eq!(job.sizes(), [150, 150]);
     says(
-        &job.follow(&end.log, "weir rewrite", &[]).await.stderr,
-        &["transaction-not-open"],
+        &job.follow(&end.log, "weir resolve", &["--as", "rewrite"])
+            .await
+            .stderr,
+        &["question-not-open"],
     );
     assert_eq!(
         job.project.epochs("orders").last().unwrap()["handles"][0]["confirmed"],
@@ -248,6 +252,8 @@ async fn shorter_epochs_and_new_bounds_also_cut_the_decided_transaction() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_anywhere_in_a_rewrite_loses_and_doubles_nothing() {
     for point in [
+        "ledger.question.before",
+        "ledger.question.after",
         "ledger.note.before",
         "ledger.note.after",
         "ledger.record-attempt.before",
@@ -265,8 +271,8 @@ async fn a_crash_anywhere_in_a_rewrite_loses_and_doubles_nothing() {
         assert_eq!(
             job.follow(
                 &job.gets_stuck().await,
-                "weir rewrite",
-                &["--records", "130"]
+                "weir resolve",
+                &["--as", "rewrite", "--records", "130"]
             )
             .await
             .code,
@@ -287,23 +293,12 @@ async fn a_label_that_may_be_forgotten_is_rewritten_once_it_is_resolved() {
         "commit_limit: 150, labels_kept_s: 1",
         &format!("lanes: 1, {ONE_EPOCH}"),
     );
-    let log = job.gets_stuck().await;
-    says(
-        &job.follow(&log, "weir rewrite", &[]).await.stderr,
-        &["rewrite-refused", "forgotten the label", "weir resolve"],
-    );
-    assert_eq!(
-        job.follow(
-            &log.replace("weir rewrite", "weir resolve"),
-            "weir resolve",
-            &["--as", "lost"]
-        )
-        .await
-        .code,
-        Some(0)
-    );
-    assert_eq!(job.follow(&log, "weir rewrite", &[]).await.code, Some(0));
-    job.project.run(0).await;
+    let host = Host::start(&job.config, &[]);
+    host.says("--as lost").await;
+    assert!(!host.read_log().contains("--as rewrite"));
+    job.project.answer("lost").await;
+    job.project.answer("rewrite").await;
+    assert_eq!(host.wait().await.code, Some(0));
     job.is_whole();
 }
 
@@ -362,16 +357,6 @@ async fn an_operator_says_whether_the_target_holds_an_unknown_part() {
         &format!("lanes: 1, {ONE_EPOCH}"),
     );
     job.project.crash_at("sink.send.after").await;
-    let label = job.project.epochs("orders").last().unwrap()["handles"][0]["label"]
-        .as_str()
-        .unwrap()
-        .to_owned();
-    says(
-        &weir(&job.config, &["rewrite", "orders", &label, "--yes"])
-            .await
-            .stderr,
-        &["rewrite-refused", "deferred"],
-    );
     for (answer, words) in [
         ("committed", "with 400 records"),
         ("lost", "with 200 records"),

@@ -89,8 +89,8 @@ fn too_many_dead_letters_end_the_job() {
     );
 }
 
-#[test]
-fn abandon_takes_a_savepoint_past_deleted_records() {
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_takes_a_savepoint_past_deleted_records() {
     let rig = Rig::new(&["a"]);
     let savepoint = rig.stop(&rig.deliver(&[]));
     rig.kafka.write(&rig.name, [BAD; 3].map(Record::of));
@@ -99,13 +99,8 @@ fn abandon_takes_a_savepoint_past_deleted_records() {
         rig.submit(&["--savepoint", &savepoint]),
         "kafka-records-gone",
     );
-    rig.configure(
-        message
-            .split('`')
-            .find(|part| part.starts_with("abandon: "))
-            .expect(&message),
-        "",
-    );
+    assert!(message.contains("--as skip"), "{message}");
+    rig.project.answer("skip").await;
     rig.stop(&rig.deliver(&["--savepoint", &savepoint]));
 }
 

@@ -23,13 +23,6 @@ fn tear_last_batch(kafka: &Kafka, topic: &str) {
     file.set_len(file.metadata().unwrap().len() - 1).unwrap();
 }
 
-/// The key that the newest error asks for.
-fn remedy(log: &str) -> &str {
-    log.rsplit('`')
-        .find(|quoted| quoted.starts_with("abandon: ["))
-        .unwrap_or_else(|| panic!("{log}"))
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn retention_that_overtakes_the_position_stops_the_pipeline_each_time() {
     let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
@@ -38,10 +31,11 @@ async fn retention_that_overtakes_the_position_stops_the_pipeline_each_time() {
     kafka.delete_before(&pipe.input, 3);
     let log = pipe.run("", STOPPED).await;
     says(&log, &["kafka-records-gone", "offset 0", "before offset 3"]);
-    pipe.run(remedy(&log), 0).await;
+    pipe.project.answer("skip").await;
+    pipe.run("", 0).await;
     kafka.write(&pipe.input, (5..9).map(Record::of));
     kafka.delete_before(&pipe.input, -1);
-    says(&pipe.run(remedy(&log), STOPPED).await, &["before offset 9"]);
+    says(&pipe.run("", STOPPED).await, &["before offset 9"]);
     assert_eq!(pipe.numbers(), [3, 4]);
 }
 
@@ -64,10 +58,12 @@ async fn the_beginning_of_a_partition_that_appears_while_running_is_decided_at_o
     assert_eq!(host.wait().await.code, None);
     kafka.write(&later, (0..5).map(Record::of));
     kafka.delete_before(&later, 3);
-    says(
-        &pipe.run_as_configured(STOPPED).await,
-        &["kafka-records-gone", &later],
-    );
+    let host = Host::start(&pipe.project.join("weir.yaml"), &[]);
+    host.says("kafka-records-gone").await;
+    host.terminate();
+    let end = host.wait().await;
+    assert_eq!(end.code, Some(STOPPED));
+    says(&end.log, &[&later]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -78,11 +74,64 @@ async fn a_topic_that_was_deleted_and_made_again_stops_the_pipeline() {
     pipe.shows(2).await;
     kafka.delete(&pipe.input);
     kafka.write(&kafka.create(&pipe.input, 1, &[]), (2..7).map(Record::of));
-    says(&host.wait().await.log, &["kafka-topic-replaced"]);
-    let log = pipe.run("", STOPPED).await;
-    pipe.run(&format!("start: latest, {}", remedy(&log)), 0)
-        .await;
+    host.says("kafka-topic-replaced").await;
+    pipe.project.answer("skip").await;
+    pipe.shows(7).await;
+    host.terminate();
+    assert_eq!(host.wait().await.code, Some(0));
     assert_eq!(pipe.numbers(), [0, 1, 2, 3, 4, 5, 6]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_without_keys_reach_an_upsert_only_with_a_version_or_an_answer() {
+    let kafka = Kafka::shared();
+    let topic = kafka.topic(2);
+    for (partition, timestamp, id, v) in [
+        (1, 1, 1, "old"),
+        (0, 1, 2, "old"),
+        (0, 2, 1, "new"),
+        (1, 2, 2, "new"),
+    ] {
+        let record = Record::of(serde_json::json!({ "id": id, "v": v }));
+        kafka.write(
+            &topic,
+            [Record {
+                partition,
+                timestamp,
+                ..record
+            }],
+        );
+    }
+    for has_version in [true, false] {
+        let db = weir_tests::database::Database::default();
+        db.sql("create table t (id int primary key, v text, __version bigint)");
+        let project = weir_tests::project::Project::default();
+        let configure = |keys: serde_json::Value| {
+            let source = kafka.source(&format!(
+                "topics: [{topic}], format: json, follow: false, metadata: {{ version: __version }}"
+            ));
+            let sink = db.sink(&keys);
+            let pipeline =
+                format!("p: {{ source: {{ {source} }}, sinks: {{ db: {{ {sink} }} }} }}");
+            project.config(&weir_tests::paths::plugins(), &pipeline);
+        };
+        configure(serde_json::json!({ "table": "t", "mode": "upsert" }));
+        says(&project.run(STOPPED).await, &["kafka-suspect-records"]);
+        assert_eq!(db.admin("select v from t"), [""; 0]);
+        if has_version {
+            configure(
+                serde_json::json!({ "table": "t", "mode": "upsert", "version": "__version" }),
+            );
+        } else {
+            project.answer("accept").await;
+        }
+        project.run(0).await;
+        let rows = db.admin("select v from t");
+        assert!(
+            rows.len() == 2 && (!has_version || rows == ["new"; 2]),
+            "{rows:?}"
+        );
+    }
 }
 
 mod servers_long {
@@ -182,7 +231,8 @@ mod servers_long {
         waiting.shows(51).await;
         let log = pipe.run("", STOPPED).await;
         says(&log, &["kafka-log-truncated", "to offset 80"]);
-        pipe.run(remedy(&log), 0).await;
+        pipe.project.answer("skip").await;
+        pipe.run("", 0).await;
         assert_eq!(pipe.numbers(), (0..150).collect::<Vec<_>>());
     }
 }

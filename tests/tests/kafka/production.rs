@@ -92,13 +92,15 @@ async fn the_offsets_of_another_program_are_logged_in_the_form_that_start_takes(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pattern_in_abandon_lets_read_topics_be_deleted_and_logs_each_once() {
+async fn a_pattern_in_may_vanish_lets_read_topics_be_deleted_and_logs_each_once() {
     let (kafka, pipe, day) = (Kafka::shared(), Pipe::new(Kafka::shared()), unique_name());
     let [first, second] = [1, 2].map(|number| kafka.create(&format!("{day}-{number}"), 1, &[]));
     kafka.write(&first, [Record::of(1)]);
     let config = |keys: &str| {
         pipe.config_of(
-            &kafka.source(&format!("pattern: '{day}-.', abandon: ['{day}-*'], {keys}")),
+            &kafka.source(&format!(
+                "pattern: '{day}-.', may_vanish: ['{day}-*'], {keys}"
+            )),
             &pipe.sink(""),
             "",
         )

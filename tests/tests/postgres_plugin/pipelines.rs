@@ -80,18 +80,7 @@ async fn a_move_that_outlasts_its_call_is_rewritten_on_the_advised_command() {
          function slow()",
     );
     let host = Host::start(&config, &[]);
-    host.says("`weir rewrite").await;
-    let log = host.read_log();
-    let advice = log
-        .split('`')
-        .find_map(|quoted| quoted.strip_prefix("weir rewrite orders "))
-        .unwrap();
-    assert_eq!(
-        weir(&config, &["rewrite", "orders", advice, "--yes"])
-            .await
-            .code,
-        Some(0)
-    );
+    project.answer("rewrite").await;
     let end = host.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     db.assert_exactly_once("orders", 1000).await;

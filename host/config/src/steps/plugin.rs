@@ -7,7 +7,9 @@ use weir_engine::{StepError, StepSetup};
 use weir_protocol::Hash;
 use weir_records::Input;
 use weir_records::step::Step;
+use weir_sources::DELETED;
 
+use super::raw::Failing;
 use super::{StepsReader, json_records, span};
 use crate::draft::under;
 use crate::node::{PathSegment, YamlNode, path_text};
@@ -68,7 +70,7 @@ impl StepsReader<'_> {
             )?
         };
         let is_filter = name == VRL && self.draft.node(&under(&at_config, "filter")).is_some();
-        let setup = StepSetup {
+        let mut setup = StepSetup {
             pipeline: self.pipeline.to_owned(),
             name: format!("step {number} ({label})"),
             is_filter,
@@ -85,6 +87,14 @@ impl StepsReader<'_> {
         match plugin.check(&setup, &checked_input).await {
             Ok(output) => self.input = input.and(Some(output)),
             Err(error) => self.refuse_config(&at_kind, &at_config, &setup.name, &error),
+        }
+        if self.draft.value_at(&under(at, "failing")) == Some(Failing::Delete) {
+            // The condition was checked as it is written, so that an error points into its text.
+            let program = format!(
+                "if .{DELETED} != true {{\nweir_passes = {{\n{value}\n}}\nif weir_passes != true {{ .{DELETED} = true }}\n}}"
+            );
+            setup.config_json = json!({ "map": program }).to_string();
+            setup.is_filter = false;
         }
         Some((plugin.step(setup), plugin.digest()))
     }

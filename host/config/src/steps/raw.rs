@@ -22,6 +22,12 @@ pub(crate) struct Step {
     #[serde(default, skip_serializing)]
     #[schemars(extend("examples" = ["exists(.email)"]))]
     filter: String,
+    /// For a `filter` behind `changes`: what happens to a row that fails the condition. `delete`:
+    /// its change becomes a delete, and every delete passes. `drop`: Weir drops the change, so a
+    /// copy keeps the row as it is. This option is required if a sink applies deletes.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "Failing")]
+    failing: Option<Failing>,
     /// A VRL program that transforms each record. The step's output is JSON.
     #[serde(default, skip_serializing)]
     #[schemars(extend("examples" = [".buyer = del(.customer)"]))]
@@ -48,6 +54,14 @@ pub(crate) struct Step {
     /// The memory and time limits of a `filter`, `map` or `plugin` step.
     #[serde(default)]
     limits: SinkLimits,
+}
+
+#[derive(Clone, Copy, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum Failing {
+    Delete,
+    Drop,
 }
 
 /// Aggregates records in tumbling event-time windows. When a window closes, it produces one JSON
@@ -100,9 +114,9 @@ pub(crate) struct Window {
     before_end: CloseMode,
     /// What happens at the end of a bounded source to windows whose end is still in the
     /// future. `keep` leaves them open for the next run, which suits runs from cron. `close` closes
-    /// them. Without this option, Weir closes them and logs a warning.
+    /// them, so that their further records are late.
     #[serde(default, skip_serializing)]
-    #[schemars(with = "CloseMode")]
+    #[schemars(with = "CloseMode", extend("default" = "keep"))]
     at_end: Option<CloseMode>,
 }
 
@@ -176,7 +190,7 @@ pub(crate) enum EventTime {
 /// Where a pipeline stores the state of its open windows, and how much memory they may use.
 #[derive(Serialize, JsonSchema)]
 #[serde(default)]
-#[schemars(deny_unknown_fields)]
+#[schemars(deny_unknown_fields, extend("x-weir-removed" = { "abandon": "remove it; Weir asks a question instead, which you answer with `weir resolve`" }))]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct State {
     /// The folder for the state files, which must already exist. Several pipelines can share it.
@@ -192,11 +206,6 @@ pub(crate) struct State {
     s3: Option<StateS3>,
     /// The maximum memory that open windows may use. If they need more, the pipeline stops.
     pub(crate) memory: Size,
-    /// Discards the open windows of a state that is lost or that does not match the `window`
-    /// step. The records in those windows then appear in no row. Write the name of the state's last
-    /// file, which the errors `state-gone` and `window-changed` show.
-    #[serde(skip_serializing)]
-    abandon: String,
 }
 
 impl Default for State {
@@ -205,7 +214,6 @@ impl Default for State {
             folder: String::new(),
             s3: None,
             memory: Size(1 << 30),
-            abandon: String::new(),
         }
     }
 }

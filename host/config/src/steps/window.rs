@@ -3,7 +3,6 @@
 use std::str::FromStr;
 use std::sync::Arc;
 
-use weir_pipeline::window::{FileKind, FileName};
 use weir_protocol::{Delivery, SinkId};
 use weir_records::{Guarantee, Input};
 use weir_sources::values::Time;
@@ -42,7 +41,6 @@ impl StepsReader<'_> {
         let memory = self
             .draft
             .value_or(&at_state, "memory", raw::State::default().memory);
-        let abandon = self.abandon(&under(&at_state, "abandon"));
         self.require_exactly_once();
         Some(WindowStep {
             window: window?,
@@ -52,14 +50,13 @@ impl StepsReader<'_> {
                 raw::CloseMode::Keep => BeforeEnd::Keep,
                 raw::CloseMode::Close => BeforeEnd::Close,
             },
-            at_end: at_end.map(|at_end| match at_end {
-                raw::CloseMode::Keep => AtEnd::Keep,
-                raw::CloseMode::Close => AtEnd::Close,
-            }),
+            at_end: match at_end {
+                Some(raw::CloseMode::Keep) | None => AtEnd::Keep,
+                Some(raw::CloseMode::Close) => AtEnd::Close,
+            },
             late: late?,
             after: Vec::new(),
             memory: memory?.0,
-            abandon,
             close_only: false,
             missing: Arc::default(),
             warnings: Vec::new(),
@@ -232,22 +229,6 @@ impl StepsReader<'_> {
         };
         self.draft
             .refuse(at, codes::CONFIG_BAD_VALUE, message, &help)
-    }
-
-    /// Reads `state.abandon`, which must be the name of a state file.
-    fn abandon(&mut self, at: &[PathSegment]) -> Option<String> {
-        let name: String = self.draft.value_at(at)?;
-        if FileName::parse(&name).is_some_and(|file| file.kind == FileKind::State) {
-            return Some(name);
-        }
-        let help =
-            "copy the name from the error `state-gone` or `window-changed`, without its folder";
-        self.draft.refuse_quoting(
-            at,
-            codes::CONFIG_BAD_VALUE,
-            format!("`{name}` is not the name of a state file"),
-            help,
-        )
     }
 
     /// Refuses a delivery other than exactly-once, and sinks that show records before the commit.

@@ -1,6 +1,8 @@
-//! Reads the option `resolve`, with which an operator answers the error `part-unknown` on Flink.
+//! Reads the option `resolve`, with which an operator answers a question on Flink.
 
 use std::fmt;
+
+use weir_protocol::question::AnsweredEvents;
 
 use crate::codes;
 use crate::draft::{Draft, under};
@@ -36,19 +38,25 @@ impl fmt::Display for PartAnswer {
     }
 }
 
-/// Reads the answers. One with an error is reported to the draft, and left out.
-pub(super) fn read(draft: &mut Draft) -> Vec<PartAnswer> {
+/// Reads the answers about parts, and those about the source's records. An answer with an error is
+/// reported to the draft, and left out.
+pub(super) fn read(draft: &mut Draft) -> (Vec<PartAnswer>, AnsweredEvents) {
     let written: Option<Vec<String>> = draft.value_or(&[], "resolve", Vec::new());
-    let mut answers = Vec::new();
+    let mut about_parts = Vec::new();
+    let mut about_records = Vec::new();
     for text in written.unwrap_or_default() {
-        answers.extend(PartAnswer::parse(&text).or_else(|| {
+        if let Some((id, choice)) = text.split_once(':').filter(|(id, _)| id.starts_with("q-")) {
+            about_records.push((id.to_owned(), choice.to_owned()));
+            continue;
+        }
+        about_parts.extend(PartAnswer::parse(&text).or_else(|| {
             draft.refuse(
                 &under(&[], "resolve"),
                 codes::CONFIG_BAD_VALUE,
-                "this is no answer about a part".to_owned(),
-                "write `KEY:committed` or `KEY:lost`, as the error `part-unknown` shows it",
+                "this is no answer to a question".to_owned(),
+                "write `ID:CHOICE`, as the job's error shows it",
             )
         }));
     }
-    answers
+    (about_parts, about_records.into_iter().collect())
 }

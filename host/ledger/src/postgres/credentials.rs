@@ -4,7 +4,6 @@
 //! rejects them does it ask the configuration for newer ones. So it does not matter whether the
 //! server or the configuration changes first.
 
-use std::str::FromStr as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use sqlx::ConnectOptions as _;
@@ -46,7 +45,7 @@ impl Credentials {
         configured: &Url,
         settings: impl Fn(PgConnectOptions) -> PgConnectOptions,
     ) -> Result<PgConnection, sqlx::Error> {
-        let options = |url: &Url| PgConnectOptions::from_str(url.as_str()).map(&settings);
+        let options = |url: &Url| super::tls::options(url).map(&settings);
         let mut url = self
             .lock()
             .accepted

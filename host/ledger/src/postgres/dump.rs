@@ -21,7 +21,7 @@ const MIGRATIONS_TABLE: &str = "CREATE TABLE _sqlx_migrations (version BIGINT PR
                                 DEFAULT now(), success BOOLEAN NOT NULL, checksum BYTEA NOT NULL, \
                                 execution_time BIGINT NOT NULL);";
 /// Each table comes after those that it refers to. No host holds the lease of a copy.
-const TABLES: [&str; 23] = [
+const TABLES: [&str; 24] = [
     "_sqlx_migrations",
     "ledger",
     "pipeline",
@@ -45,6 +45,7 @@ const TABLES: [&str; 23] = [
     "pause",
     "pruned_letters",
     "schema_history",
+    "question",
 ];
 const SEQUENCES: &str =
     "SELECT setval(pg_get_serial_sequence('replacement', 'number'), max(number)) FROM replacement;";

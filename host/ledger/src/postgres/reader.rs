@@ -10,6 +10,7 @@ use super::open::{Contents, contents, refusal};
 use super::session::{Purpose, Slot, connect};
 use super::url::PostgresUrl;
 use crate::letters::stored::count_open;
+use crate::questions::{Questions, stored as questions};
 use crate::rows::{self, Extent};
 use crate::times::{self, Times};
 use crate::{Holder, LedgerError, LedgerReader, Pauses, PipelineSummary, pause, write};
@@ -106,6 +107,12 @@ impl LedgerReader for PostgresReader {
         let mut session = self.slot.begin_reading().await?;
         let history = crate::schema_history::read_if_migrated(session.conn(), pipeline).await;
         session.end_with(history).await
+    }
+
+    async fn questions(&self) -> Result<Questions, LedgerError> {
+        let mut session = self.slot.begin_reading().await?;
+        let questions = questions::read_if_migrated(session.conn()).await;
+        session.end_with(questions).await
     }
 
     async fn pauses(&self) -> Result<Pauses, LedgerError> {

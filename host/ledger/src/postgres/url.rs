@@ -3,10 +3,8 @@
 use std::fmt;
 use std::ops::Index as _;
 use std::path::Path;
-use std::str::FromStr;
 use std::sync::Arc;
 
-use sqlx::postgres::PgConnectOptions;
 use url::{Position, Url};
 
 use super::credentials::Credentials;
@@ -97,7 +95,7 @@ impl PostgresUrl {
         if !kept.is_empty() {
             url.query_pairs_mut().extend_pairs(kept);
         }
-        PgConnectOptions::from_str(url.as_str()).map_err(|error| error.to_string())?;
+        super::tls::options(&url).map_err(|error| error.to_string())?;
         Ok(Self {
             url,
             schema,

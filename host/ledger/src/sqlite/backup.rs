@@ -1,7 +1,7 @@
 //! Copies a ledger to a separate file.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
@@ -9,7 +9,7 @@ use sqlx::sqlite::SqliteConnection;
 use sqlx::{ConnectOptions, Connection, query};
 
 use super::open::{Contents, check_path, contents};
-use super::reader::{Question, read};
+use super::reader::{ReadQuery, read};
 use super::session::options;
 use crate::LedgerError;
 
@@ -90,15 +90,18 @@ struct Copy<'a> {
     to: &'a Path,
 }
 
-impl Question for Copy<'_> {
+impl ReadQuery for Copy<'_> {
     type Answer = Result<(), String>;
     const IN_TRANSACTION: bool = false;
 
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Result<(), String>, LedgerError> {
         // A host that started or stopped may have interrupted an earlier try.
-        match fs::remove_file(self.to) {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Ok(Err(error.to_string())),
-            Ok(()) | Err(_) => {}
+        if let Err(error) = crate::private_file()
+            .create(true)
+            .truncate(true)
+            .open(self.to)
+        {
+            return Ok(Err(error.to_string()));
         }
         let Some(to) = self.to.to_str() else {
             return Ok(Err("its name is not UTF-8".to_owned()));

@@ -178,7 +178,13 @@ async fn create_new(path: &Path) -> Result<bool, LedgerError> {
 /// Checkpoints and syncs the log before the file gets its name. Closing the connection also
 /// checkpoints, but hides failures such as a full disk.
 async fn write_new(path: &Path, id: LedgerId) -> Result<Result<(), LedgerError>, SqlError> {
-    let mut conn = options(path).create_if_missing(true).connect().await?;
+    // SQLite gives its log files the mode of the database file.
+    crate::private_file()
+        .create(true)
+        .truncate(false)
+        .open(path)
+        .map_err(sqlx::Error::Io)?;
+    let mut conn = options(path).connect().await?;
     let written = write_schema(&mut conn, path, Some(id)).await?;
     let written = match written {
         Ok(()) => checkpoint(&mut conn).await,

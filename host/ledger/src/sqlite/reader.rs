@@ -12,6 +12,7 @@ use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 use super::open::{Contents, NOT_A_DATABASE, cannot_open, check_path, contents, refusal};
 use super::session::{SQLITE_CANTOPEN, SQLITE_NOTADB, before_commit, options, result_code};
 use crate::letters::stored::count_open;
+use crate::questions::{Questions, stored as questions};
 use crate::rows::{self, Extent};
 use crate::times::{self, Times};
 use crate::{Holder, LedgerError, LedgerReader, Pauses, PipelineSummary, pause, write};
@@ -106,6 +107,10 @@ impl LedgerReader for SqliteReader {
         read(&self.path, &SchemaHistoryQuery(pipeline)).await
     }
 
+    async fn questions(&self) -> Result<Questions, LedgerError> {
+        read(&self.path, &QuestionsQuery).await
+    }
+
     async fn pauses(&self) -> Result<Pauses, LedgerError> {
         read(&self.path, &PausesQuery).await
     }
@@ -116,7 +121,7 @@ impl LedgerReader for SqliteReader {
 }
 
 /// A query for [`read`].
-pub(super) trait Question: Sync {
+pub(super) trait ReadQuery: Sync {
     type Answer: Send;
     /// Whether the query runs in a read transaction. `VACUUM INTO` opens one itself.
     const IN_TRANSACTION: bool = true;
@@ -128,7 +133,7 @@ pub(super) trait Question: Sync {
 
 struct Id;
 
-impl Question for Id {
+impl ReadQuery for Id {
     type Answer = LedgerId;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<LedgerId, LedgerError> {
         rows::ledger_id(conn).await
@@ -141,7 +146,7 @@ struct Facts<'a> {
     extent: Extent,
 }
 
-impl Question for Facts<'_> {
+impl ReadQuery for Facts<'_> {
     type Answer = Option<PipelineFacts>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Option<PipelineFacts>, LedgerError> {
         rows::facts(conn, self.ledger, self.pipeline, self.extent).await
@@ -152,7 +157,7 @@ struct Written<'a> {
     pipeline: &'a PipelineId,
 }
 
-impl Question for Written<'_> {
+impl ReadQuery for Written<'_> {
     type Answer = Times;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Times, LedgerError> {
         times::read(conn, self.pipeline).await
@@ -161,7 +166,7 @@ impl Question for Written<'_> {
 
 struct Lease;
 
-impl Question for Lease {
+impl ReadQuery for Lease {
     type Answer = Option<(Holder, i64)>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Self::Answer, LedgerError> {
         write::current_lease(conn).await
@@ -170,7 +175,7 @@ impl Question for Lease {
 
 struct HostStatusQuery;
 
-impl Question for HostStatusQuery {
+impl ReadQuery for HostStatusQuery {
     type Answer = Option<Vec<u8>>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Option<Vec<u8>>, LedgerError> {
         rows::host_status(conn).await
@@ -179,7 +184,7 @@ impl Question for HostStatusQuery {
 
 struct Finished<'a>(&'a PipelineId, Option<&'a SplitId>);
 
-impl Question for Finished<'_> {
+impl ReadQuery for Finished<'_> {
     type Answer = Positions;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Self::Answer, LedgerError> {
         crate::finished::page(conn, self.0, self.1).await
@@ -188,7 +193,7 @@ impl Question for Finished<'_> {
 
 struct OpenLetters;
 
-impl Question for OpenLetters {
+impl ReadQuery for OpenLetters {
     type Answer = BTreeMap<PipelineId, u64>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Self::Answer, LedgerError> {
         count_open(conn).await
@@ -197,16 +202,25 @@ impl Question for OpenLetters {
 
 struct SchemaHistoryQuery<'a>(&'a PipelineId);
 
-impl Question for SchemaHistoryQuery<'_> {
+impl ReadQuery for SchemaHistoryQuery<'_> {
     type Answer = Option<Vec<u8>>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Option<Vec<u8>>, LedgerError> {
         crate::schema_history::read_if_migrated(conn, self.0).await
     }
 }
 
+struct QuestionsQuery;
+
+impl ReadQuery for QuestionsQuery {
+    type Answer = Questions;
+    async fn ask(&self, conn: &mut SqliteConnection) -> Result<Questions, LedgerError> {
+        questions::read_if_migrated(conn).await
+    }
+}
+
 struct PausesQuery;
 
-impl Question for PausesQuery {
+impl ReadQuery for PausesQuery {
     type Answer = Pauses;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Pauses, LedgerError> {
         pause::stored::all_if_migrated(conn).await
@@ -215,7 +229,7 @@ impl Question for PausesQuery {
 
 struct Pipelines;
 
-impl Question for Pipelines {
+impl ReadQuery for Pipelines {
     type Answer = Vec<PipelineSummary>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Vec<PipelineSummary>, LedgerError> {
         rows::summaries(conn).await
@@ -234,11 +248,14 @@ fn stamp(path: &Path) -> Result<Stamp, LedgerError> {
 }
 
 /// Runs one query on a new connection.
-pub(super) async fn read<Q: Question>(path: &Path, question: &Q) -> Result<Q::Answer, LedgerError> {
+pub(super) async fn read<Q: ReadQuery>(
+    path: &Path,
+    read_query: &Q,
+) -> Result<Q::Answer, LedgerError> {
     let mut last = None;
     for _ in 0..READ_TRIES {
         let before = stamp(path)?;
-        let result = read_once(path, !before.log, question).await;
+        let result = read_once(path, !before.log, read_query).await;
         if before.log {
             match result {
                 // The last host stopped between the check and the open, and removed the log.
@@ -257,10 +274,10 @@ pub(super) async fn read<Q: Question>(path: &Path, question: &Q) -> Result<Q::An
     }))
 }
 
-async fn read_once<Q: Question>(
+async fn read_once<Q: ReadQuery>(
     path: &Path,
     immutable: bool,
-    question: &Q,
+    read_query: &Q,
 ) -> Result<Q::Answer, LedgerError> {
     let told = |error: sqlx::Error| match result_code(&error) {
         Some(SQLITE_NOTADB) => cannot_open(path, NOT_A_DATABASE.to_owned()),
@@ -281,7 +298,7 @@ async fn read_once<Q: Question>(
     if !matches!(found, Contents::Ledger | Contents::OlderLedger) {
         return Err(refusal(path, found));
     }
-    let answer = question.ask(&mut conn).await?;
+    let answer = read_query.ask(&mut conn).await?;
     conn.close().await.map_err(told)?;
     Ok(answer)
 }

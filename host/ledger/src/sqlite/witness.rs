@@ -47,15 +47,23 @@ impl Witness {
 
     /// Returns no marks if the file is missing, or was torn by a crash.
     pub(super) fn read(&self) -> Marks {
-        let text = fs::read_to_string(&self.path).unwrap_or_default();
-        let mut lines = text.lines();
-        let (Some(marks), Some(hash)) = (lines.next(), lines.next()) else {
-            return Marks::default();
+        read_marks(&self.path)
+    }
+
+    /// The paths of the other witness files in this folder that show a checkpoint of `pipeline`.
+    pub(super) fn others_with(&self, pipeline: &PipelineId) -> Vec<String> {
+        let has_checkpoint = |path: &PathBuf| {
+            let marks = read_marks(path);
+            let mark = marks.get(pipeline);
+            mark.is_some_and(|mark| mark.head.epoch > Epoch::GENESIS)
         };
-        if Hash::of(marks.as_bytes()).to_string() != hash {
-            return Marks::default();
-        }
-        serde_json::from_str(marks).unwrap_or_default()
+        let entries = self.path.parent().and_then(|it| fs::read_dir(it).ok());
+        let paths = entries.into_iter().flatten().flatten().map(|it| it.path());
+        paths
+            .filter(|path| *path != self.path && path.extension() == self.path.extension())
+            .filter(has_checkpoint)
+            .map(|path| path.display().to_string())
+            .collect()
     }
 
     /// Records a pipeline's progress. A failure does not stop the pipeline, and is logged once.
@@ -79,8 +87,7 @@ impl Witness {
     fn replace(&self, pipeline: PipelineId, mark: ProgressMark) -> io::Result<()> {
         let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         // Write in place, because a new file would cost more than the decision itself.
-        let file = File::options()
-            .write(true)
+        let file = crate::private_file()
             .create(true)
             .truncate(false)
             .open(&self.path)?;
@@ -107,6 +114,18 @@ impl Witness {
         }
         Ok(())
     }
+}
+
+fn read_marks(path: &Path) -> Marks {
+    let text = fs::read_to_string(path).unwrap_or_default();
+    let mut lines = text.lines();
+    let (Some(marks), Some(hash)) = (lines.next(), lines.next()) else {
+        return Marks::default();
+    };
+    if Hash::of(marks.as_bytes()).to_string() != hash {
+        return Marks::default();
+    }
+    serde_json::from_str(marks).unwrap_or_default()
 }
 
 /// Keeps other processes from reading a half-written file. Returns false if another process keeps

@@ -989,7 +989,7 @@ async fn the_dead_letters_of_version_0_5_0_keep_their_states_through_the_migrati
     let mut connection = options.connect().await.unwrap();
     let back_to_0_5_0 = "PRAGMA user_version = 7; DELETE FROM _sqlx_migrations WHERE version > 7;
         DROP TABLE configurations; DROP TABLE pause; DROP TABLE pruned_letters;
-        DROP TABLE schema_history; DROP INDEX closed_letter;
+        DROP TABLE schema_history; DROP TABLE question; DROP INDEX closed_letter;
         ALTER TABLE dead_letter DROP COLUMN source_record;
         ALTER TABLE dead_letter DROP COLUMN rewinds;
         ALTER TABLE dead_letter DROP COLUMN rewound_at;

@@ -26,6 +26,10 @@ weir_protocol::codes! {
     TRANSACTION_TOO_LARGE = "transaction-too-large", User, Never, "A transaction on Flink would exceed the size limits of its sink.",
         "Shorten the checkpoint interval, raise the sink's parallelism, or limit the rate of the source.";
     UNSETTLED_OBLIGATIONS = "unsettled-obligations", User, Never, "With this configuration, Weir cannot commit or abort the transactions of earlier runs.";
+    SINK_GAP = "sink-gap", User, Never, "A sink would miss records that the pipeline has already read.",
+        "Restore the earlier sinks in the configuration. Or, to accept the gap, answer the question with `weir resolve`. \"Add a sink, or bring one back\" in docs/reference/operations.md shows how to fill a gap.";
+    EARLIER_RUN = "earlier-run", User, Never, "A pipeline is new to its ledger, but it may have delivered its records before.",
+        "If the ledger was lost or the pipeline was renamed, restore the ledger or the name. If the pipeline is really new, or you have emptied its targets, answer the question with `weir resolve`.";
     PIPELINE_MOVED = "pipeline-moved", User, Never, "The pipeline has moved to a Flink cluster.";
     MOVE_NOT_POSSIBLE = "move-not-possible", User, Never, "The state of the ledger or the cluster does not allow the move to or from Flink.";
     LEASE_HELD = "lease-held", User, Never, "Another host holds the ledger's lease.";
@@ -37,7 +41,7 @@ weir_protocol::codes! {
     DECISION_TOO_LARGE = "decision-too-large", User, Never, "A checkpoint would be too large, because it lists too many splits or offset ranges.";
     CONFIG_EXPIRY_BUDGET = "config-expiry-budget", User, Never, "A target expires prepared transactions too soon for this pipeline.";
     STATE_GONE = "state-gone", User, Never, "A file with a window's state is missing or damaged.",
-        "Restore the file, correct the option `state`, or run `weir copy-state`. To discard the open windows instead, set `state.abandon` as the error message shows.";
+        "Restore the file, correct the option `state`, or run `weir copy-state`. To discard the open windows instead, answer the question with `weir resolve`.";
     STATE_TOO_LARGE = "state-too-large", User, Never, "A pipeline's open windows need more memory than `state.memory` allows.",
         "Raise `state.memory`. Or run `weir close PIPELINE`, and then use shorter windows or fewer keys.";
     STATE_FOLDER = "state-folder", User, Later, "Weir cannot read or write the folder or bucket of a window's state.",
@@ -47,7 +51,7 @@ weir_protocol::codes! {
     SPOOL_FOLDER = "spool-folder", User, Later, "Weir cannot read or write the spool folder of a deferred sink.",
         "Check the folder's permissions and free space. Weir retries. If one spool file stays unreadable, delete it, and Weir reads its records from the source again.";
     PART_REFUSED = "part-refused", User, Never, "The target of a deferred sink rejects a part (the records of one request).",
-        "Fix the target so that it accepts the part, or configure `set_aside` for the sink, with room for another file. Weir retries, but a run without `follow` ends if the sink itself rejects a record. A changed type in `types` does not apply to a waiting part: set the part aside, and then use `weir replay`. If the part is too large, lower the sink's size limit, run `weir resolve --as lost`, and restart the host.";
+        "Fix the target so that it accepts the part, or configure `set_aside` for the sink, with room for another file. Weir retries, but a run without `follow` ends if the sink itself rejects a record. A changed type in `types` does not apply to a waiting part: set the part aside, and then use `weir replay`. If the part is too large, lower the sink's size limit, reload the host, and run `weir resolve PIPELINE LABEL --as lost`.";
     MIGRATION_UNCLEAR = "migration-unclear", User, Never, "The source's schema has changed, and Weir cannot tell what that means for the rows of the copy.",
         "Look at the migration that the source has run, and follow the advice in the error message that fits it. `weir resync PIPELINE` is right for every migration. To continue at such changes, and accept a copy that may differ, set the pipeline's `on_migration: continue`.";
     RESYNC_INCOMPLETE = "resync-incomplete", User, Never, "`weir resync` was interrupted before it had recorded the pipeline's new offsets.",

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use weir_protocol::window::OUTPUT_LANES;
-use weir_protocol::{Abandoned, Delivery, Hash, PipelineId};
+use weir_protocol::{Delivery, Hash, PipelineId};
 use weir_records::source::SplitOrder;
 use weir_steps::Steps;
 use weir_steps::route::Route;
@@ -37,8 +37,6 @@ pub struct Settings {
     pub dead_letters: Option<Limits>,
     /// The old and the new name of each renamed target.
     pub same_target: Vec<(String, String)>,
-    /// Targets that the user has given up permanently, each with the sink that wrote there.
-    pub abandon: Vec<Abandoned>,
     /// The configuration file that defines the pipeline. The ledger stores it, so that a later
     /// start notices if the pipeline was removed from that file.
     pub file: String,

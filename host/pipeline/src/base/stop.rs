@@ -5,6 +5,7 @@ use std::fmt;
 
 use weir_ledger::{Holder, LedgerError, codes as ledger_codes};
 use weir_protocol::invariants::Violation;
+use weir_protocol::question::Question;
 use weir_protocol::{
     Code, Epoch, Generation, Label, PreparedHandle, ProtocolError, Retry, SinkId, Slice, SplitId,
     Transaction,
@@ -40,6 +41,8 @@ pub struct Stop {
     pub(crate) cause: Option<Cause>,
     /// The sink that cannot continue, if the error concerns only one.
     pub(crate) sink: Option<SinkId>,
+    /// The decision with which an operator can let the pipeline continue.
+    pub question: Option<Box<Question>>,
 }
 
 impl fmt::Display for Stop {
@@ -59,6 +62,16 @@ impl Stop {
             then,
             cause: None,
             sink: None,
+            question: None,
+        }
+    }
+
+    /// Adds the question that an operator can answer to continue.
+    #[must_use]
+    pub fn asking(self, question: Question) -> Self {
+        Self {
+            question: Some(question.into()),
+            ..self
         }
     }
 
@@ -200,16 +213,8 @@ impl Stop {
 
     /// The stop for an error while reading a split.
     pub(crate) fn from_source(split: &SplitId, error: SourceError) -> Self {
-        let then = if error.retry {
-            Then::Restart
-        } else {
-            Then::EndPipeline
-        };
-        Self::new(
-            error.code,
-            then,
-            format!("{} (split {split})", error.message),
-        )
+        let message = format!("{} (split {split})", error.message);
+        Self::from_discovery(SourceError { message, ..error })
     }
 
     /// The stop for an error of the source as a whole, as when it lists its splits.
@@ -219,7 +224,10 @@ impl Stop {
         } else {
             Then::EndPipeline
         };
-        Self::new(error.code, then, error.message)
+        Self {
+            question: error.question,
+            ..Self::new(error.code, then, error.message)
+        }
     }
 
     /// The stop for a record that a sink rejects in a pipeline without a dead-letter sink.
@@ -277,8 +285,7 @@ impl Stop {
             Then::EndPipeline,
             format!(
                 "{} have to be read again, and the source no longer has them: {} [{}]. Restore \
-                 the original contents of {}, or write those records to the target by hand and \
-                 record the result with `weir resolve`",
+                 the original contents of {}, or write those records to the target by hand",
                 range(slice, place),
                 error.message,
                 error.code,
@@ -350,15 +357,13 @@ impl Stop {
         self
     }
 
-    /// The stop for a transaction that an operator resolved as committed during its repair. The
-    /// next generation aborts the replacement.
+    /// The stop for a transaction about which an operator has answered while the generation
+    /// worked on it. The next generation starts at once, and acts on the answer.
     pub(crate) fn answered_meanwhile(label: &Label) -> Self {
         Self::new(
             codes::TRANSACTION_NOT_OPEN,
             Then::Restart,
-            format!(
-                "an operator resolved transaction {label} as committed while it was being repaired"
-            ),
+            format!("an operator has answered a question about transaction {label}"),
         )
     }
 
@@ -369,8 +374,7 @@ impl Stop {
             Then::EndPipeline,
             format!(
                 "sink {} no longer remembers transaction {} of epoch {}, whose checkpoint has \
-                 completed: check in the target whether its records are visible, and record the \
-                 result with `weir resolve`",
+                 completed: check in the target whether its records are visible",
                 transaction.sink, transaction.label, transaction.epoch
             ),
         )

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use weir_ledger::Ledger;
 use weir_protocol::invariants::Event;
+use weir_protocol::question::AnsweredEvents;
 use weir_protocol::{
     AbortPermit, Attempt, AttemptRecord, Epoch, Labels, Lane, Manifest, PipelineId, SinkId,
     Transaction,
@@ -34,6 +35,7 @@ pub(crate) struct GenerationContext {
     pub(crate) settings: Settings,
     pub(crate) epoch_limit: Arc<AdaptiveEpochLimit>,
     pub(crate) manifest: Manifest,
+    pub(crate) answers: AnsweredEvents,
     pub(crate) labels: Labels,
     pub(crate) endpoints: Arc<dyn Endpoints>,
     pub(crate) inputs: Inputs,

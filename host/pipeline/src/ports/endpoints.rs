@@ -5,7 +5,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use weir_protocol::{Code, Lane, LedgerId, PipelineId, PreparedHandle, SinkId, SinkManifest};
+use weir_protocol::question::AnsweredEvents;
+use weir_protocol::{
+    Code, Label, Lane, LedgerId, PipelineId, PreparedHandle, SinkId, SinkManifest,
+};
 use weir_records::migration::{Applied, Outcome, Request};
 use weir_records::schema::Schema;
 use weir_records::source::{Source, SourceError};
@@ -41,6 +44,19 @@ impl fmt::Debug for Pipeline {
 pub trait Endpoints: Send + Sync {
     /// The source, with nothing opened yet.
     fn source(&self) -> Result<Box<dyn Source>, SourceError>;
+
+    /// Gives an operator's answers to the sources that are created from now on.
+    fn set_answers(&self, _answers: AnsweredEvents) {}
+
+    /// Whether the source waits for new records, so that the pipeline never ends by itself.
+    fn is_followed(&self) -> bool {
+        false
+    }
+
+    /// The other pipelines of the configuration.
+    fn siblings(&self) -> &[PipelineId] {
+        &[]
+    }
 
     /// Drops what the source keeps from one generation to the next, such as its open files.
     fn forget_source_state(&self) {}
@@ -160,6 +176,12 @@ pub trait Sink: Send + Sync {
     /// sink refuses must wait.
     fn keeps_refused_parts(&self) -> bool {
         false
+    }
+
+    /// The idempotency key of the part at which the last commit of this transaction has failed, if
+    /// this is the adapter of a deferred sink.
+    fn waiting_part(&self, _transaction: &Label) -> Option<String> {
+        None
     }
 
     /// The limits of a part, if this is the adapter of a deferred sink and a committer has opened.

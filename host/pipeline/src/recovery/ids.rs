@@ -11,31 +11,31 @@ pub(crate) mod conflicts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weir_ledger::{Ledger, LedgerError};
+use weir_ledger::{Ledger, LedgerError, QuestionChange};
 use weir_protocol::notes::Note;
 use weir_protocol::record_ids::{IdAction, IdCheck, RecordsToCompare};
 use weir_protocol::{Epoch, Hash, PipelineFacts, PipelineId, Positions, SinkId, SplitId};
 
-use crate::base::codes;
+use crate::base::{codes, questions};
 
 use crate::base::stop::{Stop, Then};
 use crate::effects::context::GenerationContext;
 use compare::RecordComparison;
 
-/// The word that `weir resolve` takes in place of a label, to resolve changed record ids.
-pub const SUBJECT: &str = "ids";
 /// The most splits that an error message names.
 const SPLITS_NAMED: usize = 5;
 
-/// Removes the notes about undecided records in idempotent sinks. Returns whether there were any.
-pub async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<bool, LedgerError> {
-    let notes = read_notes(ledger, &facts.pipeline).await?;
-    if !notes.is_empty() {
-        ledger
-            .write_notes(&facts.pipeline, facts.generation, &[], &notes)
-            .await?;
-    }
-    Ok(!notes.is_empty())
+/// Removes the notes about undecided records in idempotent sinks, together with the question about
+/// them.
+pub async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<(), LedgerError> {
+    let change = QuestionChange::Close {
+        id: questions::ABOUT_IDS.to_owned(),
+        generation: facts.generation,
+        added: Vec::new(),
+        removed: read_notes(ledger, &facts.pipeline).await?,
+    };
+    let written = ledger.write_question(&facts.pipeline, &change);
+    written.await.map(drop)
 }
 
 /// Checks that the ids in idempotent sinks still name the same records, and notes that this
@@ -257,11 +257,10 @@ async fn ids_changed_error(
          source or the steps now produce different records with the same ids:"
     );
     stop(
-        context,
         &fact,
         lines.collect(),
-        "\n  * Undo the change. Correct only the rejected records, without adding or removing \
-         any, or add a `dead_letter` sink",
+        " Undo the change. Correct only the rejected records, without adding or removing \
+         any, or add a `dead_letter` sink.",
     )
 }
 
@@ -289,8 +288,8 @@ async fn ids_may_have_changed_error(
     let (what, undo) = match steps_differ {
         true => (
             "the steps or `record_ids` have",
-            "\n  * Restore the earlier steps, and let the pipeline catch up. Stop it with \
-             SIGTERM, and then change the steps",
+            " Restore the earlier steps, and let the pipeline catch up. Stop it with \
+             SIGTERM, and then change the steps.",
         ),
         false => ("the input has", ""),
     };
@@ -298,22 +297,18 @@ async fn ids_may_have_changed_error(
         "a host ended without recording which records of incomplete checkpoints sink {sink} \
          holds, and {what} changed since then. The sink may hold:"
     );
-    stop(context, &fact, lines, undo)
+    stop(&fact, lines, undo)
 }
 
-fn stop(context: &GenerationContext, fact: &str, mut lines: Vec<String>, undo: &str) -> Stop {
+fn stop(fact: &str, mut lines: Vec<String>, undo: &str) -> Stop {
     if lines.len() > SPLITS_NAMED {
         let more = lines.split_off(SPLITS_NAMED).len();
         lines.push(format!("and those of {more} more splits"));
     }
-    let pipeline = &context.pipeline;
     let lines = String::from_iter(lines.iter().map(|line| format!("\n  - {line}")));
     let message = format!(
         "{fact}{lines}\n  If the record numbers have shifted, some records would be overwritten \
-         by others, and some would be duplicated. Nothing was written. Do one of these:{undo}\n  \
-         * Delete these records from the sink, and run `weir resolve {pipeline} {SUBJECT} --as \
-         lost`\n  * If each record has kept its number, run `weir resolve {pipeline} {SUBJECT} \
-         --as committed`. The sink then gets the new values"
+         by others, and some would be duplicated. Nothing was written.{undo}"
     );
-    Stop::new(codes::RECORD_IDS_CHANGED, Then::EndPipeline, message)
+    Stop::new(codes::RECORD_IDS_CHANGED, Then::EndPipeline, message).asking(questions::about_ids())
 }

@@ -24,8 +24,6 @@ pub struct Missing {
     ran_with: Option<String>,
     owed: Owed,
     decided: u64,
-    /// New pipelines that read the same source, and so may be this pipeline under another name.
-    begun_anew: Vec<PipelineId>,
     /// Whether the pipeline was removed from the very file that this host runs, so that no other
     /// configuration will run it.
     taken_out: bool,
@@ -53,7 +51,6 @@ pub fn judge(
     pipeline: &PipelineId,
     found: Result<Known, LedgerError>,
     configured: &BTreeMap<PipelineId, Pipeline>,
-    known: &[PipelineSummary],
 ) -> Option<Result<Missing, String>> {
     let owed = |(facts, times): (PipelineFacts, Times)| Ok((Owed::of(&facts, &times)?, facts));
     let (owed, facts) = match found.and_then(|known| known.map(owed).transpose()) {
@@ -65,15 +62,11 @@ pub fn judge(
             )));
         }
     };
-    let is_new = |id: &PipelineId| !known.iter().any(|summary| summary.pipeline == *id);
-    let new = configured.iter().filter(|(id, _)| is_new(id));
-    let same = new.filter(|(_, new)| reads_again(new, &facts));
     let ran_with = facts.manifest.past.config.clone();
     Some(Ok(Missing {
         pipeline: pipeline.clone(),
         owed,
         decided: facts.head.epoch.0,
-        begun_anew: same.map(|(id, _)| id.clone()).collect(),
         taken_out: ran_with.as_ref().is_some_and(|file| {
             configured
                 .values()
@@ -83,45 +76,16 @@ pub fn judge(
     }))
 }
 
-/// Whether the pipeline `new` reads input that the pipeline of `old` has read. No source is opened
-/// for this.
-fn reads_again(new: &Pipeline, old: &PipelineFacts) -> bool {
-    let Ok(source) = new.endpoints.source() else {
-        return false;
-    };
-    let Ok(state) = weir_protocol::PipelineState::from_facts(old) else {
-        return false;
-    };
-    source.identity() == old.manifest.source
-        && source.shares_input(&weir_steps::position::all_of_source(state.positions()))
-}
-
 impl Missing {
     /// The error for a pipeline that was removed from this file while it owed commits. One that
-    /// another file may run only gets [`Missing::warnings`].
+    /// another file may run only gets [`Missing::warning`].
     pub fn refusal(&self) -> Option<Stop> {
         (self.taken_out && !self.owed.transactions.is_empty()).then(|| Stop::missing(&self.shown()))
     }
 
-    /// Warnings for the operator about what the missing pipeline owes, and about new pipelines that
-    /// read its source again.
-    pub fn warnings(&self) -> Vec<String> {
-        let owes = !self.owed.is_nothing();
-        let owing = (owes && self.refusal().is_none()).then(|| self.shown().to_string());
-        let old = &self.pipeline;
-        let decided = self.decided;
-        if decided == 0 {
-            return owing.into_iter().collect();
-        }
-        let again = self.begun_anew.iter().map(|new| {
-            format!(
-                "pipeline {new} is new and reads its source from the beginning. Pipeline {old}, \
-                 which this configuration does not have any more, has read the same source up to \
-                 epoch {decided}. If {new} is {old} under another name, every record is written \
-                 again. To avoid that, change the name back"
-            )
-        });
-        owing.into_iter().chain(again).collect()
+    /// The warning about what the missing pipeline owes, if it has no [refusal](Self::refusal).
+    pub fn warning(&self) -> Option<String> {
+        (!self.owed.is_nothing() && self.refusal().is_none()).then(|| self.shown().to_string())
     }
 
     /// Shows the pipeline as stopped in `/health`, the metrics and the final report.

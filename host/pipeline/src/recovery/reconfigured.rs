@@ -1,36 +1,34 @@
-//! Compares a changed configuration with the ledger. Finds obligations that it cannot settle or
-//! abandons, and records that a sink will miss. Both `weir check --connect` and the start report
-//! them.
+//! Compares a changed configuration with the ledger. Finds obligations that it cannot settle, and
+//! records that a sink will miss. Both `weir check --connect` and the start report them.
 
 use weir_ledger::Times;
 use weir_protocol::decide::{Obligation, unsettled};
-use weir_protocol::past::{Gap, GivenUp, Missed};
+use weir_protocol::past::{Gap, Missed};
+use weir_protocol::question::{ACCEPT, AnsweredEvents, Question, SKIP};
 use weir_protocol::window::WindowManifest;
 use weir_protocol::{
-    Abandoned, Hash, Manifest, Past, PipelineFacts, ProtocolError, SinkManifest, Slice,
+    Hash, Manifest, Past, PipelineFacts, ProtocolError, SinkId, SinkManifest, Slice,
 };
 use weir_records::source::{Source, describe_slices};
 
+use crate::base::codes;
 use crate::base::settings::{DEAD_LETTER_SINK, Settings};
-use crate::base::stop::Stop;
+use crate::base::stop::{Stop, Then};
 use crate::base::target_names::clean;
 use crate::recovery::ids::conflicts::has_own_ids;
-use crate::recovery::unsettled::ObligationText;
 
 /// The effects of a configuration change on the next start.
 #[derive(Debug, Default)]
 pub struct Changes {
-    /// Obligations that the configuration neither settles nor abandons. They prevent the start.
+    /// Obligations that the configuration cannot settle. They prevent the start.
     pub open: Vec<Obligation>,
-    /// Obligations that the configuration gives up under `abandon`.
+    /// Such obligations that an operator has given up.
     pub given_up: Vec<Obligation>,
-    /// The entries under `abandon`, each with whether it gives up any obligation.
-    abandoned: Vec<(Abandoned, bool)>,
-    /// The ranges of epochs that a sink misses, each with the records that the ledger still lists
-    /// for it.
+    /// The ranges of epochs that a sink would miss, and that no operator has accepted. Each has
+    /// the records that the ledger still lists for it.
     gaps: Vec<(Gap, MissedRecords)>,
-    /// A warning, if the open windows hold the output of steps that have changed since.
-    mixed_windows: Option<Warning>,
+    /// The stop for open windows that hold the output of steps that have changed since.
+    mixed_windows: Option<Stop>,
     /// The error that refuses the start, if the pipeline has moved to a Flink cluster.
     moved: Option<Stop>,
 }
@@ -42,15 +40,6 @@ struct MissedRecords {
     slices: Vec<Slice>,
     /// Whether the ledger still lists all missed epochs, so that `slices` is complete.
     all: bool,
-}
-
-/// A finding that does not prevent the start.
-#[derive(Clone, Debug)]
-pub struct Warning {
-    /// Identifies the finding across starts.
-    pub about: String,
-    /// The warning's message, or `None` if the finding needs no action.
-    pub text: Option<String>,
 }
 
 /// The manifest of a generation that would run a configuration.
@@ -93,22 +82,11 @@ impl Changes {
         facts: Option<&PipelineFacts>,
         manifest: &mut Manifest,
         settings: &Settings,
+        answers: &AnsweredEvents,
     ) -> Result<Self, ProtocolError> {
-        let abandon: Vec<_> = settings
-            .abandon
-            .iter()
-            .map(|line| Abandoned {
-                target: clean(&line.target, &manifest.sinks),
-                ..line.clone()
-            })
-            .collect();
         manifest.past.own_ids = has_own_ids(settings, facts);
         let Some(facts) = facts else {
-            manifest.begin(&abandon);
-            return Ok(Self {
-                abandoned: abandon.iter().map(|line| (line.clone(), false)).collect(),
-                ..Self::default()
-            });
+            return Ok(Self::default());
         };
         if facts.manifest.past.moved {
             return Ok(Self {
@@ -116,84 +94,79 @@ impl Changes {
                 ..Self::default()
             });
         }
-        let gaps = manifest.succeed(facts, &abandon)?.into_iter().map(|gap| {
+        let mut gaps = manifest.succeed(facts)?;
+        gaps.retain(|gap| !answers.covers(&gap.event()));
+        let with_records = gaps.into_iter().map(|gap| {
             let missing = MissedRecords::of(&gap, facts);
             (gap, missing)
         });
-        let gaps = gaps.collect();
-        let (given_up, open): (Vec<_>, Vec<_>) = unsettled(facts, manifest)?
+        let (given_up, open) = unsettled(facts, manifest)?
             .into_iter()
-            .partition(|obligation| manifest.past.gives_up(obligation));
-        let effect = |line: &GivenUp| given_up.iter().any(|obligation| line.gives_up(obligation));
-        let abandoned = manifest
-            .past
-            .given_up
-            .iter()
-            .map(|line| (line.what.clone(), effect(line)))
-            .collect();
+            .partition(|obligation| obligation.event().is_some_and(|it| answers.covers(&it)));
         Ok(Self {
             open,
             given_up,
-            abandoned,
-            gaps,
-            mixed_windows: mixed_windows(facts, manifest),
+            gaps: with_records.collect(),
+            mixed_windows: mixed_windows(facts, manifest, answers),
             moved: None,
         })
     }
 
-    /// The reason to refuse the start, if any.
-    pub fn refusal(&self, manifest: &Manifest) -> Option<Stop> {
-        self.moved.clone().or_else(|| {
-            (!self.open.is_empty()).then(|| Stop::unsettled(&self.open, &manifest.past))
-        })
+    /// The reason why no generation may start, not even one that only commits and aborts.
+    pub fn refusal(&self) -> Option<Stop> {
+        let unsettled = || (!self.open.is_empty()).then(|| Stop::unsettled(&self.open));
+        self.moved.clone().or_else(unsettled)
     }
 
-    /// One sentence for each abandoned obligation.
-    pub fn sacrifices(&self) -> impl Iterator<Item = String> {
-        self.given_up
-            .iter()
-            .map(|obligation| format!("as `abandon` specifies: {}", ObligationText(obligation)))
-    }
-
-    /// Warnings for the operator; empty if the start is refused. `source` locates the records of a
-    /// gap.
-    pub fn warnings(&self, times: &Times, source: &dyn Source) -> Vec<Warning> {
-        if !self.open.is_empty() {
-            return Vec::new();
+    /// The stop that asks an operator before the pipeline reads on. `source` locates the records
+    /// of a gap.
+    pub fn question(&self, times: &Times, source: &dyn Source) -> Option<Stop> {
+        if self.gaps.is_empty() {
+            return self.mixed_windows.clone();
         }
-        let gaps = self.gaps.iter().map(|(gap, missed)| Warning {
-            about: format!("sink {} from {}", gap.sink, gap.from),
-            text: Some(misses(gap, missed, times, source)),
-        });
-        let lines = self.abandoned.iter().map(|(line, has_effect)| Warning {
-            about: format!("{line:?}"),
-            text: (!has_effect).then(|| {
-                let Abandoned { sink, target, .. } = line;
-                format!(
-                    "the line under `abandon` for sink {sink} and target {target} has no effect: \
-                     it matches no pending commit or abort. Remove it from the configuration"
-                )
-            }),
-        });
-        gaps.chain(lines)
-            .chain(self.mixed_windows.clone())
-            .collect()
+        let gaps = self.gaps.iter();
+        let lines = Vec::from_iter(gaps.map(|(gap, missed)| misses(gap, missed, times, source)));
+        let message = format!(
+            "{}. How to fill a gap: docs/reference/operations.md, \"Add a sink, or bring one back\"",
+            lines.join("; ")
+        );
+        let question = Question::about(self.gaps.iter().map(|(gap, _)| gap.event())).choice(
+            SKIP,
+            "Weir continues with the next records. The earlier records that the message names stay \
+             missing in that target.",
+        );
+        Some(Stop::new(codes::SINK_GAP, Then::EndPipeline, message).asking(question))
+    }
+
+    /// The sinks that would miss records.
+    pub(crate) fn sinks_with_gaps(&self) -> impl Iterator<Item = &SinkId> {
+        self.gaps.iter().map(|(gap, _)| &gap.sink)
     }
 }
 
-fn mixed_windows(facts: &PipelineFacts, manifest: &Manifest) -> Option<Warning> {
+fn mixed_windows(
+    facts: &PipelineFacts,
+    manifest: &Manifest,
+    answers: &AnsweredEvents,
+) -> Option<Stop> {
     let open = facts.decisions.last()?.state.as_ref()?.windows;
-    (open > 0 && facts.manifest.window.as_ref()?.steps != manifest.window.as_ref()?.steps).then(
-        || Warning {
-            about: format!("steps after generation {}", facts.generation),
-            text: Some(format!(
-                "a step before the window, or its plugin, has changed. The rows of the open \
-                 windows ({open}) will mix old and new values. To avoid that, run `weir close {}` \
-                 before such a change",
-                facts.pipeline
-            )),
-        },
-    )
+    let steps = &manifest.window.as_ref()?.steps;
+    let event = format!(
+        "steps {} after epoch {}",
+        serde_json::json!(steps),
+        facts.head.epoch
+    );
+    if open == 0 || facts.manifest.window.as_ref()?.steps == *steps || answers.covers(&event) {
+        return None;
+    }
+    let message = format!(
+        "a step before the window, or its plugin, has changed while windows are open ({open}). To \
+         write their rows first, run `weir close {}`",
+        facts.pipeline
+    );
+    let effect = "Weir continues, and the rows of the open windows mix old and new values.";
+    let question = Question::about([event]).choice(ACCEPT, effect);
+    Some(Stop::new(codes::WINDOW_CHANGED, Then::EndPipeline, message).asking(question))
 }
 
 impl MissedRecords {
@@ -234,7 +207,7 @@ impl MissedRecords {
     }
 }
 
-/// The warning that says which records a sink does not get, and what to do about that.
+/// Says which records a sink does not get.
 fn misses(gap: &Gap, missing: &MissedRecords, times: &Times, source: &dyn Source) -> String {
     let Gap {
         sink,
@@ -262,17 +235,9 @@ fn misses(gap: &Gap, missing: &MissedRecords, times: &Times, source: &dyn Source
     };
     let missed = format!("{epochs}{}{records}", until.unwrap_or_default());
     let what = match why {
-        Missed::New { instead_of: None } => {
-            format!(
-                "is new in this pipeline and gets records from epoch {from} on. It does not get \
-                 {missed}"
-            )
-        }
-        Missed::New {
-            instead_of: Some(other),
-        } => format!(
-            "is new in this pipeline and gets records from epoch {from} on. Unless it is sink \
-             {other} under another name, it does not get {missed}"
+        Missed::New => format!(
+            "is new in this pipeline and gets records from epoch {from} on. It does not get \
+             {missed}"
         ),
         Missed::Away => format!(
             "was out of this pipeline for a while and gets records from epoch {from} on. It never \
@@ -285,8 +250,5 @@ fn misses(gap: &Gap, missing: &MissedRecords, times: &Times, source: &dyn Source
             )
         }
     };
-    format!(
-        "sink {sink} {what}. How to fill the gap: docs/reference/operations.md, \"Add a sink, or \
-         bring one back\""
-    )
+    format!("sink {sink} {what}")
 }

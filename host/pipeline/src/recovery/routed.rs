@@ -3,27 +3,55 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weir_ledger::Times;
+use weir_protocol::decide::{Obligation, unsettled};
+use weir_protocol::question::AnsweredEvents;
 use weir_protocol::{Manifest, PipelineFacts};
 
 use crate::base::codes;
 use crate::base::settings::Settings;
 use crate::base::stop::{Stop, Then};
-use crate::status::owed::Owed;
 
 /// The tables of the last manifest that still need sinks. A table that the pipeline no longer
-/// writes keeps them while any commit or abort is pending, unless `abandon` names one of them.
-pub fn known_tables(settings: &Settings, facts: &PipelineFacts) -> BTreeSet<String> {
+/// writes keeps them until its commits and aborts are finished or given up.
+pub fn known_tables(
+    settings: &Settings,
+    facts: &PipelineFacts,
+    answers: &AnsweredEvents,
+) -> BTreeSet<String> {
     let Some(route) = &settings.route else {
         return BTreeSet::new();
     };
-    let is_settled = Owed::of(facts, &Times::default()).is_ok_and(|owed| owed.is_nothing());
-    let all = &facts.manifest.past.tables;
-    let abandoned = settings.abandon.iter();
-    let abandoned = BTreeSet::from_iter(abandoned.filter_map(|entry| all.get(&entry.sink)));
+    let is_open = |it: &Obligation| it.event().is_some_and(|event| !answers.covers(&event));
     let is_needed =
-        |table: &&String| route.writes(table) || !(is_settled || abandoned.contains(table));
-    all.values().filter(is_needed).cloned().collect()
+        |table: &&String| route.writes(table) || obligations_of(table, facts).iter().any(is_open);
+    let all = facts.manifest.past.tables.values();
+    all.filter(is_needed).cloned().collect()
+}
+
+/// The commits and aborts that are pending at the sinks of one table.
+fn obligations_of(table: &String, facts: &PipelineFacts) -> Vec<Obligation> {
+    let tables = &facts.manifest.past.tables;
+    let mut without = facts.manifest.clone();
+    without
+        .sinks
+        .retain(|it| tables.get(&it.sink) != Some(table));
+    unsettled(facts, &without).unwrap_or_default()
+}
+
+/// Adds the question whether to give up a table, if `stop` is an error of a table that the pipeline
+/// no longer writes.
+pub(crate) fn or_give_up_table(stop: Stop, settings: &Settings, facts: &PipelineFacts) -> Stop {
+    let is_skipped = |table: &&String| settings.route.iter().any(|route| !route.writes(table));
+    let tables = &facts.manifest.past.tables;
+    match stop
+        .sink
+        .as_ref()
+        .and_then(|sink| tables.get(sink))
+        .filter(is_skipped)
+    {
+        Some(table) => stop.or_give_up(&obligations_of(table, facts)),
+        None => stop,
+    }
 }
 
 /// Fails if two tables that the pipeline writes have the same target. Many targets ignore the case

@@ -10,6 +10,7 @@ use weir_protocol::decide::AbortAnswer;
 use weir_protocol::invariants::Event;
 use weir_protocol::notes::Note;
 use weir_protocol::pieces::Withdrawal;
+use weir_protocol::question::Question;
 use weir_protocol::rewrite::{RewriteCandidate, RewriteNotes};
 use weir_protocol::{
     Code, CommitPermit, Confirmation, PreparedHandle, Retry, SinkManifest, Transaction, Verdict,
@@ -21,10 +22,14 @@ use crate::base::clock::{self, Age, Backoff};
 use crate::base::settings::LONGEST_COMMIT_PAUSE;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
-use crate::base::{ask, codes};
+use crate::base::{ask, codes, questions};
 use crate::effects::commit::{AttemptResult, CommitOutcome, CommitRetry, FIRST_PAUSE};
 use crate::effects::context::GenerationContext;
 use crate::recovery::transaction_reader;
+use crate::recovery::waiting::{self, CommitQuestion};
+
+/// How long a target may respond to a part with errors before an operator is asked.
+const ASK_AFTER: Duration = Duration::from_secs(5);
 
 pub(crate) struct Settling {
     pub(crate) context: Arc<GenerationContext>,
@@ -56,10 +61,23 @@ impl Settling {
     pub(crate) async fn run(mut self, permit: CommitPermit) -> Result<Settled, Stop> {
         let context = self.context.clone();
         let mut retry = CommitRetry::new(&context.committers, permit, self.found_lost)?;
-        if !self.noted.is_withdrawn
-            && let Some(outcome) = self.commit(&mut retry).await?
-        {
-            return Ok(Settled::Answered(outcome));
+        if !self.noted.is_withdrawn {
+            let mut question = None;
+            let committed = self.commit(&mut retry, &mut question).await;
+            let outcome = committed.map_err(|stop| match self.waiting_part() {
+                Some(key) if stop.code == plugin_codes::PART_UNKNOWN => {
+                    stop.asking(questions::about_part(&key))
+                }
+                _ => stop,
+            })?;
+            if let Some(question) = &mut question
+                && let Err(error) = question.close(Vec::new()).await
+            {
+                tracing::debug!(%error, "cannot remove an outdated question");
+            }
+            if let Some(outcome) = outcome {
+                return Ok(Settled::Answered(outcome));
+            }
         }
         let settled = Box::pin(self.withdraw(&mut retry)).await;
         context
@@ -74,6 +92,7 @@ impl Settling {
     async fn commit(
         &mut self,
         retry: &mut CommitRetry<'_, CommitPermit>,
+        asked: &mut Option<Box<CommitQuestion>>,
     ) -> Result<Option<CommitOutcome>, Stop> {
         let mut plan = CommitPlan::Retry;
         loop {
@@ -93,10 +112,29 @@ impl Settling {
                     }
                 }
                 (AttemptResult::Failed(error), CommitPlan::Retry | CommitPlan::Refused(_)) => {
-                    self.end_at_unfit_record(&error)?;
                     plan = Box::pin(self.plan(&error)).await?;
-                    self.report(&error, &plan);
-                    if matches!(plan, CommitPlan::Rewrite(_)) {
+                    let question = self.question(&error, &plan)?;
+                    let ends_run = self.is_unfit_in_bounded_run(&error)?;
+                    let (code, message) = self.explain(&error, &plan);
+                    if !ends_run {
+                        self.report(code, &message, question.as_ref());
+                    }
+                    if let Some(question) = question {
+                        let asked = asked.get_or_insert_with(|| {
+                            CommitQuestion::new(self.context.clone(), self.handle.clone()).into()
+                        });
+                        let pause = Some(retry.skip_pause()).filter(|_| !ends_run);
+                        Box::pin(asked.wait(
+                            &question,
+                            (code, &message),
+                            pause.unwrap_or_default(),
+                        ))
+                        .await?;
+                        if ends_run {
+                            let sink = &self.handle.transaction.sink;
+                            return Err(Stop::from_plugin(sink, error).asking(question));
+                        }
+                    } else if matches!(plan, CommitPlan::Rewrite(_)) {
                         retry.skip_pause();
                     }
                 }
@@ -104,19 +142,46 @@ impl Settling {
         }
     }
 
-    /// Ends a bounded run if a deferred sink without `set_aside` has itself rejected a record. An
-    /// error without a code from the target is the sink's own. The commit stays pending, and the
-    /// next run tries it again.
-    fn end_at_unfit_record(&self, error: &PluginError) -> Result<(), Stop> {
+    /// Whether a deferred sink without `set_aside` has itself rejected a record in a bounded run,
+    /// which then ends. An error without a code from the target is the sink's own. The commit stays
+    /// pending, and the next run tries it again.
+    fn is_unfit_in_bounded_run(&self, error: &PluginError) -> Result<bool, Stop> {
         let id = &self.handle.transaction.sink;
         let is_unfit = error.code() == codes::PART_REFUSED && error.target_code().is_none();
-        if is_unfit
+        Ok(is_unfit
             && self.context.has_bounded_source
-            && self.context.sink(id)?.keeps_refused_parts()
-        {
-            return Err(Stop::from_plugin(id, error.clone()));
-        }
-        Ok(())
+            && self.context.sink(id)?.keeps_refused_parts())
+    }
+
+    fn waiting_part(&self) -> Option<String> {
+        let Transaction { sink, label, .. } = &self.handle.transaction;
+        self.context.sink(sink).ok()?.waiting_part(label)
+    }
+
+    /// The question for an operator after a failed commit. Most sinks cannot tell a slow commit
+    /// from an outage, so every transaction gets one once it is older than the time limit of one
+    /// call.
+    fn question(&self, error: &PluginError, plan: &CommitPlan) -> Result<Option<Question>, Stop> {
+        let sink = self.sink()?;
+        let is_lasting = error.retry() == Retry::Never
+            || error.known_cause() == Some(Cause::EpochTooLarge)
+            || self.age.now() >= Duration::from_millis(sink.call_ms)
+            || (is_spooled(&self.handle)
+                && error.target_code().is_some()
+                && self.age.now() >= ASK_AFTER);
+        Ok(match plan {
+            CommitPlan::Rewrite(_) => None,
+            CommitPlan::Retry if !is_lasting => None,
+            CommitPlan::Retry if is_spooled(&self.handle) => {
+                self.waiting_part().map(|key| waiting::about_part(&key))
+            }
+            CommitPlan::Retry if self.candidate().check(sink).is_ok() => {
+                self.quiet_at.map(|_| waiting::about_rewrite(&self.handle))
+            }
+            CommitPlan::Retry | CommitPlan::Refused(_) => {
+                Some(questions::about_transaction(&self.handle))
+            }
+        })
     }
 
     async fn plan(&mut self, error: &PluginError) -> Result<CommitPlan, Stop> {
@@ -288,7 +353,7 @@ impl Settling {
                 AttemptResult::Failed(error)
                     if error.known_cause() != Some(Cause::EpochTooLarge) =>
                 {
-                    self.report(&error, &CommitPlan::Retry)
+                    self.report(error.code(), &error.to_string(), None)
                 }
                 AttemptResult::Ended(CommitOutcome::Lost(transaction)) => {
                     return Ok(CommitOutcome::Unknown(transaction));
@@ -304,9 +369,10 @@ impl Settling {
         }
     }
 
-    fn report(&self, error: &PluginError, plan: &CommitPlan) {
+    fn report(&self, code: Code, message: &str, question: Option<&Question>) {
         let transaction @ Transaction { sink, label, .. } = &self.handle.transaction;
-        let (code, error) = self.explain(error, plan);
+        let instructions = question.map(|it| it.instructions(&self.context.pipeline));
+        let error = format!("{message}{}", instructions.unwrap_or_default());
         self.context
             .committers
             .commit_errors
@@ -319,13 +385,9 @@ impl Settling {
         );
     }
 
-    /// Returns the code and the message for a failed commit, with advice on `weir rewrite`. Most
-    /// sinks cannot tell a slow commit from an outage, so every transaction gets that advice once
-    /// it is older than the time limit of one call.
+    /// Returns the code and the message for a failed commit.
     fn explain(&self, error: &PluginError, plan: &CommitPlan) -> (Code, String) {
-        let Self {
-            context, handle, ..
-        } = self;
+        let handle = &self.handle;
         let label = &handle.transaction.label;
         match plan {
             CommitPlan::Refused(why) => (
@@ -338,31 +400,12 @@ impl Settling {
             CommitPlan::Retry
                 if error.known_cause() == Some(Cause::EpochTooLarge) && !is_spooled(handle) =>
             {
-                let advice = format!(
-                    "set `checkpoint.records` to a number that the target accepts, or run `weir \
-                     rewrite {} {label}`",
-                    context.pipeline
+                let message = format!(
+                    "{error}. The transaction has {} records; set `checkpoint.records` to a \
+                     number that the target accepts",
+                    handle.records()
                 );
-                (
-                    error.code(),
-                    format!(
-                        "{error}. The transaction has {} records; {advice}",
-                        handle.records()
-                    ),
-                )
-            }
-            CommitPlan::Retry
-                if !is_spooled(handle)
-                    && self.age.now()
-                        >= Duration::from_millis(self.sink().map_or(0, |sink| sink.call_ms)) =>
-            {
-                let advice = format!(
-                    "If the transaction's {} records are too many for the target, run `weir \
-                     rewrite {} {label}`",
-                    handle.records(),
-                    context.pipeline
-                );
-                (error.code(), format!("{error}. {advice}"))
+                (error.code(), message)
             }
             CommitPlan::Retry | CommitPlan::Rewrite(_) => (error.code(), error.to_string()),
         }

@@ -39,9 +39,9 @@ pub(crate) enum SweepReport {
 /// The reason reported for a lost transaction that a sweep aborts.
 const LEFT_BY_A_HOST: &str = "its host ended before the commit was confirmed, and the transaction \
                               is not visible in its target";
-/// The reason reported for a lost transaction whose target is listed under `abandon`.
+/// The reason reported for a lost transaction whose target an operator has given up.
 const GIVEN_UP: &str =
-    "its host ended before the commit was confirmed, and its target is listed under `abandon`";
+    "its host ended before the commit was confirmed, and an operator has given up its target";
 
 /// How long a blocking call of a plugin may still take effect on this machine after its lane was
 /// cancelled.
@@ -278,7 +278,7 @@ impl Sweep {
                     LEFT_BY_A_HOST,
                 ),
                 // The sink no longer writes to that target. The start was only allowed because
-                // `abandon` gives the target up.
+                // an operator has given the target up.
                 false => (AbortOutcome::Gone, GIVEN_UP),
             };
         self.context

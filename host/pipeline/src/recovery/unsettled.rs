@@ -3,17 +3,17 @@
 use std::fmt;
 use std::time::Duration;
 
+use weir_protocol::PipelineId;
 use weir_protocol::decide::{Obligation, Owed, Unsettled};
-use weir_protocol::{Epoch, Past, PipelineId};
+use weir_protocol::question::{Question, SKIP};
 
 use crate::base::codes;
 use crate::base::stop::{Stop, Then};
 use crate::status::owed::{self, OwedTransaction};
 
 impl Stop {
-    /// The stop for obligations that the configuration cannot settle, with the ways out. `past`
-    /// lists the obligations that the configuration abandons.
-    pub(crate) fn unsettled(obligations: &[Obligation], past: &Past) -> Self {
+    /// The stop for obligations that the configuration cannot settle, with the ways out.
+    pub(crate) fn unsettled(obligations: &[Obligation]) -> Self {
         let owed = obligations
             .iter()
             .map(|obligation| format!("\n  - {}", ObligationText(obligation)))
@@ -33,46 +33,6 @@ impl Stop {
                  pipeline: `same_target: [{{ was: \"{was}\", now: \"{now}\" }}]`"
             ));
         }
-        // Suggest the newest epoch of all obligations, so that one `abandon` entry gives up
-        // everything that is named here. A configuration cannot name epoch 0.
-        let newest = obligations
-            .iter()
-            .map(|obligation| obligation.epoch)
-            .fold(Epoch::GENESIS.next(), Epoch::max);
-        let mut lines: Vec<String> = Vec::new();
-        let mut is_old = false;
-        for (obligation, target) in obligations
-            .iter()
-            .filter_map(|obligation| Some((obligation, left_target(obligation)?)))
-        {
-            let newer = past.gives_up_older_only(obligation);
-            let up_to = if newer {
-                format!(", up_to: {newest}")
-            } else {
-                String::new()
-            };
-            let line = format!(
-                "{{ sink: {}, target: \"{target}\"{up_to} }}",
-                obligation.owed.sink()
-            );
-            is_old |= newer;
-            if !lines.contains(&line) {
-                lines.push(line);
-            }
-        }
-        if !lines.is_empty() {
-            let old = if is_old {
-                ". The existing line under `abandon` is older than these transactions and does not \
-                 cover them"
-            } else {
-                ""
-            };
-            ways.push(format!(
-                "Only if a target is permanently gone, list it under the pipeline's `abandon`. \
-                 Its pending records are then never delivered there: `abandon: [{}]`{old}",
-                lines.join(", ")
-            ));
-        }
         let ways = ways
             .iter()
             .map(|way| format!("\n  * {way}"))
@@ -81,7 +41,20 @@ impl Stop {
             "earlier runs left transactions that Weir cannot commit or abort with this \
              configuration:{owed}\n  What to do:{ways}"
         );
-        Self::new(codes::UNSETTLED_OBLIGATIONS, Then::EndPipeline, message)
+        Self::new(codes::UNSETTLED_OBLIGATIONS, Then::EndPipeline, message).or_give_up(obligations)
+    }
+
+    /// Adds the question whether to give up these obligations, if any of them can be given up.
+    pub(crate) fn or_give_up(self, obligations: &[Obligation]) -> Self {
+        let question = Question::about(obligations.iter().filter_map(Obligation::event));
+        if question.events.is_empty() {
+            return self;
+        }
+        self.asking(question.choice(
+            SKIP,
+            "Choose this only if the target is permanently gone. Weir gives up its pending commits \
+             and aborts, so the records of those commits are never delivered there.",
+        ))
     }
 
     /// The stop for a pipeline that still owes commits, but is missing from the configuration.
@@ -91,14 +64,6 @@ impl Stop {
             Then::EndPipeline,
             missing.to_string(),
         )
-    }
-}
-
-/// The target of an obligation, if the problem is that the configuration no longer writes there.
-fn left_target(obligation: &Obligation) -> Option<&str> {
-    match &obligation.problem {
-        Unsettled::SinkGone { from } | Unsettled::TargetMoved { from, .. } => Some(from),
-        Unsettled::FormatUnknown { .. } | Unsettled::SourceMoved { .. } => None,
     }
 }
 

@@ -28,6 +28,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use weir_ledger::Ledger;
+use weir_protocol::question::AnsweredEvents;
 use weir_protocol::{Epoch, Generation, PipelineId, SinkId, SplitId};
 use weir_records::source::Source;
 use weir_steps::Inputs;
@@ -116,6 +117,7 @@ pub(crate) struct GenerationSetup<'a> {
     /// time is unusual, and nothing proves that the ledger is current.
     pub(crate) unused_for: Option<Duration>,
     pub(crate) purpose: GenerationPurpose,
+    pub(crate) answers: AnsweredEvents,
     pub(crate) awaited: Arc<crate::effects::schemas::AwaitedSchemas>,
     pub(crate) route_memory: Arc<crate::effects::router::RouteMemory>,
     pub(crate) epoch_limit: Arc<crate::base::epoch_limit::AdaptiveEpochLimit>,

@@ -176,7 +176,7 @@ impl Host {
             if !among(id) {
                 continue;
             }
-            let missing = match missing::judge(id, self.look_at(id).await, &pipelines, &known) {
+            let missing = match missing::judge(id, self.look_at(id).await, &pipelines) {
                 Some(Ok(missing)) => missing,
                 Some(Err(unknown)) => {
                     tracing::warn!("{unknown}");
@@ -184,7 +184,7 @@ impl Host {
                 }
                 None => continue,
             };
-            for warning in missing.warnings() {
+            if let Some(warning) = missing.warning() {
                 tracing::warn!(pipeline = %missing.pipeline, "{warning}");
             }
             let Some(stop) = missing.refusal() else {

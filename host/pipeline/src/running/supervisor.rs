@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use weir_ledger::{Ledger, Times};
 use weir_protocol::PipelineId;
+use weir_protocol::question::AnsweredEvents;
 use weir_records::source::Source;
 use weir_records::{Cause, Input};
 use weir_steps::Inputs;
@@ -18,8 +19,10 @@ use crate::base::epoch_limit::AdaptiveEpochLimit;
 use crate::base::lease::Lease;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::{Stop, Then};
+use crate::base::{codes, questions};
 use crate::effects::router::RouteMemory;
 use crate::ports::endpoints::Pipeline;
+use crate::recovery::routed;
 use crate::recovery::sweep::QuietTimes;
 use crate::running::driver::{
     self, GenerationEnd, GenerationPurpose, GenerationResult, GenerationSetup,
@@ -140,7 +143,8 @@ impl Supervisor {
                     stop.then = Then::Restart;
                 }
             }
-            if self.awaited.take_news() && stop.then == Then::Restart && !self.shutdown.asked() {
+            let is_planned = self.awaited.take_news() || stop.code == codes::TRANSACTION_NOT_OPEN;
+            if is_planned && stop.then == Then::Restart && !self.shutdown.asked() {
                 tracing::info!(
                     pipeline = %self.id,
                     "{}; reading again from the last completed checkpoint",
@@ -388,9 +392,35 @@ impl Supervisor {
         stop
     }
 
-    /// Raises one generation and runs it.
+    /// Runs one generation with the operator's answers, and records the question at which it stops.
     async fn generation(&mut self, purpose: GenerationPurpose) -> Result<GenerationEnd, Stop> {
+        let ledger = self.ledger.clone();
+        let withdraws = purpose == GenerationPurpose::Run;
+        let answers = questions::at_start(&*ledger, &self.id, &self.pipeline.settings, withdraws);
+        let answers = answers.await.map_err(Stop::from_ledger)?;
+        let mut stop = match self.raise_and_run(purpose, answers).await {
+            Err(stop) if stop.then == Then::EndPipeline => stop,
+            ended => return ended,
+        };
+        let settings = &self.pipeline.settings;
+        if settings.route.is_some()
+            && stop.question.is_none()
+            && let Ok(Some(facts)) = ledger.peek(&self.id).await
+        {
+            stop = routed::or_give_up_table(stop, settings, &facts);
+        }
+        let asked = questions::ask(&*ledger, &self.id, settings, &mut stop).await;
+        Err(asked.map_or_else(Stop::from_ledger, |()| stop))
+    }
+
+    /// Raises one generation and runs it.
+    async fn raise_and_run(
+        &mut self,
+        purpose: GenerationPurpose,
+        answers: AnsweredEvents,
+    ) -> Result<GenerationEnd, Stop> {
         let endpoints = self.pipeline.endpoints.clone();
+        endpoints.set_answers(answers.clone());
         let mut source = endpoints.source().map_err(Stop::from_discovery)?;
         let summary = source.summary();
         self.publisher.update(|progress| progress.source = summary);
@@ -432,6 +462,7 @@ impl Supervisor {
             quiet_times: self.quiet_times.clone(),
             unused_for: self.unused_for,
             purpose,
+            answers,
             awaited: self.awaited.clone(),
             route_memory: self.route_memory.clone(),
             epoch_limit: self.epoch_limit.clone(),

@@ -6,6 +6,7 @@ mod history;
 mod measures;
 mod share;
 mod sinks;
+mod values;
 mod window;
 mod work;
 
@@ -32,6 +33,7 @@ pub use history::{CompletedCheckpoint, History, PastError};
 pub use measures::NOTICE_AFTER;
 pub use share::RefusedShare;
 pub use sinks::{CountedCommits, PartCounts, SinkProgress, Waiting};
+pub use values::HIDDEN;
 pub(crate) use work::CONFIRM_EVERY;
 pub use work::WorkClock;
 

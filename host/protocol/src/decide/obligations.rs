@@ -3,7 +3,7 @@
 
 use crate::error::ProtocolError;
 use crate::facts::{Manifest, PipelineFacts, SinkManifest};
-use crate::ids::{Epoch, Generation, Label, SinkId};
+use crate::ids::{Generation, Label, SinkId};
 use crate::state::PipelineState;
 
 /// A commit or a sweep that the new manifest could not settle.
@@ -13,12 +13,21 @@ pub struct Obligation {
     pub owed: Owed,
     /// Why it could not be settled.
     pub problem: Unsettled,
-    /// The generation that decided the transaction, or that may have left some.
-    pub by: Generation,
-    /// The transaction's epoch. For a sweep, the newest decided epoch when its generation ended.
-    pub epoch: Epoch,
-    /// Every name of the affected target.
-    pub at: Vec<String>,
+}
+
+impl Obligation {
+    /// The [event](crate::question) with which an operator gives up this obligation. Only one at a
+    /// target that the pipeline no longer writes to can be given up.
+    pub fn event(&self) -> Option<String> {
+        let has_left = matches!(
+            self.problem,
+            Unsettled::SinkGone { .. } | Unsettled::TargetMoved { .. }
+        );
+        has_left.then(|| match &self.owed {
+            Owed::Commit { label, .. } => format!("commit of {label}"),
+            Owed::Sweep { sink, generation } => format!("aborts of {sink} after {generation}"),
+        })
+    }
 }
 
 /// The pending work of an obligation.
@@ -88,7 +97,7 @@ pub fn unsettled(
     let state = PipelineState::from_facts(facts)?;
     let mut found = Vec::new();
     for handle in state.unconfirmed() {
-        let (sink, epoch) = (&handle.transaction.sink, handle.transaction.epoch);
+        let sink = &handle.transaction.sink;
         let mut problem = moved(&facts.manifest, wanted, sink);
         if problem.is_none()
             && wanted
@@ -110,18 +119,7 @@ pub fn unsettled(
             sink: sink.clone(),
             label: handle.transaction.label.clone(),
         };
-        let decision = facts
-            .decisions
-            .iter()
-            .find(|decision| decision.epoch == epoch);
-        let by = decision.map_or(facts.generation, |decision| decision.generation);
-        found.push(Obligation {
-            owed,
-            problem,
-            by,
-            epoch,
-            at: names(&facts.manifest, sink),
-        });
+        found.push(Obligation { owed, problem });
     }
     for debt in facts.debts.iter().cloned().chain(facts.under_way()) {
         for SinkManifest { sink, .. } in &debt.manifest.sinks {
@@ -132,13 +130,7 @@ pub fn unsettled(
                 sink: sink.clone(),
                 generation: debt.generation,
             };
-            found.push(Obligation {
-                owed,
-                problem,
-                by: debt.generation,
-                epoch: debt.base,
-                at: names(&debt.manifest, sink),
-            });
+            found.push(Obligation { owed, problem });
         }
     }
     Ok(found)
@@ -161,13 +153,4 @@ fn moved(before: &Manifest, wanted: &Manifest, sink: &SinkId) -> Option<Unsettle
             from: then.target.clone(),
             to: now.target.clone(),
         })
-}
-
-fn names(manifest: &Manifest, sink: &SinkId) -> Vec<String> {
-    manifest
-        .sink(sink)
-        .into_iter()
-        .flat_map(SinkManifest::names)
-        .map(str::to_owned)
-        .collect()
 }

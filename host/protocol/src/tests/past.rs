@@ -13,8 +13,8 @@ fn called(names: &[&str]) -> Manifest {
 }
 
 /// Raises a generation with these sinks, as a ledger would. Returns the gaps.
-fn start(facts: &mut PipelineFacts, mut wanted: Manifest, abandoned: &[Abandoned]) -> Vec<Gap> {
-    let gaps = wanted.succeed(facts, abandoned).unwrap();
+fn start(facts: &mut PipelineFacts, mut wanted: Manifest) -> Vec<Gap> {
+    let gaps = wanted.succeed(facts).unwrap();
     facts.debts.extend(facts.under_way());
     facts.generation = facts.generation.next();
     facts.manifest = wanted;
@@ -22,24 +22,11 @@ fn start(facts: &mut PipelineFacts, mut wanted: Manifest, abandoned: &[Abandoned
     gaps
 }
 
-/// How many obligations a start with this manifest could not settle, and how many of them it gives
-/// up.
-fn left_by(facts: &PipelineFacts, mut wanted: Manifest, abandoned: &[Abandoned]) -> (usize, usize) {
-    wanted.succeed(facts, abandoned).unwrap();
+/// The events of the obligations that a start with this manifest could not settle.
+fn left_by(facts: &PipelineFacts, mut wanted: Manifest) -> Vec<String> {
+    wanted.succeed(facts).unwrap();
     let all = unsettled(facts, &wanted).unwrap();
-    let given_up = all
-        .iter()
-        .filter(|obligation| wanted.past.gives_up(obligation))
-        .count();
-    (all.len(), given_up)
-}
-
-fn line(name: &str, target: &str, up_to: Option<u64>) -> Abandoned {
-    Abandoned {
-        sink: sink(name),
-        target: target.to_owned(),
-        up_to: up_to.map(Epoch),
-    }
+    all.iter().map(|it| it.event().unwrap()).collect()
 }
 
 #[test]
@@ -58,7 +45,7 @@ fn a_target_is_the_same_by_any_of_its_names_on_either_side() {
         (false, vec!["new", "X"]),
     ] {
         assert_eq!(
-            left_by(&facts, called(&names), &[]).0 == 0,
+            left_by(&facts, called(&names)).is_empty(),
             same,
             "{names:?}"
         );
@@ -72,12 +59,12 @@ fn what_is_owed_under_a_first_name_is_settled_under_a_third() {
         ..no_facts(&["a"])
     };
     decide(&mut facts);
-    start(&mut facts, called(&["two", "one"]), &[]);
-    start(&mut facts, called(&["three", "two"]), &[]);
+    start(&mut facts, called(&["two", "one"]));
+    start(&mut facts, called(&["three", "two"]));
     assert_eq!(facts.debts.len(), 2);
     assert_eq!(
-        left_by(&facts, called(&["three"]), &[]),
-        (0, 0),
+        left_by(&facts, called(&["three"])),
+        [""; 0],
         "the first generation's sweep is owed at a target that was called one"
     );
 
@@ -86,7 +73,7 @@ fn what_is_owed_under_a_first_name_is_settled_under_a_third() {
     confirm(&mut facts, &decision);
     facts.debts.clear();
     facts.undecided_may_exist = false;
-    start(&mut facts, called(&["three"]), &[]);
+    start(&mut facts, called(&["three"]));
     assert_eq!(facts.manifest.sinks[0].also_known_as, Vec::<String>::new());
 }
 
@@ -104,7 +91,7 @@ fn a_person_can_say_that_a_target_has_another_name_now() {
             .map(|(was, now)| ((*was).to_owned(), (*now).to_owned()))
             .collect();
         wanted.rename_targets(&pairs);
-        left_by(&facts, wanted, &[]).0 == 0
+        left_by(&facts, wanted).is_empty()
     };
     assert!(same(&[("x", "z")]));
     assert!(
@@ -118,66 +105,31 @@ fn a_person_can_say_that_a_target_has_another_name_now() {
 }
 
 #[test]
-fn a_line_gives_up_what_was_owed_when_it_was_written_and_nothing_later() {
-    let (here, there) = (|| called(&["here"]), || called(&["there"]));
-    let old = [line("a", "here", None)];
+fn an_answer_gives_up_what_was_owed_then_and_nothing_later() {
+    let here = || called(&["here"]);
+    let there = || called(&["there"]);
     let mut facts = PipelineFacts {
         manifest: here(),
         ..no_facts(&["a"])
     };
     decide(&mut facts);
-    assert_eq!(left_by(&facts, there(), &[]), (2, 0));
-    assert_eq!(
-        left_by(&facts, there(), &[line("a", "elsewhere", None)]),
-        (2, 0)
-    );
-    assert_eq!(left_by(&facts, there(), &[line("b", "here", None)]), (2, 0));
-    assert_eq!(left_by(&facts, there(), &old), (2, 2));
+    let answered = left_by(&facts, there());
+    assert_eq!(answered.len(), 2);
 
-    // The entry has taken effect, but the sweep is still owed when the next generation is raised.
+    // The answer has taken effect, but the sweep is still owed when the next generation is raised.
     let decision = facts.decisions[0].clone();
-    start(&mut facts, there(), &old);
+    start(&mut facts, there());
     confirm(&mut facts, &decision);
-    assert_eq!(left_by(&facts, there(), &old), (1, 1));
+    assert_eq!(left_by(&facts, there()), answered[1..]);
     facts.debts.clear();
 
-    // The entry stays, and the sink returns to the target and gets a new obligation.
-    start(&mut facts, here(), &old);
+    // The sink returns to the target, and gets new obligations.
+    start(&mut facts, here());
     facts.debts.clear();
     decide(&mut facts);
-    assert_eq!(
-        left_by(&facts, there(), &old),
-        (2, 0),
-        "100 records would be in neither table"
-    );
-    let newly = [line("a", "here", Some(2))];
-    assert_eq!(left_by(&facts, there(), &newly), (2, 2));
-    assert_eq!(
-        left_by(&facts, there(), &[line("a", "here", Some(1))]),
-        (2, 0),
-        "epoch 2 is newer than that"
-    );
-    // An entry that is removed for one start and added again counts as new.
-    start(&mut facts, here(), &[]);
-    assert_eq!(left_by(&facts, there(), &old), (3, 3));
-}
-
-#[test]
-fn a_line_that_an_older_version_ran_with_gives_up_what_it_gave_up_there() {
-    let mut facts = PipelineFacts {
-        manifest: called(&["here"]),
-        ..no_facts(&["a"])
-    };
-    decide(&mut facts);
-    assert_eq!(
-        facts.manifest.past,
-        Past::default(),
-        "nothing was remembered then"
-    );
-    assert_eq!(
-        left_by(&facts, called(&["there"]), &[line("a", "here", None)]),
-        (2, 2)
-    );
+    let later = left_by(&facts, there());
+    assert_eq!(later.len(), 2);
+    assert!(later.iter().all(|event| !answered.contains(event)));
 }
 
 fn gap(name: &str, first: u64, last: u64, from: u64, why: Missed) -> Gap {
@@ -192,64 +144,56 @@ fn gap(name: &str, first: u64, last: u64, from: u64, why: Missed) -> Gap {
 
 #[test]
 fn a_sink_that_is_new_or_comes_back_is_told_what_it_misses() {
-    let new = Missed::New { instead_of: None };
+    let new = Missed::New;
     let mut facts = no_facts(&["a"]);
     assert_eq!(
-        start(&mut facts, manifest(&["a", "b"]), &[]),
+        start(&mut facts, manifest(&["a", "b"])),
         [],
         "nothing has been read yet"
     );
     decide(&mut facts);
     decide(&mut facts);
     assert_eq!(
-        start(&mut facts, manifest(&["a", "b", "c"]), &[]),
+        start(&mut facts, manifest(&["a", "b", "c"])),
         [gap("c", 1, 2, 3, new.clone())]
     );
     assert_eq!(
-        start(&mut facts, manifest(&["a", "b", "c"]), &[]),
+        start(&mut facts, manifest(&["a", "b", "c"])),
         [],
         "it is said once"
     );
     assert_eq!(facts.manifest.past.joined, [(sink("c"), Epoch(3))].into());
 
-    assert_eq!(start(&mut facts, manifest(&["a"]), &[]), []);
+    assert_eq!(start(&mut facts, manifest(&["a"])), []);
     assert_eq!(
-        start(&mut facts, manifest(&["a", "b", "c"]), &[]),
+        start(&mut facts, manifest(&["a", "b", "c"])),
         [],
         "nothing was read while they were away"
     );
     assert_eq!(facts.manifest.past.joined, [(sink("c"), Epoch(3))].into());
 
     decide(&mut facts);
-    start(&mut facts, manifest(&["a"]), &[]);
+    start(&mut facts, manifest(&["a"]));
     decide(&mut facts);
     // The sink is away for several starts.
-    start(&mut facts, manifest(&["a"]), &[]);
+    start(&mut facts, manifest(&["a"]));
     decide(&mut facts);
     let back = [
         gap("b", 4, 5, 6, Missed::Away),
         gap("c", 4, 5, 6, Missed::Away),
     ];
-    assert_eq!(start(&mut facts, manifest(&["a", "b", "c"]), &[]), back);
+    assert_eq!(start(&mut facts, manifest(&["a", "b", "c"])), back);
     assert!(facts.manifest.past.left.is_empty());
 
-    let renamed = gap("d", 1, 5, 6, Missed::New { instead_of: None });
+    let renamed = gap("d", 1, 5, 6, Missed::New);
     assert_eq!(
-        start(&mut facts, manifest(&["a", "b", "c", "d"]), &[]),
+        start(&mut facts, manifest(&["a", "b", "c", "d"])),
         [renamed]
     );
     let mut same_place = manifest(&["a", "b", "c", "e"]);
     same_place.sinks[3].target = manifest(&["d"]).sinks[0].target.clone();
-    let renamed = gap(
-        "e",
-        1,
-        5,
-        6,
-        Missed::New {
-            instead_of: Some(sink("d")),
-        },
-    );
-    assert_eq!(start(&mut facts, same_place, &[]), [renamed]);
+    assert_eq!(start(&mut facts, same_place), [], "it is the same sink");
+    assert_eq!(facts.manifest.past.joined[&sink("e")], Epoch(6));
 }
 
 #[test]
@@ -260,7 +204,7 @@ fn a_sink_that_changes_its_target_and_returns_is_told_too() {
     };
     decide(&mut facts);
     assert_eq!(
-        start(&mut facts, called(&["two"]), &[]),
+        start(&mut facts, called(&["two"])),
         [gap(
             "a",
             1,
@@ -273,10 +217,10 @@ fn a_sink_that_changes_its_target_and_returns_is_told_too() {
     );
     decide(&mut facts);
     assert_eq!(
-        start(&mut facts, called(&["uno", "one"]), &[]),
+        start(&mut facts, called(&["uno", "one"])),
         [gap("a", 2, 2, 3, Missed::Away)]
     );
-    assert_eq!(start(&mut facts, called(&["uno"]), &[]), []);
+    assert_eq!(start(&mut facts, called(&["uno"])), []);
 }
 
 #[test]
@@ -296,10 +240,10 @@ fn what_is_read_again_is_missed_by_nobody() {
         facts
     };
     let mut wanted = manifest(&["a", "b"]);
-    assert_eq!(wanted.succeed(&rewound(0), &[]).unwrap(), []);
+    assert_eq!(wanted.succeed(&rewound(0)).unwrap(), []);
     assert_eq!(
-        wanted.succeed(&rewound(2), &[]).unwrap(),
-        [gap("b", 1, 2, 5, Missed::New { instead_of: None })]
+        wanted.succeed(&rewound(2)).unwrap(),
+        [gap("b", 1, 2, 5, Missed::New)]
     );
 }
 
@@ -309,10 +253,10 @@ fn dead_letters_have_no_gap_and_few_sinks_are_remembered() {
     decide(&mut facts);
     let mut letters = manifest(&["a", "letters"]);
     letters.sinks[1].dead_letters = true;
-    assert_eq!(start(&mut facts, letters, &[]), []);
+    assert_eq!(start(&mut facts, letters), []);
     for number in 0..MAX_SINKS_REMEMBERED + 10 {
         let name = format!("s{number}");
-        assert_eq!(start(&mut facts, manifest(&["a", &name]), &[]).len(), 1);
+        assert_eq!(start(&mut facts, manifest(&["a", &name])).len(), 1);
     }
     assert_eq!(facts.manifest.past.left.len(), MAX_SINKS_REMEMBERED);
     assert_eq!(facts.manifest.past.left.last().unwrap().sink, sink("s108"));
@@ -323,4 +267,16 @@ fn a_manifest_of_an_older_version_reads_back_and_keeps_its_bytes() {
     let old = r#"{"lanes":1,"source":"data/*","delivery":"exactly-once","sinks":[]}"#;
     let manifest: Manifest = serde_json::from_str(old).unwrap();
     assert_eq!(serde_json::to_string(&manifest).unwrap(), old);
+}
+
+#[test]
+fn a_manifest_with_the_entries_of_abandon_still_opens() {
+    let old = r#"{"lanes":1,"source":"s","delivery":"exactly-once","sinks":[],
+        "past":{"given_up":[{"what":{"sink":"a","target":"t"},"since":3}]}}"#;
+    let manifest: Manifest = serde_json::from_str(old).unwrap();
+    assert!(
+        !serde_json::to_string(&manifest)
+            .unwrap()
+            .contains("given_up")
+    );
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args, Parser, Subcommand};
 use serde::{Deserialize, Serialize};
 use weir_engine::{Compiler, Natives};
-use weir_protocol::{Label, PipelineId, ProtocolError};
+use weir_protocol::PipelineId;
 
 use super::flink::args::FlinkCommand;
 use super::init::names::Names;
@@ -104,10 +104,12 @@ pub(super) enum Command {
     /// Trigger a checkpoint through a running host's admin server, and wait for its commit
     #[command(after_help = "Example: weir checkpoint orders --timeout 30s")]
     Checkpoint(CheckpointArgs),
-    /// Tell Weir the outcome of a transaction that the target no longer remembers
-    #[command(after_help = "The outcome takes effect the next time the pipeline \
-                            starts.\n\nExample: weir resolve orders LABEL --as committed")]
-    Resolve(ResolveArgs),
+    /// List a pipeline's open questions, or answer one
+    #[command(
+        after_help = "A running host continues by itself after the answer.\n\nExample: weir \
+                            resolve orders q-3f2a9c01b7de --as skip"
+    )]
+    Resolve(super::resolve::ResolveArgs),
     /// List a pipeline's unresolved dead letters, grouped by the reason for the rejection
     #[command(after_help = "Example: weir letters orders")]
     Letters(super::replay::LettersArgs),
@@ -121,16 +123,18 @@ pub(super) enum Command {
     /// Send dead letters and the records in `set_aside` to their sinks again, each once
     #[command(after_help = "Example: weir replay orders")]
     Replay(super::replay::ReplayArgs),
-    /// Abort transactions that cannot commit, and write their records again in smaller ones
-    #[command(after_help = "Example: weir rewrite orders LABEL --records 1000")]
-    Rewrite(super::rewrite::RewriteArgs),
-    /// Give a part (one request of a deferred sink) a new idempotency key
-    #[command(
-        after_help = "Use this command if the target keeps repeating an old error for the part's \
-                      idempotency key. The new key takes effect the next time the pipeline \
-                      starts.\n\nExample: weir rekey orders KEY"
-    )]
-    Rekey(RekeyArgs),
+    /// Removed: use `weir resolve`
+    #[command(hide = true)]
+    Rewrite {
+        #[arg(allow_hyphen_values = true)]
+        ignored: Vec<String>,
+    },
+    /// Removed: use `weir resolve`
+    #[command(hide = true)]
+    Rekey {
+        #[arg(allow_hyphen_values = true)]
+        ignored: Vec<String>,
+    },
     /// Close a paused pipeline's open windows and write their rows
     #[command(
         after_help = "First run `weir pause`, or stop the host.\n\nExample: weir close orders"
@@ -483,63 +487,6 @@ pub(super) struct CheckpointArgs {
     /// The address of the admin server. Default: `admin` in the configuration
     #[arg(long, value_name = "ADDRESS:PORT")]
     pub(super) admin: Option<SocketAddr>,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct ResolveArgs {
-    /// The name of the pipeline
-    pub(super) pipeline: PipelineId,
-    /// The transaction's label. For a deferred sink, you can also pass the idempotency key of a
-    /// part (one request). After the error record-ids-changed, pass the word `ids`
-    #[arg(value_parser = label)]
-    pub(super) label: Label,
-    /// The outcome that you found in the target
-    #[arg(long = "as", value_name = "OUTCOME")]
-    pub(super) found: FoundAs,
-    #[command(flatten)]
-    pub(super) config: ConfigArgs,
-    /// Do not ask for confirmation
-    #[arg(long)]
-    pub(super) yes: bool,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct RekeyArgs {
-    /// The name of the pipeline
-    pub(super) pipeline: PipelineId,
-    /// The part's idempotency key, as the error message shows it
-    #[arg(value_parser = part_key)]
-    pub(super) key: String,
-    #[command(flatten)]
-    pub(super) config: ConfigArgs,
-    /// Do not ask for confirmation
-    #[arg(long)]
-    pub(super) yes: bool,
-}
-
-/// Parses the idempotency key of a part, which is a UUID, and converts it to lower case.
-pub(super) fn part_key(text: &str) -> Result<String, &'static str> {
-    let is_uuid = text.split('-').map(str::len).eq([8, 4, 4, 4, 12])
-        && text
-            .bytes()
-            .all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
-    is_uuid
-        .then(|| text.to_ascii_lowercase())
-        .ok_or("the idempotency key of a part must be a UUID")
-}
-
-pub(super) fn label(text: &str) -> Result<Label, ProtocolError> {
-    Label::try_from(text.to_owned())
-}
-
-/// The outcome that an operator found in the target.
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
-pub(super) enum FoundAs {
-    /// The transaction's records are visible in the target
-    Committed,
-    /// The transaction's records are missing, so Weir writes them again. They are duplicated if the
-    /// old transaction becomes visible later
-    Lost,
 }
 
 #[derive(Debug, Args)]

@@ -139,7 +139,12 @@ async fn dump(reader: &PostgresReader, to: &Path) -> Result<Vec<PipelineFacts>, 
         path: to.to_owned(),
         message: error.to_string(),
     };
-    let mut out = BufWriter::new(File::create_new(to).map_err(failed)?);
+    let mut out = BufWriter::new(
+        weir_ledger::private_file()
+            .create_new(true)
+            .open(to)
+            .map_err(failed)?,
+    );
     let dumped = reader.dump(to, &mut out).await;
     let sync = || {
         out.into_inner()?.sync_all()?;

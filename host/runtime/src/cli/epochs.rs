@@ -186,7 +186,7 @@ fn row<'a>(decision: &'a Decision, states: &CommitStates<'a>, has_window: bool) 
         (None, _, 0) => "nothing to commit".to_owned(),
         (None, done, all) if done == all => "committed".to_owned(),
         (None, done, all) if done + resolved == all => {
-            format!("finished, {resolved} of {all} by `weir resolve` or `abandon`")
+            format!("finished, {resolved} of {all} by `weir resolve`")
         }
         (None, 0, _) => "not committed yet".to_owned(),
         (None, done, all) => format!("{done} of {all} committed"),

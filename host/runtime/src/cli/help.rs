@@ -15,7 +15,7 @@ const GROUPS: [(&str, &str); 5] = [
     ),
     (
         "Repair",
-        "letters replay reset resolve rewrite rekey rewind migration resync copy-state",
+        "resolve letters replay reset rewind migration resync copy-state",
     ),
     ("Write and share sinks", "plugins new dev verify"),
     ("For other programs", "schema completions worker"),

@@ -1,355 +1,323 @@
-//! `weir resolve` and `weir rekey` record what an operator has found out about a target.
+//! `weir resolve PIPELINE` lists a pipeline's open questions, and `weir resolve PIPELINE ID --as
+//! CHOICE` answers one.
 //!
-//! `weir resolve PIPELINE LABEL --as committed|lost` records the outcome of a transaction that its
-//! target has forgotten. In place of a label, it also takes the key of a deferred sink's part, or
-//! the word `ids`. `weir rekey` gives a part a new idempotency key. Both commands only write to the
-//! ledger, and take effect when the pipeline starts next.
+//! Most answers are only recorded, and the host acts on them. The choices `committed` and `lost`
+//! state what an operator has found in a target. This command writes their effect itself, so they
+//! also work without a question, as for a pipeline that no host runs any more.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use serde_json::json;
-use weir_config::{Draft, LedgerConfig, ProcessVariables};
-use weir_ledger::{Ledger, LedgerError, Times};
+use weir_config::{Draft, ProcessVariables, list};
+use weir_ledger::{Ledger, LedgerError, QuestionChange, Questions};
 use weir_pipeline::deferred::is_deferred;
-use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::ids;
 use weir_pipeline::lease::Lease;
-use weir_pipeline::owed::{Owed, OwedState, OwedTransaction};
-use weir_pipeline::progress::PipelineState;
+use weir_pipeline::questions::{self, ABOUT_IDS, COMMITTED, LOST};
 use weir_protocol::notes::PartFact;
-use weir_protocol::{Answer, Label, PipelineFacts, PipelineId, ProtocolError, Resolution};
-use weir_service::units::grouped;
+use weir_protocol::question::{AskedQuestion, GivenAnswer, Question};
+use weir_protocol::{
+    Answer, PipelineFacts, PipelineId, PipelineState, PreparedHandle, ProtocolError, Resolution,
+};
 
 use super::Failure;
 use super::access::{PipelineAccess, with_pipeline};
-use super::args::{FoundAs, RekeyArgs, ResolveArgs, part_key};
+use super::args::ConfigArgs;
 use super::confirm::confirm;
 use super::ledger::{history, ledger_failure, open_read_only};
 use super::output::Output;
 use crate::error::{Exit, code};
 
-/// Runs `weir resolve`: after a confirmation, records in the ledger whether a transaction or a part
-/// was committed or lost. For the label `ids`, see [`resolve_ids`].
+#[derive(Debug, clap::Args)]
+pub(super) struct ResolveArgs {
+    /// The name of the pipeline
+    pipeline: PipelineId,
+    /// The ids of the questions to answer. Without one, the command lists the open questions. For
+    /// `committed` and `lost`, you can also pass the label of any pending transaction
+    #[arg(value_name = "ID", requires = "choice")]
+    ids: Vec<String>,
+    /// One of the question's choices
+    #[arg(long = "as", value_name = "CHOICE", requires = "ids")]
+    choice: Option<String>,
+    /// For the choice `rewrite`: the maximum number of records in each new transaction
+    #[arg(long, value_name = "N", requires = "choice")]
+    records: Option<NonZeroU64>,
+    #[command(flatten)]
+    config: ConfigArgs,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+/// Runs `weir resolve`.
 pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
-    with_pipeline(&config, &args.pipeline, async |access| {
-        resolve_with(&args, access, output).await
+    let pipeline = &args.pipeline;
+    let Some(choice) = &args.choice else {
+        let reader = open_read_only(&config).await?;
+        let all = reader.questions().await.map_err(ledger_failure)?;
+        if !all.contains_key(pipeline) {
+            history(reader.as_ref(), pipeline).await?;
+        }
+        show(&all, pipeline, output);
+        return Ok(Exit::Done);
+    };
+    with_pipeline(&config, pipeline, async |access| {
+        for id in &args.ids {
+            let answering = Answering {
+                args: &args,
+                access,
+                id,
+                choice,
+            };
+            answering.answer().await?;
+            if output.json {
+                output
+                    .data(&json!({ "pipeline": pipeline, "id": id, "choice": choice }).to_string());
+            } else if access.is_paused() {
+                output.tell(&format!(
+                    "{id}: recorded. It takes effect after `weir resume {pipeline}`"
+                ));
+            } else {
+                output.tell(&format!(
+                    "{id}: recorded. A host that waits for this answer continues now. Otherwise it \
+                     takes effect when the pipeline starts next"
+                ));
+            }
+        }
+        Ok(Exit::Done)
     })
     .await
 }
 
-async fn resolve_with(
-    args: &ResolveArgs,
-    access: &PipelineAccess,
-    output: Output,
-) -> Result<Exit, Failure> {
-    let reader = open_read_only(&access.config).await?;
-    let facts = history(reader.as_ref(), &args.pipeline).await?;
-    if args.label.as_str() == ids::SUBJECT {
-        return resolve_ids(args, access, &facts, output).await;
-    }
-    let owed = Owed::of(&facts, &Times::default()).map_err(ledger_failure)?;
-    if part_key(args.label.as_str()).is_ok() && facts.manifest.sinks.iter().any(is_deferred) {
-        return resolve_part(args, access, output).await;
-    }
-    let found = owed
-        .transactions
-        .iter()
-        .find(|owed| owed.label == args.label)
-        .ok_or_else(|| not_open("resolve", &facts, &owed, &args.label))?;
-    let sends_parts = facts.manifest.sink(&found.sink).is_some_and(is_deferred);
-    let consequences = if sends_parts {
-        consequences_for_parts
-    } else {
-        consequences
-    };
-    confirm(&consequences(found, args.found), args.yes)?;
-
-    let answer = match args.found {
-        FoundAs::Committed => Answer::Committed,
-        FoundAs::Lost => Answer::Lost,
-    };
-    let resolution = Resolution {
-        label: args.label.clone(),
-        answer,
-    };
-    access
-        .ledger()
-        .await?
-        .resolve(&args.pipeline, &resolution)
-        .await
-        .map_err(|error| match error {
-            // The transaction was settled in the meantime, or already has a different resolution.
-            LedgerError::Protocol(ProtocolError::Unnamed { .. }) => {
-                not_open("resolve", &facts, &owed, &args.label)
-            }
-            error => ledger_failure(error),
-        })?;
+fn show(all: &Questions, pipeline: &PipelineId, output: Output) {
+    let open = questions::open(all, pipeline);
     if output.json {
-        output.data(&json!({ "pipeline": args.pipeline, "resolution": resolution }).to_string());
+        output.data(&json!({ "pipeline": pipeline, "questions": open }).to_string());
+    } else if open.is_empty() {
+        output.tell(&format!("{pipeline}: no question is open"));
     } else {
-        output.tell(&format!(
-            "{}: recorded. It takes effect when the pipeline starts next",
-            args.label
-        ));
+        for asked in open {
+            output.data(&describe(pipeline, asked));
+        }
     }
-    if let Some(holder) = reader.holder().await.map_err(ledger_failure)?
-        && !access.is_paused()
-    {
-        // A pipeline that retries a deferred sink's part does not stop by itself, so the operator
-        // must not wait for that.
-        let and_stopped = if sends_parts {
-            ""
-        } else {
-            " and its pipeline has stopped"
-        };
-        output.tell(&format!(
-            "{holder} holds the ledger's lease. If that host is running{and_stopped}, restart the \
-             host, or pause and resume the pipeline"
-        ));
-    }
-    Ok(Exit::Done)
 }
 
-/// Lets a pipeline continue although its idempotent sinks may hold other records under the ids that
-/// it will write next.
-async fn resolve_ids(
-    args: &ResolveArgs,
-    access: &PipelineAccess,
-    facts: &PipelineFacts,
-    output: Output,
-) -> Result<Exit, Failure> {
-    let risk = match args.found {
-        FoundAs::Committed => {
-            "If a record's number has changed, it overwrites a different record in the target, and \
-             some records remain duplicated."
-        }
-        FoundAs::Lost => {
-            "If you have not deleted the records that the error lists, some of them may remain \
-             duplicated in the target."
-        }
-    };
-    confirm(
-        &format!(
-            "Pipeline {} will write its next records to its idempotent sinks.\n{risk}",
-            args.pipeline
+/// An open question with its cause, and the command and the effect of each choice.
+pub(super) fn describe(pipeline: &PipelineId, asked: &AskedQuestion) -> String {
+    let AskedQuestion { code, message, .. } = asked;
+    let instructions = asked.question.instructions(pipeline);
+    format!("{pipeline}: {message} [{code}]{instructions}")
+}
+
+/// The error for a removed command, whose work is now the `choice` of a question.
+pub(super) fn replaces(choice: &str) -> Failure {
+    Failure::Coded {
+        code: code::USAGE_REMOVED_COMMAND,
+        message: format!(
+            "this command was removed. Run `weir resolve PIPELINE` to list the open questions, and \
+             answer with `--as {choice}`"
         ),
-        args.yes,
-    )?;
-    let had_notes = if is_stopped(&access.config, &args.pipeline).await? {
-        ids::forget(&*access.ledger().await?, facts)
-            .await
+        exit: Exit::Usage,
+    }
+}
+
+/// One answer that is about to be recorded.
+struct Answering<'a> {
+    args: &'a ResolveArgs,
+    access: &'a PipelineAccess,
+    id: &'a str,
+    choice: &'a str,
+}
+
+impl Answering<'_> {
+    async fn answer(&self) -> Result<(), Failure> {
+        let pipeline = &self.args.pipeline;
+        let reader = open_read_only(&self.access.config).await?;
+        if ![COMMITTED, LOST].contains(&self.choice) {
+            return self
+                .record(&reader.questions().await.map_err(ledger_failure)?)
+                .await;
+        }
+        // The facts are read before the questions. If a host starts the pipeline after that, the
+        // generation in the facts is outdated, and the ledger refuses the notes.
+        let facts = history(reader.as_ref(), pipeline).await?;
+        let all = reader.questions().await.map_err(ledger_failure)?;
+        let state = PipelineState::from_facts(&facts).map_err(ledger_failure)?;
+        let mut pending = state.unconfirmed();
+        if let Some(handle) = pending.find(|it| it.transaction.label.as_str() == self.id) {
+            self.resolve_transaction(handle, &facts).await?;
+        } else if self.id == ABOUT_IDS {
+            self.resolve_ids(&facts, &all).await?;
+        } else if is_part_key(self.id) && facts.manifest.sinks.iter().any(is_deferred) {
+            self.resolve_part(&facts).await?;
+        } else if questions::find(&all, pipeline, self.id).is_some() {
+            return self.record(&all).await;
+        } else {
+            return Err(not_pending(&facts, self.id)?);
+        }
+        // A host that waits for another answer then starts again, and sees this one.
+        let ledger = self.access.ledger().await?;
+        let withdrawn = questions::withdraw_open(&*ledger, &all, pipeline).await;
+        withdrawn.map(drop).map_err(ledger_failure)
+    }
+
+    /// Shows the effect of the choice, and asks for a confirmation.
+    fn confirm(&self, question: &Question) -> Result<(), Failure> {
+        let Self { id, choice, .. } = self;
+        let Some(found) = question.choices.iter().find(|it| it.name == *choice) else {
+            let names = list(question.choices.iter().map(|it| it.name.as_str()));
+            return Err(not_open(format!(
+                "{id} has no choice `{choice}`; it has {names}"
+            )));
+        };
+        confirm(
+            &format!("{id}, `{choice}`: {}", found.effect),
+            self.args.yes,
+        )
+    }
+
+    /// Records an answer on which the host acts.
+    async fn record(&self, all: &Questions) -> Result<(), Failure> {
+        let Self { id, .. } = self;
+        let pipeline = &self.args.pipeline;
+        let no_question = || {
+            not_open(format!(
+                "pipeline {pipeline} has no open question {id}; `weir resolve {pipeline}` lists \
+                 the open ones"
+            ))
+        };
+        let asked = questions::find(all, pipeline, id).ok_or_else(no_question)?;
+        self.confirm(&asked.question)?;
+        let answer = GivenAnswer {
+            choice: self.choice.to_owned(),
+            records: self.args.records.map(NonZeroU64::get),
+        };
+        let change = QuestionChange::Answer((*id).to_owned(), answer);
+        let ledger = self.access.ledger().await?;
+        let was_open = ledger.write_question(pipeline, &change).await;
+        was_open
             .map_err(ledger_failure)?
-    } else {
-        // A running generation needs its note about undecided records. Taking the lease ensures
-        // that no host runs the pipeline.
-        let forget = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
+            .then_some(())
+            .ok_or_else(no_question)
+    }
+
+    async fn resolve_transaction(
+        &self,
+        handle: &PreparedHandle,
+        facts: &PipelineFacts,
+    ) -> Result<(), Failure> {
+        self.confirm(&questions::about_transaction(handle))?;
+        let resolution = Resolution {
+            label: handle.transaction.label.clone(),
+            answer: if self.choice == LOST {
+                Answer::Lost
+            } else {
+                Answer::Committed
+            },
+        };
+        let ledger = self.access.ledger().await?;
+        match ledger.resolve(&facts.pipeline, &resolution).await {
+            // The transaction was settled in the meantime.
+            Err(LedgerError::Protocol(ProtocolError::Unnamed { .. })) => {
+                Err(not_pending(facts, self.id)?)
+            }
+            resolved => resolved.map_err(ledger_failure),
+        }
+    }
+
+    /// Lets a pipeline continue although its idempotent sinks may hold other records under the ids
+    /// that it will write next.
+    async fn resolve_ids(&self, facts: &PipelineFacts, all: &Questions) -> Result<(), Failure> {
+        self.confirm(&questions::about_ids())?;
+        let forget = async |ledger: &Arc<dyn Ledger>| {
             ids::forget(&**ledger, facts).await.map_err(ledger_failure)
         };
-        access.with_lease(forget).await?
-    };
-    if output.json {
-        output.data(&json!({ "pipeline": args.pipeline, "resolved": had_notes }).to_string());
-    } else {
-        let what = if had_notes {
-            "recorded. It takes effect when the pipeline starts next"
+        let open = questions::open(all, &facts.pipeline);
+        if open.iter().any(|it| it.question.id == ABOUT_IDS) {
+            return forget(&self.access.ledger().await?).await;
+        }
+        // A running generation needs its note about undecided records. Taking the lease ensures
+        // that no host runs the pipeline.
+        let alone = async |ledger: &Arc<dyn Ledger>, _: &Lease| forget(ledger).await;
+        self.access.with_lease(alone).await
+    }
+
+    /// Records whether the target holds a deferred sink's part.
+    async fn resolve_part(&self, facts: &PipelineFacts) -> Result<(), Failure> {
+        let key = self.id.to_ascii_lowercase();
+        self.confirm(&questions::about_part(&key))?;
+        let note = |fact: PartFact| fact.note(&key, facts.head.epoch);
+        let fact = if self.choice == LOST {
+            PartFact::Missing
         } else {
-            "no sink holds records of an incomplete checkpoint"
+            PartFact::Found
         };
-        output.tell(&format!("{}: {what}", args.pipeline));
-    }
-    Ok(Exit::Done)
-}
-
-/// Whether the host status in the ledger reports `pipeline` as stopped.
-async fn is_stopped(config: &LedgerConfig, pipeline: &PipelineId) -> Result<bool, Failure> {
-    let statuses = open_read_only(config)
-        .await?
-        .host_status()
-        .await
-        .map_err(ledger_failure)?
-        .map(|bytes| HostStatus::read(&bytes))
-        .unwrap_or_default();
-    Ok(statuses
-        .get(pipeline)
-        .is_some_and(|status| status.state == PipelineState::Stopped))
-}
-
-/// Records whether the target holds a deferred sink's part, after the target has forgotten the
-/// part's idempotency key.
-async fn resolve_part(
-    args: &ResolveArgs,
-    access: &PipelineAccess,
-    output: Output,
-) -> Result<Exit, Failure> {
-    let key = args.label.as_str();
-    let (fact, text) = match args.found {
-        FoundAs::Committed => (
-            PartFact::Found,
-            format!(
-                "Part {key} will not be sent again. If the target lacks its records, they stay \
-                 missing."
-            ),
-        ),
-        FoundAs::Lost => (
-            PartFact::Missing,
-            format!(
-                "Part {key} and the later parts of its transaction will be sent. If the target \
-                 holds any of them, they will be duplicated."
-            ),
-        ),
-    };
-    confirm(&text, args.yes)?;
-    write_part_note(access, &args.pipeline, fact, key, output).await
-}
-
-/// Runs `weir rekey`: records that the target holds nothing under a part's idempotency key and will
-/// not accept that key, so that the part gets a new one.
-pub(super) async fn rekey(
-    RekeyArgs {
-        pipeline,
-        key,
-        config,
-        yes,
-    }: RekeyArgs,
-    output: Output,
-) -> Result<Exit, Failure> {
-    let config = Draft::read(&config.config, &ProcessVariables)?.ledger()?;
-    confirm(
-        &format!(
-            "Part {key} will get a new idempotency key. If the target holds the part's records, \
-             or accepts them before the next start, they will be duplicated."
-        ),
-        yes,
-    )?;
-    with_pipeline(&config, &pipeline, async |access| {
-        write_part_note(access, &pipeline, PartFact::Rekeyed, &key, output).await
-    })
-    .await
-}
-
-/// Writes `fact` about the part with this `key` to the ledger, and tells the operator.
-async fn write_part_note(
-    access: &PipelineAccess,
-    pipeline: &PipelineId,
-    fact: PartFact,
-    key: &str,
-    output: Output,
-) -> Result<Exit, Failure> {
-    let facts = history(open_read_only(&access.config).await?.as_ref(), pipeline).await?;
-    // The new note replaces any earlier answer that the part was found or is missing.
-    let older =
-        [PartFact::Found, PartFact::Missing].map(|answer| answer.note(key, facts.head.epoch));
-    access
-        .ledger()
-        .await?
-        .write_notes(
-            pipeline,
-            facts.generation,
-            &[fact.note(key, facts.head.epoch)],
-            &older,
-        )
-        .await
-        .map_err(ledger_failure)?;
-    if output.json {
-        output.data(&json!({ "pipeline": pipeline, "key": key }).to_string());
-    } else {
-        output.tell(&format!(
-            "{key}: recorded. It takes effect when the pipeline starts next, so restart a running \
-             host, or pause and resume the pipeline"
-        ));
-    }
-    Ok(Exit::Done)
-}
-
-/// The confirmation prompt for resolving a transaction: what Weir will do, and what happens if the
-/// answer is wrong.
-fn consequences(owed: &OwedTransaction, found: FoundAs) -> String {
-    let OwedTransaction {
-        label, sink, epoch, ..
-    } = owed;
-    let records = grouped(owed.records);
-    match found {
-        FoundAs::Committed => format!(
-            "Transaction {label} of epoch {epoch} will count as committed. Weir will not ask sink \
-             {sink} to commit it again.\nIf its {records} records are not visible there, they \
-             stay missing."
-        ),
-        FoundAs::Lost => format!(
-            "Transaction {label} of epoch {epoch} will count as lost. Weir asks sink {sink} to \
-             commit it once more. If the outcome is still unknown, its {records} records are read \
-             again and written in a new transaction.\nIf the old transaction is in fact visible, \
-             the records will be duplicated."
-        ),
+        let change = QuestionChange::Close {
+            id: key.clone(),
+            generation: facts.generation,
+            added: vec![note(fact)],
+            removed: vec![note(PartFact::Found), note(PartFact::Missing)],
+        };
+        let ledger = self.access.ledger().await?;
+        let written = ledger.write_question(&facts.pipeline, &change).await;
+        written.map(drop).map_err(ledger_failure)
     }
 }
 
-/// The confirmation prompt for resolving a transaction of a deferred sink, whose target may already
-/// hold some of the transaction's parts.
-fn consequences_for_parts(owed: &OwedTransaction, found: FoundAs) -> String {
-    let OwedTransaction {
-        label, sink, epoch, ..
-    } = owed;
-    let records = grouped(owed.records);
-    match found {
-        FoundAs::Committed => format!(
-            "Transaction {label} of epoch {epoch} will count as committed. Sink {sink} will send \
-             no more of its parts.\nThose of its {records} records that the target has not \
-             accepted stay missing."
-        ),
-        FoundAs::Lost => format!(
-            "Transaction {label} of epoch {epoch} will count as lost. Sink {sink} tries to send \
-             its remaining parts once more. If that fails, the transaction's {records} records \
-             are read again, and divided into parts by the sink's current limits.\nIf the limits \
-             have changed, the parts get new idempotency keys, so the records that the target has \
-             already accepted will be duplicated."
-        ),
-    }
+/// Whether `text` is a UUID, as the idempotency key of a part is.
+fn is_part_key(text: &str) -> bool {
+    text.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+        && text
+            .bytes()
+            .all(|byte| byte == b'-' || byte.is_ascii_hexdigit())
 }
 
-/// The error for a `label` that names no open transaction. The message says why, and lists the open
-/// transactions. `verb` is the command, such as `resolve`.
-pub(super) fn not_open(verb: &str, facts: &PipelineFacts, owed: &Owed, label: &Label) -> Failure {
-    let confirmed = facts
-        .confirmations
-        .iter()
-        .any(|confirmation| confirmation.label == *label);
-    let replaced = facts
-        .replacements
-        .iter()
-        .any(|replacement| replacement.lost == *label);
-    let why = if confirmed {
-        "its target has already confirmed it"
-    } else if replaced {
-        "it was lost, and another transaction replaces it"
-    } else {
-        "it is already resolved, or it belongs to no completed checkpoint in the ledger"
-    };
-    let open: Vec<String> = owed.transactions.iter().map(list_item).collect();
-    let help = if open.is_empty() {
-        "; the pipeline has no pending commits".to_owned()
-    } else {
-        format!(
-            "; the transactions with a pending commit are:{}",
-            open.concat()
-        )
-    };
-    let message = format!("cannot {verb} transaction {label}: {why}{help}");
+fn not_open(message: String) -> Failure {
     Failure::Coded {
-        code: code::TRANSACTION_NOT_OPEN,
+        code: code::QUESTION_NOT_OPEN,
         message,
         exit: Exit::NotPossible,
     }
 }
 
-/// Formats an open transaction as an item of the list in an error message.
-fn list_item(owed: &OwedTransaction) -> String {
-    let suffix = match owed.state {
-        OwedState::Commit => "",
-        OwedState::Replay => ", resolved as lost",
+/// The error for a `label` that names no pending transaction. The message says why, and lists the
+/// pending ones.
+fn not_pending(facts: &PipelineFacts, label: &str) -> Result<Failure, Failure> {
+    let why = if facts
+        .confirmations
+        .iter()
+        .any(|it| it.label.as_str() == label)
+    {
+        "its target has already confirmed it"
+    } else if facts
+        .replacements
+        .iter()
+        .any(|it| it.lost.as_str() == label)
+    {
+        "it was lost, and another transaction replaces it"
+    } else {
+        "it is already resolved, or it belongs to no completed checkpoint in the ledger"
     };
-    format!(
-        "\n  - {} of sink {}, epoch {}{suffix}",
-        owed.label, owed.sink, owed.epoch
-    )
+    let state = PipelineState::from_facts(facts).map_err(ledger_failure)?;
+    let pending = String::from_iter(state.unconfirmed().map(|handle| {
+        let it = &handle.transaction;
+        let is_lost = state.known_lost().any(|lost| lost.transaction == *it);
+        let suffix = if is_lost { ", resolved as lost" } else { "" };
+        format!(
+            "\n  - {} of sink {}, epoch {}{suffix}",
+            it.label, it.sink, it.epoch
+        )
+    }));
+    let help = if pending.is_empty() {
+        "the pipeline has no pending commits".to_owned()
+    } else {
+        format!("the transactions with a pending commit are:{pending}")
+    };
+    Ok(Failure::Coded {
+        code: code::TRANSACTION_NOT_OPEN,
+        message: format!("cannot resolve transaction {label}: {why}; {help}"),
+        exit: Exit::NotPossible,
+    })
 }

@@ -58,6 +58,7 @@ pub(super) async fn run(
             watched.clone(),
             checkpoints.clone(),
             crate::error::pages::remedy,
+            config.admin_hides_values,
         ))
     });
     let shown = !args.no_progress && io::stderr().is_terminal();
@@ -67,6 +68,10 @@ pub(super) async fn run(
     } else {
         Wait::StandBy
     };
+    let is_bounded = config
+        .pipelines
+        .values()
+        .all(|it| !it.source.kind().follows());
     let ledger = config.ledger.clone();
     let lease_period = config.lease.period;
     let (reloader, pipelines) = Reloader::new(
@@ -119,10 +124,12 @@ pub(super) async fn run(
     if is_late && !output.json {
         output.tell("the time limit ended this run; the next run continues from there");
     }
-    Ok(if is_late && exit(&outcome) != Exit::PipelineStopped {
-        Exit::TimeLimit
-    } else {
-        exit(&outcome)
+    let may_differ = last.pipelines.values().any(|it| !it.doubts.is_empty());
+    Ok(match exit(&outcome) {
+        Exit::PipelineStopped => Exit::PipelineStopped,
+        _ if is_late => Exit::TimeLimit,
+        Exit::Done if is_bounded && may_differ => Exit::MayDiffer,
+        exit => exit,
     })
 }
 

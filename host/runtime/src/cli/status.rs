@@ -1,6 +1,7 @@
 //! `weir status` shows one line per sink, and the lease holder. It does not disturb a running
 //! host.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -8,8 +9,10 @@ use weir_config::{Draft, ProcessVariables};
 use weir_ledger::{Holder, LedgerReader, Pause, Times};
 use weir_pipeline::host_status::{HostStatus, PipelineStatus};
 use weir_pipeline::owed::Owed;
+use weir_pipeline::questions;
 use weir_pipeline::schema_history::SchemaHistory;
 use weir_pipeline::window::WindowProgress;
+use weir_protocol::question::Question;
 use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId};
 use weir_service::units::{ago, counted, grouped, time};
 use weir_service::window_status;
@@ -19,6 +22,7 @@ use super::args::StatusArgs;
 use super::epochs::{dead_letters, delivered};
 use super::ledger::{history, ledger_failure, open_read_only, unknown_pipeline, window_state};
 use super::output::{Output, table};
+use super::resolve::describe;
 use crate::error::{Exit, code};
 
 pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Failure> {
@@ -28,6 +32,17 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
     let mut configured = Vec::from_iter(known.iter().map(|it| it.pipeline.to_string()));
     configured.retain(|name| draft.may_have(name));
     configured.extend(draft.pipeline_names());
+    let mut asked = reader.questions().await.map_err(ledger_failure)?;
+    asked.retain(|id, _| args.pipeline.as_ref().is_none_or(|only| only == id));
+    // A pipeline can have a question before its first start.
+    if let Some(wanted) = args.pipeline.as_ref().filter(|_| asked.is_empty())
+        && !known.iter().any(|summary| summary.pipeline == *wanted)
+    {
+        let names = known.iter().map(|summary| summary.pipeline.as_str());
+        return Err(unknown_pipeline(wanted, "the ledger", names));
+    }
+    let mut open = BTreeMap::from_iter(asked.keys().map(|id| (id, questions::open(&asked, id))));
+    open.retain(|_, questions| !questions.is_empty());
     let mut pipelines = pipelines(reader.as_ref(), args.pipeline.as_ref(), &configured).await?;
     let holder = reader.holder().await.map_err(ledger_failure)?;
     let here = Holder::this_process().map_err(|error| Failure::Coded {
@@ -63,9 +78,11 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
             .iter()
             .map(|one| (one.facts.pipeline.to_string(), one.json()))
             .collect();
-        output.data(
-            &json!({ "ledger": reader.id(), "lease": lease, "pipelines": pipelines }).to_string(),
-        );
+        let mut data = json!({ "ledger": reader.id(), "lease": lease, "pipelines": pipelines });
+        if let Some(fields) = data.as_object_mut().filter(|_| !open.is_empty()) {
+            fields.insert("questions".to_owned(), json!(open));
+        }
+        output.data(&data.to_string());
         return Ok(Exit::Done);
     }
     if args.verbose {
@@ -73,12 +90,20 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
     } else {
         show_records(reader.as_ref(), &pipelines, output).await?;
     }
-    let asked = host_status
+    let reported = host_status
         .iter()
         .filter(|(id, _)| args.pipeline.as_ref().is_none_or(|only| only == *id));
-    for (id, live_status) in asked {
+    for (id, live_status) in reported {
         if let Some(note) = &live_status.note {
             output.tell(&format!("{id}: {}: {note}", live_status.shown_state()));
+        }
+    }
+    for (id, questions) in &open {
+        let note = host_status.get(id).and_then(|status| status.note.as_ref());
+        let is_shown =
+            |question: &Question| note.is_some_and(|it| it.contains(&question.instructions(id)));
+        for asked in questions.iter().filter(|it| !is_shown(&it.question)) {
+            output.tell(&describe(id, asked));
         }
     }
     for text in pipelines.iter().flat_map(PipelineReport::remarks) {
@@ -192,15 +217,6 @@ async fn pipelines(
     configured: &[String],
 ) -> Result<Vec<PipelineReport>, Failure> {
     let known = reader.pipelines().await.map_err(ledger_failure)?;
-    if let Some(wanted) = only
-        && !known.iter().any(|summary| summary.pipeline == *wanted)
-    {
-        return Err(unknown_pipeline(
-            wanted,
-            "the ledger",
-            known.iter().map(|summary| summary.pipeline.as_str()),
-        ));
-    }
     let mut pipelines = Vec::new();
     let mut pauses = reader.pauses().await.map_err(ledger_failure)?;
     let letters = reader.open_letters().await.map_err(ledger_failure)?;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use weir_config::topic_pattern::{Copies, ReadTopics, TopicPattern};
 use weir_config::{Config, ProcessVariables};
 use weir_ledger::LedgerError;
+use weir_pipeline::questions;
 use weir_pipeline::routed::known_tables;
 use weir_protocol::{PipelineId, PipelineState};
 use weir_service::ledger::open_reader;
@@ -153,11 +154,12 @@ pub(super) async fn add_routed_sinks(config: &mut Config) -> Result<(), LedgerEr
     }
     let reader = open_reader(&config.ledger).await?;
     for (id, pipeline) in routed {
-        let facts = match &reader {
-            Some(reader) => reader.peek(id).await?,
-            None => None,
+        let (facts, asked) = match &reader {
+            Some(reader) => (reader.peek(id).await?, reader.questions().await?),
+            None => Default::default(),
         };
-        let tables = facts.map(|facts| known_tables(&pipeline.settings, &facts));
+        let answers = questions::answers(&asked, id, &pipeline.settings);
+        let tables = facts.map(|facts| known_tables(&pipeline.settings, &facts, &answers));
         pipeline.set_tables(&tables.unwrap_or_default());
     }
     Ok(())

@@ -251,12 +251,7 @@ fn accepted(config: &Config) -> String {
                 step.before_end, step.at_end
             )
             .unwrap();
-            writeln!(
-                text,
-                "state in {:?}, {} bytes, abandon {:?}",
-                pipeline.state, step.memory, step.abandon
-            )
-            .unwrap();
+            writeln!(text, "state in {:?}, {} bytes", pipeline.state, step.memory).unwrap();
             step.warnings
                 .iter()
                 .for_each(|warning| writeln!(text, "warning: {warning}").unwrap());

@@ -1,4 +1,4 @@
-//! Warns about steps and sinks that may mishandle a change stream. Mistakes that are errors are
+//! Warns about sinks that may mishandle a change stream. Mistakes that are errors are
 //! found by `weir-config`.
 
 use serde_json::Value;
@@ -12,20 +12,7 @@ pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<Stri
     if !source.gives_changes() {
         return Vec::new();
     }
-    let filters = pipeline
-        .settings
-        .steps
-        .before
-        .iter()
-        .filter(|step| step.is_filter());
-    let mut warnings = Vec::from_iter(filters.map(|step| {
-        format!(
-            "{} can drop a delete event. It also leaves the old row in the targets when an update \
-             makes the row fail the condition. Unless the condition reads only the primary key, \
-             use a `map` that sets `.{DELETED} = true` instead",
-            step.name()
-        )
-    }));
+    let mut warnings = Vec::new();
     for (id, sink) in &pipeline.sinks {
         let Some(plugin) = plugins.get(&sink.plugin) else {
             continue;

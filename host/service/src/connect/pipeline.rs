@@ -8,10 +8,12 @@ use futures_util::future::join_all;
 use weir_engine::Probed;
 use weir_ledger::Times;
 use weir_ledger::{LedgerError, LedgerReader};
+use weir_pipeline::earlier_run::NewPipeline;
 use weir_pipeline::reconfigured::{Changes, manifest};
 use weir_pipeline::schema_history::SchemaHistory;
 use weir_pipeline::stop::Stop;
 use weir_pipeline::{Endpoints as _, Sink as _, budget, deferred, filled};
+use weir_protocol::question::AnsweredEvents;
 use weir_protocol::{PipelineFacts, PipelineId, Positions, SinkId, SinkManifest};
 use weir_records::PluginError;
 use weir_records::schema::Schema;
@@ -31,21 +33,30 @@ pub(super) struct StoredPipeline {
     finished: Positions,
     /// The sinks whose targets hold records.
     filled: BTreeSet<SinkId>,
+    answers: AnsweredEvents,
+    /// For a pipeline that has never run, the ledger's pipelines that the configuration lacks.
+    pub(super) missing: Vec<PipelineFacts>,
 }
 
 impl StoredPipeline {
     pub(super) async fn read(
         reader: &dyn LedgerReader,
         id: &PipelineId,
+        answers: AnsweredEvents,
     ) -> Result<Self, LedgerError> {
         let Some(facts) = reader.peek(id).await? else {
-            return Ok(Self::default());
+            return Ok(Self {
+                answers,
+                ..Self::default()
+            });
         };
         let history = SchemaHistory::read(reader, id).await?;
         Ok(Self {
             filled: filled::by_decisions(&facts, &history),
             facts: Some((facts, reader.times(id).await?)),
             finished: sample::finished(reader, id).await?,
+            answers,
+            missing: Vec::new(),
         })
     }
 }
@@ -59,6 +70,7 @@ pub(super) async fn check_pipeline(
     findings: &mut Findings,
 ) {
     let id = &endpoints.id;
+    endpoints.set_answers(stored.answers.clone());
     let facts = stored.facts.as_ref();
     let mut decided = stored.finished;
     let known = facts.map(|(facts, _)| facts);
@@ -123,7 +135,25 @@ pub(super) async fn check_pipeline(
             .problems
             .push(Problem::of(Some(id), Stop::from_discovery(error))),
     }
-    compare_with_ledger(endpoints, source.as_ref(), sinks, facts, findings);
+    if known.is_none() && !stored.answers.allows_new_start() {
+        let manifest = manifest(&endpoints.config.settings, source.identity(), sinks.clone());
+        let new = NewPipeline {
+            manifest: &manifest,
+            source: source.as_ref(),
+        };
+        let stop = stored
+            .missing
+            .iter()
+            .find_map(|old| new.check_against(old).err());
+        findings.warn(id, stop.map(|stop| Problem::of(Some(id), stop).message));
+    }
+    compare_with_ledger(
+        endpoints,
+        source.as_ref(),
+        sinks,
+        (facts, &stored.answers),
+        findings,
+    );
 }
 
 /// Probes all sinks of a pipeline at once, with their `next` schemas and the records of `trial`.
@@ -186,13 +216,13 @@ async fn probe_sinks(
     sinks
 }
 
-/// Reports what the next start would give up, warn about or refuse, because the pipeline differs
+/// Reports what the next start would ask or refuse, because the pipeline differs
 /// from the one in the ledger.
 fn compare_with_ledger(
     endpoints: &ConfiguredPipeline,
     source: &dyn Source,
     sinks: Vec<SinkManifest>,
-    facts: Option<&(PipelineFacts, Times)>,
+    (facts, answers): (Option<&(PipelineFacts, Times)>, &AnsweredEvents),
     findings: &mut Findings,
 ) {
     let ConfiguredPipeline { id, config, .. } = endpoints;
@@ -204,21 +234,16 @@ fn compare_with_ledger(
     if let Some(known) = &mut known {
         weir_pipeline::target_names::clean_facts(known, &manifest.sinks);
     }
-    match Changes::find(known.as_ref(), &mut manifest, &config.settings) {
+    match Changes::find(known.as_ref(), &mut manifest, &config.settings, answers) {
         Ok(changes) => {
-            findings.notes.extend(changes.sacrifices().map(|sacrifice| {
-                format!(
-                    "pipeline {id}: the next start abandons a pending commit or abort, {sacrifice}"
-                )
-            }));
             let times = facts.map(|(_, times)| times.clone()).unwrap_or_default();
-            let warnings = changes.warnings(&times, source);
-            findings.warn(id, warnings.into_iter().filter_map(|warning| warning.text));
-            findings.problems.extend(
-                changes
-                    .refusal(&manifest)
-                    .map(|stop| Problem::of(Some(id), stop)),
-            );
+            let problem = |stop| Problem::of(Some(id), stop);
+            // Only a start records a question, so a question must not fail the check before it.
+            let question = changes.question(&times, source).map(problem);
+            match changes.refusal() {
+                Some(stop) => findings.problems.push(problem(stop)),
+                None => findings.warn(id, question.map(|it| it.message)),
+            }
         }
         Err(error) => findings.problems.push(Problem::of(Some(id), error.into())),
     }

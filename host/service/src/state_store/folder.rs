@@ -2,12 +2,14 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use weir_ledger::private_file;
 use weir_pipeline::window::StateStore;
 use weir_protocol::{LedgerId, PipelineId};
 
@@ -44,7 +46,7 @@ impl StateFolder {
     pub(crate) fn write(&self, name: &str, mut contents: impl Read) -> io::Result<()> {
         self.create_folder()?;
         let path = self.file(name);
-        let mut file = File::create_new(&path)?;
+        let mut file = private_file().create_new(true).open(&path)?;
         let written = io::copy(&mut contents, &mut file)
             .and_then(|_| file.sync_all())
             .and_then(|()| sync(&self.path));
@@ -61,7 +63,10 @@ impl StateFolder {
         if self.is_durable.load(Ordering::Acquire) && self.path.is_dir() {
             return Ok(());
         }
-        fs::create_dir_all(&self.path)?;
+        fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&self.path)?;
         for (level, parent) in (1..=LEVELS).zip(self.path.ancestors().skip(1)) {
             match sync(parent) {
                 // The root's parent cannot always be synced: the operator may have created the root

@@ -100,7 +100,15 @@ impl From<Stop> for WorkerError {
 
 impl From<SourceError> for WorkerError {
     fn from(error: SourceError) -> Self {
-        Self::new(error.code, error.message)
+        let mut message = error.message;
+        if let Some(question) = error.question {
+            message += "\n  To continue, start the job from its last checkpoint, and add one of \
+                        these answers to the option `resolve`:";
+            for choice in &question.choices {
+                message += &format!("\n  * `{}:{}`: {}", question.id, choice.name, choice.effect);
+            }
+        }
+        Self::new(error.code, message)
     }
 }
 

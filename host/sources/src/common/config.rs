@@ -11,7 +11,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use weir_formats::cut::{Cutter, Dialect, Encoding, Quoting};
 use weir_formats::names::{Matcher, plain};
-use weir_protocol::SplitId;
+use weir_protocol::question::AnsweredEvents;
 use weir_records::Format;
 use weir_records::source::MAX_RECORD_BYTES;
 
@@ -21,6 +21,7 @@ pub(crate) use separator::Separator;
 /// Reads the files that match a pattern, in name order.
 #[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("x-weir-removed" = crate::kind::removed_options()))]
 pub struct FileSourceConfig {
     /// The files to read, as one pattern or a list of patterns. `*`, `?` and `[…]` match characters
     /// in a name, and `**` matches any number of folders. A relative path starts at the folder of
@@ -57,8 +58,9 @@ pub struct FileSourceConfig {
     #[serde(default)]
     pub(crate) follow: bool,
     /// Whether to read the files strictly one after the other, in a single lane, even with
-    /// `follow`. Weir then does not divide a large file between lanes. Set this if the last record
-    /// for a primary key must win, as in an upsert.
+    /// `follow`. Weir then does not divide a large file between lanes, and compares the numbers in
+    /// names by their values. This is the default if a sink upserts and has no `version`; write
+    /// `false` to accept any order there.
     #[serde(default)]
     pub(crate) ordered: bool,
     /// For `format: json`: whether Weir parses every line, and treats a line that is not a JSON
@@ -152,8 +154,8 @@ pub struct FileSourceConfig {
     #[schemars(with = "Time")]
     pub(crate) complete_after: Option<Time>,
     /// What Weir does if it cannot tell whether a file is new or one that it has already read, for
-    /// example after a copy or a restore. `auto`: Weir chooses the more likely case, and logs a
-    /// warning. `content`: Weir does not read the same contents again. `file`: Weir reads every
+    /// example after a copy or a restore. `auto`: Weir stops with a question.
+    /// `content`: Weir does not read the same contents again. `file`: Weir reads every
     /// newly created file from its beginning, even if it is a copy.
     #[serde(default, skip_serializing_if = "Identity::is_auto")]
     pub(crate) identity: Identity,
@@ -162,20 +164,25 @@ pub struct FileSourceConfig {
     #[schemars(with = "Metadata")]
     pub(crate) metadata: Option<Metadata>,
     /// What Weir does if a file or an object comes again under its name with different contents,
-    /// after Weir has delivered records from it. `stop`: the pipeline stops with an error. `read`:
-    /// Weir delivers all records of the new contents. `ignore`: Weir skips the new contents. The
-    /// default is `stop` for objects in a bucket, Parquet files and files with `metadata`. For
-    /// other files, Weir reads the new contents by default, and logs a warning. This option does
-    /// not apply to text files with `follow: true`.
+    /// after Weir has delivered records from it. `stop`: the pipeline stops with a question.
+    /// `read`: Weir delivers all records of the new contents. `ignore`: Weir skips the new
+    /// contents. By default, Weir stops, unless the new file is the next file of a rotated log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Replaced")]
     pub(crate) replaced: Option<Replaced>,
-    /// The ids of splits (files, or byte ranges of files) whose unread data you accept as lost. If
-    /// a file disappears or changes before Weir has delivered all of it, the pipeline stops, and
-    /// the error message shows the split id to copy here. Weir skips unread data only for the
-    /// splits in this list.
-    #[serde(default)]
-    pub(crate) abandon: Vec<String>,
+    /// The files that may disappear before Weir has delivered all of them, as one pattern or a list
+    /// of patterns for their names. Their unread records are then lost. For any other file, the
+    /// pipeline stops with a question.
+    #[serde(default, skip_serializing_if = "Patterns::is_empty")]
+    #[schemars(extend("examples" = ["debug-*.log"]))]
+    pub(crate) may_vanish: Patterns,
+    /// An operator's answers to the source's questions.
+    #[serde(skip)]
+    pub answers: AnsweredEvents,
+    /// Whether the source stops at a header that looks like a record. That is so in a pipeline
+    /// whose configuration does not write `header` out.
+    #[serde(skip)]
+    pub doubts_header: bool,
 }
 
 /// Extra fields whose values come from a file's path.
@@ -200,7 +207,7 @@ pub(crate) struct Metadata {
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
 pub(crate) enum Replaced {
-    /// Stop the pipeline with an error.
+    /// Stop the pipeline with a question.
     #[default]
     Stop,
     /// Deliver all records of the new contents.
@@ -240,7 +247,7 @@ pub(crate) struct Patterns(pub(crate) Vec<String>);
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
 pub enum Identity {
-    /// Choose the more likely case, and log a warning.
+    /// Stop with a question.
     #[default]
     Auto,
     /// Decide by contents: a file with the same contents is not read again.
@@ -394,7 +401,9 @@ impl FileSourceConfig {
             identity: Identity::Auto,
             metadata: None,
             replaced: None,
-            abandon: Vec::new(),
+            may_vanish: Patterns::default(),
+            answers: AnsweredEvents::default(),
+            doubts_header: false,
         }
     }
 
@@ -534,10 +543,10 @@ impl FileSourceConfig {
         cutter
     }
 
-    pub(crate) fn abandons(&self, split: &SplitId) -> bool {
-        self.abandon
-            .iter()
-            .any(|given_up| given_up == split.as_str())
+    /// Whether `may_vanish` matches the name of the file or object at `path`, or the whole path.
+    pub(crate) fn may_vanish(&self, path: &str) -> bool {
+        let name = path.rsplit('/').next().unwrap_or(path);
+        self.may_vanish.match_text(name) || self.may_vanish.match_text(path)
     }
 
     pub(crate) fn poll(&self) -> Duration {

@@ -176,13 +176,7 @@ impl FileSourceConfig {
 
     pub(crate) fn wrong_key_for_files(&self) -> Option<Contradiction> {
         if !self.reads_objects() {
-            return self.replaced.filter(|_| self.follow).and(contradiction_at(
-                "replaced",
-                "`replaced` cannot be used with `follow` for text files, because rotation gives a \
-                 followed log new contents"
-                    .to_owned(),
-                "remove `follow` or `replaced`",
-            ));
+            return None;
         }
         if self.follow && self.format != FileFormat::Parquet {
             let message = "`metadata` cannot be used with `follow` for text files, because a \

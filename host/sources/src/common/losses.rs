@@ -35,8 +35,7 @@ pub(crate) fn edited(code: Code, position: &FilePosition, records: u64) -> Sourc
     let message = format!(
         "{} was overwritten, and has changed within the records that Weir has delivered \
          ({records}). Undo that change, and correct only later records. Or start over with `weir \
-         reset`. If it is a new file, add the split id to `abandon`: Weir then skips the rest of \
-         the old file, and reads the new file from its beginning",
+         reset`",
         position.path
     );
     SourceError::stop(code, message)
@@ -48,7 +47,7 @@ pub(crate) fn edited_in_place(position: &FilePosition, records: u64) -> SourceEr
     let message = format!(
         "{} has changed within the records that Weir has delivered ({records}), and the sinks \
          keep their old values. Undo that change, and correct only later records. Or start over \
-         with `weir reset`. To continue anyway, add the split id to `abandon`",
+         with `weir reset`",
         position.path
     );
     SourceError::stop(codes::CHANGED, message)

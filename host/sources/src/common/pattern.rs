@@ -184,6 +184,22 @@ pub(crate) fn only_name(part: &str) -> Option<String> {
     is_one.then(|| replaced(String::from))
 }
 
+/// The most digits of a number that [`natural_key`] compares by its value.
+const DIGITS_COMPARED: usize = 20;
+
+/// A sort key that compares the numbers in names by their values, so that `day-9` comes before
+/// `day-10`.
+pub(crate) fn natural_key(name: &[u8]) -> Vec<u8> {
+    let mut key = Vec::with_capacity(name.len());
+    for run in name.chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit()) {
+        if run.first().is_some_and(u8::is_ascii_digit) {
+            key.resize(key.len() + DIGITS_COMPARED.saturating_sub(run.len()), b'0');
+        }
+        key.extend_from_slice(run);
+    }
+    key
+}
+
 fn is_folder(entry: &DirEntry) -> bool {
     entry
         .file_type()

@@ -1,7 +1,6 @@
 //! The paths that `path` and `exclude` select.
 
 use std::path::Path;
-use std::sync::Once;
 
 use glob::Pattern;
 use weir_records::source::SourceError;
@@ -32,7 +31,6 @@ const KNOWN_MARKERS: [&str; 12] = [
 
 #[derive(Debug)]
 pub(crate) struct FileSelection {
-    has_warned: Once,
     pub(crate) patterns: Vec<FilePattern>,
     pub(crate) excluded: Vec<FilePattern>,
 }
@@ -70,11 +68,7 @@ impl FileSelection {
         let excluded = excluded
             .map(|pattern| absolute(pattern, if anywhere(&pattern) { "/**" } else { &base }))
             .collect::<Result<_, _>>()?;
-        Ok(Self {
-            has_warned: Once::new(),
-            patterns,
-            excluded,
-        })
+        Ok(Self { patterns, excluded })
     }
 
     pub(crate) fn list(&self) -> PatternMatches {
@@ -112,9 +106,9 @@ impl FileSelection {
 
     /// Like `takes`, for a path in a listing. Warns once if a name that may well hold records is
     /// skipped only because it begins with `_`.
-    pub(crate) fn takes_listed(&self, path: &Path) -> bool {
+    pub(crate) fn takes_listed(&self, path: &Path) -> Result<bool, SourceError> {
         if self.takes(path) {
-            return true;
+            return Ok(true);
         }
         let is_explained = path.iter().map(|name| name.to_string_lossy()).any(|name| {
             let is_marker = name.starts_with('.')
@@ -130,13 +124,15 @@ impl FileSelection {
             && self.patterns.iter().any(|pattern| pattern.names(path))
             && !self.excludes(path)
         {
-            self.has_warned.call_once(|| {
-                tracing::warn!(first = %path.display(), "files and folders whose names begin \
-                    with `_` are skipped. To read them, use a pattern that has the `_`, such as \
-                    `_*`. To turn off this warning, list them under `exclude`");
-            });
+            let message = format!(
+                "{} has a name that begins with `_`, like the files that hold no records. To read \
+                 such files, use a pattern that has the `_`, such as `_*`. To skip them, list them \
+                 under `exclude`",
+                path.display()
+            );
+            return Err(SourceError::stop(codes::SKIPPED_FILE, message));
         }
-        false
+        Ok(false)
     }
 
     /// Whether a pattern goes into folders of any depth.

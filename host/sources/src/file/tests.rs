@@ -205,9 +205,30 @@ impl Folder {
         }
     }
 
+    /// Reads into a question, and answers it.
+    async fn answer(&mut self, choice: &str) -> SourceError {
+        let error = self.refused().await;
+        answer(&mut self.config, &error, choice);
+        error
+    }
+
     fn decide(&mut self, run: &Run) {
         self.known = run.positions.clone();
     }
+}
+
+/// Adds an operator's answer to the question of an error.
+fn answer(config: &mut FileSourceConfig, error: &SourceError, choice: &str) {
+    let question = error.question.as_ref().expect(&error.message);
+    assert!(question.offers(choice), "{question:?}");
+    let old = &config.answers;
+    let earlier = old
+        .endings_after("")
+        .map(|event| (event, old.choice(event).unwrap()));
+    let all = earlier.chain(question.events.iter().map(|event| (event.as_str(), choice)));
+    config.answers = all
+        .map(|(event, choice)| (event.to_owned(), choice.to_owned()))
+        .collect();
 }
 
 impl Run {

@@ -16,6 +16,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use weir_kafka::{Address, Login, is_topic_name};
 use weir_protocol::Hash;
+use weir_protocol::question::AnsweredEvents;
 use weir_records::source::SourceError;
 use weir_records::{Format, Input};
 
@@ -35,6 +36,7 @@ const LONGEST_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Reads committed records from Kafka topics. See docs/reference/kafka-source.md.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("x-weir-removed" = crate::kind::removed_options()))]
 pub struct KafkaSourceConfig {
     /// The bootstrap brokers, each as `host:port`. Weir discovers the other brokers from them.
     #[schemars(length(min = 1), extend("examples" = [["kafka1:9092"]]))]
@@ -103,14 +105,15 @@ pub struct KafkaSourceConfig {
     #[serde(default)]
     pub(super) key_format: KeyFormat,
     /// With `changes: debezium`: whether to add fields to the row that appear only in the record
-    /// key, such as the name of a shard. If this option is not set, Weir leaves such fields out and
-    /// logs a warning. With `false`, Weir leaves them out without a warning.
+    /// key, such as the name of a shard. If this option is not set, such a field stops the pipeline
+    /// with a question. With `false`, Weir leaves them out.
     #[serde(default, skip_serializing)]
     #[schemars(with = "bool")]
     pub(super) whole_key: Option<bool>,
     /// With `changes`: what Weir does if an update contains Debezium's placeholder instead of a
     /// large value that has not changed. `stop`: the pipeline stops. `omit`: Weir leaves that field
-    /// out of the row, so a sink with `missing_fields: default` keeps the stored value.
+    /// out of the row, so a sink with `missing_fields: default` keeps the stored value. `reject`:
+    /// the update becomes a dead letter.
     #[serde(default)]
     pub(super) unchanged: Unchanged,
     /// With `changes`: the fields to remove from each row, so that they do not reach the sinks.
@@ -147,7 +150,7 @@ pub struct KafkaSourceConfig {
     /// A consumer group to which Weir commits the offsets of completed checkpoints, so that
     /// monitoring tools can show consumer lag. Weir does not start reading at these offsets, unless
     /// you also set `start: { group: NAME }`. If the group already has offsets from Weir, a
-    /// pipeline that is new to its ledger runs only if you set `start`.
+    /// pipeline that is new to its ledger stops with a question.
     #[serde(default, skip_serializing)]
     #[schemars(with = "String", length(min = 1))]
     pub(super) group: Option<String>,
@@ -182,14 +185,19 @@ pub struct KafkaSourceConfig {
     /// restarts from its last completed checkpoint.
     #[serde(default = "seconds::<15>")]
     pub(super) timeout: Time,
-    /// The data losses that you accept, so that the pipeline can continue. If records are lost
-    /// before Weir has delivered them, for example through retention, the pipeline stops, and the
-    /// error message shows the entry to copy here. Each entry covers only that one loss. A pattern
-    /// such as `day-*` covers the deletion of every matching topic that Weir has read to its last
-    /// known end.
+    /// The topics that you delete regularly, as patterns such as `day-*`. The pipeline continues
+    /// without such a topic if Weir has read it to its last known end. For any other deleted topic,
+    /// the pipeline stops with a question.
     #[serde(default)]
-    #[schemars(extend("examples" = [["orders/3@1200"]]))]
-    pub(super) abandon: Vec<String>,
+    #[schemars(extend("examples" = [["day-*"]]))]
+    pub(super) may_vanish: Vec<String>,
+    /// An operator's answers to the source's questions. They are absent in a preview, such as `weir
+    /// test`, where nobody can answer.
+    #[serde(skip)]
+    pub answers: Option<AnsweredEvents>,
+    /// Whether a sink keeps the last record of each key, and has no version to tell which that is.
+    #[serde(skip)]
+    pub(crate) needs_order: bool,
     /// The pipeline's Kafka sinks.
     #[serde(skip)]
     pub(super) outputs: Vec<Output>,
@@ -300,9 +308,16 @@ impl KafkaSourceConfig {
         }
     }
 
-    /// Whether a pattern in `abandon` matches a topic. The other entries have an `@` or a `:`, which no name has.
+    /// Whether an operator has answered the question about an event.
+    pub(super) fn is_answered(&self, event: &str) -> bool {
+        self.answers
+            .as_ref()
+            .is_some_and(|answers| answers.covers(event))
+    }
+
+    /// Whether a pattern in `may_vanish` matches a topic.
     pub(super) fn deletes_by_routine(&self, topic: &str) -> bool {
-        self.abandon
+        self.may_vanish
             .iter()
             .any(|entry| glob::Pattern::new(entry).is_ok_and(|pattern| pattern.matches(topic)))
     }
@@ -338,6 +353,19 @@ impl KafkaSourceConfig {
             ValueFormat::Json | ValueFormat::Registry | ValueFormat::ConnectJson => Format::Json,
             ValueFormat::Csv => Format::Csv,
         }
+    }
+
+    /// Whether the login would send a secret without encryption to a broker on another machine.
+    pub fn exposes_secret(&self) -> bool {
+        let is_local = |broker: &String| {
+            let host = broker
+                .rsplit_once(':')
+                .map_or(broker.as_str(), |(host, _)| host);
+            let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
+            host == "localhost" || address.is_ok_and(|address| address.is_loopback())
+        };
+        let needs_tls = |login: &Login| login.warnings(self.tls).len() > login.warnings(true).len();
+        self.sasl.as_ref().is_some_and(needs_tls) && !self.brokers.iter().all(is_local)
     }
 
     pub(super) fn risky_settings(&self) -> Vec<String> {

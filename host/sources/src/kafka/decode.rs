@@ -57,7 +57,7 @@ pub(crate) struct Decoder {
     pub(super) databases: tables::Databases,
     /// Whether a batch may hold records of several schemas.
     pub(super) mixes_schemas: AtomicBool,
-    traps: traps::Traps,
+    pub(super) traps: traps::Traps,
     has_registry: bool,
     has_versions: bool,
     validate: bool,
@@ -80,7 +80,7 @@ impl Decoder {
             has_versions: config.metadata.version.is_some(),
             validate: config.validate,
             strips_prefix,
-            traps: traps::Traps::default(),
+            traps: traps::Traps::new(config),
             describes: Default::default(),
             snapshots: Default::default(),
             databases: Default::default(),
@@ -125,12 +125,12 @@ impl Decoder {
         out: &mut Vec<u8>,
     ) -> Result<(), Problem> {
         out.clear();
-        let add = if self.is_json {
-            Fields::add_to_json
+        let added = if self.is_json {
+            self.fields.add_to_json(value, origin, &self.traps, out)
         } else {
-            Fields::add_to_csv
+            self.fields.add_to_csv(value, origin, out)
         };
-        add(&self.fields, value, origin, out).map_err(|what| (super::codes::NO_METADATA, what))
+        added.map_err(|what| (super::codes::NO_METADATA, what))
     }
 
     pub(super) fn without_prefix<'a>(&self, value: &'a [u8]) -> Result<&'a [u8], Problem> {

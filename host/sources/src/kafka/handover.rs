@@ -11,7 +11,7 @@ use super::KafkaSource;
 use super::brokers::Brokers;
 use super::config::KafkaSourceConfig;
 use super::partitions::losses;
-use super::position::{KafkaPosition, UNKNOWN_EPOCH, entry_for_place};
+use super::position::{KafkaPosition, UNKNOWN_EPOCH};
 
 /// Where a source would go on.
 #[derive(Debug)]
@@ -88,10 +88,17 @@ impl KafkaSourceConfig {
                 .into_iter()
                 .filter(|(split, ..)| needs_records(split))
             {
-                if !self.abandon.contains(&entry_for_place(&place)) {
+                let Some(next) = losses::accepted_next(self, &place) else {
                     return Err(losses::error(shared, &split, &place, loss).await);
+                };
+                place.jump_to(next);
+                // Kafka may have deleted more records since the answer.
+                while place.offset < loss.next && loss.code == super::codes::RECORDS_GONE {
+                    match losses::accepted_next(self, &place) {
+                        Some(next) => place.jump_to(next),
+                        None => return Err(losses::error(shared, &split, &place, loss).await),
+                    }
                 }
-                place.jump_to(loss.next);
                 places.insert(split, place);
             }
         }

@@ -1,7 +1,7 @@
 //! Which partitions there are, and how far each is read. No module here knows a record.
 //!
 //! `state` holds that, and `refresh` keeps it up to date, with `topics`, `start`, `end`,
-//! `waiting` and `open_transaction`. `marks` are facts about topics in the ledger. `losses` handles `abandon`,
+//! `waiting` and `open_transaction`. `marks` are facts about topics in the ledger. `losses` asks about lost records,
 //! and `group` consumer groups.
 
 mod end;

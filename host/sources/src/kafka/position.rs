@@ -164,12 +164,11 @@ pub(super) fn json(value: &impl Serialize) -> Position {
     Position(serde_json::to_vec(value).unwrap_or_default().into())
 }
 
-/// The entry of `abandon` that accepts a loss at this place.
-pub(super) fn entry_for_place(place: &KafkaPosition) -> String {
-    format!(
-        "{}/{}@{}",
-        place.partition.topic,
-        place.partition.index,
-        place.number()
-    )
+impl KafkaPosition {
+    /// Names this place in the [event](weir_protocol::question) of a question. Record numbers never
+    /// repeat in a topic, but offsets can.
+    pub(super) fn in_event(&self) -> String {
+        let Partition { topic, id, index } = &self.partition;
+        format!("{topic}@{id}/{index}, record {}", self.number())
+    }
 }

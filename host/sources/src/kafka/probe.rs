@@ -12,7 +12,7 @@ use weir_records::source::SourceError;
 use super::brokers::Client;
 use super::config::start::Origin;
 use super::config::{SchemaPrefix, unchecked};
-use super::decode::halt::entry_for_schema;
+use super::decode::halt::schema_event;
 use super::decode::registry::{Frames, Registry, Wanted};
 use super::partitions::{Shared, group, topics};
 
@@ -66,7 +66,7 @@ pub(super) async fn probe(
             ));
         }
         ids.extend(
-            id.filter(|id| !shared.config.abandon.contains(&entry_for_schema(*id)))
+            id.filter(|id| !shared.config.is_answered(&schema_event(*id)))
                 .map(|id| Wanted {
                     id,
                     topic: Some(name),

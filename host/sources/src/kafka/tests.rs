@@ -51,12 +51,18 @@ struct Run {
     undecodable: Vec<Undecodable>,
 }
 
+/// The key `answered` lists the events that an operator has accepted.
 fn config(cluster: &Cluster, mut keys: Value) -> KafkaSourceConfig {
     keys["brokers"] = json!(cluster.addresses);
     if keys.get("pattern").is_none() {
         keys["topics"] = json!(["t"]);
     }
-    serde_json::from_value(keys).unwrap()
+    let answered = keys.as_object_mut().unwrap().remove("answered");
+    let answered = answered.map(|events| serde_json::from_value::<Vec<String>>(events).unwrap());
+    let mut config: KafkaSourceConfig = serde_json::from_value(keys).unwrap();
+    config.answers =
+        answered.map(|all| all.into_iter().map(|it| (it, "skip".to_owned())).collect());
+    config
 }
 
 /// One broker, and the topic `t`.
@@ -69,16 +75,9 @@ fn cluster_with(partitions: &[&[&str]]) -> Cluster {
     cluster
 }
 
-/// The entries that an error asks for.
-fn entries(error: &SourceError) -> Value {
-    serde_json::from_str(
-        error
-            .message
-            .split('`')
-            .find_map(|quoted| quoted.strip_prefix("abandon: "))
-            .unwrap(),
-    )
-    .unwrap()
+/// The events that an error asks about.
+fn events(error: &SourceError) -> Value {
+    json!(error.question.as_ref().unwrap().events)
 }
 
 impl Run {

@@ -137,19 +137,23 @@ impl ObjectStore for BucketStore {
     fn list(&self) -> Result<Vec<ObjectEntry>, SourceError> {
         let mut entries = Vec::new();
         let mut tables = TableFormats::new();
+        let mut unclear = Ok(());
         let listed = self.client.each_page(self.prefix(), |token| {
             let page = self
                 .client
                 .run(&self.transport, Call::list_details(self.prefix(), token))?;
             for object in page.objects {
                 note_table(&object.name, &mut tables);
-                if as_path(&object.name).is_some_and(|path| self.selection.takes_listed(&path)) {
-                    entries.push(self.entry(object));
+                match as_path(&object.name).map(|path| self.selection.takes_listed(&path)) {
+                    Some(Ok(true)) => entries.push(self.entry(object)),
+                    Some(Err(error)) if unclear.is_ok() => unclear = Err(error),
+                    _ => {}
                 }
             }
             Ok(page.next)
         });
         listed.map_err(failed)?;
+        unclear?;
         let outer = match self.outer_tables.get() {
             Some(known) => known,
             None => self
@@ -260,6 +264,7 @@ fn failed(error: weir_s3::Error) -> SourceError {
         },
         message: error.message,
         retry,
+        question: None,
     }
 }
 

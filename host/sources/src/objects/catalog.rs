@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use weir_protocol::question::Question;
 use weir_protocol::{Positions, SplitId};
 use weir_records::source::SourceError;
 
@@ -13,7 +14,9 @@ use super::position::{ObjectPosition, ObjectSplit, PositionSummary, hash};
 use crate::codes;
 use crate::common::config::{FileFormat, FileSourceConfig, Replaced};
 use crate::common::errors::stop;
-use crate::store::{ObjectEntry, gone};
+use crate::common::pattern::natural_key;
+use crate::common::questions::{READ, about_replacement, ask_together};
+use crate::store::{ObjectEntry, gone, loss_event};
 use crate::tasks::blocking;
 
 /// The maximum number of unread objects whose names the scan state stores.
@@ -62,7 +65,7 @@ pub(super) struct ObjectCatalog {
     summaries: BTreeMap<ObjectSplit, PositionSummary>,
     unfinished: BTreeMap<u128, UnfinishedObject>,
     /// The positions that replace decided ones, until a decision stores them. Each is either in an
-    /// object's new content, or at the end of an abandoned object.
+    /// object's new content, or at the end of an object that has vanished.
     renewed: BTreeMap<ObjectSplit, ObjectPosition>,
     /// The hashes of name and tag of each content that `replaced: ignore` skips.
     ignored: BTreeSet<(u128, u128)>,
@@ -225,20 +228,33 @@ impl ObjectCatalog {
     /// Compares a listing with the known positions, and returns the splits that are not finished.
     pub(super) async fn compare(
         &mut self,
-        listing: Vec<ObjectEntry>,
+        mut listing: Vec<ObjectEntry>,
         known: &Positions,
         context: &ReaderContext,
     ) -> Result<Vec<SplitId>, SourceError> {
+        if self.config.ordered {
+            listing.sort_by_cached_key(|entry| natural_key(entry.name.as_bytes()));
+        }
         if !self.has_compared() {
             self.refuse_vanished(&listing, known, context)?;
-            self.warn_of_move(&listing, context);
+            self.refuse_move(&listing, context)?;
         }
         let mut splits = Vec::new();
+        let mut unanswered = Vec::new();
         for entry in listing {
             let name = hash(&entry.name);
-            if !self.unfinished.contains_key(&name)
-                && let Some(edition) = self.edition_to_read(&entry, name, context).await?
-            {
+            let edition = match self.unfinished.contains_key(&name) {
+                true => Ok(None),
+                false => self.edition_to_read(&entry, name, context).await,
+            };
+            let edition = match edition {
+                Err(error) if error.code == codes::REPLACED => {
+                    unanswered.push(error);
+                    continue;
+                }
+                edition => edition?,
+            };
+            if let Some(edition) = edition {
                 self.unfinished.insert(
                     name,
                     UnfinishedObject {
@@ -266,25 +282,38 @@ impl ObjectCatalog {
                 splits.push(object_split.id()?);
             }
         }
+        ask_together(unanswered)?;
         self.seen_earlier = None;
         self.count_unread();
         Ok(splits)
     }
 
-    /// Warns if the source now selects other names than before, and knows none of them. After a
+    /// Asks if the source now selects other names than before, and knows none of them. After a
     /// move to another bucket, it would deliver all records again.
-    fn warn_of_move(&self, listing: &[ObjectEntry], context: &ReaderContext) {
+    fn refuse_move(
+        &self,
+        listing: &[ObjectEntry],
+        context: &ReaderContext,
+    ) -> Result<(), SourceError> {
         let is_new = |entry: &ObjectEntry| self.newest(hash(&entry.name)).is_empty();
         if let Some(earlier) = &self.example
             && let Some(first) = listing.first()
             && !context.store.selects(earlier)
             && listing.iter().all(is_new)
+            && let event = format!("move from {earlier} to {}", context.store.pattern())
+            && !self.config.answers.covers(&event)
         {
-            tracing::warn!(%earlier, now = %first.name, "this pipeline has read objects from \
-                another place before. Weir knows objects by their full names, so it reads all of \
-                these as new ones. If they are copies, their records are delivered twice; skip \
-                them with `exclude`");
+            let message = format!(
+                "this pipeline has read objects from another place before, such as {earlier}. \
+                 Weir knows objects by their full names, so {} and all others are new to it. Skip \
+                 the copies among them with `exclude`",
+                first.name
+            );
+            let effect = "Weir reads all selected objects. The records of copies are duplicated.";
+            let question = Question::about([event]).choice(READ, effect);
+            return Err(SourceError::stop(codes::REPLACED, message).asking(question));
         }
+        Ok(())
     }
 
     /// The splits and positions of the last content that was read under the name with this hash.
@@ -300,7 +329,7 @@ impl ObjectCatalog {
     }
 
     /// Fails if an object with unread records has vanished since an earlier generation, unless
-    /// `abandon` lists it. If an object vanishes during this generation, its reader fails instead.
+    /// that loss is accepted. If an object vanishes during this generation, its reader fails instead.
     fn refuse_vanished(
         &mut self,
         listing: &[ObjectEntry],
@@ -324,16 +353,17 @@ impl ObjectCatalog {
                 .filter(|name| !listed.contains(name) && context.store.selects(name))
                 .cloned(),
         );
+        let mut unanswered = Vec::new();
         for name in missing {
             let summaries = self.newest(hash(&name));
             if is_finished(&summaries) {
                 continue;
             }
-            if !self.config.abandon.contains(&name) {
-                return Err(gone(&name));
+            if !self.config.may_vanish(&name) && !self.config.answers.covers(&loss_event(&name)) {
+                unanswered.push(gone(&name));
+                continue;
             }
-            tracing::warn!(object = %name, "the unread records of this object are skipped, as \
-                configured in `abandon`");
+            tracing::info!(object = %name, "continuing after the accepted loss of an object");
             let Some((first, position)) = positions
                 .iter()
                 .find(|(_, position)| position.object == name)
@@ -357,7 +387,7 @@ impl ObjectCatalog {
                 );
             }
         }
-        Ok(())
+        ask_together(unanswered)
     }
 
     /// Decides whether a listed object continues its last edition or starts a new one, and returns
@@ -473,11 +503,22 @@ impl ObjectCatalog {
             "{} was replaced after Weir had delivered records of it ({records})",
             entry.name
         );
+        let event = format!(
+            "replacement of edition {} of {} by {}",
+            last.number, entry.name, entry.tag
+        );
+        let replaced = match self.config.answers.choice(&event) {
+            Some(READ) => Replaced::Read,
+            Some(_) => Replaced::Ignore,
+            None => replaced,
+        };
         match replaced {
-            Replaced::Stop if records > 0 => Err(stop(codes::REPLACED, what)),
+            Replaced::Stop if records > 0 => {
+                Err(stop(codes::REPLACED, what).asking(about_replacement(event)))
+            }
             Replaced::Ignore if records > 0 => {
                 self.ignored.insert((hash(&entry.name), hash(&entry.tag)));
-                tracing::warn!("{what}; the new content is ignored, as configured in `replaced`");
+                tracing::info!("{what}; the new content is ignored");
                 Ok(None)
             }
             _ => {

@@ -117,9 +117,6 @@ impl JsonSchema for S3SourceConfig {
                 `false`, the pipeline ends after it has read the existing objects." },
             "poll": { "description": "With `follow: true`: how long Weir waits between two \
                 listings of the bucket.", "default": POLL },
-            "abandon": { "description": "The URLs of deleted objects whose unread records you \
-                accept as lost. If an object disappears before Weir has delivered all of it, the \
-                pipeline stops until you restore the object or list it here." },
         });
         for (name, key) in keys
             .iter_mut()
@@ -134,6 +131,6 @@ impl JsonSchema for S3SourceConfig {
             );
         }
         let description = "Reads the objects that match a pattern, in name order.";
-        schemars::json_schema!({ "description": description, "type": "object", "properties": keys, "required": ["url", "credentials"], "additionalProperties": false })
+        schemars::json_schema!({ "description": description, "type": "object", "properties": keys, "required": ["url", "credentials"], "additionalProperties": false, "x-weir-removed": crate::kind::removed_options() })
     }
 }

@@ -16,9 +16,19 @@ pub(super) struct ReaderContext {
     pub(super) has_schemas: Arc<AtomicBool>,
     pub(super) warned: Arc<Mutex<BTreeSet<String>>>,
     pub(super) first_separator: FirstSeparator,
+    /// Whether the readers read records again that a checkpoint covers.
+    pub(super) is_replay: bool,
 }
 
 impl ReaderContext {
+    /// The context for reading delivered records again.
+    pub(super) fn replaying(&self) -> Self {
+        Self {
+            is_replay: true,
+            ..self.clone()
+        }
+    }
+
     pub(super) fn warn_once(&self, warning: String) {
         if lock(&self.warned).insert(warning.clone()) {
             tracing::warn!("{warning}");

@@ -69,11 +69,10 @@ impl ObjectStore for FolderStore {
         let mut entries = Vec::new();
         let mut seen = BTreeSet::new();
         let mut by_inode: BTreeMap<(u64, u64), Vec<(&Path, String)>> = BTreeMap::new();
-        for path in listed
-            .paths
-            .keys()
-            .filter(|path| self.selection.takes_listed(path))
-        {
+        for path in listed.paths.keys() {
+            if !self.selection.takes_listed(path)? {
+                continue;
+            }
             match disk::metadata(path) {
                 Ok(found) if found.is_file() => {
                     tables::refuse_local(path, &tables::LOGS, &mut seen)?;

@@ -45,6 +45,7 @@ impl ReaderContext {
                 .and_then(|contents| header::first(&contents, stored.name(), config, false))
             {
                 Ok(Some(found)) => {
+                    header::refuse_record(&found.names, config, stored.name())?;
                     if let Some(warning) = header::warning(&found.names, config) {
                         self.warn_once(format!("{}: {warning}", stored.entry.name));
                     }
@@ -141,6 +142,7 @@ impl ReaderContext {
         let warnings = Box::new(ObjectProgress {
             split,
             warned: self.warned.clone(),
+            is_replay: self.is_replay,
         });
         let offset = position.cursor.offset;
         let contents = if offset == 0 {
@@ -179,6 +181,7 @@ impl ReaderContext {
         let mut positions = Vec::new();
         for (object_split, summary) in summaries {
             let mut reader = self
+                .replaying()
                 .open(*object_split, ObjectPosition::default().within(entry))
                 .await?;
             reader.advance_to(summary.record).await?;
@@ -196,11 +199,16 @@ impl ReaderContext {
 }
 
 struct ObjectProgress {
+    is_replay: bool,
     split: SplitId,
     warned: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl ReadProgress for ObjectProgress {
+    fn is_replay(&self) -> bool {
+        self.is_replay
+    }
+
     fn split(&self) -> &SplitId {
         &self.split
     }

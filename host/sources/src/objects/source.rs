@@ -68,6 +68,7 @@ impl ObjectSource {
             has_schemas: Arc::default(),
             warned: Arc::default(),
             first_separator,
+            is_replay: false,
         };
         Self {
             context,
@@ -291,9 +292,16 @@ impl Source for ObjectSource {
             .map(|position| ObjectPosition::decode(split, position))
             .transpose()?;
         let position = self.catalog().start(split, from)?;
-        Ok(Box::new(
-            self.context.open(ObjectSplit::of(split)?, position).await?,
-        ))
+        let may_vanish = self.context.settings.config.may_vanish(&position.object);
+        match self.context.open(ObjectSplit::of(split)?, position).await {
+            Ok(reader) => Ok(Box::new(reader)),
+            // The listing of the next generation skips the object.
+            Err(error) if may_vanish && error.code == codes::OBJECT_GONE => Err(SourceError {
+                retry: true,
+                ..error
+            }),
+            Err(error) => Err(error),
+        }
     }
 
     /// Reads a slice again from the object's current content, which may have been uploaded again.
@@ -309,7 +317,12 @@ impl Source for ObjectSource {
             .transpose()?;
         let object_split = ObjectSplit::of(&slice.split)?;
         let position = from.unwrap_or_default().within(&entry);
-        Ok(Box::new(self.context.open(object_split, position).await?))
+        Ok(Box::new(
+            self.context
+                .replaying()
+                .open(object_split, position)
+                .await?,
+        ))
     }
 
     async fn changed(&self) -> Result<(), SourceError> {

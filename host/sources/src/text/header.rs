@@ -181,15 +181,28 @@ pub(crate) fn warning(names: &[String], config: &FileSourceConfig) -> Option<Str
              title, skip it with `skip_lines`"
         ));
     }
+    None
+}
+
+/// Fails if the first row of the file at `path` is taken for its header, but looks like a record.
+pub(crate) fn refuse_record(
+    names: &[String],
+    config: &FileSourceConfig,
+    path: &Path,
+) -> Result<(), SourceError> {
     let is_number = |name: &String| {
         name.parse::<f64>().is_ok() && name.contains(|letter: char| letter.is_ascii_digit())
     };
-    (config.header && names.first().is_some_and(is_number)).then(|| {
-        format!(
-            "the header is `{}`. If that is a record, write `header: false`",
-            show(names, config)
-        )
-    })
+    if !config.doubts_header || !names.first().is_some_and(is_number) {
+        return Ok(());
+    }
+    let message = format!(
+        "the first row of {} is `{}`. If that is a record, write `header: false`. If it is the \
+         header, write `header: true`",
+        path.display(),
+        show(names, config)
+    );
+    Err(SourceError::stop(codes::CSV_HEADER, message))
 }
 
 /// Formats the names as a row, for a message.

@@ -1,6 +1,7 @@
 //! The trait through which a reader of text reports to its source, and asks about its file.
 
 use weir_protocol::SplitId;
+use weir_records::source::SourceError;
 
 use crate::common::identity::ByteRange;
 use crate::common::position::FilePosition;
@@ -12,6 +13,15 @@ pub(crate) trait ReadProgress: Send + Sync {
 
     /// Returns true only the first time for each key, so that a warning is logged once.
     fn first_time(&self, key: String) -> bool;
+
+    /// Whether the reader reads records again that a checkpoint covers. It must then find the same
+    /// records, so it does not stop at a suspicion.
+    fn is_replay(&self) -> bool;
+
+    /// Adds the question with which an operator can accept a loss of unread data.
+    fn ask_about(&self, loss: SourceError) -> SourceError {
+        loss
+    }
 
     fn range(&self) -> ByteRange {
         ByteRange::WHOLE

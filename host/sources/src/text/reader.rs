@@ -182,7 +182,7 @@ impl FileReader {
                 } else {
                     0
                 };
-                let batch = self.hand_out(self.cutter.held_rows(held, &limits));
+                let batch = self.hand_out(self.cutter.held_rows(held, &limits))?;
                 return Ok(batch.map_or_else(|| self.end(), Read::Batch));
             }
             if starved && self.at_bound() {
@@ -218,7 +218,7 @@ impl FileReader {
                     }
                     NextItem::Records(cut) => {
                         starved = cut.taken == 0;
-                        if let Some(batch) = self.hand_out(cut) {
+                        if let Some(batch) = self.hand_out(cut)? {
                             self.fetch_ahead(&limits);
                             return Ok(Read::Batch(batch));
                         }
@@ -306,23 +306,11 @@ impl FileReader {
         {
             LateEnd::Here(length) => length,
             LateEnd::Open => return Ok(false),
-            LateEnd::Other if self.settings.config.abandons(self.tracker.split()) => {
-                tracing::warn!(file = %self.position.path, split = %self.tracker.split(), byte = self.position.cursor.offset, "the rest of a line is skipped, as configured in `abandon`");
-                self.position.cursor.unterminated = false;
-                self.position.cursor.in_oversized_record = true;
-                return Ok(true);
-            }
-            // The line was accepted after an idle time, because of `complete_after` or the JSON
-            // format.
-            LateEnd::Other if self.grows => {
-                let file = &self.position.path;
-                let byte = self.position.cursor.offset;
-                let split = self.tracker.split();
-                tracing::warn!(%file, byte, %split, "a line grew after Weir had accepted it as complete; the new part is read as a separate line");
+            LateEnd::Other => {
+                self.position.cursor.in_oversized_record = self.skips_rest_of_line()?;
                 self.position.cursor.unterminated = false;
                 return Ok(true);
             }
-            LateEnd::Other => return Err(explain::line_continued(&self.position)),
         };
         self.position.cursor.unterminated = false;
         self.take(length, 1, Records::default());
@@ -465,17 +453,17 @@ impl FileReader {
     }
 
     /// Consumes a cut, and returns a batch if the cut has records.
-    fn hand_out(&mut self, cut: Cut) -> Option<Batch> {
+    fn hand_out(&mut self, cut: Cut) -> Result<Option<Batch>, SourceError> {
         let bytes = self.take(cut.taken, cut.lines, cut.records);
         if cut.taken > 0 || cut.count > 0 {
             self.position.cursor.unterminated = cut.unterminated;
             self.position.cursor.held_rows = cut.held;
         }
         if cut.count == 0 {
-            return None;
+            return Ok(None);
         }
         if cut.lines > cut.count.into() {
-            self.warn_of_joined_rows(&bytes, cut.ends.as_deref().unwrap_or_default());
+            self.refuse_joined_rows(&bytes, cut.ends.as_deref().unwrap_or_default())?;
         }
         let first = self.position.cursor.record;
         self.position.cursor.record += u64::from(cut.count);
@@ -488,10 +476,10 @@ impl FileReader {
             bytes,
             cut.ends.map(Arc::from),
         );
-        Some(Batch {
+        Ok(Some(Batch {
             header: self.settings.own_header(),
             ..batch
-        })
+        }))
     }
 
     /// Consumes bytes and advances the position.
@@ -649,7 +637,11 @@ impl SplitReader for FileReader {
             longest,
             ends: limits.ends,
         };
-        self.read_members(limits).await
+        let read = self.read_members(limits).await;
+        read.map_err(|error| match error.code {
+            codes::TRUNCATED | codes::LOST_FILE => self.tracker.ask_about(error),
+            _ => error,
+        })
     }
 
     fn position(&self) -> Position {

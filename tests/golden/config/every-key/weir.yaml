@@ -5,7 +5,7 @@ plugins: ./plugins
 pipelines:
   orders:
     source:
-      file: { path: "data/orders-*.jsonl", format: json, follow: true, validate: true, max_record_bytes: 2MiB, poll: 500ms, abandon: ["file:1"] }
+      file: { path: "data/orders-*.jsonl", format: json, follow: true, validate: true, max_record_bytes: 2MiB, poll: 500ms, may_vanish: ["*-debug.jsonl"] }
     lanes: 2
     checkpoint: { interval: 10s, records: 500_000, bytes: 256MiB }
     delivery: exactly-once
@@ -39,7 +39,7 @@ pipelines:
       - format: json
       - window: { every: 1mo, zone: Asia/Shanghai, before_end: close, at_end: keep, by: [product], rows: { orders: count, items: sum quantity }, wait: 5s, silence: 2m, late: too_late }
       - format: { to: csv, columns: [window_start, product, orders] }
-    state: { folder: ./out, memory: 64MiB, abandon: e12-g3-5f0c9a1be2d47788.state }
+    state: { folder: ./out, memory: 64MiB }
     tests: [{ name: no time, input: { product: drill }, output: [], rejected: 1 }]
     sinks:
       rows: { plugin: file, config: { directory: /out, prefix: rows }, grant: { folders: { /out: ./out } } }

@@ -126,19 +126,15 @@ fn a_replaced_host_that_wakes_in_its_cleaning_leaves_the_chain_to_its_successor(
 }
 
 #[test]
-fn an_abandoned_base_does_not_give_up_the_changes_of_later_epochs() {
+fn a_state_that_is_back_is_not_discarded_despite_the_answer() {
     play(async |rig| {
         with_a_base(rig).await;
         let base = rig.state_file();
         change(rig, 1).await;
         rig.stop().await;
-        rig.window().abandon = Some(base.clone());
         let contents = rig.world.folder.borrow_mut().files.remove(&base).unwrap();
-        assert!(
-            rig.fails_with(STATE_GONE)
-                .await
-                .contains(&format!("abandon: {}", rig.state_file()))
-        );
+        rig.fails_with(STATE_GONE).await;
+        rig.answer("discard");
         rig.world.folder.borrow_mut().files.insert(base, contents);
         rig.start().await;
         ends_with(rig, 1).await;

@@ -117,13 +117,9 @@ fn windows_in_the_future_can_be_given_up_to_remove_the_window() {
         rig.add("A", "a 9999:00");
         rig.run().await;
         let window = rig.settings.steps.window.take();
-        assert!(
-            rig.fails_with(WINDOW_CHANGED)
-                .await
-                .contains(&rig.state_file())
-        );
+        rig.fails_with(WINDOW_CHANGED).await;
+        rig.answer("discard");
         rig.settings.steps.window = window;
-        rig.window().abandon = Some(rig.state_file());
         rig.close().await;
         rig.settings.steps.window = None;
         rig.run().await;

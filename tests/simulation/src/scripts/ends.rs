@@ -80,7 +80,7 @@ fn a_crash_after_only_one_lane_has_ended_closes_nothing_early() {
 #[test]
 fn runs_from_cron_keep_a_window_until_one_begins_after_its_end() {
     play(async |rig| {
-        (rig.reading.bounded, rig.window().at_end) = (true, Some(AtEnd::Keep));
+        (rig.reading.bounded, rig.window().at_end) = (true, AtEnd::Keep);
         for (second, pace, records) in [(20, 1, "a 9:10, a 10:10"), (55, 6_000, "a 10:50")] {
             (rig.clock_began_ms, rig.reading.pace) = (
                 10 * MINUTE_MS + second * 1_000 - rig.world.now().cast_signed(),

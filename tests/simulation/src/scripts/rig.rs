@@ -275,6 +275,14 @@ impl Rig {
         stop.message
     }
 
+    /// Answers the only open question, as `weir resolve` does.
+    pub(super) fn answer(&self, choice: &str) {
+        assert!(
+            self.world.answer(choice, None),
+            "no question offers {choice}"
+        );
+    }
+
     /// As SIGTERM does.
     pub(super) async fn stop(&mut self) {
         self.running.as_ref().unwrap().host.stopper.ask();

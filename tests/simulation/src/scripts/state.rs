@@ -114,7 +114,7 @@ fn fewer_lanes_keep_the_whole_state_and_leave_no_old_file_behind() {
 }
 
 #[test]
-fn a_lost_state_can_be_abandoned_and_its_windows_give_no_partial_row() {
+fn a_lost_state_can_be_discarded_and_its_windows_give_no_partial_row() {
     play(async |rig| {
         rig.add("A", "a 0:10");
         rig.start().await;
@@ -130,15 +130,11 @@ fn a_lost_state_can_be_abandoned_and_its_windows_give_no_partial_row() {
             .pop();
         assert!(rig.fails_with(STATE_GONE).await.contains("is damaged"));
         rig.world.folder.borrow_mut().files.clear();
-        assert!(
-            rig.fails_with(STATE_GONE)
-                .await
-                .contains(&format!("abandon: {file}"))
-        );
-        rig.window().abandon = Some(file);
+        rig.fails_with(STATE_GONE).await;
+        rig.answer("discard");
         rig.start().await;
         rig.feed("A", "a 0:20, a 1:20, a 2:00").await;
-        // The key stays in the configuration, and gives up nothing more.
+        // The answer stays in the ledger, and gives up nothing more.
         rig.stop().await;
         rig.close().await;
         rig.shows(&[(2, "a", 1)], &["a 0:20", "a 1:20"]);

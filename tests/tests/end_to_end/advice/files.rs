@@ -6,7 +6,7 @@ use std::io::Write as _;
 use flate2::write::GzEncoder;
 use weir_tests::host::says;
 
-use super::{between, stops_with};
+use super::stops_with;
 use crate::end_to_end::job::{JSON, Job, OUT, STOPPED, orders};
 
 fn rows(ids: std::ops::RangeInclusive<u32>) -> String {
@@ -270,18 +270,9 @@ async fn a_file_is_lost() {
     let (job, _) = half_read().await;
     fs::remove_file(job.project.join("in/a")).unwrap();
     job.write("in/b", orders(901..=905));
-    let (log, delivered) = (
-        stops_with(&job, "source-lost-file").await,
-        job.lines("out").join("\n"),
-    );
-    job.edit(
-        "weir.yaml",
-        "format: json",
-        &format!(
-            "abandon: ['{}'], format: json",
-            between(&log, "(split ", ")")
-        ),
-    );
+    stops_with(&job, "source-lost-file").await;
+    let delivered = job.lines("out").join("\n");
+    job.project.answer("skip").await;
     job.delivers(&format!("{delivered}\n{}", orders(901..=905)))
         .await;
 }

@@ -159,7 +159,7 @@ async fn a_replaced_file_stops_until_a_key_says_what_to_do() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_vanished_file_stops_until_it_is_back_or_abandoned() {
+async fn a_vanished_file_stops_until_it_is_back_or_skipped() {
     let (a, b) = (file(1..=45).await, file(46..=60).await);
     for gone in ["in/a", "in/b"] {
         let job = Job::new(PARQUET, OUT, "lanes: 1");
@@ -182,9 +182,8 @@ async fn a_vanished_file_stops_until_it_is_back_or_abandoned() {
             job.write(gone, &b);
             job.delivers(&orders(21..=60)).await;
         } else {
-            job.edit("weir.yaml", "exclude:", "abandon: [in/a], exclude:");
+            job.project.answer("skip").await;
             job.delivers(&orders(46..=60)).await;
-            job.edit("weir.yaml", "abandon: [in/a], ", "");
             job.delivers(&orders(46..=60)).await;
         }
     }

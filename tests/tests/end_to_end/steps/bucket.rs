@@ -75,12 +75,14 @@ async fn a_read_that_fails_never_suggests_giving_up_the_state() {
         assert!(host.kill().await);
         let said = checked + &host.read_log();
         assert!(
-            !said.contains("abandon") && !said.contains("state-gone") && !said.contains(SECRET_KEY),
+            !said.contains("discard") && !said.contains("state-gone") && !said.contains(SECRET_KEY),
             "{said}"
         );
     }
     proxy.fail("GetObject", Fault::Answer(refusal(404, "NoSuchKey")));
-    pipeline.ends(&["run"], 5, &["state-gone", "abandon"]).await;
+    pipeline
+        .ends(&["run"], 5, &["state-gone", "--as discard"])
+        .await;
     proxy.heal();
     pipeline.succeeds(&["run"]).await;
     assert_eq!(pipeline.counts(), ["12:00 1", "12:01 1"]);

@@ -43,19 +43,15 @@ async fn a_file_begins_with_its_format_ledger_pipeline_and_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_state_can_be_abandoned_and_gives_no_partial_row() {
+async fn lost_state_can_be_discarded_and_gives_no_partial_row() {
     let (pipeline, host) = with_an_open_window().await;
     stop(host).await;
     fs::remove_dir_all(pipeline.project.join(STATE)).unwrap();
     pipeline.append("a", orders_at(&["12:01:20", "12:02:10", "12:03:10"]));
-    let message = pipeline.ends(&["run"], 5, &["state-gone"]).await.stderr;
-    let advice = message
-        .split('`')
-        .find(|part| part.starts_with("state: { abandon: e"))
-        .expect(&message);
-    pipeline.edit("time:", &format!("{advice}\n    time:"));
+    pipeline.ends(&["run"], 5, &["state-gone"]).await;
+    pipeline.project.answer("discard").await;
     stop(pipeline.follow_until(2).await).await;
-    // The entry is still there, and must leave the new state alone.
+    // The answer is still there, and must leave the new state alone.
     pipeline.succeeds(&["run"]).await;
     assert_eq!(pipeline.counts(), ["12:00 1", "12:02 1", "12:03 1"]);
     assert_eq!(pipeline.window_status().await["late_records"], 1);

@@ -58,9 +58,9 @@ impl<'a, P: RightToCommit<AfterFailure = P>> CommitRetry<'a, P> {
         })
     }
 
-    /// Skips the pause before the next attempt.
-    pub(crate) fn skip_pause(&mut self) {
-        self.pause = None;
+    /// Skips the pause before the next attempt, and returns its length.
+    pub(crate) fn skip_pause(&mut self) -> Duration {
+        self.pause.take().unwrap_or_default()
     }
 
     /// Makes the next attempt to commit, after the backoff pause. If an operator has resolved the

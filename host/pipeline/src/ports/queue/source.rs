@@ -135,11 +135,8 @@ impl SplitReader for QueueReader {
         if self.fetched.is_empty() && self.next < queue.waiting.end {
             let count = RECORDS_PER_READ.min(queue.waiting.end - self.next);
             let read = store.read(&queue.id, self.next..self.next + count).await;
-            let bodies = read.map_err(|error| SourceError {
-                code: LEDGER_UNAVAILABLE,
-                message: error.to_string(),
-                retry: true,
-            })?;
+            let bodies = read
+                .map_err(|error| SourceError::new(LEDGER_UNAVAILABLE, error.to_string(), true))?;
             self.fetched = Some(bodies)
                 .filter(|bodies| bodies.len() as u64 == count)
                 .ok_or_else(|| self.source.damaged())?

@@ -14,6 +14,8 @@ use weir_protocol::{
 };
 
 use crate::base::clock::Age;
+use crate::base::codes;
+use crate::base::questions::{COMMITTED, about_transaction};
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::commit::{AbortOutcome, CommitOutcome};
@@ -217,7 +219,10 @@ impl Commits {
             Ok(CommitStep::Answered(CommitOutcome::Unknown(transaction))) => {
                 match resolved_as_lost(decisions.state(), &transaction.label) {
                     Some(lost) => self.repair(lost.clone(), decisions.state()),
-                    None => return Ok(Some(Stop::unknown(&transaction))),
+                    None => {
+                        let question = about_transaction(owed(decisions.state(), &transaction)?);
+                        return Ok(Some(Stop::unknown(&transaction).asking(question)));
+                    }
                 }
             }
             Ok(CommitStep::Joint(permits, verdicts)) => {
@@ -372,9 +377,15 @@ impl Commits {
             for permit in unheard_of {
                 context.abort(&permit).await?;
             }
-            Ok(CommitStep::Replaced(Box::new(
-                repair::replace(&context, &lost, cause).await?,
-            )))
+            match repair::replace(&context, &lost, cause).await {
+                Ok(replacement) => Ok(CommitStep::Replaced(Box::new(replacement))),
+                Err(stop) if [codes::RANGE_GONE, codes::RANGE_CHANGED].contains(&stop.code) => {
+                    let mut question = about_transaction(&lost);
+                    question.choices.retain(|choice| choice.name == COMMITTED);
+                    Err(stop.asking(question))
+                }
+                Err(stop) => Err(stop),
+            }
         });
     }
 

@@ -68,7 +68,7 @@ impl<'a> Driver<'a> {
         manifest.past.tables = tables;
         routed::refuse_shared_targets(setup.settings, &manifest)?;
         try_new_addresses(&setup, known.as_ref(), &manifest).await?;
-        let facts = raise(&setup, known, manifest).await?;
+        let facts = raise(&mut setup, known, manifest).await?;
         setup
             .progress
             .update(|progress| progress.set_manifest(&facts.get().manifest));

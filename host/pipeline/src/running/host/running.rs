@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::{RwLock, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use weir_ledger::Pauses;
+use weir_ledger::{Ledger, Pauses};
 use weir_protocol::PipelineId;
 
 use super::paused::{PauseWatcher, PausedPipeline};
@@ -25,7 +25,7 @@ use super::{Host, Outcome, Pipeline, Pipelines};
 use crate::base::lease::Lease;
 use crate::base::shutdown::{self, Shutdown, Stopper};
 use crate::base::stop::{Stop, Then};
-use crate::base::{clock, codes};
+use crate::base::{clock, codes, questions};
 use crate::ports::queue::QueueSource;
 use crate::recovery::sweep::QuietTimes;
 use crate::running::driver::GenerationEnd;
@@ -58,6 +58,17 @@ pub(super) struct RunningPipelines<'a> {
 }
 
 type TaskEnd = (PipelineId, QuietTimes, Result<GenerationEnd, Stop>);
+
+/// A pipeline that has stopped with a question.
+struct WaitingPipeline {
+    id: PipelineId,
+    /// The pipeline under whose name the ledger stores the question.
+    owner: PipelineId,
+    /// The id of the question.
+    question: String,
+    /// Whether the pipeline follows its source, so that the host stays up for the answer.
+    is_followed: bool,
+}
 
 enum SupervisorState {
     Running(Stopper),
@@ -165,6 +176,8 @@ impl<'a> RunningPipelines<'a> {
         let mut ending_now = false;
         let mut has_reloaded = false;
         loop {
+            let waiting = self.waiting();
+            let stays_up = self.tasks.is_empty() && waiting.iter().any(|it| it.is_followed);
             // A stop comes first, so that no pipeline starts after it. A reload comes before the
             // last pipeline's end, which ends the host.
             tokio::select! {
@@ -197,8 +210,13 @@ impl<'a> RunningPipelines<'a> {
                         self.replay(source, &mut queues);
                     }
                 }
+                answered = until_answered(&*self.host.ledger, &waiting), if !finishing && !waiting.is_empty() => {
+                    for id in answered {
+                        self.continue_after_answer(id, &mut queues);
+                    }
+                }
                 // A pattern of topics may have no pipeline until its first topic appears.
-                ended = self.tasks.join_next(), if finishing || !self.host.pipelines.borrow().is_empty() => {
+                ended = self.tasks.join_next(), if finishing || !(stays_up || self.host.pipelines.borrow().is_empty()) => {
                     let Some(ended) = ended else { return Ok(()) };
                     let (id, quiet_times, result) = ended.map_err(|error| Stop::internal(format!("a pipeline's task failed: {error}")))?;
                     self.quiet_times.insert(id.clone(), quiet_times);
@@ -221,6 +239,45 @@ impl<'a> RunningPipelines<'a> {
         }
     }
 
+    /// The pipelines that have stopped with a question.
+    fn waiting(&self) -> Vec<WaitingPipeline> {
+        let waiting = self.states.iter().filter_map(|(id, state)| {
+            let SupervisorState::Ended(Err(stop)) = state else {
+                return None;
+            };
+            let question = stop.question.as_ref()?;
+            let pipeline = self.configured.get(id);
+            let owner = pipeline.map_or(id, |it| questions::owner(question, id, &it.settings));
+            let is_followed = pipeline.is_some_and(
+                |Pipeline {
+                     settings,
+                     endpoints,
+                 }| {
+                    endpoints.is_followed() && settings.reads_source() && !settings.settles_only
+                },
+            );
+            Some(WaitingPipeline {
+                id: id.clone(),
+                owner: owner.clone(),
+                question: question.id.clone(),
+                is_followed: is_followed && self.host.is_active_host(),
+            })
+        });
+        waiting.collect()
+    }
+
+    fn continue_after_answer(&mut self, id: PipelineId, queues: &mut QueueWatcher) {
+        tracing::info!(pipeline = %id, "the pipeline's question has an answer; starting again");
+        if let Some(SupervisorState::Ended(Err(stop))) = self.states.get_mut(&id) {
+            stop.question = None;
+        }
+        // A replay starts at the next poll of the queues.
+        queues.started.remove(&id);
+        if let Some(pipeline) = self.configured.get(&id).cloned() {
+            self.start(id, pipeline, None);
+        }
+    }
+
     /// Whether this host should release the lease, because a pipeline lacks window state that
     /// another host may have. While this host holds the lease, the other one cannot run the
     /// pipeline.
@@ -235,8 +292,9 @@ impl<'a> RunningPipelines<'a> {
                 .configured
                 .get(id)
                 .is_some_and(|pipeline| pipeline.endpoints.state_may_be_elsewhere());
+        let is_followed = |pipeline: &Pipeline| pipeline.endpoints.is_followed();
         may_be_elsewhere
-            && !self.tasks.is_empty()
+            && (!self.tasks.is_empty() || self.configured.get(id).is_some_and(is_followed))
             && result
                 .as_ref()
                 .is_err_and(|stop| stop.code == codes::STATE_GONE)
@@ -554,6 +612,24 @@ impl<'a> RunningPipelines<'a> {
             .send_modify(|progress| drop(progress.pipelines.remove(removed)));
         for (id, stop) in self.host.report_missing(|id| id == removed).await {
             self.states.insert(id, SupervisorState::Ended(Err(stop)));
+        }
+    }
+}
+
+/// Waits until some of these pipelines' questions are no longer open, and returns those pipelines.
+async fn until_answered(ledger: &dyn Ledger, waiting: &[WaitingPipeline]) -> Vec<PipelineId> {
+    loop {
+        clock::sleep(questions::POLL_INTERVAL).await;
+        // The heartbeats report an outage of the ledger.
+        let Ok(all) = ledger.questions(None).await else {
+            continue;
+        };
+        let answered = waiting.iter().filter(|it| {
+            questions::find(&all, &it.owner, &it.question).is_none_or(|it| it.answer.is_some())
+        });
+        let answered = Vec::from_iter(answered.map(|it| it.id.clone()));
+        if !answered.is_empty() {
+            return answered;
         }
     }
 }

@@ -25,14 +25,13 @@ impl Host {
         loop {
             let pipelines = self.pipelines.borrow().clone();
             for (id, pipeline) in &pipelines {
-                if !self.runs(id) {
+                if !self.runs(id) || pipeline.settings.steps.window.is_none() {
                     continue;
                 }
-                let Some(step) = &pipeline.settings.steps.window else {
-                    continue;
-                };
                 let store = pipeline.endpoints.state_store(self.ledger.id());
-                match check_store(store.as_ref(), step, || self.ledger.peek(id)).await {
+                match check_store(store.as_ref(), &Default::default(), || self.ledger.peek(id))
+                    .await
+                {
                     Ok(()) if lacking.remove(id) => {
                         tracing::info!(pipeline = %id, "this host has the window's state now")
                     }

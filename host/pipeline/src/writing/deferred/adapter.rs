@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use async_trait::async_trait;
-use weir_protocol::{Code, Epoch, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
+use weir_protocol::{Code, Epoch, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
 use weir_records::migration::{Outcome, Request};
 use weir_records::schema::{Schema, TableWishes, Wanted};
 use weir_records::sink::PARTS_FORMAT;
@@ -58,7 +58,6 @@ pub(crate) fn adapt(
             .ok_or_else(|| Stop::internal(format!("sink {id} has no spool folder")))?;
         let pipeline = adapter_setup.progress.pipeline();
         let notes = LedgerNotes {
-            pipeline: pipeline.clone(),
             cache: adapter_setup.notes.clone(),
             decided: adapter_setup.decided.clone(),
             begun: Mutex::default(),
@@ -206,6 +205,10 @@ impl Sink for Adapter {
 
     fn keeps_refused_parts(&self) -> bool {
         self.0.sink.set_aside().is_none()
+    }
+
+    fn waiting_part(&self, transaction: &Label) -> Option<String> {
+        self.0.committer.waiting_part(transaction)
     }
 
     fn part_limits(&self) -> Option<PartLimits> {

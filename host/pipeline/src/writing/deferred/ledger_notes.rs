@@ -8,14 +8,13 @@ use async_trait::async_trait;
 use weir_ledger::LedgerError;
 use weir_ledger::letters::Refused;
 use weir_protocol::notes::{EPOCHS_KEPT, PartFact};
-use weir_protocol::{Epoch, Lane, PipelineId, Transaction};
+use weir_protocol::{Epoch, Lane, Transaction};
 
 use super::verdict::LaterPieces;
 use super::{NoteCache, NoteError, PartNotes};
 use crate::base::clock::Age;
 
 pub(super) struct LedgerNotes {
-    pub(super) pipeline: PipelineId,
     pub(super) cache: Arc<NoteCache>,
     /// The ages of the decisions of earlier generations.
     pub(super) decided: Arc<OnceLock<BTreeMap<Epoch, Age>>>,
@@ -76,12 +75,8 @@ impl PartNotes for LedgerNotes {
         })
     }
 
-    fn advice_for_unknown(&self, key: &str) -> String {
-        format!(
-            "run `weir resolve {} {key} --as committed` if they are there, or `--as lost` if they \
-             are not",
-            self.pipeline
-        )
+    fn advice_for_unknown(&self, _key: &str) -> String {
+        "tell Weir whether they are there".to_owned()
     }
 }
 

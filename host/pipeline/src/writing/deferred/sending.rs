@@ -6,7 +6,7 @@ use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use weir_protocol::notes::PartFact;
-use weir_protocol::{Label, Transaction, Verdict};
+use weir_protocol::{Epoch, Label, Transaction, Verdict};
 use weir_records::{Batch, Call, PluginError, SendCall, Sender, codes};
 
 use super::mark;
@@ -22,6 +22,7 @@ use crate::effects::spools::{mark_name, spool_name};
 /// The state of a spool's commit that is in progress.
 pub(super) struct SpoolCommit {
     spool: Spool,
+    epoch: Epoch,
     checksum: u64,
     /// How many parts the target has accepted, or Weir has set aside.
     done: u64,
@@ -78,6 +79,14 @@ impl SpoolCommitter {
         };
         self.report(|progress| progress.sending_ended(transaction, answer.as_ref().err()));
         answer
+    }
+
+    /// The idempotency key of the part at which a commit was interrupted.
+    pub(super) fn waiting_part(&self, label: &Label) -> Option<String> {
+        let interrupted = self.interrupted();
+        let sending = interrupted.get(label)?;
+        let key = self.setup.keys.of(sending.epoch.0, sending.pieces.last()?);
+        Some(self.current_key(&key))
     }
 
     /// Drops the state of an interrupted commit, because its transaction is aborted.
@@ -157,6 +166,7 @@ impl SpoolCommitter {
         };
         Ok(Ok(SpoolCommit {
             spool,
+            epoch: transaction.epoch,
             checksum,
             done,
             pieces: Vec::new(),

@@ -314,7 +314,7 @@ impl WindowMerger {
             began_ms,
             ..
         } = self.setup.as_ref();
-        let keeps = step.at_end == Some(AtEnd::Keep) && !step.close_only;
+        let keeps = step.at_end == AtEnd::Keep && !step.close_only;
         let until = if keeps {
             step.window.bounds(*began_ms).start - 1
         } else {

@@ -133,11 +133,7 @@ impl Source for OutputFiles {
                 message,
                 then,
                 ..
-            }) => Err(SourceError {
-                code,
-                message,
-                retry: then != Then::EndPipeline,
-            }),
+            }) => Err(SourceError::new(code, message, then != Then::EndPipeline)),
         }
     }
 

@@ -44,7 +44,8 @@ impl RunningWindow {
     ) -> Result<Option<Self>, Stop> {
         let context = lane.context.clone();
         let Some(step) = context.settings.steps.window.clone() else {
-            return load::check_removed(&context.pipeline, decided).map(|()| None);
+            return load::check_removed(&context.pipeline, decided, &context.answers)
+                .map(|()| None);
         };
         context.progress.warn(
             step.warnings
@@ -53,7 +54,7 @@ impl RunningWindow {
                 .cloned(),
         );
         let setup = Arc::new(setup(&context, step).await);
-        let merger = load::load(setup.clone(), decided).await?;
+        let merger = load::load(setup.clone(), decided, &context.answers).await?;
         let mut closed = Vec::new();
         let mut aggregates = Vec::new();
         for lane in lanes.iter_mut() {

@@ -1,11 +1,15 @@
 //! The errors of a window. Each tells the operator how to continue.
 
+use weir_protocol::question::{AnsweredEvents, Question};
 use weir_protocol::window::WindowState;
 use weir_protocol::{Epoch, PipelineId, Transaction};
 
 use super::{FileName, StateStore};
 use crate::base::codes;
 use crate::base::stop::{Stop, Then};
+
+/// The choice that gives up the records in open windows.
+pub(super) const DISCARD: &str = "discard";
 
 impl Stop {
     pub(super) fn state_gone(
@@ -23,17 +27,26 @@ impl Stop {
         Self::new(codes::STATE_GONE, Then::EndPipeline, message)
     }
 
-    /// Adds advice on giving up the state to the message, if the error is permanent.
-    pub(super) fn or_abandon(mut self, state: &WindowState) -> Self {
-        if let (Some(file), Then::EndPipeline) = (state.files.last(), self.then) {
-            let held = state.held;
-            let name = &file.name;
-            self.message += &format!(
-                "\n    To discard the records in open windows ({held}), add `state: {{ abandon: \
-                 {name} }}` to the pipeline"
-            );
+    /// Succeeds if this error is permanent, and an operator has answered to discard the state.
+    /// The event names the newest file, because older files are part of later states too.
+    pub(super) fn unless_discarded(
+        self,
+        state: &WindowState,
+        answers: &AnsweredEvents,
+    ) -> Result<(), Self> {
+        let (Some(file), Then::EndPipeline) = (state.files.last(), self.then) else {
+            return Err(self);
+        };
+        let event = format!("loss of the windows in {}", file.name);
+        if answers.covers(&event) {
+            return Ok(());
         }
-        self
+        let effect = format!(
+            "Weir discards the records in open windows ({}). Those windows get no rows, and \
+             their further records are late.",
+            state.held
+        );
+        Err(self.asking(Question::about([event]).choice(DISCARD, effect)))
     }
 
     pub(super) fn window_changed(pipeline: &PipelineId, state: &WindowState, how: &str) -> Self {

@@ -1,11 +1,10 @@
 //! Compares a state store with the ledger.
 
 use weir_ledger::LedgerError;
+use weir_protocol::question::AnsweredEvents;
 use weir_protocol::window::WindowState;
 use weir_protocol::{PipelineFacts, PipelineState};
-use weir_steps::WindowStep;
 
-use super::load::is_abandoned;
 use super::{FileName, StateStore};
 use crate::base::stop::Stop;
 
@@ -39,7 +38,7 @@ pub fn needed_files(decided: &PipelineState) -> Vec<String> {
 /// Another host may be running.
 pub async fn check_store<F>(
     store: &dyn StateStore,
-    step: &WindowStep,
+    answers: &AnsweredEvents,
     peek: impl Fn() -> F,
 ) -> Result<(), Stop>
 where
@@ -56,7 +55,7 @@ where
         return Ok(());
     };
     let state = state_in(&facts);
-    if state.files.is_empty() || is_abandoned(&state, step) {
+    if state.files.is_empty() {
         return Ok(());
     }
     let listed = store
@@ -79,9 +78,8 @@ where
         .filter_map(|name| FileName::parse(name))
         .all(|file| file.epoch <= facts.head.epoch);
     match is_behind || now.files.contains(missing) {
-        true => Err(
-            Stop::state_gone(store, &facts.pipeline, &missing.name, "is missing").or_abandon(&now),
-        ),
+        true => Stop::state_gone(store, &facts.pipeline, &missing.name, "is missing")
+            .unless_discarded(&now, answers),
         false => Ok(()),
     }
 }

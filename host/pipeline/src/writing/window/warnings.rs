@@ -51,12 +51,9 @@ fn advice_on_late(setup: &WindowSetup, time: i64) -> String {
     let zone = &setup.step.window.time.zone;
     let mut advice = match (setup.bounded, step.before_end) {
         (true, BeforeEnd::Keep) => {
-            "An earlier run has closed their windows, or `state.memory` was full. For runs from \
-             cron, set `at_end: keep`"
+            "An earlier run has closed their windows, or `state.memory` was full"
         }
-        (true, BeforeEnd::Close) => {
-            "Remove `before_end: close`, or raise `wait`. For runs from cron, set `at_end: keep`"
-        }
+        (true, BeforeEnd::Close) => "Remove `before_end: close`, or raise `wait`",
         (false, _) => {
             "Raise `wait` if records are out of order. Raise `silence` if a split pauses, or if \
              the files of one period arrive at different times. If the source's folder was empty, \
@@ -104,17 +101,6 @@ pub(super) fn of_closing(
     if closes != Closes::All {
         return;
     }
-    if let Some(until) =
-        closed.filter(|until| *until > setup.began_ms && step.at_end.is_none() && !step.close_only)
-    {
-        tracing::warn!(
-            %pipeline,
-            "the end of the input closes a window that lasts until {}, so any further records of \
-             that window will be late. For runs from cron, set `at_end: keep`. If you want the \
-             window to close, set `at_end: close`",
-            format_time(until)
-        );
-    }
     let now = setup.wall_clock.now_ms();
     if let Some((start, _)) = open.windows().find(|(start, _)| *start > now) {
         tracing::warn!(
@@ -126,7 +112,7 @@ pub(super) fn of_closing(
     if let Some((start, _)) = open
         .windows()
         .next()
-        .filter(|(start, _)| *start <= now && step.at_end == Some(AtEnd::Keep))
+        .filter(|(start, _)| *start <= now && step.at_end == AtEnd::Keep)
     {
         tracing::info!(
             %pipeline,

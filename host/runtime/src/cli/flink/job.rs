@@ -7,9 +7,10 @@ use std::time::Duration;
 use serde_json::json;
 use weir_config::flink::JobOptions;
 use weir_config::{Draft, LedgerConfig, ProcessVariables, SourceConfig, list};
-use weir_pipeline::reconfigured;
 use weir_pipeline::stop::Stop;
+use weir_pipeline::{questions, reconfigured};
 use weir_protocol::past::Destination;
+use weir_protocol::question::AnsweredEvents;
 use weir_protocol::{Manifest, PipelineFacts, PipelineId, PipelineState, Positions, SinkId};
 use weir_records::Guarantee;
 use weir_service::connect::try_sinks;
@@ -46,6 +47,7 @@ pub(super) struct StoredPipeline {
     pub(super) decided: Positions,
     /// The source's scan state: the splits that it has seen, but not yet delivered.
     scan_state: Option<Vec<u8>>,
+    answers: AnsweredEvents,
 }
 
 impl FlinkJob {
@@ -116,6 +118,7 @@ impl FlinkJob {
         };
         let facts = ledger.peek(self.id()).await.map_err(ledger_failure)?;
         let scan_state = ledger.scan_state(self.id()).await.map_err(ledger_failure)?;
+        let asked = ledger.questions(None).await.map_err(ledger_failure)?;
         let state = facts
             .as_ref()
             .map(PipelineState::from_facts)
@@ -129,6 +132,7 @@ impl FlinkJob {
                 .unwrap_or_default(),
             facts,
             scan_state,
+            answers: questions::answers(&asked, self.id(), &self.pipeline.config.settings),
         })
     }
 
@@ -162,7 +166,7 @@ impl FlinkJob {
     }
 
     /// Returns the `jump.*` properties, which move a savepoint's offsets past the records that
-    /// Kafka has lost since. Fails unless the configuration's `abandon` accepts each loss.
+    /// Kafka has lost since. Fails unless an operator has accepted each loss.
     pub(super) async fn jumps(
         &self,
         stored: &StoredPipeline,
@@ -199,14 +203,26 @@ impl FlinkJob {
             .into_iter()
             .chain(newer.clone())
             .collect();
-        let found = self.source.handover(
+        let mut source = self.source.clone();
+        source.answers = Some(stored.answers.clone());
+        let found = source.handover(
             &self.pipeline.folder,
             (&all, stored.scan_state.as_deref()),
             |split| needs_all || newer.contains_key(split),
         );
-        found
-            .await
-            .map_err(|error| not_possible(Stop::from_discovery(error)))
+        let mut stop = match found.await {
+            Ok(handover) => return Ok(handover),
+            Err(error) => Stop::from_discovery(error),
+        };
+        if let Some(question) = &stop.question {
+            let ledger = weir_service::ledger::open(&self.ledger).await;
+            let ledger = ledger.map_err(ledger_failure)?;
+            let recorded =
+                questions::record(&*ledger, self.id(), question, (stop.code, &stop.message));
+            recorded.await.map_err(ledger_failure)?;
+            stop.message += &question.instructions(self.id());
+        }
+        Err(not_possible(stop))
     }
 
     /// Fails if the pipeline has an idempotent sink. Call this when records get other ids on Flink,

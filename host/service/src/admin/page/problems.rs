@@ -145,8 +145,9 @@ fn next_step(kind: ReasonKind, pipeline: &str) -> String {
                                       and reload again."
             .to_owned(),
         ReasonKind::PipelineStopped => format!(
-            "Follow the advice of the last error. Then reload the host, or run `weir pause \
-             {pipeline}` and `weir resume {pipeline}`."
+            "If the error has a question, answer it with `weir resolve`. Otherwise follow the \
+             error's advice, and then reload the host, or run `weir pause {pipeline}` and `weir \
+             resume {pipeline}`."
         ),
         ReasonKind::MostlyRefused => {
             format!("Fix the cause, and then run `weir replay {pipeline}`.")

@@ -5,16 +5,19 @@ use std::ffi::OsString;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
-use weir_records::source::SourceError;
+use weir_protocol::question::{Question, SKIP};
+use weir_records::source::{BlockCause, SourceError};
 
 use super::contents::FileContents;
 use super::found::{FoundFile, warn_unreadable};
 use super::known::KnownFile;
 use super::names::{family, is_derived};
 use super::reconciler::{FileTreatment, Reconciler};
+use crate::codes;
 use crate::common::config::Identity;
 use crate::common::errors::{broken, is_broken, unreadable};
 use crate::common::identity::FileStamp;
+use crate::common::questions::READ;
 
 /// The number of identical bytes that proves a copy.
 const COPY_BYTES: u64 = 256;
@@ -41,7 +44,6 @@ impl Reconciler<'_> {
             return Ok(FileTreatment::Later);
         }
         if !scanner.config.follow {
-            self.warn_of_ambiguity(found_index);
             if found.stamp.size == 0 {
                 return Err(broken(
                     &found.path,
@@ -87,7 +89,6 @@ impl Reconciler<'_> {
             if self.awaits_restore(found_index)? {
                 return Ok(FileTreatment::Later);
             }
-            self.warn_of_ambiguity(found_index);
             return Ok(FileTreatment::Read { after: 0, start });
         }
         if self.still_waits(
@@ -117,11 +118,9 @@ impl Reconciler<'_> {
                 ),
             ));
         }
-        if scanner.first_time(format!("broken {}", found.path.display())) {
-            tracing::warn!(file = %found.path.display(),
-                "the file is skipped: it cannot be decompressed to its end, and has not changed \
-                 for a while");
-        }
+        let what = "cannot be decompressed to its end, and has not changed for a while. Replace \
+                    it with a complete copy, or list it under `exclude`";
+        scanner.note_blocked(&found.path, BlockCause::Incomplete, what);
         Ok(FileTreatment::Later)
     }
 
@@ -238,6 +237,10 @@ impl Reconciler<'_> {
         let file = found.path.display().to_string();
         let has_creation_time = found.stamp.created_nanos.is_some();
         let from = original.path.display().to_string();
+        let event = format!(
+            "copy of {size} bytes, changed at {}",
+            found.stamp.modified_nanos
+        );
         let is_copy = match scanner.config.identity {
             Identity::File => return Ok(None),
             Identity::Content => true,
@@ -246,14 +249,27 @@ impl Reconciler<'_> {
             {
                 return Ok(Some(FileTreatment::Later));
             }
-            Identity::Auto => size >= COPY_BYTES && has_creation_time,
+            Identity::Auto if size >= COPY_BYTES && has_creation_time => true,
+            Identity::Auto => match scanner.config.answers.choice(&event) {
+                Some(choice) => choice == SKIP,
+                None => {
+                    let message = format!(
+                        "{file} is identical to the beginning of {from}, so it may be a copy. To \
+                         skip all such files, set `identity: content`; to read them, set \
+                         `identity: file`"
+                    );
+                    let question = Question::about([event])
+                        .choice(READ, "Weir reads the file. If it is a copy, its records are duplicated.")
+                        .choice(SKIP, "Weir skips the file's present contents. If it is no copy, those records stay missing.");
+                    let error = SourceError::stop(codes::SKIPPED_FILE, message);
+                    self.unanswered.push(error.asking(question));
+                    return Ok(Some(FileTreatment::Later));
+                }
+            },
         };
-        let done = if is_copy {
-            "it is not read"
-        } else {
-            "it is read as a new file"
-        };
-        tracing::warn!(%file, "the file is identical to the beginning of {from}; {done}. Set `identity: content` to skip such files, or `identity: file` to read them");
+        if is_copy {
+            tracing::info!(%file, "the file is a copy of the beginning of {from}, so it is not read");
+        }
         Ok(is_copy.then_some(FileTreatment::Read {
             after: size,
             start: 0,

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
+use weir_protocol::question::{Question, SKIP};
 use weir_records::source::SourceError;
 
 use super::found::FoundFile;
@@ -171,7 +172,6 @@ impl Reconciler<'_> {
         let is_plain = |known_split: &KnownSplit| {
             known_split.position.range.leading_nuls == 0
                 && known_split.position.range.already_read_to == 0
-                && !self.scan.scanner.config.abandons(&known_split.split)
         };
         (self.lacks_decision(known_file) || (is_touched && self.has_unread(known_index)))
             && known_file.splits.iter().all(is_plain)
@@ -283,10 +283,20 @@ impl Reconciler<'_> {
         match decide(facts) {
             Correction::Unprovable | Correction::Unchanged => Ok(false),
             Correction::Rewritten => Ok(true),
-            Correction::Refuse => Err(with_split_id(
-                &last.split,
-                losses::edited_in_place(&last.position, records),
-            )),
+            Correction::Refuse => {
+                let event = format!(
+                    "edit of split {} at {}",
+                    last.split, found.stamp.modified_nanos
+                );
+                if self.scan.scanner.config.answers.covers(&event) {
+                    return Ok(false);
+                }
+                let effect = "Weir continues after the delivered records. The changes to those \
+                              records never reach the sinks.";
+                let error = losses::edited_in_place(&last.position, records);
+                Err(with_split_id(&last.split, error)
+                    .asking(Question::about([event]).choice(SKIP, effect)))
+            }
             Correction::DeliveredBytesLost => {
                 self.cache.edited.insert(known_file.id.clone(), records);
                 Ok(false)

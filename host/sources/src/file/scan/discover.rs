@@ -41,8 +41,11 @@ impl Scanner {
         let mut reconciler = Reconciler::new(scan, decided, &mut cache);
         reconciler.corrected_files()?;
         reconciler.replaced_files()?;
+        reconciler.ask()?;
         reconciler.known_files()?;
+        reconciler.ask()?;
         reconciler.new_files()?;
+        reconciler.ask()?;
         reconciler.hold_open();
         if reconciler.scan.saw_rotation {
             // The rotation may have hidden a file of any age from this scan, so do not advance

@@ -100,6 +100,6 @@ pub(super) fn confirm(
     Ok(MatchVerdict {
         rank: None,
         was_overwritten: found.stamp.inode == known_file.inode(),
-        ambiguity: None,
+        ambiguity: Some(Ambiguity::Edited),
     })
 }

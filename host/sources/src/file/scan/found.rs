@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirEntryExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use weir_records::source::SourceError;
+use weir_records::source::{BlockCause, SourceError};
 
 use super::cache::{DiskId, SplitListing};
 use super::contents::FileContents;
@@ -52,8 +52,10 @@ pub(super) struct FoundFile {
     pub(super) is_postponed: bool,
     /// The file is compressed, and its uncompressed original still exists.
     pub(super) has_plain_twin: bool,
-    /// The file has replaced a delivered one, and `replaced: ignore` skips it.
+    /// The file has replaced a delivered one, and is not read.
     pub(super) is_ignored: bool,
+    /// The file has replaced a delivered one, and is read only after this many bytes.
+    pub(super) skipped_bytes: u64,
 }
 
 impl FoundFile {
@@ -78,6 +80,7 @@ impl FoundFile {
             is_postponed: false,
             has_plain_twin: false,
             is_ignored: false,
+            skipped_bytes: 0,
         }
     }
 
@@ -344,10 +347,8 @@ fn entries(folder: &Path) -> Vec<DirEntry> {
         .collect()
 }
 
-/// Warns once that a followed file is unreadable. Each scan retries it.
+/// Reports a followed file that is unreadable. Each scan retries it.
 pub(super) fn warn_unreadable(scanner: &Scanner, path: &Path, error: &io::Error) {
-    if scanner.first_time(format!("unreadable {} {:?}", path.display(), error.kind())) {
-        tracing::warn!(path = %path.display(), %error, "this path is skipped for now, because it \
-            cannot be read. Weir retries at each scan");
-    }
+    let what = format!("cannot be read: {error}. Weir retries at each scan");
+    scanner.note_blocked(path, BlockCause::Unreadable, &what);
 }

@@ -16,7 +16,9 @@ use crate::codes;
 use crate::common::errors::unreadable;
 use crate::common::identity::ByteRange;
 use crate::common::losses;
+use crate::common::pattern::natural_key;
 use crate::common::position::FilePosition;
+use crate::common::questions::{about_loss, loss_event};
 
 impl Reconciler<'_> {
     /// Acts on each file that was read or found before, according to how the scan has matched it.
@@ -103,7 +105,7 @@ impl Reconciler<'_> {
         if let Some((Ambiguity::Rewritten, owner)) = found.ambiguity
             && owner == known_index
         {
-            tracing::warn!(
+            tracing::info!(
                 file = %found.path.display(), split = %last.split,
                 "the file was rewritten with the same contents; it is not read again. To read it again, create a new file"
             );
@@ -114,7 +116,13 @@ impl Reconciler<'_> {
             || live_log(&found.path).is_some_and(|log| self.scan.listed.paths.contains_key(&log));
         let is_rotated = was_renamed || (scanner.config.ordered && has_successor());
         let order = match found.location {
-            FileLocation::Named if !is_rotated => ReadOrder::InOrder { found: found_index },
+            FileLocation::Named if !is_rotated => ReadOrder::InOrder {
+                name: match scanner.config.ordered {
+                    true => natural_key(found.path.as_os_str().as_encoded_bytes()),
+                    false => Vec::new(),
+                },
+                found: found_index,
+            },
             _ => ReadOrder::Rotated {
                 modified_nanos: found.stamp.modified_nanos,
             },
@@ -200,14 +208,23 @@ impl Reconciler<'_> {
         })
     }
 
-    /// Whether `abandon` lists the split. Warns once.
-    fn is_abandoned(&self, known_split: &KnownSplit) -> bool {
+    /// Adds the question to the error for a split's lost data. Returns `None` if an operator has
+    /// accepted the loss, or if the file has disappeared as `may_vanish` allows.
+    fn unless_accepted(&self, known_split: &KnownSplit, error: SourceError) -> Option<SourceError> {
+        let KnownSplit {
+            split, position, ..
+        } = known_split;
         let scanner = self.scan.scanner;
-        let abandoned = scanner.config.abandons(&known_split.split);
-        if abandoned && scanner.first_time(format!("abandoned {}", known_split.split)) {
-            tracing::warn!(split = %known_split.split, path = %known_split.position.path, "the unread rest of this split is skipped, as configured in `abandon`");
+        let event = loss_event(split, position.evidence.largest_size);
+        let may_vanish =
+            error.code == codes::LOST_FILE && scanner.config.may_vanish(&position.path);
+        if !may_vanish && !scanner.config.answers.covers(&event) {
+            return Some(with_split_id(split, error).asking(about_loss(event)));
         }
-        abandoned
+        if scanner.first_time(event) {
+            tracing::info!(%split, "continuing after an accepted loss: {error}");
+        }
+        None
     }
 
     /// Whether a file was rewritten, without `follow`, before any of it was decided. This covers
@@ -308,7 +325,24 @@ impl Reconciler<'_> {
         let Some(known_file) = self.scan.known.get(known_index) else {
             return Ok(());
         };
-        self.refuse_lost_data(known_file)?;
+        let mut losses = self.lost_data(known_file);
+        let has_grown_unseen = grew && self.scan.is_first && !has_unread && !was_cut;
+        if let Some(known_split) = known_file
+            .last()
+            .filter(|_| has_grown_unseen && scanner.config.follow)
+        {
+            let message = format!(
+                "{} was growing, and has disappeared while no host followed it. Any data that was \
+                 appended after byte {} is lost",
+                known_split.position.path, known_split.position.cursor.offset
+            );
+            let error = SourceError::stop(codes::LOST_FILE, message);
+            losses.extend(self.unless_accepted(known_split, error));
+        }
+        if !losses.is_empty() {
+            self.unanswered.extend(losses);
+            return Ok(());
+        }
         if let Some(known_split) = known_file.last() {
             let file = &known_split.position.path;
             let split = &known_split.split;
@@ -321,9 +355,6 @@ impl Reconciler<'_> {
                      before may be lost without an error. To prevent this, rotate files by \
                      renaming them"
                 );
-            } else if grew && self.scan.is_first && !has_unread {
-                tracing::warn!(%file, %split, read, "the file was growing and is now gone; any \
-                    data that was appended after the logged `read` position was not delivered");
             }
         }
         for known_split in &known_file.splits {
@@ -336,15 +367,13 @@ impl Reconciler<'_> {
         Ok(())
     }
 
-    /// Fails if a missing file had unread data, unless `abandon` lists the splits with that data.
-    fn refuse_lost_data(&self, known_file: &KnownFile) -> Result<(), SourceError> {
+    /// The errors for the unread data of a missing file, unless that loss is accepted.
+    fn lost_data(&self, known_file: &KnownFile) -> Vec<SourceError> {
+        let mut errors = Vec::new();
         for known_split in &known_file.splits {
             let Some(unread) = self.unread(known_split) else {
                 continue;
             };
-            if self.is_abandoned(known_split) {
-                continue;
-            }
             let (code, what) = match known_file.was_cut {
                 true => (codes::TRUNCATED, "was cut short or overwritten in place"),
                 false if known_file.splits.len() > 1 => (
@@ -361,13 +390,13 @@ impl Reconciler<'_> {
                 Some(records) => losses::edited(code, &known_split.position, *records),
                 None => losses::unread(code, what, &self.current(known_split), unread),
             };
-            return Err(with_split_id(&known_split.split, error));
+            errors.extend(self.unless_accepted(known_split, error));
         }
-        Ok(())
+        errors
     }
 
     /// Handles a file that has become shorter and may have lost unread data. A loss is reported
-    /// after a wait, unless `abandon` lists the split.
+    /// after a wait, unless an operator has accepted it.
     fn shrunk(&mut self, known_index: usize, found_index: usize) -> Result<(), SourceError> {
         let size = self
             .scan
@@ -378,6 +407,7 @@ impl Reconciler<'_> {
         let Some(known_file) = self.scan.known.get(known_index) else {
             return Ok(());
         };
+        let mut errors = Vec::new();
         for known_split in &known_file.splits {
             let lost = known_split
                 .name
@@ -387,25 +417,19 @@ impl Reconciler<'_> {
                 ..known_split.position.evidence.largest_size;
             let is_decided = follow || self.decided.contains_key(&known_split.split);
             let is_open = lost.start < lost.end && is_decided && self.unread(known_split).is_some();
-            if !is_open || self.is_abandoned(known_split) {
-                continue;
+            if is_open {
+                let current = self.current(known_split);
+                let error = losses::unread(codes::TRUNCATED, "was cut short", &current, lost);
+                errors.extend(self.unless_accepted(known_split, error));
             }
-            let error = with_split_id(
-                &known_split.split,
-                losses::unread(
-                    codes::TRUNCATED,
-                    "was cut short",
-                    &self.current(known_split),
-                    lost,
-                ),
-            );
-            return if self.waits_for(known_index) {
-                Ok(())
-            } else {
-                Err(error)
-            };
         }
-        self.found(known_index, found_index)
+        if errors.is_empty() {
+            return self.found(known_index, found_index);
+        }
+        if !self.waits_for(known_index) {
+            self.unanswered.extend(errors);
+        }
+        Ok(())
     }
 
     /// Handles a file that was truncated while no host ran, for example by a power cut. Its

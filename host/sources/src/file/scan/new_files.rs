@@ -5,19 +5,22 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::time::Duration;
 
-use weir_records::source::SourceError;
+use weir_protocol::question::{Question, SKIP};
+use weir_records::source::{BlockCause, SourceError};
 
 use super::contents::leading_nuls;
 use super::found::warn_unreadable;
-use super::known::KnownFile;
 use super::lookup::FileLookup;
 use super::names::{family, is_derived};
-use super::rank::{Ambiguity, FileLocation};
+use super::rank::FileLocation;
 use super::reconciler::{FileTreatment, Reconciler};
 use super::scanner::Scanner;
 use super::state::PartialFile;
-use crate::common::config::{FileFormat, Identity};
+use crate::codes;
+use crate::common::config::FileFormat;
 use crate::common::errors::unreadable;
+use crate::common::identity::FileStamp;
+use crate::common::questions::{READ, about_loss};
 
 impl Reconciler<'_> {
     /// Handles all files that belong to no known split.
@@ -27,7 +30,6 @@ impl Reconciler<'_> {
             return Ok(());
         }
         self.lookup = FileLookup::of(&self.scan);
-        let mut older = Vec::new();
         for found_index in 0..self.scan.found.len() {
             let Some(found) = self
                 .scan
@@ -65,28 +67,16 @@ impl Reconciler<'_> {
                     }
                 }
                 FileTreatment::Old if !self.scan.saw_rotation => {
-                    let Some(found) = self.scan.found.get(found_index).filter(|found| {
+                    if self.scan.found.get(found_index).is_some_and(|found| {
                         !found.has_plain_twin && found.location != FileLocation::Beyond
-                    }) else {
-                        continue;
-                    };
-                    if self.cache.ignored.insert(file) && found.location == FileLocation::Named {
-                        older.push(found.path.display().to_string());
+                    }) {
+                        self.cache.ignored.insert(file);
                     }
                 }
                 FileTreatment::Old => {}
                 FileTreatment::Rotating => self.scan.postpone(found_index),
             }
             self.scan.limit_open_files(found_index);
-        }
-        let is_new = |path: &String| self.scan.scanner.first_time(format!("history {path}"));
-        older.retain(is_new);
-        if let Some(first) = older.first() {
-            tracing::warn!(
-                files = older.len(), %first,
-                "some compressed files are skipped, because they are older than the files that \
-                 Weir follows. To read them, use a pipeline without `follow`"
-            );
         }
         self.forget_partial();
         Ok(())
@@ -148,12 +138,55 @@ impl Reconciler<'_> {
                     .iter()
                     .any(|pattern| pattern.wants_compressed() && pattern.names(&found.path))
             };
-            if follow && (was_passed || (!is_recent && !is_wanted())) {
+            if follow && was_passed {
                 return Ok(FileTreatment::Old);
+            }
+            if follow && !is_recent && !is_wanted() {
+                return self.classify_older(found_index);
             }
             return self.classify_compressed(found_index);
         }
         self.classify_plain(found_index)
+    }
+
+    /// Handles a compressed file that is older than the followed files. It may be the history of a
+    /// log, or new input, so an operator decides.
+    fn classify_older(&mut self, found_index: usize) -> Result<FileTreatment, SourceError> {
+        let found = self.scan.found.get(found_index);
+        let Some(found) = found.filter(|it| {
+            it.location == FileLocation::Named && !it.has_plain_twin && !self.scan.saw_rotation
+        }) else {
+            return Ok(FileTreatment::Old);
+        };
+        // Rotation renames the file, so its name is no part of the event.
+        let FileStamp {
+            size,
+            modified_nanos,
+            ..
+        } = found.stamp;
+        let event = format!("old archive of {size} bytes, changed at {modified_nanos}");
+        match self.scan.scanner.config.answers.choice(&event) {
+            Some(READ) => return self.classify_compressed(found_index),
+            Some(_) => return Ok(FileTreatment::Old),
+            None => {}
+        }
+        let message = format!(
+            "{} is compressed, and older than the files that Weir follows",
+            found.path.display()
+        );
+        let question = Question::about([event])
+            .choice(
+                READ,
+                "Weir reads these files. If it has delivered their records before, they are \
+                 duplicated.",
+            )
+            .choice(
+                SKIP,
+                "Weir skips these files, so it does not deliver their records.",
+            );
+        let error = SourceError::stop(codes::SKIPPED_FILE, message);
+        self.unanswered.push(error.asking(question));
+        Ok(FileTreatment::Old)
     }
 
     /// Decides how to handle a new uncompressed file that the source is meant to read.
@@ -178,7 +211,6 @@ impl Reconciler<'_> {
         if let Some(known) = self.classify_copy(found_index)? {
             return Ok(known);
         }
-        self.warn_of_ambiguity(found_index);
         let Some(found) = self.scan.found.get(found_index) else {
             return Ok(FileTreatment::Later);
         };
@@ -198,12 +230,8 @@ impl Reconciler<'_> {
                 return Ok(FileTreatment::Later);
             }
         }
-        let continues = found
-            .ambiguity
-            .is_some_and(|(ambiguity, _)| ambiguity == Ambiguity::OlderState)
-            && scanner.config.identity == Identity::Content;
         Ok(FileTreatment::Read {
-            after: if continues { found.stamp.size } else { 0 },
+            after: found.skipped_bytes.min(found.stamp.size),
             start,
         })
     }
@@ -234,51 +262,6 @@ impl Reconciler<'_> {
                 Ok(false)
             }
             Err(error) => Err(unreadable(&found.path, &error)),
-        }
-    }
-
-    /// Logs the choice made for a file that resembles a known file without a certain match.
-    pub(super) fn warn_of_ambiguity(&self, found_index: usize) {
-        let Some(found) = self.scan.found.get(found_index) else {
-            return;
-        };
-        let Some((ambiguity, known_index)) = found.ambiguity else {
-            return;
-        };
-        let Some(known_split) = self
-            .scan
-            .known
-            .get(known_index)
-            .filter(|known_file| known_file.matched.is_none())
-            .and_then(KnownFile::last)
-        else {
-            return;
-        };
-        let file = found.path.display();
-        let split = &known_split.split;
-        let content =
-            "If it is the same file and should not be read again, set `identity: content`";
-        match ambiguity {
-            Ambiguity::SameContents => {
-                tracing::warn!(%file, %split, "the file was recreated with the same contents; it is read again as a new file. {content}");
-            }
-            Ambiguity::SameBanner => {
-                tracing::warn!(%file, %split, "the file is new and begins with all the data read from the previous file; it is read from its beginning. {content}");
-            }
-            Ambiguity::OlderState if self.scan.scanner.config.identity == Identity::Content => {
-                tracing::warn!(%file, %split, "the file was replaced with an older version of \
-                    itself; reading continues at its end");
-            }
-            Ambiguity::OlderState => {
-                tracing::warn!(%file, %split, "the file was replaced with an older version of \
-                    itself; it is read again as a new file. {content}");
-            }
-            Ambiguity::Edited => tracing::warn!(
-                %file, %split, read = known_split.position.cursor.offset,
-                "the file begins like one that was read, but differs from it before the read position; it is read from its beginning, \
-                 so the sinks get its unchanged records twice"
-            ),
-            Ambiguity::Rewritten => {}
         }
     }
 
@@ -323,8 +306,8 @@ impl Reconciler<'_> {
         now.duration_since(entry.1)
     }
 
-    /// Forgets postponed files that now have a split or are gone. Warns if a file disappeared with
-    /// unread data.
+    /// Forgets postponed files that now have a split or are gone. Asks about a file that has
+    /// disappeared with unread data.
     fn forget_partial(&mut self) {
         let scanner = self.scan.scanner;
         if !self.scan.listed.problems.is_empty() {
@@ -350,11 +333,16 @@ impl Reconciler<'_> {
                 found.is_compressed() && family(&found.path) == family(Path::new(path))
             })
         };
-        for PartialFile { path, size, .. } in lost
-            .into_iter()
-            .filter(|partial| !was_compressed(&partial.path))
-        {
-            tracing::warn!(file = %path, bytes = size, "the file disappeared before it was read: it had no line feed yet, or had just been found");
+        for partial in lost.into_iter().filter(|it| !was_compressed(&it.path)) {
+            let PartialFile { inode, size, path } = &partial;
+            let event = format!("loss of {path} with inode {inode} and size {size}");
+            if scanner.config.may_vanish(path) || scanner.config.answers.covers(&event) {
+                continue;
+            }
+            let message = format!("{path} has disappeared before Weir could read its {size} bytes");
+            let error = SourceError::stop(codes::LOST_FILE, message);
+            self.unanswered.push(error.asking(about_loss(event)));
+            scanner.history().partial.insert(*inode, partial);
         }
         let paths: HashSet<&Path> = found().map(|found| &*found.path).collect();
         self.cache.waiting.retain(|path, _| paths.contains(&**path));
@@ -363,7 +351,7 @@ impl Reconciler<'_> {
 
 impl Scanner {
     /// Whether a last line without a line feed counts as complete after being idle for `rested`.
-    /// Warns once about a line that keeps waiting.
+    /// A line that keeps waiting blocks its split.
     pub(super) fn is_complete(&self, line: &[u8], path: &Path, rested: Duration) -> bool {
         let timeouts = &self.state.timeouts;
         if let Some(after) = self.config.complete_after {
@@ -377,10 +365,10 @@ impl Scanner {
         if self.config.format == FileFormat::Json && rested >= timeouts.closed && is_closed() {
             return true;
         }
-        if rested >= timeouts.unfinished
-            && self.first_time(format!("unfinished {}", path.display()))
-        {
-            tracing::warn!(file = %path.display(), "the last line has no line feed yet, so Weir waits for one. Set `complete_after` to accept such a line after an idle time");
+        if rested >= timeouts.unfinished {
+            let what = "ends with a line that has no line feed, so Weir waits for one. Append it, \
+                        or set `complete_after` to accept such a line after an idle time";
+            self.note_blocked(path, BlockCause::Incomplete, what);
         }
         false
     }

@@ -13,6 +13,7 @@ use super::decided::DecidedPositions;
 use super::lookup::FileLookup;
 use super::matching::Scan;
 use super::rank::MatchRank;
+use crate::common::questions::ask_together;
 
 /// Brings the history and the catalog up to date with one scan.
 pub(super) struct Reconciler<'a> {
@@ -30,14 +31,22 @@ pub(super) struct Reconciler<'a> {
     pub(super) lookup: FileLookup,
     /// The oldest modification time among the files left for a later scan.
     pub(super) oldest_open: u64,
+    /// The errors whose questions need an answer before the scan can go on to its next step.
+    pub(super) unanswered: Vec<SourceError>,
 }
 
 /// The read order. A renamed file was probably rotated, so it is older than the file that now has
 /// its name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ReadOrder {
-    Rotated { modified_nanos: u64 },
-    InOrder { found: usize },
+    Rotated {
+        modified_nanos: u64,
+    },
+    /// `name` is empty unless the source has `ordered`.
+    InOrder {
+        name: Vec<u8>,
+        found: usize,
+    },
 }
 
 #[derive(Debug)]
@@ -77,6 +86,7 @@ impl<'a> Reconciler<'a> {
             withheld_inodes: BTreeSet::new(),
             lookup: FileLookup::default(),
             oldest_open: u64::MAX,
+            unanswered: Vec::new(),
         }
     }
 
@@ -126,13 +136,18 @@ impl<'a> Reconciler<'a> {
         }
     }
 
+    /// Fails if the last step of the scan has found anything that needs an answer.
+    pub(super) fn ask(&mut self) -> Result<(), SourceError> {
+        ask_together(std::mem::take(&mut self.unanswered))
+    }
+
     /// Requests another scan after at most `time`.
     pub(super) fn wait_for(&mut self, time: Duration) {
         self.wait = Some(self.wait.map_or(time, |wait| wait.min(time)));
     }
 }
 
-/// Adds the split id to an error, because the user needs it for `abandon`.
+/// Adds the split id to an error, so that the user can find the split in other messages.
 pub(super) fn with_split_id(split: &SplitId, error: SourceError) -> SourceError {
     SourceError {
         message: format!("{} (split {split})", error.message),

@@ -1,45 +1,91 @@
-//! Handles a file that comes again under the name of a delivered one, as the key `replaced` says.
-//! This applies only without `follow`. docs/internals/design/file-sources.md describes the
-//! sequences.
+//! Handles a file that comes again under the name of a delivered one, or that resembles one. It is
+//! read again only if the key `replaced` or an operator's answer says so, or if it is the next file
+//! of a log. docs/internals/design/file-sources.md describes the sequences.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ffi::OsStr;
 
 use weir_records::source::SourceError;
 
 use super::finished::has_delivered_bytes;
+use super::found::FoundFile;
 use super::known::KnownFile;
-use super::names::same_end;
+use super::names::{is_derived, same_end};
 use super::rank::{Ambiguity, FileLocation, MatchRank};
 use super::reconciler::Reconciler;
 use crate::codes;
-use crate::common::config::{Identity, Replaced};
+use crate::common::config::{FileSourceConfig, Identity, Replaced};
 use crate::common::errors::{failed, stop};
+use crate::common::questions::{READ, about_replacement};
 
 impl Reconciler<'_> {
-    /// Examines each file that belongs to no split, but has the name of a known file. Call this
-    /// before the known files are marked as gone, so that a stop changes nothing.
+    /// Examines each file that belongs to no split, but has the name of a known file or resembles
+    /// one. Call this before the known files are marked as gone, so that a stop changes nothing.
     pub(super) fn replaced_files(&mut self) -> Result<(), SourceError> {
-        if self.scan.scanner.config.follow {
-            return Ok(());
+        let scanner = self.scan.scanner;
+        let mut pairs = BTreeMap::new();
+        for (found_index, found) in self.scan.found.iter_mut().enumerate() {
+            if found.owner.is_some() {
+                continue;
+            }
+            // The earlier file may be forgotten by now, but the answer still holds.
+            let event = event_before_size(&scanner.config, found, None);
+            found.is_ignored = answer(&scanner.config, &event).is_some_and(|(reads, _)| !reads);
+            pairs.extend(found.ambiguity.map(|(_, known)| (found_index, known)));
         }
-        for (known_index, found_index) in self.namesakes() {
-            let Some(known_file) = self.scan.known.get(known_index) else {
+        pairs.retain(|_, known| {
+            self.scan
+                .known
+                .get(*known)
+                .is_some_and(|it| it.matched.is_none())
+        });
+        pairs.extend(self.namesakes());
+        for (found_index, known_index) in pairs {
+            let (Some(known_file), Some(found)) = (
+                self.scan.known.get(known_index),
+                self.scan.found.get(found_index),
+            ) else {
                 continue;
             };
-            let decided = known_file
+            // A followed file's records may be on their way to the sinks.
+            let positions = known_file
                 .splits
                 .iter()
-                .filter_map(|known_split| self.decided.get(&known_split.split));
-            let records: u64 = decided.map(|decided| decided.position.cursor.record).sum();
-            // The later steps report a half-read file that has disappeared, or obey `abandon`.
-            let is_lost = known_file.matched.is_none() && self.has_unread(known_index);
-            if records > 0 && !is_lost && !self.continues(known_index, found_index)? {
-                self.apply_replaced(found_index, records)?;
+                .filter_map(|it| match scanner.config.follow {
+                    true => scanner
+                        .current(&it.split, self.decided)
+                        .map(|it| it.cursor.record),
+                    false => self
+                        .decided
+                        .get(&it.split)
+                        .map(|it| it.position.cursor.record),
+                });
+            let records: u64 = positions.sum();
+            // The later steps ask about a half-read file that has disappeared.
+            let is_lost = known_file.matched.is_none()
+                && self.has_unread(known_index)
+                && !scanner.holds(&known_file.id);
+            let is_log = scanner.config.replaced.is_none() && self.is_next_log(known_file, found);
+            let event = event_before_size(&scanner.config, found, Some(known_file));
+            if records > 0 && !is_lost && !is_log && !self.continues(known_index, found_index)? {
+                self.apply_replaced(found_index, records, &event);
             }
             self.scan.limit_open_files(found_index);
         }
         Ok(())
+    }
+
+    /// Whether a found file follows a known one as the next file of a log: the known file was
+    /// rotated, or it has grown in the past and the found one does not resemble it.
+    fn is_next_log(&self, known_file: &KnownFile, found: &FoundFile) -> bool {
+        let own = known_file
+            .matched
+            .and_then(|(own, _)| self.scan.found.get(own));
+        let has_grown = known_file
+            .last()
+            .is_some_and(|it| it.position.evidence.has_grown);
+        own.is_some_and(|own| is_derived(&own.path) && own.path != found.path)
+            || (has_grown && found.ambiguity.is_none())
     }
 
     /// Pairs each selected file without a split with the known file that had its name last.
@@ -94,12 +140,12 @@ impl Reconciler<'_> {
                         .and_then(|last| last.position.evidence.modified_nanos);
                     (!known_file.is_gone(), modified_nanos)
                 })?;
-            Some((*known_index, found_index))
+            Some((found_index, *known_index))
         });
         pairs.collect()
     }
 
-    /// With `replaced`, matches a file that begins with all bytes of its finished namesake, however
+    /// Without `follow`, matches a file that begins with all bytes of its finished namesake, however
     /// it was created. Returns whether it did.
     fn continues(&mut self, known_index: usize, found_index: usize) -> Result<bool, SourceError> {
         let Some(known_file) = self.scan.known.get(known_index) else {
@@ -111,10 +157,12 @@ impl Reconciler<'_> {
             .matched
             .and_then(|(own_index, _)| self.scan.found.get(own_index))
             .is_some_and(|own| own.location == FileLocation::Named);
-        let may_continue = matches!(
-            self.scan.scanner.config.replaced,
-            Some(Replaced::Stop | Replaced::Read)
-        );
+        let config = &self.scan.scanner.config;
+        let may_continue = config
+            .replaced
+            .map_or(config.identity != Identity::File, |it| {
+                it != Replaced::Ignore
+            });
         let Some(found) = self
             .scan
             .found
@@ -145,49 +193,88 @@ impl Reconciler<'_> {
         Ok(true)
     }
 
-    /// Stops at a file that has replaced one with `records` delivered records, skips it, or leaves
-    /// it to be read as a new file.
-    fn apply_replaced(&mut self, found_index: usize, records: u64) -> Result<(), SourceError> {
+    /// Asks about a file that has replaced one with `records` delivered records, skips it, or
+    /// leaves it to be read as a new file.
+    fn apply_replaced(&mut self, found_index: usize, records: u64, event: &str) {
         let scanner = self.scan.scanner;
+        let config = &scanner.config;
+        let saw_rotation = self.scan.saw_rotation;
         let Some(found) = self.scan.found.get_mut(found_index) else {
-            return Ok(());
+            return;
         };
         let what = format!(
             "{} was replaced after Weir had delivered records of it ({records})",
             found.path.display()
         );
-        let is_news = || scanner.first_time(format!("{what} {:?}", found.stamp));
-        let ambiguity = found.ambiguity.map(|(ambiguity, _)| ambiguity);
-        match scanner.config.replaced {
-            Some(Replaced::Stop) => return Err(stop(codes::REPLACED, what)),
-            Some(Replaced::Ignore) => {
-                if is_news() {
-                    tracing::warn!(
+        let is_older_state = matches!(found.ambiguity, Some((Ambiguity::OlderState, _)));
+        if let Some((reads, size)) = answer(config, event) {
+            if !reads {
+                found.skip(size, config.follow);
+            }
+            return;
+        }
+        match (config.replaced, config.identity) {
+            (Some(Replaced::Read), _) | (None, Identity::File) => {
+                tracing::info!("{what}; it is read as a new file");
+            }
+            (Some(Replaced::Ignore), _) => {
+                if scanner.first_time(format!("{what} {:?}", found.stamp)) {
+                    tracing::info!(
                         "{what}; the new content is ignored, as configured in `replaced`"
                     );
                 }
-                found.is_ignored = true;
+                found.skip(found.stamp.size, config.follow);
             }
-            Some(Replaced::Read) => {
-                tracing::info!("{what}; it is read as a new file");
-                found.ambiguity = None;
-            }
-            // Only the bytes that are appended from now on are read.
-            None if ambiguity == Some(Ambiguity::OlderState)
-                && scanner.config.identity == Identity::Content => {}
-            None => {
-                if is_news() {
-                    tracing::warn!(
-                        "{what}; it is read from its beginning, so the sinks get its unchanged \
-                         records twice. Set `replaced: stop` to stop at such a file, or \
-                         `replaced: read` if its records are new or the sinks upsert them"
-                    );
-                }
-                found
-                    .ambiguity
-                    .take_if(|(ambiguity, _)| *ambiguity == Ambiguity::Edited);
+            (None, Identity::Content) if is_older_state => found.skip(found.stamp.size, true),
+            // The next scan may find the earlier file under its new name.
+            _ if saw_rotation => found.is_ignored = true,
+            (Some(Replaced::Stop) | None, _) => {
+                let event = format!("{event}{}", found.stamp.size);
+                let error = stop(codes::REPLACED, what).asking(about_replacement(event));
+                self.unanswered.push(error);
             }
         }
-        Ok(())
+    }
+}
+
+/// The event that a file has come again, without the size at its end. A followed file may grow
+/// while its question is open, so the `earlier` file identifies the event, and not a time.
+fn event_before_size(
+    config: &FileSourceConfig,
+    found: &FoundFile,
+    earlier: Option<&KnownFile>,
+) -> String {
+    let name = found.path.file_name().unwrap_or_default().display();
+    match earlier
+        .and_then(KnownFile::last)
+        .filter(|_| config.follow && !found.is_compressed())
+    {
+        Some(last) => format!(
+            "replacement of {name} after split {} with size ",
+            last.split
+        ),
+        None => format!(
+            "replacement of {name} at {} with size ",
+            found.stamp.modified_nanos
+        ),
+    }
+}
+
+/// Whether an operator has answered to read a file that has come again, and the size that the file
+/// had then. `start` is the [beginning of the event](event_before_size).
+fn answer(config: &FileSourceConfig, start: &str) -> Option<(bool, u64)> {
+    let size = config.answers.endings_after(start).next()?;
+    let choice = config.answers.choice(&format!("{start}{size}"))?;
+    Some((choice == READ, size.parse().ok()?))
+}
+
+impl FoundFile {
+    /// Leaves out the file's first `size` bytes if it `may_grow`, and otherwise the whole file.
+    fn skip(&mut self, size: u64, may_grow: bool) {
+        if may_grow && !self.is_compressed() {
+            self.skipped_bytes = size;
+        } else {
+            self.is_ignored = true;
+        }
     }
 }

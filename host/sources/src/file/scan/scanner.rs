@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
+use tokio::time::Instant;
 use weir_protocol::{Positions, SplitId};
-use weir_records::source::SourceError;
+use weir_records::source::{BlockCause, BlockedSplit, SourceError};
 
 use super::cache::ScanCache;
 use super::decided::DecidedPositions;
@@ -14,7 +16,7 @@ use super::state::ScanState;
 use super::watch::FileWatch;
 use crate::codes;
 use crate::common::config::FileSourceConfig;
-use crate::common::identity::FileId;
+use crate::common::identity::{FileId, short_hash};
 use crate::common::pattern::PatternMatches;
 use crate::common::position::FilePosition;
 use crate::common::selection::FileSelection;
@@ -37,6 +39,8 @@ pub(crate) struct Scanner {
     /// How far each split has been read in this generation, decided or not.
     pub(super) progress: Mutex<BTreeMap<SplitId, FilePosition>>,
     commits: JobCommits,
+    /// The files that cannot be read to their end, each with the time when that was last seen.
+    blocked: Mutex<BTreeMap<PathBuf, (BlockedSplit, Instant)>>,
 }
 
 impl Scanner {
@@ -55,6 +59,7 @@ impl Scanner {
             cache: Mutex::default(),
             progress: Mutex::default(),
             commits: JobCommits::default(),
+            blocked: Mutex::default(),
         })
     }
 
@@ -132,6 +137,31 @@ impl Scanner {
     /// Returns true only the first time for each key, so that a warning is logged once.
     pub(crate) fn first_time(&self, key: String) -> bool {
         self.history().warned.insert(key)
+    }
+
+    /// Reports that a file cannot be read to its end now. `what` continues a sentence that begins
+    /// with the path. Each scan repeats the report for as long as it holds.
+    pub(super) fn note_blocked(&self, path: &Path, cause: BlockCause, what: &str) {
+        let message = format!("{} {what}", path.display());
+        // The file may have no split yet, so the report gets an id of its own.
+        let id = format!("file-{}", short_hash(path.as_os_str().as_encoded_bytes()));
+        if let Ok(split) = SplitId::try_from(id) {
+            let blocked = BlockedSplit {
+                split,
+                cause,
+                message,
+            };
+            lock(&self.blocked).insert(path.to_owned(), (blocked, self.state.timeouts.now()));
+        }
+    }
+
+    /// The files that the last scans have reported as blocked.
+    pub(crate) fn blocked(&self) -> Vec<BlockedSplit> {
+        let lifetime = self.config.poll().saturating_mul(2) + Duration::from_secs(2);
+        let now = self.state.timeouts.now();
+        let mut blocked = lock(&self.blocked);
+        blocked.retain(|_, (_, seen)| now.duration_since(*seen) < lifetime);
+        blocked.values().map(|(split, _)| split.clone()).collect()
     }
 
     pub(super) fn history(&self) -> MutexGuard<'_, FileHistory> {

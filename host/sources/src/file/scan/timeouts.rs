@@ -21,7 +21,7 @@ pub(crate) struct ScanTimeouts {
     pub(super) compressing: Duration,
     /// An unlinked file stays open until it has been idle for this long.
     pub(super) unlinked_idle: Duration,
-    /// A last line without a line feed causes a warning after this time.
+    /// A last line without a line feed blocks its split after this time.
     pub(super) unfinished: Duration,
     /// A closed JSON object without a line feed counts as complete after this time.
     pub(super) closed: Duration,

@@ -19,6 +19,7 @@ use crate::common::errors::unreadable;
 use crate::common::identity::{ByteRange, FileStamp, SplitName};
 use crate::common::losses::unread;
 use crate::common::position::FilePosition;
+use crate::common::questions::{about_loss, loss_event};
 use crate::tasks::lock;
 use crate::text::contents::Compression;
 use crate::text::progress::ReadProgress;
@@ -31,6 +32,8 @@ pub(crate) struct Tracker {
     scanner: Arc<Scanner>,
     pub(crate) split: SplitId,
     pub(crate) name: SplitName,
+    /// Whether the reader reads records again that a checkpoint covers.
+    pub(crate) is_replay: bool,
 }
 
 impl Tracker {
@@ -44,6 +47,7 @@ impl Tracker {
             scanner,
             name: known.map_or_else(|| SplitName::of(&split), Ok)?,
             split,
+            is_replay: false,
         })
     }
 
@@ -116,7 +120,7 @@ impl Tracker {
                 "is missing, and was not found under another name in its folder",
             ),
         };
-        Err(unread(code, what, &from, from.cursor.offset..largest))
+        Err(self.ask_about(unread(code, what, &from, from.cursor.offset..largest)))
     }
 
     /// Finds and opens the split's file. Tries the listed path, then the held open file, then a new
@@ -219,6 +223,10 @@ impl Tracker {
 impl ReadProgress for Tracker {
     fn split(&self) -> &SplitId {
         &self.split
+    }
+
+    fn is_replay(&self) -> bool {
+        self.is_replay
     }
 
     fn range(&self) -> ByteRange {
@@ -324,6 +332,24 @@ impl ReadProgress for Tracker {
                     .scanner
                     .farthest_ever(&self.split)
                     .is_some_and(|position| position.evidence.is_gone))
+    }
+
+    /// Asks the question that the next scan would ask. If the loss is accepted, the pipeline only
+    /// restarts, and that scan skips the data.
+    fn ask_about(&self, loss: SourceError) -> SourceError {
+        let Some(position) = self.scanner.farthest_ever(&self.split) else {
+            return loss;
+        };
+        if loss.code == codes::LOST_FILE && self.scanner.config.may_vanish(&position.path) {
+            return SourceError {
+                retry: !self.is_replay,
+                ..loss
+            };
+        }
+        loss.asking(about_loss(loss_event(
+            &self.split,
+            position.evidence.largest_size,
+        )))
     }
 
     /// Returns true only the first time for each key, so that a warning is logged once.

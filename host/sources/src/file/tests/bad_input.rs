@@ -340,7 +340,7 @@ async fn a_line_that_went_on_is_a_coded_stop_until_its_rest_is_given_up_by_name(
         codes::CHANGED,
         &["/in ", "byte 3", "record 1"],
     );
-    folder.config.abandon = folder.known.keys().map(ToString::to_string).collect();
+    folder.answer("skip").await;
     assert_eq!(folder.read().await.unwrap(), ["3"]);
 }
 

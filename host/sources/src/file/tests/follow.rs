@@ -250,7 +250,7 @@ async fn a_half_read_file_that_is_gone_is_a_coded_stop_until_it_is_given_up_by_n
             codes::LOST_FILE,
             &["/in ", "bytes 2 to 6", "record 1", &split],
         );
-        folder.config.abandon = vec![split];
+        folder.answer("skip").await;
         assert!(folder.read().await.unwrap().is_empty());
     }
 }
@@ -287,7 +287,7 @@ async fn copy_and_truncate_of_what_was_not_yet_read_is_a_coded_stop_that_names_t
             codes::TRUNCATED,
             &["/in ", "bytes 2 to 6", "record 1"],
         );
-        folder.config.abandon = vec![only_split(&folder)];
+        folder.answer("skip").await;
         assert_eq!(
             folder.read().await.unwrap().join("\n"),
             rest.trim_end(),
@@ -355,7 +355,7 @@ async fn a_file_cut_short_beyond_the_position_is_a_coded_stop() {
         codes::TRUNCATED,
         &["/in ", "bytes 4 to 6"],
     );
-    folder.config.abandon = vec![only_split(&folder)];
+    folder.answer("skip").await;
     assert_eq!(
         folder.read().await.unwrap(),
         ["2"],

@@ -202,7 +202,7 @@ async fn what_was_seen_and_lost_is_missed_by_each_later_process_until_it_is_give
         );
         folder.forget(&run);
     }
-    folder.config.abandon = folder.known.keys().map(ToString::to_string).collect();
+    folder.answer("skip").await;
     assert_eq!(folder.day().await, ["4"]);
 }
 

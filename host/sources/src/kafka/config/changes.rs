@@ -67,6 +67,7 @@ pub(crate) enum Unchanged {
     #[default]
     Stop,
     Omit,
+    Reject,
 }
 
 /// The letter case of the field names.

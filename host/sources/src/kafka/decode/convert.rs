@@ -17,7 +17,7 @@ use super::tables::{SourceTable, source_of_tombstone};
 use super::unpack::{Encoding, Lookup, Unpacker};
 use super::{Decoder, Problem};
 use crate::kafka::codes;
-use crate::kafka::config::changes::{Changes, KeyFormat};
+use crate::kafka::config::changes::{Changes, KeyFormat, Unchanged};
 use crate::kafka::config::{KafkaSourceConfig, ValueFormat};
 use crate::kafka::position::KafkaPosition;
 
@@ -25,8 +25,8 @@ use crate::kafka::position::KafkaPosition;
 pub(crate) enum Refusal {
     /// It cannot be decoded.
     Bad(Problem),
-    /// It changes no row, or is a truncate that `abandon` lists. Only the first read of such a
-    /// truncate has a warning.
+    /// It changes no row, or is a truncate that an operator has accepted. Only the first read of
+    /// such a truncate has a note for the log.
     Skip(Option<String>),
     Halt(Halt),
 }
@@ -68,7 +68,7 @@ pub(crate) struct Converter<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reading {
     First,
-    /// The first read has passed every record here, so `abandon` may have lost its entries since.
+    /// The first read has passed every record here, so none needs an answer.
     Replay(Rules),
     /// The input of `weir test`.
     Test,
@@ -180,7 +180,7 @@ impl<'a> Converter<'a> {
         let encoding = match (registry, config.format) {
             (Some(registry), _) => Encoding::Registry(Lookup {
                 registry,
-                abandon: &config.abandon,
+                config,
                 topic,
                 rules,
             }),
@@ -358,9 +358,9 @@ impl EventContext<'_> {
         let table = config.routing.as_ref().map(|_| table.as_str());
         if is_skipped || matches!(self.reading, Reading::Replay(_)) {
             Refusal::Skip(None)
-        } else if config.abandon.contains(&halt::entry_for_truncate(place)) {
+        } else if config.is_answered(&halt::truncate_event(place)) {
             Refusal::Skip(Some(format!(
-                "{place}: skipping a truncate event, as configured in `abandon`. {}",
+                "{place}: skipping a truncate event, as an operator has answered. {}",
                 halt::after_truncate(version, table)
             )))
         } else {
@@ -377,9 +377,7 @@ fn incomplete(
 ) -> Refusal {
     let what =
         format!("the change has Debezium's placeholder for the unchanged, large value of {field}");
-    if matches!(reading, Reading::Replay(_))
-        || config.abandon.contains(&halt::entry_for_incomplete(place))
-    {
+    if matches!(reading, Reading::Replay(_)) || config.unchanged == Unchanged::Reject {
         Refusal::Bad((codes::CHANGE_INCOMPLETE, what))
     } else {
         Refusal::Halt(halt::incomplete(place, &what))

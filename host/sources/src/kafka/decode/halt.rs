@@ -1,12 +1,12 @@
-//! Records at which reading cannot go on by itself, and the entries of `abandon` that pass them.
-//! Each entry has a colon, which no topic's name has.
+//! Records at which reading cannot go on by itself, and the questions that pass them.
 
 use weir_formats::decode::frame::SchemaId;
+use weir_protocol::question::{Question, SKIP};
 use weir_records::source::SourceError;
 
 use super::registry::Wanted;
 use crate::kafka::codes;
-use crate::kafka::position::{KafkaPosition, entry_for_place};
+use crate::kafka::position::KafkaPosition;
 
 /// Why the next record is neither a row nor a dead letter.
 #[derive(Debug)]
@@ -18,16 +18,28 @@ pub(crate) enum Halt {
     Stop(SourceError),
 }
 
-pub(crate) fn entry_for_schema(id: SchemaId) -> String {
-    format!("schema:{id}")
+/// The event that a schema cannot be used.
+pub(crate) fn schema_event(id: SchemaId) -> String {
+    format!("unusable schema {id}")
 }
 
-pub(super) fn entry_for_truncate(place: &KafkaPosition) -> String {
-    format!("truncate:{}", entry_for_place(place))
+/// Adds the question to an error that says that a schema cannot be used.
+pub(super) fn ask_about_schema(error: SourceError, id: SchemaId) -> SourceError {
+    let unusable = [
+        codes::REGISTRY_UNKNOWN_SCHEMA,
+        codes::REGISTRY_BAD_SCHEMA,
+        codes::REGISTRY_PROTOBUF,
+    ];
+    if !unusable.contains(&error.code) {
+        return error;
+    }
+    let effect =
+        "Each record with this schema becomes a dead letter. That needs a `dead_letter` sink.";
+    error.asking(Question::about([schema_event(id)]).choice("reject", effect))
 }
 
-pub(super) fn entry_for_incomplete(place: &KafkaPosition) -> String {
-    format!("incomplete:{}", place.partition.topic)
+pub(super) fn truncate_event(place: &KafkaPosition) -> String {
+    format!("truncate in {}", place.in_event())
 }
 
 /// How to remove the rows that a truncate has removed at the source. `version` has the name of that
@@ -59,12 +71,15 @@ pub(crate) fn truncate(
     version: Option<(&str, i64)>,
     table: Option<&str>,
 ) -> Halt {
-    let (entry, afterwards) = (entry_for_truncate(place), after_truncate(version, table));
-    let message = format!(
-        "{place}: the table was truncated. To continue, add `abandon: [{entry:?}]` to the source. \
-         {afterwards}"
+    let effect = format!(
+        "Weir continues, and the copies keep the truncated rows. {}.",
+        after_truncate(version, table)
     );
-    Halt::Stop(SourceError::stop(codes::CHANGE_TRUNCATE, message))
+    let error = SourceError::stop(
+        codes::CHANGE_TRUNCATE,
+        format!("{place}: the table was truncated"),
+    );
+    Halt::Stop(error.asking(Question::about([truncate_event(place)]).choice(SKIP, effect)))
 }
 
 /// `what` says which field is missing.
@@ -73,9 +88,7 @@ pub(crate) fn incomplete(place: &KafkaPosition, what: &str) -> Halt {
         "{place}: {what}. Run `ALTER TABLE … REPLICA IDENTITY FULL` in the source database. If \
          the target is PostgreSQL or MySQL, `unchanged: omit` lets an update keep the stored \
          value. If no sink needs the field, list it under `omit`. To treat such changes as dead \
-         letters, add `abandon: [{:?}]` to the source; then update their rows again, or take a \
-         new snapshot",
-        entry_for_incomplete(place)
+         letters, set `unchanged: reject`; then update their rows again, or take a new snapshot"
     );
     Halt::Stop(SourceError::stop(codes::CHANGE_INCOMPLETE, message))
 }

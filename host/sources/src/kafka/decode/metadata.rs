@@ -14,6 +14,7 @@ use weir_formats::{csv, json};
 use weir_kafka::Partition;
 use weir_kafka::batch::Record;
 
+use super::traps::Traps;
 use crate::kafka::config::metadata::{MetadataConfig, MetadataValue, Spelling};
 
 /// The first millisecond of the year 10000, which RFC 3339 cannot write.
@@ -76,6 +77,7 @@ impl Fields {
         &self,
         value: &[u8],
         origin: &Origin<'_>,
+        traps: &Traps,
         out: &mut Vec<u8>,
     ) -> Result<(), String> {
         let members = json::members(value)
@@ -85,10 +87,11 @@ impl Fields {
             if let Some(Field { clash, .. }) = self.0.iter().find(|field| field.name == name) {
                 let topic = &origin.partition.topic;
                 clash.call_once(|| {
-                    tracing::warn!(
-                        "`metadata` replaces the field `{name}` of the records in topic {topic}; \
-                         to keep it, choose another name, such as `__{name}`"
+                    let message = format!(
+                        "`metadata` would replace the field `{name}` of the records in topic \
+                         {topic}; to keep it, choose another name, such as `__{name}`"
                     );
+                    traps.suspect(format!("replaced field {name}"), message);
                 });
                 continue;
             }

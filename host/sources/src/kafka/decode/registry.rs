@@ -18,6 +18,7 @@ use weir_protocol::Retry;
 use weir_records::source::SourceError;
 
 use super::Problem;
+use super::halt::ask_about_schema;
 use crate::kafka::codes;
 use crate::kafka::config::KafkaSourceConfig;
 use crate::kafka::config::registry::RegistryConfig;
@@ -165,7 +166,9 @@ impl Registry {
         let Progress { is_over, failure } = progress.borrow().clone();
         if is_over {
             lock(&self.lookups).remove(wanted);
-            return failure.map_or(Ok(()), |failure| Err(error(failure)));
+            return failure.map_or(Ok(()), |failure| {
+                Err(ask_about_schema(error(failure), wanted.id))
+            });
         }
         let outage = failure.filter(|(code, _)| code.retry == Retry::Later);
         Err(error(outage.unwrap_or_else(|| {
@@ -251,11 +254,7 @@ fn unavailable(what: &str) -> Problem {
 }
 
 fn error((code, message): Problem) -> SourceError {
-    SourceError {
-        code,
-        message,
-        retry: code.retry == Retry::Later,
-    }
+    SourceError::new(code, message, code.retry == Retry::Later)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

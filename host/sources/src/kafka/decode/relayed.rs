@@ -115,7 +115,7 @@ impl BatchDecoder {
                         Refusal::Bad((code, what)) => decoded.refused.push((index, code, what)),
                         Refusal::Skip(warning) => warning
                             .into_iter()
-                            .for_each(|warning| tracing::warn!("{warning}")),
+                            .for_each(|warning| tracing::info!("{warning}")),
                         Refusal::Halt(halt) => {
                             self.overcome(halt, &place).await?;
                             continue;
@@ -129,6 +129,7 @@ impl BatchDecoder {
             }
             place.step(0);
         }
+        self.decoder.traps.check()?;
         Ok(Some(Decoded {
             values: values.finish(),
             ..decoded

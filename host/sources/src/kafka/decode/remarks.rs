@@ -1,4 +1,4 @@
-//! Warns of what a schema holds, and rows or created columns lose.
+//! Asks about what a schema holds and its rows would lose, and notes what created columns lose.
 
 use std::collections::BTreeSet;
 
@@ -48,28 +48,31 @@ pub(super) fn warn(
             .is_some_and(|wanted| *wanted >= Wanted::Columns),
     );
     let lacks_name = config.metadata.record_name.is_none() && config.row_field().is_none();
-    let tell = |text: String| {
-        let text = format!("in topic {topic}, {text}");
-        if traps.is_new(&text) {
-            tracing::warn!("{text}");
-        }
+    let ask = |kind: &str, text: String| {
+        traps.suspect(
+            format!("{kind} of {topic}"),
+            format!("in topic {topic}, {text}"),
+        );
     };
     let is_new_name = |name: &str| traps.is_new(&format!("record {name} in {topic}"));
     if lacks_name
         && value.record_name().is_some_and(is_new_name)
         && !traps.is_new(&format!("records in {topic}"))
     {
-        tell(format!(
-            "records have schemas of several names, and the decoded rows do not show which schema \
+        ask(
+            "schema names",
+            format!(
+                "records have schemas of several names, and the decoded rows do not show which schema \
              each had. {NAME_ADVICE}"
-        ));
+            ),
+        );
     }
     for (field, remark) in value
         .remarks(config.row_field())
         .into_iter()
         .filter(|(field, _)| shaping.name(field).is_some())
     {
-        tell(match (remark, in_created_column(remark)) {
+        let text = match (remark, in_created_column(remark)) {
             (Remark::Branches, _) if !field.is_empty() => format!(
                 "{field:?} holds a union of several records, and the decoded value does not show \
                  which record type it is. To keep the type's name, set `branch_field: __type` \
@@ -82,9 +85,19 @@ pub(super) fn warn(
                                         out. To keep them, register the schema that declares \
                                         them, and set `extensions: true` under `registry`"
                 .to_owned(),
-            (_, Some(loss)) if creates => format!("{field:?} is {loss}"),
+            (Remark::Unsigned | Remark::Name, Some(loss)) if creates => {
+                format!("{field:?} is {loss}")
+            }
+            (_, Some(loss)) if creates => {
+                let text = format!("in topic {topic}, {field:?} is {loss}");
+                if traps.is_new(&text) {
+                    tracing::warn!("{text}");
+                }
+                continue;
+            }
             _ => continue,
-        });
+        };
+        ask(&format!("{remark:?} in field {field}"), text);
     }
 }
 

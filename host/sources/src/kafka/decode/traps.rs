@@ -1,21 +1,60 @@
-//! Warns of Debezium's events that give a wrong copy, although they can be decoded.
+//! Notices records that may give wrong values, although they can be decoded. Each kind of such
+//! records stops the pipeline once for each topic, with a question.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use weir_formats::changes::looks_invented;
 use weir_formats::decode::Datum;
 use weir_formats::decode::changes::Shaping;
 use weir_formats::json;
+use weir_protocol::question::{ACCEPT, AnsweredEvents, Question};
+use weir_records::source::SourceError;
 
-/// The warnings that a generation has given.
-#[derive(Debug, Default)]
-pub(crate) struct Traps(Mutex<BTreeSet<String>>);
+use crate::kafka::codes;
+use crate::kafka::config::KafkaSourceConfig;
+
+/// What the readers of a generation have noticed.
+#[derive(Debug)]
+pub(crate) struct Traps {
+    seen: Mutex<BTreeSet<String>>,
+    answers: Option<AnsweredEvents>,
+    unanswered: OnceLock<SourceError>,
+}
 
 impl Traps {
+    pub(super) fn new(config: &KafkaSourceConfig) -> Self {
+        Self {
+            seen: Mutex::default(),
+            answers: config.answers.clone(),
+            unanswered: OnceLock::new(),
+        }
+    }
+
+    /// Notes a suspect record. `event` names its kind and its topic.
+    pub(crate) fn suspect(&self, event: String, message: String) {
+        match &self.answers {
+            Some(answers) if answers.covers(&event) => {}
+            Some(_) => {
+                let effect = "Weir delivers all such records of this topic as they are.";
+                let question = Question::about([event]).choice(ACCEPT, effect);
+                self.unanswered
+                    .get_or_init(|| SourceError::stop(codes::SUSPECT, message).asking(question));
+            }
+            None if self.is_new(&event) => tracing::warn!("a run asks about this: {message}"),
+            None => {}
+        }
+    }
+
+    /// Fails once any reader has met a suspect record without an answer. Call this after each first
+    /// read, before its records are passed on.
+    pub(crate) fn check(&self) -> Result<(), SourceError> {
+        self.unanswered.get().cloned().map_or(Ok(()), Err)
+    }
+
     /// True only at the first call with this name.
     pub(super) fn is_new(&self, name: &str) -> bool {
-        self.0
+        self.seen
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .insert(name.to_owned())
@@ -23,14 +62,13 @@ impl Traps {
 
     /// By default, Confluent's converter for Protobuf cannot write NULL.
     pub(super) fn check_nulls(&self, topic: &str, value: Datum<'_>) {
-        if matches!(value, Datum::Protobuf(message, _) if message.loses_nulls())
-            && self.is_new(&format!("nulls of {topic}"))
-        {
-            tracing::warn!(
+        if matches!(value, Datum::Protobuf(message, _) if message.loses_nulls()) {
+            let message = format!(
                 "the Protobuf schema in topic {topic} has no optional fields, so NULL arrives as \
                  0 or as empty text. Set `value.converter.optional.for.nullables=true` in the \
                  connector"
             );
+            self.suspect(format!("nulls of {topic}"), message);
         }
     }
 
@@ -46,12 +84,13 @@ impl Traps {
                 .name(name)
                 .is_some_and(|name| !given.contains(&*name))
         });
-        if let Some((name, _)) = lost.filter(|_| self.is_new(&format!("key of {topic}"))) {
-            tracing::warn!(
+        if let Some((name, _)) = lost {
+            let message = format!(
                 "the record keys in topic {topic} have the field {name:?}, but the rows do not, \
                  so different rows can overwrite each other in the target. Set `whole_key: true` \
                  at the source, and make that field part of the target's primary key"
             );
+            self.suspect(format!("key field {name} of {topic}"), message);
         }
     }
 
@@ -61,13 +100,14 @@ impl Traps {
             .into_iter()
             .flatten()
             .find(|(_, written)| looks_invented(written.as_bytes()));
-        if let Some((name, _)) = zero.filter(|_| self.is_new(&format!("delete in {topic}"))) {
-            tracing::warn!(
+        if let Some((name, _)) = zero {
+            let message = format!(
                 "a delete in topic {topic} has a zero in {name:?}, which Debezium may have \
                  invented because it lacks the old value. If that field is part of the target's \
                  primary key, the delete can miss a row. If the source database is PostgreSQL, \
                  run `ALTER TABLE … REPLICA IDENTITY FULL` there"
             );
+            self.suspect(format!("zeros in deletes of {topic}"), message);
         }
     }
 
@@ -91,13 +131,12 @@ impl Traps {
         else {
             return false;
         };
-        if self.is_new(&format!("list of {topic}")) {
-            tracing::warn!(
-                "an update in topic {topic} sets the list {name:?} to null. Debezium also sends \
-                 null for a large list or vector that has not changed, and the target then loses \
-                 the value. Run `ALTER TABLE … REPLICA IDENTITY FULL` in the source database"
-            );
-        }
+        let message = format!(
+            "an update in topic {topic} sets the list {name:?} to null. Debezium also sends null \
+             for a large list or vector that has not changed, and the target then loses the \
+             value. Run `ALTER TABLE … REPLICA IDENTITY FULL` in the source database"
+        );
+        self.suspect(format!("null lists of {topic}"), message);
         true
     }
 }

@@ -12,7 +12,7 @@ use weir_kafka::batch::Record;
 use super::Decoder;
 use super::convert::Refusal;
 use super::describe::Key;
-use super::halt::{Halt, entry_for_schema};
+use super::halt::{Halt, schema_event};
 use super::registry::{Registry, Schema, Wanted};
 use crate::kafka::config::KafkaSourceConfig;
 use crate::kafka::config::changes::KeyFormat;
@@ -31,7 +31,7 @@ pub(super) enum Encoding<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct Lookup<'a> {
     pub(super) registry: &'a Registry,
-    pub(super) abandon: &'a [String],
+    pub(super) config: &'a KafkaSourceConfig,
     pub(super) topic: &'a str,
     pub(super) rules: Rules,
 }
@@ -208,7 +208,7 @@ impl Unpacker {
         Ok(())
     }
 
-    /// An abandoned schema is never asked for, so its records are dead letters in every replay,
+    /// A schema that an operator has rejected is never asked for, so its records are dead letters in every replay,
     /// too.
     fn registered<'a>(
         &'a mut self,
@@ -216,7 +216,7 @@ impl Unpacker {
         record: &Record<'_>,
         Lookup {
             registry,
-            abandon,
+            config,
             topic,
             rules,
         }: Lookup<'_>,
@@ -228,8 +228,8 @@ impl Unpacker {
             is_key,
         };
         if self.registered.as_ref().is_none_or(|(last, _)| *last != id) {
-            if !abandon.is_empty() && abandon.contains(&entry_for_schema(id)) {
-                return Err(format!("`abandon` lists its schema, {id}").into());
+            if config.is_answered(&schema_event(id)) {
+                return Err(format!("an operator has rejected its schema, {id}").into());
             }
             self.registered = registry.known(&wanted()).map(|schema| (id, schema));
         }

@@ -14,11 +14,13 @@ use weir_kafka::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 use weir_kafka::{Coordinator, Error, Moment, Partition, ResponseError, check, text};
+use weir_protocol::question::{AnsweredEvents, Question};
 use weir_records::source::SourceError;
 
 use super::{Shared, start};
 use crate::kafka::brokers::Client;
 use crate::kafka::codes;
+use crate::kafka::config::start::Origin;
 
 /// As often as Kafka's own consumers commit. Offsets that have not changed are sent, too, since
 /// Kafka would expire them.
@@ -96,7 +98,7 @@ pub(crate) async fn report(shared: &Shared) -> Result<(), SourceError> {
 
 /// Fails if the pipeline is new to its ledger, although its group shows that Weir has already read
 /// records of these partitions. The ledger is then probably lost, and a run would duplicate those
-/// records. An explicit `start`, or a reset, says where the user wants to begin.
+/// records. Nothing is asked after a reset, or if `start` continues at this group's offsets.
 pub(crate) async fn refuse_earlier_run(
     shared: &Shared,
     partitions: Vec<Partition>,
@@ -104,12 +106,18 @@ pub(crate) async fn refuse_earlier_run(
 ) -> Result<(), SourceError> {
     let is_unexplained = {
         let state = shared.state();
-        state.is_new_pipeline && !state.memory.was_reset && shared.config.start.is_none()
+        state.is_new_pipeline && !state.memory.was_reset
     };
     let Some(group) = &shared.config.group else {
         return Ok(());
     };
-    if !is_unexplained || partitions.is_empty() {
+    let is_allowed = matches!(shared.config.origin(), Ok(Origin::Group(from)) if from == group)
+        || shared
+            .config
+            .answers
+            .as_ref()
+            .is_some_and(AnsweredEvents::allows_new_start);
+    if !is_unexplained || is_allowed || partitions.is_empty() {
         return Ok(());
     }
     let name = group.clone();
@@ -124,7 +132,7 @@ pub(crate) async fn refuse_earlier_run(
         Err(error) => {
             let message = format!(
                 "cannot check whether consumer group {group} has the offsets of an earlier run: \
-                 {error}. To begin without this check, set `start`"
+                 {error}"
             );
             return Err(SourceError { message, ..error });
         }
@@ -135,11 +143,11 @@ pub(crate) async fn refuse_earlier_run(
     let offsets = start::as_yaml(read.iter().map(|(partition, offset)| (partition, *offset)));
     let message = format!(
         "the ledger has no checkpoint of this pipeline, but consumer group {group} has offsets \
-         that Weir has committed: {offsets}. Starting at the earliest offsets would deliver those \
-         records again. {}",
+         that Weir has committed: {offsets}. Starting anywhere else would repeat or skip \
+         records. {}",
         codes::EARLIER_RUN.remedy
     );
-    Err(SourceError::stop(codes::EARLIER_RUN, message))
+    Err(SourceError::stop(codes::EARLIER_RUN, message).asking(Question::earlier_run()))
 }
 
 /// The offsets that Weir has committed to the group, in the partitions that still have records

@@ -1,9 +1,10 @@
-//! Records that Kafka no longer has, and the entries of `abandon` that accept such a loss. One
-//! error lists all losses, so that one edit is enough.
+//! Records that Kafka no longer has, and the questions that accept such a loss. One question covers
+//! the losses of all partitions.
 
 use std::collections::BTreeSet;
 
 use weir_kafka::{Error, Fetch, Fetched, Isolation, Moment, TopicId};
+use weir_protocol::question::{Question, SKIP};
 use weir_protocol::{Code, SplitId};
 use weir_records::source::SourceError;
 
@@ -12,9 +13,10 @@ use super::state::{Ends, State};
 use super::topics::{Fate, Known};
 use crate::kafka::brokers::Client;
 use crate::kafka::codes;
-use crate::kafka::position::{KafkaPosition, entry_for_place};
+use crate::kafka::config::KafkaSourceConfig;
+use crate::kafka::position::KafkaPosition;
 
-/// Losses that an error describes. It lists the entries of all.
+/// Losses that an error describes. Its question covers all.
 const LOSSES_DESCRIBED: usize = 3;
 
 /// A position from which reading cannot go on.
@@ -25,8 +27,22 @@ pub(crate) struct Loss {
     pub(crate) next: i64,
 }
 
-pub(crate) fn entry_for_topic(name: &str, id: TopicId) -> String {
-    format!("{name}@{id}")
+/// The event that a topic was deleted.
+pub(crate) fn deletion(name: &str, id: TopicId) -> String {
+    format!("deletion of {name}@{id}")
+}
+
+/// The event that records are lost at a place, without the offset at its end where reading goes on.
+fn loss_at(place: &KafkaPosition) -> String {
+    format!("loss in {} up to offset ", place.in_event())
+}
+
+/// The offset at which an operator lets reading go on after a loss at this place. If Kafka has lost
+/// more since the question, that is a new loss at that offset.
+pub(crate) fn accepted_next(config: &KafkaSourceConfig, place: &KafkaPosition) -> Option<i64> {
+    let start = loss_at(place);
+    let offsets = config.answers.as_ref()?.endings_after(&start);
+    offsets.filter_map(|offset| offset.parse().ok()).max()
 }
 
 /// The loss that the answer to a fetch shows, if any.
@@ -120,7 +136,7 @@ pub(crate) async fn error(
         tracing::debug!(%error, "the other partitions were not checked for losses");
         Vec::new()
     });
-    all.retain(|(_, place, _)| !shared.config.abandon.contains(&entry_for_place(place)));
+    all.retain(|(_, place, _)| accepted_next(&shared.config, place).is_none());
     match all.iter().position(|(other, ..)| other == split) {
         Some(own) => all.swap(0, own),
         None => all.insert(0, (split.clone(), place.clone(), loss)),
@@ -134,24 +150,21 @@ pub(crate) async fn error(
         (all.len() > LOSSES_DESCRIBED)
             .then(|| format!("in total, {} partitions have lost records", all.len())),
     );
-    let purpose = match all.as_slice() {
-        [(_, _, only)] => format!("at offset {}", only.next),
-        _ => "without these records".to_owned(),
-    };
-    let entries: Vec<String> = all
-        .iter()
-        .map(|(_, place, _)| entry_for_place(place))
-        .collect();
-    SourceError::stop(
-        code,
-        format!(
-            "{}. To continue {purpose}, add `abandon: {entries:?}` to the source",
-            described.join("; ")
+    let effect = match all.as_slice() {
+        [(_, _, only)] => format!(
+            "Weir continues at offset {}, without the lost records.",
+            only.next
         ),
-    )
+        _ => "Weir continues in each partition after the lost records.".to_owned(),
+    };
+    let events = all
+        .iter()
+        .map(|(_, place, loss)| format!("{}{}", loss_at(place), loss.next));
+    SourceError::stop(code, described.join("; "))
+        .asking(Question::about(events).choice(SKIP, effect))
 }
 
-/// The next generation begins at the decided places, so those are the ones that its entries name.
+/// The next generation begins at the decided places, so those are the ones that a question names.
 pub(crate) async fn at_decided_places(
     shared: &Shared,
 ) -> Result<Vec<(SplitId, KafkaPosition, Loss)>, SourceError> {
@@ -189,10 +202,7 @@ pub(crate) async fn at_decided_places(
 /// Stops reading a deleted topic, and remembers that for later generations.
 pub(super) fn give_up(state: &mut State, (name, id): &Known) {
     if !state.marks.is_gone(*id) {
-        tracing::warn!(
-            "topic {name} with id {id} was deleted. Continuing without it, as configured in \
-             `abandon`"
-        );
+        tracing::info!("topic {name} with id {id} was deleted; continuing, as that is accepted");
         state.marks.set_gone(*id);
     }
     let real = state.marks.real_id(*id);
@@ -214,7 +224,7 @@ fn undecided(state: &State, (name, id): &Known) -> u64 {
         .sum()
 }
 
-/// Fails unless a pattern in `abandon` covers each of these topics.
+/// Fails unless a pattern in `may_vanish` covers each of these topics.
 pub(super) fn topics_are_gone(shared: &Shared, gone: &[(Known, Fate)]) -> Result<(), SourceError> {
     let (state, mut lost) = (&mut *shared.state(), Vec::new());
     for (topic @ (name, id), fate) in gone {
@@ -273,24 +283,21 @@ pub(crate) fn replaced(shared: &Shared, state: &State, topics: &[Known]) -> Sour
         ),
     };
     let described: Vec<String> = topics.iter().map(describe).collect();
-    let entries: Vec<String> = topics
-        .iter()
-        .map(|(name, id)| entry_for_topic(name, *id))
-        .collect();
     let routine = match topics
         .iter()
         .any(|(name, _)| shared.config.deletes_by_routine(name))
     {
-        true => "A pattern in `abandon` covers only deleted topics that were read to their end",
-        false => {
-            "If you delete topics regularly, `abandon` also accepts a pattern such as \"day-*\""
-        }
+        true => "`may_vanish` covers only deleted topics that were read to their end",
+        false => "If you delete topics regularly, list them under `may_vanish`, such as \"day-*\"",
     };
     let message = format!(
-        "{}: it was deleted, the user may no longer see it, or this is another cluster. To accept \
-         the loss of its unread records, and to read a new topic of that name from its earliest \
-         offset, add `abandon: {entries:?}` to the source. {routine}",
+        "{}: it was deleted, the user may no longer see it, or this is another cluster. {routine}",
         described.join("; ")
     );
-    SourceError::stop(codes::TOPIC_REPLACED, message)
+    let question = Question::about(topics.iter().map(|(name, id)| deletion(name, *id))).choice(
+        SKIP,
+        "Weir continues without the topic's unread records. It reads a new topic with the same \
+         name from its earliest offset.",
+    );
+    SourceError::stop(codes::TOPIC_REPLACED, message).asking(question)
 }

@@ -9,12 +9,13 @@ use std::time::Duration;
 
 use weir_kafka::{Error, Moment, Offsets, Partition, TopicId};
 use weir_protocol::SplitId;
+use weir_protocol::question::{ACCEPT, Question};
 use weir_records::source::SourceError;
 
 use super::state::{Ends, HELD_AFTER, PartitionState, State, Trouble};
 use super::{Shared, end, losses, open_transaction, start, topics, waiting};
 use crate::kafka::brokers::Client;
-use crate::kafka::codes::coded;
+use crate::kafka::codes::{self, coded};
 use crate::kafka::position::{KafkaPosition, foreign};
 
 /// How often the end offsets are fetched, with one request per leader.
@@ -181,8 +182,8 @@ async fn refresh_topics(shared: &Shared) -> Result<BTreeMap<SplitId, Partition>,
             .and_modify(|count| *count = (*count).max(index + 1));
     }
     for ((topic, id), count) in &counts {
-        if shared.config.changes.is_some() {
-            warn_if_grown(state, topic, *id, *count);
+        if shared.config.needs_order {
+            ask_if_grown(shared, state, (topic, *id), *count)?;
         }
         for partition in (0..*count).map(|index| Partition {
             topic: topic.clone(),
@@ -209,7 +210,13 @@ async fn refresh_topics(shared: &Shared) -> Result<BTreeMap<SplitId, Partition>,
     Ok(new)
 }
 
-fn warn_if_grown(state: &State, topic: &str, id: TopicId, count: i32) {
+/// Asks before a sink without versions gets records from the new partitions of a topic.
+fn ask_if_grown(
+    shared: &Shared,
+    state: &State,
+    (topic, id): (&str, TopicId),
+    count: i32,
+) -> Result<(), SourceError> {
     let placed = state
         .places
         .values()
@@ -225,13 +232,19 @@ fn warn_if_grown(state: &State, topic: &str, id: TopicId, count: i32) {
         .map(|known| known.index + 1)
         .max()
         .filter(|before| *before < count)
+        && let event = format!("growth of {topic}@{id} to {count} partitions")
+        && !shared.config.is_answered(&event)
     {
-        tracing::warn!(
-            "topic {topic} has grown from {before} to {count} partitions, so an older change of a \
-             row can arrive after a newer one. A sink keeps the newer change only if it has \
-             `version`, and keeps a delete only if it uses soft deletes"
+        let message = format!(
+            "topic {topic} has grown from {before} to {count} partitions, so an older record of a \
+             key can arrive after a newer one. To keep the newer one, set the sink's `version`"
         );
+        let effect = "Weir reads the new partitions. Until it has caught up, an older record can \
+                      replace a newer one.";
+        let question = Question::about([event]).choice(ACCEPT, effect);
+        return Err(SourceError::stop(codes::SUSPECT, message).asking(question));
     }
+    Ok(())
 }
 
 /// Asks once for the ends of the chosen partitions. One without a place begins at its earliest

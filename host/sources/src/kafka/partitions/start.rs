@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use weir_kafka::{Moment, Partition};
+use weir_protocol::question::{LOAD, Question};
 use weir_protocol::{Hash, SplitId};
 use weir_records::source::SourceError;
 
@@ -54,7 +55,7 @@ pub(crate) async fn begin(
         Origin::Offsets(given) => of_list(given, new, is_first_run)?,
     };
     if !matches!(origin, Origin::Moment(_)) && !new.is_empty() {
-        check_and_tell(new, &places, &by_split(offsets(Moment::End).await?))?;
+        check_and_tell(shared, new, &places, &by_split(offsets(Moment::End).await?))?;
     }
     let state = &mut *shared.state();
     if let Origin::Group(group) = origin
@@ -190,8 +191,10 @@ fn of_list(
         .collect()
 }
 
-/// Refuses an offset that its partition has never reached, and logs the others.
+/// Refuses an offset that its partition has never reached, and logs the others. Asks about the
+/// partitions that have records but no offset.
 fn check_and_tell(
+    shared: &Shared,
     new: &BTreeMap<SplitId, Partition>,
     places: &BTreeMap<SplitId, i64>,
     ends: &BTreeMap<SplitId, i64>,
@@ -208,17 +211,25 @@ fn check_and_tell(
                 return Err(SourceError::stop(codes::BAD_START, message));
             }
             (Some(offset), _) => given.push((partition, *offset)),
+            (None, Some(0)) => {}
             (None, _) => left_out.push(format!("{}/{}", partition.topic, partition.index)),
         }
     }
-    tracing::info!("starting at {}", as_yaml(given));
+    let event = |partition: &String| format!("start of {partition} without an offset");
+    left_out.retain(|partition| !shared.config.is_answered(&event(partition)));
     if !left_out.is_empty() {
-        tracing::warn!(
-            "`start` has no offset for these partitions, so they begin at their earliest offset: \
-             {}",
+        let message = format!(
+            "`start` has no offset for these partitions: {}",
             left_out.join(", ")
         );
+        let question = Question::about(left_out.iter().map(event)).choice(
+            LOAD,
+            "Weir reads them from their earliest offsets. Records that another program has \
+             delivered from them are duplicated.",
+        );
+        return Err(SourceError::stop(codes::BAD_START, message).asking(question));
     }
+    tracing::info!("starting at {}", as_yaml(given));
     Ok(())
 }
 

@@ -415,11 +415,7 @@ impl State {
     pub(crate) fn first_trouble(&self) -> Option<SourceError> {
         let Trouble { code, message, .. } =
             self.watched.values().find_map(PartitionState::trouble)?;
-        Some(SourceError {
-            code: *code,
-            message: message.clone(),
-            retry: true,
-        })
+        Some(SourceError::new(*code, message.clone(), true))
     }
 
     pub(crate) fn scan_state(&self, databases: BTreeMap<String, String>) -> Vec<u8> {

@@ -152,10 +152,7 @@ fn missing(
             .get(name)
             .is_some_and(|listed| listed.has_id(real.id));
         // Without ids, only the user can tell that a topic of this name is a new one.
-        if shared
-            .config
-            .abandon
-            .contains(&losses::entry_for_topic(name, *id))
+        if shared.config.is_answered(&losses::deletion(name, *id))
             && (!is_listed || real.id.is_stand_in())
         {
             losses::give_up(&mut state, topic);

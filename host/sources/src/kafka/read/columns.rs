@@ -225,7 +225,7 @@ impl<'a> Columns<'a> {
             Err(Refusal::Skip(warning)) => {
                 warning
                     .into_iter()
-                    .for_each(|warning| tracing::warn!("{warning}"));
+                    .for_each(|warning| tracing::info!("{warning}"));
                 Added::Skipped
             }
         };

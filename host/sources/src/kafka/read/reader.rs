@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use weir_formats::decode::changes::Rules;
 use weir_kafka::{Error, ErrorKind};
 use weir_protocol::{Position, SplitId};
+use weir_records::Batch;
 use weir_records::source::{BatchLimits, Read, SourceError, SplitReader};
 
 use super::Readers;
@@ -22,7 +23,7 @@ use crate::kafka::partitions::Shared;
 use crate::kafka::partitions::losses::{self, Loss};
 use crate::kafka::partitions::state::{PartitionState, Trouble};
 use crate::kafka::partitions::topics::{self, Fate};
-use crate::kafka::position::{KafkaPosition, entry_for_place};
+use crate::kafka::position::KafkaPosition;
 
 /// Bytes that the readers of all partitions hold together, unless single batches are larger than
 /// their share.
@@ -269,26 +270,21 @@ impl KafkaReader {
         answer
     }
 
-    /// Continues behind a loss if `abandon` lists exactly this one.
+    /// Continues behind a loss if an operator has accepted exactly this one.
     async fn after_loss(&mut self, loss: Loss) -> Result<Read, SourceError> {
-        let Loss { code, what, next } = &loss;
+        let Loss { code, what, .. } = &loss;
         if matches!(self.purpose, Purpose::Replay { .. }) {
             return Err(SourceError::stop(*code, format!("{}: {what}", self.place)));
         }
-        if !self
-            .shared
-            .config
-            .abandon
-            .contains(&entry_for_place(&self.place))
-        {
+        let Some(next) = losses::accepted_next(&self.shared.config, &self.place) else {
             return Err(losses::error(&self.shared, &self.split, &self.place, loss).await);
-        }
-        tracing::warn!(
+        };
+        tracing::info!(
             code = code.text,
-            "{}: {what}. Continuing at offset {next}, as configured in `abandon`",
+            "{}: {what}. Continuing at offset {next}, as an operator has answered",
             self.place
         );
-        self.place.jump_to(*next);
+        self.place.jump_to(next);
         Ok(Read::Skipped)
     }
 
@@ -348,6 +344,32 @@ impl KafkaReader {
         }
     }
 
+    /// Notices records without a record key in a topic with several partitions. Their producer
+    /// spreads the records of one row over the partitions, so they have no order.
+    fn check_order(&self, batch: &Batch) {
+        let topic = &self.place.partition.topic;
+        let has_several = || {
+            let state = self.shared.state();
+            let mut partitions = state.watched.values().map(|watch| &watch.partition);
+            partitions.any(|it| it.topic == *topic && it.index > 0)
+        };
+        if batch
+            .keys
+            .as_ref()
+            .is_none_or(|keys| !keys.absent.is_empty())
+            && has_several()
+        {
+            let message = format!(
+                "topic {topic} has several partitions, and records without a record key, so an \
+                 older record can replace a newer one in an upsert. Set the sink's `version`, for \
+                 example to a field from `metadata: {{ version: __version }}`, or let the producer \
+                 set record keys"
+            );
+            let traps = &self.readers.decoder.traps;
+            traps.suspect(format!("records without keys in {topic}"), message);
+        }
+    }
+
     /// No broker knew the topic. That may pass.
     async fn without_topic(&mut self) -> Result<Read, SourceError> {
         let (shared, partition) = (&*self.shared, &self.place.partition);
@@ -375,8 +397,7 @@ impl KafkaReader {
             Purpose::Follow if is_read => Ok(Read::Idle),
             _ if shared
                 .config
-                .abandon
-                .contains(&losses::entry_for_topic(&partition.topic, partition.id)) =>
+                .is_answered(&losses::deletion(&partition.topic, partition.id)) =>
             {
                 Ok(Read::End)
             }
@@ -393,10 +414,17 @@ impl KafkaReader {
 impl SplitReader for KafkaReader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         // A repair is not slowed down, because later commits wait for it.
-        if self.readers.pace.is_none() || matches!(self.purpose, Purpose::Replay { .. }) {
-            return self.read_now(limits).await;
+        let read = match (&self.purpose, &self.readers.pace) {
+            (Purpose::Replay { .. }, _) => return self.read_now(limits).await,
+            (_, None) => self.read_now(limits).await?,
+            (_, Some(_)) => Box::pin(self.read_at_pace(limits)).await?,
+        };
+        if let Read::Batch(batch) = &read
+            && self.shared.config.needs_order
+        {
+            self.check_order(batch);
         }
-        Box::pin(self.read_at_pace(limits)).await
+        self.readers.decoder.traps.check().map(|()| read)
     }
 
     fn position(&self) -> Position {

@@ -9,8 +9,8 @@ const FIRST: i64 = 1_772_366_400_250 << 20;
 const INSERT: &str = r#"{"op":"c","before":null,"after":{"id":1}}"#;
 const INCOMPLETE: &str = r#"{"op":"u","after":{"id":1,"note":"__debezium_unavailable_value"}}"#;
 
-fn keys(abandon: &Value) -> Value {
-    json!({ "format": "json", "changes": "debezium", "metadata": { "version": "v" }, "abandon": abandon })
+fn keys(answered: &Value) -> Value {
+    json!({ "format": "json", "changes": "debezium", "metadata": { "version": "v" }, "answered": answered })
 }
 
 fn versions(run: &Run) -> Vec<i64> {
@@ -116,29 +116,22 @@ async fn a_position_holds_a_version_only_on_request() {
 
 #[tokio::test]
 async fn a_truncate_and_a_placeholder_stop_the_first_read_but_no_replay() {
-    let (cluster, mut abandon) = (
-        cluster_with(&[&[INSERT, r#"{"op":"t"}"#, INCOMPLETE, INSERT]]),
-        Vec::new(),
-    );
+    let cluster = cluster_with(&[&[INSERT, r#"{"op":"t"}"#, INCOMPLETE, INSERT]]);
+    let run = async |keys: &Value| Run::to_end(&cluster, keys.clone(), &Ledger::default()).await;
+    let truncate = run(&keys(&json!([]))).await.err().unwrap();
     let delete = format!("WHERE v < {}`", FIRST + 1);
-    for (code, entry, advice) in [
-        (codes::CHANGE_TRUNCATE, "truncate:t/0@1", &*delete),
-        (codes::CHANGE_INCOMPLETE, "incomplete:t", "`note`"),
-    ] {
-        let error = Run::to_end(&cluster, keys(&json!(abandon)), &Ledger::default())
-            .await
-            .err()
-            .unwrap();
-        assert_eq!(
-            (error.code, error.retry, entries(&error)),
-            (code, false, json!([entry]))
-        );
-        assert!(error.message.contains(advice), "{error}");
-        abandon.push(entry);
-    }
-    let first = Run::to_end(&cluster, keys(&json!(abandon)), &Ledger::default())
-        .await
-        .unwrap();
+    assert_eq!(truncate.code, codes::CHANGE_TRUNCATE);
+    assert!(
+        truncate.question.as_ref().unwrap().choices[0]
+            .effect
+            .contains(&delete)
+    );
+    let mut answered = keys(&events(&truncate));
+    let incomplete = run(&answered).await.err().unwrap();
+    assert_eq!(incomplete.code, codes::CHANGE_INCOMPLETE);
+    assert!(incomplete.message.contains("`note`"), "{incomplete}");
+    answered["unchanged"] = json!("reject");
+    let first = run(&answered).await.unwrap();
     assert_eq!(
         (versions(&first), &*first.undecodable[0].bytes),
         (vec![0, 3], INCOMPLETE.as_bytes())
@@ -183,8 +176,7 @@ async fn a_placeholder_in_a_list_of_times_passes_only_in_a_repair_for_the_old_ve
         let list = json!({ "field": "a", "type": "array", "items": { "type": "int64", "name": format!("io.debezium.time.{name}") } });
         let event = json!({ "schema": { "type": "struct", "fields": [list] }, "payload": { "a": b"__debezium_unavailable_value" } });
         let cluster = cluster_with(&[&[&event.to_string()]]);
-        let keys =
-            json!({ "format": "connect-json", "changes": "upsert", "abandon": ["incomplete:t"] });
+        let keys = json!({ "format": "connect-json", "changes": "upsert", "unchanged": "reject" });
         let first = Run::to_end(&cluster, keys.clone(), &Ledger::default())
             .await
             .unwrap();

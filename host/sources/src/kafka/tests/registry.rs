@@ -274,7 +274,7 @@ async fn only_an_outage_is_retried() {
 }
 
 #[tokio::test]
-async fn a_schema_that_cannot_be_used_stops_until_it_is_abandoned() {
+async fn a_schema_that_cannot_be_used_stops_until_it_is_rejected() {
     let registry = Registry::start();
     registry.serve("schemas/ids/4", record("Broken", "Undefined", &[]));
     registry.serve(
@@ -295,12 +295,12 @@ async fn a_schema_that_cannot_be_used_stops_until_it_is_abandoned() {
         ]]);
         let error = stop(&cluster, registry.keys(json!({ "timeout": "1s" }))).await;
         assert_eq!(
-            (error.code, error.retry, entries(&error)),
-            (code, false, json!([format!("schema:{id}")]))
+            (error.code, error.retry, events(&error)),
+            (code, false, json!([format!("unusable schema {id}")]))
         );
         let run = Run::to_end(
             &cluster,
-            registry.keys(json!({ "abandon": entries(&error) })),
+            registry.keys(json!({ "answered": events(&error) })),
             &Ledger::default(),
         )
         .await

@@ -16,7 +16,7 @@ async fn a_broker_that_starts_or_lags_behind_does_not_delete_a_topic() {
     cluster.state().log("t", 0).leader = 1;
     let mut run = Run::new(
         &cluster,
-        json!({ "pattern": "t", "discover_every": "200ms", "abandon": ["*"] }),
+        json!({ "pattern": "t", "discover_every": "200ms", "may_vanish": ["*"] }),
         &Ledger::default(),
     );
     run.read().await.unwrap();
@@ -103,7 +103,7 @@ async fn each_answer_to_a_fetch_is_retried_or_stops_with_its_cause() {
             (code, code == codes::UNAVAILABLE),
             "{answer:?}"
         );
-        assert!(!error.message.contains("abandon"), "{error}");
+        assert!(error.question.is_none(), "{error}");
     }
 }
 
@@ -154,23 +154,20 @@ async fn one_error_lists_every_partition_that_retention_overtook() {
         .err()
         .unwrap();
     assert_eq!(
-        (error.code, entries(&error)),
-        (
-            codes::RECORDS_GONE,
-            json!(["t/0@1", "t/2@1", "t/3@1", "t/4@1"])
-        )
+        (error.code, events(&error).as_array().unwrap().len()),
+        (codes::RECORDS_GONE, 4)
     );
-    let run = Run::to_end(&cluster, json!({ "abandon": entries(&error) }), &ledger)
+    let run = Run::to_end(&cluster, json!({ "answered": events(&error) }), &ledger)
         .await
         .unwrap();
     assert_eq!(run.values(), ["b", "c", "c", "c", "c", "c"]);
 }
 
 #[tokio::test]
-async fn a_pattern_in_abandon_covers_only_topics_that_were_read_to_their_last_known_end() {
+async fn a_pattern_in_may_vanish_covers_only_topics_that_were_read_to_their_last_known_end() {
     let (cluster, keys) = (
         cluster_with(&[&[]]),
-        json!({ "pattern": "day-.", "abandon": ["day-*"], "discover_every": "200ms" }),
+        json!({ "pattern": "day-.", "may_vanish": ["day-*"], "discover_every": "200ms" }),
     );
     for name in ["day-1", "day-2", "day-3"] {
         cluster.state().create(name, 1);
@@ -266,7 +263,7 @@ async fn positions_and_record_ids_stay_when_the_brokers_gain_topic_ids() {
             .await
             .err()
             .unwrap();
-        let again = Run::to_end(&cluster, json!({ "abandon": entries(&error) }), &new.ledger)
+        let again = Run::to_end(&cluster, json!({ "answered": events(&error) }), &new.ledger)
             .await
             .unwrap();
         assert_eq!(
@@ -291,7 +288,7 @@ async fn without_topic_ids_a_deleted_topic_is_read_anew_under_other_record_ids()
         .unwrap();
     cluster.state().create("t", 1);
     cluster.state().log("t", 0).write(&["b", "c"]);
-    let new = Run::to_end(&cluster, json!({ "abandon": entries(&error) }), &old.ledger)
+    let new = Run::to_end(&cluster, json!({ "answered": events(&error) }), &old.ledger)
         .await
         .unwrap();
     assert!(
@@ -327,7 +324,7 @@ async fn a_truncation_is_noticed_also_where_fetch_does_not_tell_it() {
             .await
             .err()
             .unwrap();
-        let run = Run::to_end(&cluster, json!({ "abandon": entries(&error) }), &ledger)
+        let run = Run::to_end(&cluster, json!({ "answered": events(&error) }), &ledger)
             .await
             .unwrap();
         assert_eq!(

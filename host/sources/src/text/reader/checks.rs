@@ -1,14 +1,17 @@
 //! Checks that a file looks like its configured format, and warns of likely mistakes.
 
 use weir_formats::cut::{Encoding, begins_joined};
+use weir_protocol::question::{Question, SKIP};
 use weir_records::source::SourceError;
 
 use super::FileReader;
+use crate::codes;
 use crate::common::config::FileFormat;
 use crate::common::errors::wrong_kind;
+use crate::common::questions::READ;
 use crate::tasks::blocking;
 use crate::text::encodings::{self, Utf8Evidence};
-use crate::text::sniff;
+use crate::text::{explain, sniff};
 
 impl FileReader {
     /// Detects the encoding, and refuses a file that does not match the format. Returns false if
@@ -100,24 +103,61 @@ impl FileReader {
         Ok(())
     }
 
-    /// Warns if quotes in a TSV file enclose both a line feed and a tab. That is valid, but more
-    /// often two stray quotes have joined several rows.
-    pub(super) fn warn_of_joined_rows(&self, records: &[u8], ends: &[u32]) {
-        if self.settings.config.quote.is_some() || self.cutter.separator() != Some(b'\t') {
-            return;
-        }
+    /// Fails if quotes in a TSV file enclose both a line feed and a tab, unless `quote` is set.
+    /// That is valid, but more often two stray quotes have joined several rows.
+    pub(super) fn refuse_joined_rows(
+        &self,
+        records: &[u8],
+        ends: &[u32],
+    ) -> Result<(), SourceError> {
+        let is_suspect = self.settings.config.quote.is_none()
+            && self.cutter.separator() == Some(b'\t')
+            && !self.tracker.is_replay();
         let starts = [&0].into_iter().chain(ends);
         let mut rows = starts
             .zip(ends)
+            .filter(|_| is_suspect)
             .filter_map(|(start, end)| records.get(*start as usize..*end as usize - 1));
-        if let Some(at) = rows.position(|row| row.contains(&b'\t') && row.contains(&b'\n'))
-            && self.tracker.first_time("joined rows".to_owned())
-        {
-            tracing::warn!(
-                file = %self.position.path, record = self.position.cursor.record + at as u64,
-                "quotes enclose tabs and line feeds, so several lines are read as one row. \
-                 If quotes are ordinary text in this file, write `quote: none`; if not, write `quote: double`"
-            );
+        let Some(at) = rows.position(|row| row.contains(&b'\t') && row.contains(&b'\n')) else {
+            return Ok(());
+        };
+        let message = format!(
+            "{}, record {}: quotes enclose tabs and line feeds, so several lines would be read as \
+             one row. If quotes are ordinary text in this file, write `quote: none`. If not, write \
+             `quote: double`",
+            self.position.path,
+            self.position.cursor.record + at as u64
+        );
+        Err(SourceError::stop(codes::CSV_QUOTE, message))
+    }
+
+    /// Decides about a line that has grown after it was delivered. Returns whether its rest is
+    /// skipped, or else read as a line of its own.
+    pub(super) fn skips_rest_of_line(&self) -> Result<bool, SourceError> {
+        let config = &self.settings.config;
+        let offset = self.position.cursor.offset;
+        let event = format!(
+            "growth of the line in split {} at byte {offset}",
+            self.tracker.split()
+        );
+        // Without `complete_after`, only a complete JSON value was accepted.
+        let was_whole =
+            self.grows && config.format == FileFormat::Json && config.complete_after.is_none();
+        match config.answers.choice(&event) {
+            Some(choice) => Ok(choice == SKIP),
+            None if was_whole || (self.grows && self.tracker.is_replay()) => Ok(false),
+            None => {
+                let question = Question::about([event])
+                    .choice(
+                        READ,
+                        "Weir delivers the rest of the line as a record of its own.",
+                    )
+                    .choice(
+                        SKIP,
+                        "Weir skips the rest of the line, so its record stays incomplete.",
+                    );
+                Err(explain::line_continued(&self.position).asking(question))
+            }
         }
     }
 }

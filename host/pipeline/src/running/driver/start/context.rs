@@ -92,6 +92,7 @@ pub(super) fn build_context(
         parked: Arc::default(),
         settings,
         epoch_limit: setup.epoch_limit,
+        answers: setup.answers,
         spools,
         labels,
         endpoints,

@@ -1,30 +1,31 @@
 //! Compares the configuration with the ledger, and raises the next generation if the two agree.
 
-use weir_ledger::LedgerError;
+use weir_ledger::{LedgerError, Times};
 use weir_protocol::decide::Owed;
 use weir_protocol::{Answer, Durable, Generation, Manifest, PipelineFacts, Resolution};
 
 use crate::base::stop::Stop;
 use crate::base::target_names;
+use crate::recovery::earlier_run::NewPipeline;
 use crate::recovery::reconfigured::Changes;
 use crate::recovery::restored;
+use crate::recovery::unsettled::ObligationText;
 use crate::running::driver::{GenerationPurpose, GenerationSetup, delivery};
 
 /// Checks that the manifest can settle what is owed, and raises the generation.
 pub(super) async fn raise(
-    setup: &GenerationSetup<'_>,
+    setup: &mut GenerationSetup<'_>,
     mut known: Option<PipelineFacts>,
     mut manifest: Manifest,
 ) -> Result<Durable<PipelineFacts>, Stop> {
     if let Some(facts) = &mut known {
         remove_passwords(setup, facts, &manifest).await?;
     }
-    let changes = Changes::find(known.as_ref(), &mut manifest, setup.settings)?;
-    if let Some(stop) = changes.refusal(&manifest) {
-        return Err(stop);
+    let changes = compare(setup, known.as_ref(), &mut manifest).await?;
+    if known.is_none() {
+        refuse_earlier_run(setup, &manifest).await?;
     }
-    log_warnings(setup, &changes).await;
-    abandon(setup, &changes).await?;
+    give_up(setup, &changes).await?;
     if let Some(facts) = &known {
         let unnoticed = setup.unused_for.map(|unused| {
             restored::unnoticed(facts.head.epoch, &facts.manifest, &manifest.sinks, unused)
@@ -62,8 +63,7 @@ pub(super) async fn try_new_addresses(
     manifest: &Manifest,
 ) -> Result<(), Stop> {
     let owes = |facts| {
-        !crate::status::owed::Owed::of(facts, &weir_ledger::Times::default())
-            .is_ok_and(|owed| owed.is_nothing())
+        !crate::status::owed::Owed::of(facts, &Times::default()).is_ok_and(|owed| owed.is_nothing())
     };
     if setup.purpose != GenerationPurpose::Run {
         return Ok(());
@@ -107,28 +107,69 @@ async fn remove_passwords(
     Ok(())
 }
 
-/// Logs each warning about a changed configuration once per process. Runs before the generation is
-/// raised, because later generations no longer see the change.
-async fn log_warnings(setup: &GenerationSetup<'_>, changes: &Changes) {
-    let times = setup.ledger.times(setup.pipeline).await.unwrap_or_default();
-    for warning in changes.warnings(&times, setup.source.as_ref()) {
-        if setup.progress.is_new_warning(&warning.about)
-            && let Some(text) = warning.text
-        {
-            tracing::warn!(pipeline = %setup.pipeline, "{text}");
-        }
+/// Compares the manifest with the ledger, and fails if a change needs an operator's answer. Later
+/// generations no longer see a change that a manifest has recorded. So a generation that reads
+/// nothing starts without those changes, and leaves the question to the next one that reads.
+async fn compare(
+    setup: &mut GenerationSetup<'_>,
+    known: Option<&PipelineFacts>,
+    manifest: &mut Manifest,
+) -> Result<Changes, Stop> {
+    let configured = manifest.clone();
+    let changes = Changes::find(known, manifest, setup.settings, &setup.answers)?;
+    if let Some(stop) = changes.refusal() {
+        return Err(stop);
     }
+    let Some(facts) = known.filter(|_| {
+        changes
+            .question(&Times::default(), &*setup.source)
+            .is_some()
+    }) else {
+        return Ok(changes);
+    };
+    let with_gaps = Vec::from_iter(changes.sinks_with_gaps());
+    let writes_nothing_new = setup.purpose == GenerationPurpose::SettleOnly
+        || (!setup.settings.reads_source() && with_gaps.is_empty());
+    if !writes_nothing_new {
+        let times = setup.ledger.times(setup.pipeline).await.unwrap_or_default();
+        return changes
+            .question(&times, &*setup.source)
+            .map_or(Ok(changes), Err);
+    }
+    *manifest = configured;
+    manifest.sinks.retain(|it| !with_gaps.contains(&&it.sink));
+    setup.sinks.retain(|id, _| !with_gaps.contains(&id));
+    if let (Some(window), Some(before)) = (&mut manifest.window, &facts.manifest.window) {
+        window.steps.clone_from(&before.steps);
+    }
+    Ok(Changes::find(
+        known,
+        manifest,
+        setup.settings,
+        &setup.answers,
+    )?)
 }
 
-/// Records abandoned commits as resolved. The sweep skips abandoned aborts itself.
-async fn abandon(setup: &GenerationSetup<'_>, changes: &Changes) -> Result<(), Stop> {
-    for sacrifice in changes.sacrifices() {
-        tracing::warn!(
-            pipeline = %setup.pipeline,
-            "abandoned a pending commit or abort, {sacrifice}"
-        );
+/// Fails if a pipeline that is new to its ledger may have run before, unless an operator has
+/// allowed it to start.
+async fn refuse_earlier_run(setup: &GenerationSetup<'_>, manifest: &Manifest) -> Result<(), Stop> {
+    if setup.answers.allows_new_start() || setup.endpoints.replayed_pipeline().is_some() {
+        return Ok(());
     }
+    let new = NewPipeline {
+        manifest,
+        source: &*setup.source,
+    };
+    new.check(&*setup.ledger, setup.pipeline, setup.endpoints.siblings())
+        .await
+}
+
+/// Records the commits that an operator has given up as resolved. The sweep skips such aborts
+/// itself.
+async fn give_up(setup: &GenerationSetup<'_>, changes: &Changes) -> Result<(), Stop> {
     for obligation in &changes.given_up {
+        let text = ObligationText(obligation);
+        tracing::info!(pipeline = %setup.pipeline, "given up, as an operator has answered: {text}");
         if let Owed::Commit { label, .. } = &obligation.owed {
             setup.lease.ready().await.map_err(Stop::from_lease)?;
             let resolution = Resolution {

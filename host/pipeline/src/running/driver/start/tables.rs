@@ -25,7 +25,9 @@ pub(super) async fn add_sinks(
             let facts = facts.map_err(Stop::from_ledger)?.into_iter();
             BTreeSet::from_iter(facts.flat_map(|it| it.manifest.past.tables.into_values()))
         }
-        None => known.map_or_else(BTreeSet::new, |facts| known_tables(setup.settings, facts)),
+        None => known.map_or_else(BTreeSet::new, |facts| {
+            known_tables(setup.settings, facts, &setup.answers)
+        }),
     };
     // A new table that cannot be opened is found again, so it need not be remembered.
     let new = std::mem::take(&mut setup.route_memory.lock().new_tables);

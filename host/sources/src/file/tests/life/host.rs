@@ -135,14 +135,11 @@ impl Host {
         if let Some(error) = error {
             let code = error.code;
             self.warnings.add(format!("{code}: {error}"));
-            // The operator abandons the split that the error names, and the pipeline continues from
-            // its last decision.
-            let split = error
-                .message
-                .rsplit_once("(split ")
-                .and_then(|(_, split)| split.strip_suffix(')'));
-            if let Some(split) = split {
-                self.config.abandon.push(split.to_owned());
+            // The operator accepts a loss, and has a file read that may have come again. The
+            // pipeline then continues from its last decision.
+            if let Some(question) = &error.question {
+                let choice = &question.choices[0].name;
+                crate::file::tests::answer(&mut self.config, &error, choice);
             }
             self.keep(folder);
             self.begin(folder);

@@ -17,7 +17,6 @@ use weir_kafka::http::Url;
 use super::{RegistryConfig, Schema, Wanted};
 use crate::kafka::codes;
 use crate::kafka::decode::Problem;
-use crate::kafka::decode::halt::entry_for_schema;
 
 /// A schema travels as a JSON string, so each of its quotes takes two bytes.
 const MAX_ANSWER_BYTES: u64 = 2 * MAX_SCHEMA_BYTES as u64;
@@ -213,7 +212,6 @@ impl Client {
                 ))?,
                 &name,
                 CHECK_URL,
-                all.of,
             )?)?;
             self.follow(&found, all)?;
             all.texts.push(found.schema);
@@ -238,15 +236,11 @@ impl Client {
                 &name,
                 "Apicurio's serializer wrote the record, so `url` must point to the Apicurio \
                  registry",
-                *id,
             )?;
             if body.trim_ascii_start().starts_with(b"syntax") {
                 let what = "is Protobuf from Apicurio's serializer, whose wire format Weir cannot \
                             read; use Confluent's serializer";
-                return Err((
-                    codes::REGISTRY_PROTOBUF,
-                    format!("{name} {what}. {}", way_on(*id)),
-                ));
+                return Err((codes::REGISTRY_PROTOBUF, format!("{name} {what}")));
             }
             let is_json = serde_json::from_slice::<serde_json::Value>(&body)
                 .is_ok_and(|schema| schema.get("type").is_some_and(|kind| kind == "object"));
@@ -286,23 +280,16 @@ impl Client {
                 .into(),
             (false, _) => CHECK_URL.into(),
         };
-        self.registered(&self.body(answer, &name, &advice, *id)?)
+        self.registered(&self.body(answer, &name, &advice)?)
     }
 
-    fn body(
-        &self,
-        answer: (u16, Vec<u8>),
-        name: &str,
-        advice: &str,
-        of: SchemaId,
-    ) -> Result<Vec<u8>, Problem> {
+    fn body(&self, answer: (u16, Vec<u8>), name: &str, advice: &str) -> Result<Vec<u8>, Problem> {
         match answer {
             (200, body) => Ok(body),
             (404, _) => {
                 let message = format!(
-                    "the schema registry {} does not know {name}. {advice}. {}",
-                    self.address,
-                    way_on(of)
+                    "the schema registry {} does not know {name}. {advice}",
+                    self.address
                 );
                 Err((codes::REGISTRY_UNKNOWN_SCHEMA, message))
             }
@@ -376,14 +363,6 @@ impl Client {
 fn unusable(id: SchemaId, why: &str) -> Problem {
     (
         codes::REGISTRY_BAD_SCHEMA,
-        format!("schema {id} cannot be used: {why}. {}", way_on(id)),
-    )
-}
-
-fn way_on(id: SchemaId) -> String {
-    format!(
-        "To treat the records with this schema as dead letters, add `abandon: [{:?}]` to the \
-         source",
-        entry_for_schema(id)
+        format!("schema {id} cannot be used: {why}"),
     )
 }
