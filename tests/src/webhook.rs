@@ -161,7 +161,7 @@ impl Webhook {
     /// of its config, and may be empty.
     pub fn sink(&self, config: &str) -> String {
         format!(
-            "plugin: http, {}, config: {{ url: '{}', {config} }}",
+            "plugin: http, {}, config: {{ url: '{}', accept_duplicates: true, {config} }}",
             self.grant(),
             self.url("/orders")
         )

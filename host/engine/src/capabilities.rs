@@ -210,6 +210,8 @@ pub(crate) fn is_served(import: &str, contract: &str) -> bool {
             crate::imports::tls::INTERFACE,
             crate::imports::tls::CERTIFICATES,
             crate::imports::tls::PRIVATE_AUTHORITY,
+            crate::imports::tls::ENCRYPTION,
+            crate::imports::table::RULES,
         ]
         .contains(&import)
     {

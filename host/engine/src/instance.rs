@@ -646,6 +646,7 @@ impl SenderInstance for Instance {
     async fn send(&mut self, call: SendCall<'_>, profile: &Profile) -> Result<(), PluginError> {
         let mut live = self.take(Call::Send)?;
         live.store.data_mut().schemas.show(call.part);
+        live.store.data_mut().schemas.table.has_first_rules = call.has_first_rules;
         let outcome = self
             .run(
                 &live.gate.clone(),

@@ -250,6 +250,11 @@ impl PluginError {
         self.0.target_code.as_deref()
     }
 
+    /// Whether the sink says that only a change of its options can help.
+    pub fn needs_option(&self) -> bool {
+        self.target_code() == Some("needs-option")
+    }
+
     /// How long the plugin asks to wait before the next try, where it asks.
     pub fn retry_after(&self) -> Option<Duration> {
         self.0.retry_after

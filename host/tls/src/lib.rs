@@ -98,6 +98,19 @@ pub fn trusting_only(client: &ClientConfig, authorities: &[Vec<u8>]) -> Option<A
     Some(client.into())
 }
 
+/// The same client, for a server with any certificate. Its connections are safe from an
+/// eavesdropper, but not from someone who impersonates the server.
+pub fn trusting_any(client: &ClientConfig) -> Arc<ClientConfig> {
+    let mut client = client.clone();
+    let algorithms = client.crypto_provider().signature_verification_algorithms;
+    client
+        .dangerous()
+        .set_certificate_verifier(Arc::new(server::AnyServer(algorithms)));
+    // A session must not pass between the two rules.
+    client.resumption = Resumption::disabled();
+    client.into()
+}
+
 /// The certificates in `ca_file`, in DER.
 pub fn authorities(ca_file: &Path) -> Result<Vec<Vec<u8>>, TlsError> {
     Ok(certificates(ca_file)

@@ -232,3 +232,12 @@ fn each_handshake_trusts_the_authorities_that_ca_file_has_then() {
     std::fs::copy(files.path("twin", "crt"), &trusted).unwrap();
     assert_eq!([accepts("own"), accepts("twin")], [false, true]);
 }
+
+#[test]
+fn only_a_client_that_trusts_any_server_accepts_an_unknown_certificate() {
+    let files = files();
+    let usual = client(None, None, None).unwrap();
+    let connect = |config| files.connect_with(config, ["own", "own"], "other.test");
+    assert_eq!(connect(trusting_any(&usual)), Ok(()));
+    assert!(connect(usual).is_err());
+}

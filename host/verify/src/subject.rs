@@ -244,6 +244,7 @@ impl TestInstance {
             input: self.bench.samples.input(),
             part: &part.runs,
             sent_before,
+            has_first_rules: false,
         };
         let answer = self
             .bench

@@ -128,10 +128,9 @@ impl Catalogue {
         })
     }
 
-    /// Whether the server reads a time without a zone as UTC, unless its column has a zone.
-    pub(crate) fn is_utc(&mut self) -> Result<bool, Error> {
-        let zones = self.values("SELECT timezone() AS value")?;
-        Ok(zones.first().is_some_and(|zone| crate::kind::is_utc(zone)))
+    /// The zone in which the server reads a time without an offset, unless its column has a zone.
+    pub(crate) fn zone(&mut self) -> Result<Option<String>, Error> {
+        Ok(self.values("SELECT timezone() AS value")?.pop())
     }
 
     /// The server's default for a setting of tables. `None` if the user may not read it.

@@ -7,11 +7,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use weir_http_sender::Http;
-use weir_sdk::deferred::DeferredSink as _;
 use weir_sdk::error::refused;
 use weir_sdk::table::changes::Deleted;
+use weir_sdk::table::zone::ZoneOption;
 use weir_sdk::table::{Unknown, ddl};
-use weir_sdk::{Error, Format, Role, Setup};
+use weir_sdk::{Error, Format, Setup};
 
 use crate::row_binary;
 
@@ -47,13 +47,16 @@ pub(crate) const SETTINGS: [(&str, &str); 18] = [
 #[serde(deny_unknown_fields)]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "http": ["/url"] }))]
 #[schemars(extend("x-weir-first-config" = {
-    "url": "http://localhost:8123", "table": "NAME", "user": "default", "password": "${CLICKHOUSE_PASSWORD}", "exact": true,
+    "url": "http://localhost:8123", "table": "NAME", "user": "default", "password": "${CLICKHOUSE_PASSWORD}", "time_zone": "server",
 }))]
 #[schemars(extend("x-weir-url" = {
-    "config": { "url": "SERVER", "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "TABLE", "create": true, "exact": true },
+    "config": { "url": "SERVER", "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "TABLE", "create": true, "time_zone": "server" },
     "ports": [8123, 8443],
 }))]
 #[schemars(extend("x-weir-checks-replay" = true, "x-weir-changes" = { "optional": true, "whole_rows": true }))]
+#[schemars(extend("x-weir-removed" = {
+    "exact": "remove it, because the sink checks every value; list the columns that may lose digits in `round`",
+}))]
 #[schemars(title = "ClickHouse sink", extend("x-weir-needs-fields" = true))]
 pub(crate) struct Config {
     /// The URL of the server's HTTP interface. You can add ClickHouse settings as query parameters.
@@ -90,10 +93,8 @@ pub(crate) struct Config {
     /// Write a typed field or a CSV column to a table column with a different name.
     #[serde(default)]
     pub(crate) renamed: BTreeMap<String, String>,
-    /// Reject a time that its column would truncate, and a float that its column would round, even
-    /// if the field has no type.
     #[serde(default)]
-    pub(crate) exact: bool,
+    pub(crate) time_zone: ZoneOption,
     /// What to do with a record that has a field without a column.
     #[serde(default)]
     pub(crate) unknown_fields: Unknown,
@@ -110,8 +111,8 @@ pub(crate) struct Config {
     /// The timeout for one request. It must be shorter than the sink's `limits.call`.
     #[schemars(extend("default" = "30s"))]
     timeout: Option<String>,
-    /// How long a replicated table remembers an insert for deduplication. Weir logs a warning
-    /// before it retries an older insert.
+    /// How long a replicated table remembers an insert for deduplication. The pipeline stops
+    /// before it would retry an older insert.
     #[schemars(extend("examples" = ["1h"]))]
     keys_kept: Option<String>,
 }
@@ -217,13 +218,7 @@ impl Config {
             "url": url, "headers": headers, "key": { "query": TOKEN }, "chunked": true, "split": splits, "reject": [413],
             "max_records": self.max_records.unwrap_or(65_536), "max_bytes": "4MiB", "timeout": self.timeout, "keys_kept": self.keys_kept,
         });
-        Http::open(
-            weir_sdk::config::parse(&keys.to_string())?,
-            &Setup {
-                role: Role::Committer,
-                ..setup.clone()
-            },
-        )
+        Http::new(weir_sdk::config::parse(&keys.to_string())?, setup)
     }
 }
 

@@ -2,15 +2,16 @@
 //! for missing ones, lets integers wrap around, and cuts decimals.
 
 use std::borrow::Cow;
-use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::cell::Cell;
 
 use weir_sdk::error::bad_data;
 use weir_sdk::formats::names::Matcher;
 use weir_sdk::formats::{Value, csv, json};
-use weir_sdk::schema::Schema;
+use weir_sdk::schema::table::has_first_rules;
+use weir_sdk::schema::{Schema, Type};
+use weir_sdk::table::faults::RecordFaults;
 use weir_sdk::table::model::{Checker, Column, Domain, Fault, Scalar};
-use weir_sdk::table::{Unknown, warn_of_dropped};
+use weir_sdk::table::{Unknown, warn_of_dropped, zone};
 use weir_sdk::{Batch, Error, Format, Framing, Input, Rejection, warn};
 
 use crate::changes::ChangeRows;
@@ -18,6 +19,23 @@ use crate::config::{Config, Missing};
 use crate::kind;
 use crate::respell::{self, Respelling};
 use crate::row_binary::BinaryInsert;
+use crate::times::Times;
+
+const NULL_COLLECTION: &str = "ClickHouse's arrays and maps cannot be null; to store an empty one, \
+                               set `missing_fields: default`, or to keep the null, declare the \
+                               field as `json` in `types` before the column is created";
+
+/// What the sink knows about the field of one column, in one batch.
+#[derive(Clone, Copy)]
+struct FieldFacts {
+    has_type: bool,
+    /// Whether its times without an offset must get one.
+    needs_offsets: bool,
+}
+
+/// A field's name and its value. The value is `None` if it is not Unicode. A CSV field also has its
+/// text with the quotes.
+type Field<'a, N> = (N, Option<Value<'a>>, Option<&'a [u8]>);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum RowKind {
@@ -32,21 +50,25 @@ pub(crate) struct Fields {
     matcher: Matcher,
     /// Present if the sink applies deletes.
     changes: Option<ChangeRows>,
-    /// The columns whose changed values a warning has named.
-    named: RefCell<BTreeSet<String>>,
+    times: Times,
     /// Whether the batch that was checked last has a value that needs a [`Respelling`].
     needs_respelling: Cell<bool>,
 }
 
 impl Fields {
-    pub(crate) fn new(columns: Vec<Column>, changes: Option<ChangeRows>, config: &Config) -> Self {
+    pub(crate) fn new(
+        columns: Vec<Column>,
+        changes: Option<ChangeRows>,
+        times: Times,
+        config: &Config,
+    ) -> Self {
         let matcher =
             Matcher::new(columns.iter().map(|column| &*column.name)).with_renamed(&config.renamed);
         Self {
             columns,
             matcher,
             changes,
-            named: RefCell::default(),
+            times,
             needs_respelling: Cell::default(),
         }
     }
@@ -75,16 +97,36 @@ impl Fields {
     pub(crate) fn warn_of_misfit(&self, config: &Config, names: &[String]) {
         if let Err(why) = self.check_row(
             config,
-            &[],
+            &self.facts(None),
             RowKind::Object,
-            names.iter().map(|name| (name, None)),
+            names.iter().map(|name| (name, None, None)),
         ) && !names.is_empty()
         {
             warn!("some of the first records would be rejected: {why}");
         }
     }
 
-    /// The first record that does not fit. The input is respelled.
+    /// Returns the facts for each column.
+    fn facts(&self, schema: Option<&Schema>) -> Vec<FieldFacts> {
+        let fields = schema.map(Schema::columns).unwrap_or_default();
+        let typed = Vec::from_iter(fields.iter().filter(|field| field.kind.is_some()));
+        let mut kinds: Vec<Option<&Type>> = vec![None; self.columns.len()];
+        let places = self
+            .matcher
+            .pair(&Vec::from_iter(typed.iter().map(|it| &it.name)));
+        for (field, place) in typed.iter().zip(places) {
+            if let Some(kind) = place.and_then(|place| kinds.get_mut(place)) {
+                *kind = field.kind.as_ref();
+            }
+        }
+        let facts = |(column, kind): (&Column, Option<&Type>)| FieldFacts {
+            has_type: kind.is_some(),
+            needs_offsets: self.times.are_needed_for(column) && !kind.is_some_and(zone::is_local),
+        };
+        self.columns.iter().zip(kinds).map(facts).collect()
+    }
+
+    /// The records that do not fit. The input is respelled.
     pub(crate) fn check(
         &self,
         config: &Config,
@@ -93,31 +135,25 @@ impl Fields {
         batch: Batch<'_>,
     ) -> Result<Vec<Rejection>, Error> {
         self.needs_respelling.set(self.changes.is_some());
-        let typed = schema
-            .into_iter()
-            .flat_map(Schema::columns)
-            .filter(|field| field.kind.is_some())
-            .map(|field| &field.name);
-        let typed = self.matcher.pair(&Vec::from_iter(typed));
+        let facts = self.facts(schema);
         let check = |record| match record {
             None => Err("the value is null".to_owned()),
-            Some(row) if input.format == Format::Csv => self.check_row(
-                config,
-                &typed,
-                RowKind::Csv,
-                input
+            Some(row) if input.format == Format::Csv => {
+                let cells = input
                     .columns
                     .iter()
-                    .zip(csv::split(row).map_while(Result::ok).map(csv::value)),
-            ),
+                    .zip(csv::split(row).map_while(Result::ok));
+                let fields = cells.map(|(name, cell)| (name, csv::value(cell), Some(cell)));
+                self.check_row(config, &facts, RowKind::Csv, fields)
+            }
             Some(object) => {
                 let (object, kind) = self.as_row(object)?;
                 let fields = json::members(&object)?;
-                let fields = fields.map(|(name, written)| (name, json::value(written)));
-                self.check_row(config, &typed, kind, fields)
+                let fields = fields.map(|(name, written)| (name, json::value(written), None));
+                self.check_row(config, &facts, kind, fields)
             }
         };
-        Ok(Vec::from_iter(batch.values()?.find_map(
+        Ok(Vec::from_iter(batch.values()?.filter_map(
             |(index, record)| {
                 Some(Rejection {
                     index,
@@ -132,22 +168,37 @@ impl Fields {
     pub(crate) fn respelled_values(
         &self,
         input: &Input,
+        schema: Option<&Schema>,
         batch: Batch<'_>,
     ) -> Result<Option<weir_sdk::Column>, Error> {
         if !self.needs_respelling.get() {
             return Ok(None);
         }
-        let column = |name: &str| self.columns.get(self.matcher.exact(name)?);
-        let columns = Vec::from_iter(input.columns.iter().map(|name| column(name)));
+        let facts = self.facts(schema);
+        let places = Vec::from_iter(input.columns.iter().map(|name| self.matcher.exact(name)));
         let mut bytes = Vec::new();
         let mut ends = Vec::new();
         for (_, record) in batch.values()? {
             let record = record.unwrap_or_default();
             if input.format == Format::Csv {
-                respell::csv_row(record, columns.iter().copied(), &mut bytes);
+                respell::csv_row(
+                    record,
+                    |index, value, cell| {
+                        self.respelling(&facts, (*places.get(index)?)?, value, Some(cell))
+                            .ok()?
+                    },
+                    &mut bytes,
+                );
             } else {
                 let (record, _) = self.as_row(record).map_err(bad_data)?;
-                respell::object(&record, column, &mut bytes);
+                respell::object(
+                    &record,
+                    |name, value| {
+                        self.respelling(&facts, self.matcher.exact(name)?, value, None)
+                            .ok()?
+                    },
+                    &mut bytes,
+                );
             }
             bytes.extend((batch.framing == Framing::LineFeed).then_some(b'\n'));
             ends.push(bytes.len() as u32);
@@ -185,17 +236,38 @@ impl Fields {
         ))
     }
 
-    /// `typed` has the places of the fields with a type. The server judges a value that is no
-    /// Unicode.
+    /// How the value for the column at `place` must be sent. An error is the reason for rejecting
+    /// the record.
+    fn respelling<'a>(
+        &self,
+        facts: &[FieldFacts],
+        place: usize,
+        value: &'a Value<'_>,
+        cell: Option<&[u8]>,
+    ) -> Result<Option<Respelling<'a>>, &'static str> {
+        let Some((column, facts)) = self.columns.get(place).zip(facts.get(place)) else {
+            return Ok(None);
+        };
+        if facts.needs_offsets
+            && let Some(new) = self.times.with_offsets(column, value)?
+        {
+            return Ok(Some(Respelling::Times(new)));
+        }
+        Ok(Respelling::of(column, value, cell))
+    }
+
+    /// The server judges a value that is no Unicode.
     fn check_row<'a>(
         &self,
         config: &Config,
-        typed: &[Option<usize>],
+        facts: &[FieldFacts],
         kind: RowKind,
-        fields: impl Iterator<Item = (impl AsRef<str>, Option<Value<'a>>)>,
+        fields: impl Iterator<Item = Field<'a, impl AsRef<str>>>,
     ) -> Result<(), String> {
-        let mut is_filled = vec![false; self.columns.len()];
-        for (index, (name, value)) in fields.enumerate() {
+        // `None` until the column's field appears. An empty value does not fill every column.
+        let mut is_filled = vec![None; self.columns.len()];
+        let mut faults = RecordFaults::default();
+        for (index, (name, value, cell)) in fields.enumerate() {
             // Fields usually come in the order of the columns.
             let name = name.as_ref();
             let place = self
@@ -204,25 +276,30 @@ impl Fields {
                 .filter(|column| column.name == name)
                 .map(|_| index)
                 .or_else(|| self.matcher.exact(name));
-            let Some((column, is_filled)) =
-                place.and_then(|place| self.columns.get(place).zip(is_filled.get_mut(place)))
+            let Some((place, column)) = place.and_then(|it| Some((it, self.columns.get(it)?)))
             else {
                 allow_unknown(config, name)?;
                 continue;
             };
-            *is_filled = column.domain.scalar() == Some(Scalar::Text(None))
+            let fills = column.domain.scalar() == Some(Scalar::Text(None))
                 || !matches!(&value, Some(Value::Text(text)) if text.is_empty());
-            if value
-                .as_ref()
-                .is_some_and(|value| Respelling::of(column, value, kind == RowKind::Csv).is_some())
-            {
-                self.needs_respelling.set(true);
+            let earlier = is_filled.get_mut(place).and_then(|it| it.replace(fills));
+            if earlier.is_some() && !has_first_rules() {
+                return Err(format!("the field {name:?} appears twice"));
             }
-            if let Some(value) = value.filter(|_| *is_filled) {
-                self.check_value(config, column, &value, || typed.contains(&place))
-                    .map_err(|fault| fault.to_string())?;
+            let Some(value) = value else { continue };
+            if fills {
+                let has_type = facts.get(place).is_some_and(|it| it.has_type);
+                let checked = check_value(config, column, &value, has_type);
+                faults.note(name, checked.map_err(|fault| fault.to_string()));
+            }
+            match self.respelling(facts, place, &value, cell) {
+                Ok(None) => {}
+                Ok(Some(_)) => self.needs_respelling.set(true),
+                Err(why) => faults.note(name, Err(format!("column {name}: {why}"))),
             }
         }
+        faults.finish()?;
         let is_required = |column: &Column| {
             let finds_row = self
                 .changes
@@ -235,7 +312,7 @@ impl Fields {
             .columns
             .iter()
             .zip(is_filled)
-            .find(|(column, is_filled)| !is_filled && is_required(column))
+            .find(|(column, is_filled)| *is_filled != Some(true) && is_required(column))
         {
             Some((Column { name, .. }, _)) => Err(format!(
                 "the field {name:?} is missing; give its column a DEFAULT, or set \
@@ -244,52 +321,38 @@ impl Fields {
             None => Ok(()),
         }
     }
+}
 
-    fn check_value(
-        &self,
-        config: &Config,
-        column: &Column,
-        value: &Value<'_>,
-        has_type: impl Fn() -> bool,
-    ) -> Result<(), Fault> {
-        let checker = Checker {
-            round: &config.round,
-            checks_nulls: config.missing_fields == Missing::Reject,
-            checks_fields: config.unknown_fields == Unknown::Reject,
-            special: Some(kind::exact),
-            ..Checker::default()
-        };
-        let Err(fault) = checker.check(column, value) else {
-            return Ok(());
-        };
-        // The sink has chosen this column's type itself, and no array or map can be null.
-        let is_collection = matches!(column.domain, Domain::List(_) | Domain::Map(_));
-        if *value == Value::Null && is_collection && config.ddl.are_set() && has_type() {
-            if self.named.borrow_mut().insert(column.name.clone()) {
-                warn!(
-                    "a null in {:?} is stored as the column's default, which is empty unless you \
-                     have changed it, because ClickHouse's arrays and maps cannot be null. To keep \
-                     nulls, declare the field as `json` in `types` before the column is created",
-                    column.name
-                );
-            }
-            return Ok(());
-        }
-        if config.exact || has_type() {
-            return Err(fault);
-        }
-        Checker {
+fn check_value(
+    config: &Config,
+    column: &Column,
+    value: &Value<'_>,
+    has_type: bool,
+) -> Result<(), Fault> {
+    let checker = Checker {
+        round: &config.round,
+        checks_nulls: config.missing_fields == Missing::Reject,
+        checks_fields: config.unknown_fields == Unknown::Reject,
+        special: Some(kind::exact),
+        ..Checker::default()
+    };
+    let Err(fault) = checker.check(column, value) else {
+        return Ok(());
+    };
+    let is_collection = matches!(column.domain, Domain::List(_) | Domain::Map(_));
+    let is_null_collection = is_collection && *value == Value::Null;
+    match (has_first_rules(), has_type) {
+        (true, true) if is_null_collection && config.ddl.are_set() => Ok(()),
+        (true, false) => Checker {
             special: Some(kind::lenient),
             ..checker
         }
-        .check(column, value)?;
-        if self.named.borrow_mut().insert(column.name.clone()) {
-            warn!(
-                "ClickHouse would change a value in {fault}. To reject such records, set `exact: \
-                 true`"
-            );
-        }
-        Ok(())
+        .check(column, value),
+        _ if is_null_collection => Err(Fault {
+            why: NULL_COLLECTION,
+            ..fault
+        }),
+        _ => Err(fault),
     }
 }
 

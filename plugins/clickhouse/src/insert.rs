@@ -123,13 +123,15 @@ impl ClickHouse {
         for (batch, schema) in part.batches().zip(&schemas) {
             let rejections = self.keeper.pass(schema.as_deref(), batch, |batch| {
                 let rejections = fields.check(&self.config, &input, schema.as_deref(), batch)?;
-                changed.push(match fields.respelled_values(&input, batch)? {
-                    Some(values) => Some(RecordBatch {
-                        values,
-                        ..copy(batch)
-                    }),
-                    None => may_change.then(|| copy(batch)),
-                });
+                changed.push(
+                    match fields.respelled_values(&input, schema.as_deref(), batch)? {
+                        Some(values) => Some(RecordBatch {
+                            values,
+                            ..copy(batch)
+                        }),
+                        None => may_change.then(|| copy(batch)),
+                    },
+                );
                 Ok(rejections)
             })?;
             if let Some(first) = rejections.first() {

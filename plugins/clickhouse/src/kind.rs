@@ -16,10 +16,6 @@ pub(crate) fn parts(sql: &str) -> (&str, Vec<&str>) {
     (base, split(inner, ','))
 }
 
-pub(crate) fn is_utc(zone: &str) -> bool {
-    matches!(zone, "UTC" | "Etc/UTC")
-}
-
 /// From the server's spelling.
 pub(crate) fn column(name: &str, sql: &str) -> Column {
     let (base, arguments) = parts(sql);
@@ -135,7 +131,8 @@ pub(crate) fn exact(scalar: Scalar, value: &[u8], shared: Checked) -> Checked {
     )
 }
 
-/// The same, but the server may cut times and round floats.
+/// The same, but the server may cut times and round floats. The first rules allowed that for a
+/// field without a type.
 pub(crate) fn lenient(scalar: Scalar, value: &[u8], shared: Checked) -> Checked {
     let may_change = matches!(scalar, Scalar::Time(..))
         || matches!(scalar, Scalar::Float | Scalar::Double)

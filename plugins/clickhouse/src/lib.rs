@@ -5,7 +5,7 @@
 //! server, `repeats` refuses a table that would double rows, and `fields` the records that it would
 //! change. `respell` rewrites the values that it would misread, and `changes` handles keys and
 //! deletes. `row_binary` is the fast way for ordinary JSON records, and `insert` chooses the way.
-//! `kind` maps its types to the SDK's model, and `ddl` creates and changes the table.
+//! `times` gives times their zone, `kind` maps its types to the SDK's model, and `ddl` creates and changes the table.
 
 mod catalogue;
 mod changes;
@@ -17,6 +17,7 @@ mod kind;
 mod repeats;
 mod respell;
 mod row_binary;
+mod times;
 
 use weir_http_sender::Http;
 use weir_sdk::deferred::{DeferredSink, Part};
@@ -30,6 +31,7 @@ use config::{Config, Missing};
 use fields::Fields;
 use insert::{MAX_BINARY_REFUSALS, stored_nothing};
 use row_binary::BinaryColumns;
+use times::Times;
 
 weir_sdk::export!(ClickHouse, deferred, migrate);
 
@@ -75,7 +77,7 @@ impl ClickHouse {
         let table = self
             .catalogue
             .find(self.config.database.as_deref(), &self.config.table)?;
-        repeats::check(&mut self.catalogue, &table, self.setup.role == Role::Probe)?;
+        repeats::check(&mut self.catalogue, &table, self.setup.lanes)?;
         changes::check_table(&self.config, &table)?;
         let model = self.model(&table)?;
         let columns = model.columns.clone();
@@ -84,20 +86,20 @@ impl ClickHouse {
         let relation = table.relation();
         let (config, setup) = (&self.config, &self.setup);
         let text_inserter = config.text_inserter(&relation, &settings, setup)?;
+        let times = Times::new(&config.time_zone, self.catalogue.zone()?.as_deref());
         let mut binary = None;
         if self.binary_refusals < MAX_BINARY_REFUSALS
             && let Some(inserter) = config.binary_inserter(&relation, &settings, setup)?
         {
             // Even so, a change must have its key and its version.
             let allows_missing = config.missing_fields == Missing::Default && !config.is_keyed();
-            let is_utc = self.catalogue.is_utc()?;
             binary = Some((
                 inserter,
-                BinaryColumns::new(&columns, is_utc, allows_missing),
+                BinaryColumns::new(&columns, times.are_utc(), allows_missing),
             ));
         }
         Ok(KnownTable {
-            fields: Fields::new(columns, ChangeRows::new(config, &table), config),
+            fields: Fields::new(columns, ChangeRows::new(config, &table), times, config),
             table,
             text_inserter,
             binary,
@@ -188,6 +190,7 @@ impl DeferredSink for ClickHouse {
     }
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
+        self.catalogue.0.check_age(part)?;
         self.keeper.options.header =
             (part.input.format == Format::Csv).then(|| part.input.columns.clone());
         if let Some(known) = self.ready.take() {

@@ -1,18 +1,29 @@
 //! Refuses a table that would store a repeated insert twice, itself or behind its materialized
 //! views.
 
+use weir_sdk::Error;
 use weir_sdk::error::refused;
-use weir_sdk::{Error, warn};
+use weir_sdk::schema::table::has_first_rules;
 
 use crate::catalogue::{Catalogue, Table};
 
 /// A repair repeats two epochs, and an insert gives one block for each partition.
 pub(crate) const GOOD_WINDOW: u64 = 10_000;
+/// The default of `max_partitions_per_insert_block`, and so the most blocks of one insert.
+const BLOCKS_PER_INSERT: u64 = 100;
+/// The default window of a replicated table in older versions of ClickHouse.
+const SMALLEST_WINDOW: u64 = 1_000;
 /// Views cannot form a circle, but a server could say so.
 const MAX_LEVELS: usize = 32;
 
-pub(crate) fn check(catalogue: &mut Catalogue, table: &Table, warns: bool) -> Result<(), Error> {
-    let faults = faults(catalogue, table, warns, MAX_LEVELS)?;
+pub(crate) fn check(catalogue: &mut Catalogue, table: &Table, lanes: u32) -> Result<(), Error> {
+    // After a crash, each lane repeats its last insert for each of two epochs.
+    let needed = if has_first_rules() {
+        1
+    } else {
+        SMALLEST_WINDOW.max(2 * u64::from(lanes) * BLOCKS_PER_INSERT)
+    };
+    let faults = faults(catalogue, table, needed, MAX_LEVELS)?;
     if faults.is_empty() {
         Ok(())
     } else {
@@ -26,7 +37,7 @@ pub(crate) fn check(catalogue: &mut Catalogue, table: &Table, warns: bool) -> Re
 fn faults(
     catalogue: &mut Catalogue,
     table: &Table,
-    warns: bool,
+    needed: u64,
     levels: usize,
 ) -> Result<Vec<String>, Error> {
     let levels = levels.checked_sub(1).ok_or_else(|| {
@@ -46,7 +57,7 @@ fn faults(
         "MaterializedView" => next.push(storage_of(table)),
         "Null" if !next.is_empty() => {}
         engine if engine.ends_with("MergeTree") => {
-            found.extend(of_window(catalogue, table, warns)?)
+            found.extend(of_window(catalogue, table, needed)?)
         }
         engine => found.push(format!(
             "{relation} has the engine {engine}, which does not deduplicate inserts; write to a \
@@ -57,7 +68,7 @@ fn faults(
         let behind = catalogue
             .find(Some(&database), &name)
             .map_err(|error| error.while_doing(&format!("behind {relation}")))?;
-        found.extend(faults(catalogue, &behind, warns, levels)?);
+        found.extend(faults(catalogue, &behind, needed, levels)?);
     }
     Ok(found)
 }
@@ -65,7 +76,7 @@ fn faults(
 fn of_window(
     catalogue: &mut Catalogue,
     table: &Table,
-    warns: bool,
+    needed: u64,
 ) -> Result<Option<String>, Error> {
     let is_replicated = ["Replicated", "Shared"]
         .iter()
@@ -91,12 +102,10 @@ fn of_window(
     );
     let advice = format!(
         "{relation} has a deduplication window of {window} blocks; run ALTER TABLE {relation} \
-         MODIFY SETTING {setting} = {GOOD_WINDOW}"
+         MODIFY SETTING {setting} = {}",
+        GOOD_WINDOW.max(needed)
     );
-    if warns && (1..GOOD_WINDOW).contains(&window) {
-        warn!("a late retry can duplicate rows: {advice}");
-    }
-    Ok((window == 0).then_some(advice))
+    Ok((window < needed).then_some(advice))
 }
 
 /// The database and the name of the table that holds a view's rows.

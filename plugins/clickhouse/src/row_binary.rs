@@ -1,8 +1,8 @@
 //! Checks JSON records and encodes them as `RowBinaryWithNamesAndTypes`, in one pass. That costs the
 //! sink and the server much less than JSON does.
 //!
-//! The encoder takes only ordinary values, which the checks in `fields` would accept without a
-//! warning. At any other value it gives up, and the sink checks and sends the whole part as JSON.
+//! The encoder takes only ordinary values, which the checks in `fields` would accept as they
+//! are. At any other value it gives up, and the sink checks and sends the whole part as JSON.
 
 mod encoding;
 
@@ -34,7 +34,7 @@ struct BinaryColumn {
 }
 
 impl BinaryColumns {
-    /// `is_utc` says whether the server reads a time without a zone as UTC. With `allows_missing`,
+    /// `is_utc` says whether both the server and the sink use UTC. With `allows_missing`,
     /// a record may lack the field of a column that has no DEFAULT and cannot be null.
     pub(crate) fn new(columns: &[Column], is_utc: bool, allows_missing: bool) -> Self {
         let column = |column: &Column| {

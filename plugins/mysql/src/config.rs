@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
 use weir_sdk::table::bytes::{Decoder, Spelling};
+use weir_sdk::table::zone::{TableZone, ZoneOption};
 use weir_sdk::table::{Keys, Missing, Mode, Product, Server, ddl, model};
 
 use crate::sql::name;
@@ -24,7 +25,7 @@ const DEFAULT_PORT: u16 = 3306;
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "database_port": 3306 }))]
 #[schemars(extend("x-weir-first-config" = { "url": "mysql://loader:${DB_PASSWORD}@localhost/shop", "table": "NAME" }))]
 #[schemars(extend("x-weir-url" = {
-    "config": { "url": "URL", "password": "PASSWORD", "table": "TABLE", "mode": "staged", "create": true }, "renames": "columns",
+    "config": { "url": "URL", "password": "PASSWORD", "table": "TABLE", "mode": "staged", "create": true, "time_zone": "server" }, "renames": "columns",
     "upsert": { "mode": "upsert", "key": "KEY" }, "other_headers": { "add_columns": true, "missing_fields": "set_null" },
 }))]
 #[schemars(title = "MySQL sink", extend("x-weir-needs-fields" = true))]
@@ -33,8 +34,9 @@ const DEFAULT_PORT: u16 = 3306;
 pub(crate) struct Config {
     #[serde(flatten)]
     pub(crate) server: Server<DEFAULT_PORT>,
-    /// Without TLS: encrypt the password with the public key that the server sends. An attacker who
-    /// impersonates the server could then read the password.
+    /// Without `tls: true`: encrypt the password with a key or a certificate that the server sends,
+    /// and that nobody vouches for. An attacker who impersonates the server could then read the
+    /// password.
     #[schemars(extend("default" = false))]
     trust_server_key: Option<bool>,
     #[serde(flatten)]
@@ -43,6 +45,11 @@ pub(crate) struct Config {
     pub(crate) ddl: ddl::Keys,
     #[serde(flatten)]
     pub(crate) model: model::Keys,
+    #[serde(default)]
+    pub(crate) time_zone: ZoneOption,
+    /// The zone that follows from `time_zone` and the server's own zone.
+    #[serde(skip)]
+    pub(crate) zone: TableZone,
     /// How the values for BINARY, VARBINARY and BLOB columns are encoded. text: the sink stores the
     /// field's bytes unchanged. The default is base64 with `deleted`, `create` or `add_columns`,
     /// and text otherwise.
@@ -97,7 +104,7 @@ impl Config {
     }
 
     pub(crate) fn bytes(&self) -> Option<Decoder> {
-        Decoder::new("binary", self.binary, &self.keys)
+        Decoder::new(self.binary, &self.keys)
     }
 
     pub(crate) fn stages(&self) -> bool {

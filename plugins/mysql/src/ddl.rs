@@ -10,6 +10,7 @@ use weir_sdk::table::model::{
     Answer, Change, Column, Constant, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target,
     with_suffix,
 };
+use weir_sdk::table::zone::TableZone;
 use weir_sdk::{Error, Setup};
 
 use crate::config::Config;
@@ -36,6 +37,7 @@ const FEWER_TEXTS: &str = "InnoDB guarantees room for only about 190 text column
 struct Statements {
     relation: String,
     collation: &'static str,
+    zone: TableZone,
 }
 
 pub(crate) fn keeper(config: &Config, is_mariadb: bool, setup: &Setup) -> Keeper {
@@ -44,6 +46,7 @@ pub(crate) fn keeper(config: &Config, is_mariadb: bool, setup: &Setup) -> Keeper
         Statements {
             relation: config.relation(),
             collation: exact_collation(is_mariadb),
+            zone: config.zone.clone(),
         },
         setup,
     )
@@ -345,20 +348,23 @@ impl Target for Statements {
             ),
             (false, false) => format!("MODIFY COLUMN {}", declare(new)),
         };
-        // The server converts a TIMESTAMP in the session's zone, and the sink stores UTC.
+        // The server converts a TIMESTAMP in the session's zone, and a DATETIME is in the sink's.
         let is_timestamp = old
             .as_ref()
             .is_some_and(|old| old.sql.starts_with("timestamp"));
-        let zone = if is_timestamp {
-            "SET time_zone = '+00:00'; "
-        } else {
-            ""
+        let zone = match self.zone.known() {
+            Some(_) if is_timestamp && self.zone.is_utc() => {
+                "SET time_zone = '+00:00'; ".to_owned()
+            }
+            Some(zone) if is_timestamp => format!("SET time_zone = '{zone}'; "),
+            _ => String::new(),
         };
         format!("{zone}ALTER TABLE {} {action}", self.relation)
     }
 
     fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
         let value = match (default, column.domain.scalar()?) {
+            (Constant::Time(Clock::Utc, _), _) if !self.zone.is_utc() => return None,
             // Such a column can have only an expression as its default.
             (_, Scalar::Text(None) | Scalar::Json) => format!("(_utf8mb4{})", text(default.text())),
             _ => text(default.text()),

@@ -56,7 +56,8 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
         }
     })?;
     let greeting = Greeting::read(&check(packet, config)?).ok_or_else(foreign)?;
-    let flags = CAPABILITIES | if server.tls() { TLS } else { 0 };
+    let encrypts = server.tls() || (server.prefers_tls() && greeting.offers_tls);
+    let flags = CAPABILITIES | if encrypts { TLS } else { 0 };
     let head = [
         &flags.to_le_bytes()[..],
         &(1_u32 << 30).to_le_bytes(),
@@ -64,10 +65,11 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
         &[0; 23],
     ]
     .concat();
-    if server.tls() {
+    if encrypts {
         if !greeting.offers_tls {
             return Err(refused(format!(
-                "{}:{} does not offer TLS; configure a certificate on the server, or remove `tls`",
+                "{}:{} does not offer TLS; configure a certificate on the server, or remove the \
+                 setting that requires TLS: `tls`, `ssl-mode`, or a certificate file in `grant`",
                 server.host,
                 server.port()
             )));
@@ -75,7 +77,7 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
         db.send(&[&head])?;
         let is_private = config.verifies_only_authority && weir_sdk::tcp::trust_only_ca_file();
         let advise = |error: Error| {
-            if error.kind == ErrorKind::Refused && !is_private {
+            if error.kind == ErrorKind::Refused && server.tls() && !is_private {
                 error.with_advice(OWN_CERTIFICATE)
             } else {
                 error
@@ -102,7 +104,7 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
         method,
         &[0],
     ])?;
-    authenticate(&mut db, config, greeting.nonce)?;
+    authenticate(&mut db, config, encrypts, greeting.nonce)?;
     Ok((db, greeting.session))
 }
 
@@ -128,8 +130,14 @@ impl Greeting {
     }
 }
 
-/// Answers the server until it accepts the login.
-fn authenticate(db: &mut Connection, config: &Config, mut nonce: Vec<u8>) -> Result<(), Error> {
+/// Answers the server until it accepts the login. The password itself goes only to a verified
+/// server, or to one that `trust_server_key` trusts.
+fn authenticate(
+    db: &mut Connection,
+    config: &Config,
+    is_encrypted: bool,
+    mut nonce: Vec<u8>,
+) -> Result<(), Error> {
     let plain = [password(config), &[0]].concat();
     loop {
         match *check(db.receive()?, config)?.as_slice() {
@@ -152,7 +160,7 @@ fn authenticate(db: &mut Connection, config: &Config, mut nonce: Vec<u8>) -> Res
             [MORE_DATA, ..] if !config.server.tls() && !config.trusts_server_key() => {
                 return Err(refused(NEEDS_KEY));
             }
-            [MORE_DATA, SEND_PASSWORD] if config.server.tls() => db.send(&[&plain])?,
+            [MORE_DATA, SEND_PASSWORD] if is_encrypted => db.send(&[&plain])?,
             [MORE_DATA, SEND_PASSWORD] => db.send(&[&[ASK_FOR_KEY]])?,
             [MORE_DATA, _] => {}
             [MORE_DATA, ref key @ ..] => {
@@ -178,7 +186,7 @@ fn check(packet: Vec<u8>, config: &Config) -> Result<Vec<u8>, Error> {
     };
     let error = ServerError::new(body);
     let advice = match error.number {
-        ACCESS_DENIED if config.server.tls() => {
+        ACCESS_DENIED if config.server.prefers_tls() => {
             "check `user` and `password`; if the account needs a client certificate, set \
              `grant.cert_file`"
         }

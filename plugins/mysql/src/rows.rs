@@ -161,6 +161,18 @@ impl Dialect for &Values {
         Ok(())
     }
 
+    fn default(&self, to: &Type, out: &mut Vec<u8>) -> Result<(), String> {
+        self.value(to, Value::Default, out)?;
+        if let Some(lacks) = self.lacks.get(to.place) {
+            lacks.set(b'0');
+        }
+        Ok(())
+    }
+
+    fn set_local(&self, to: &Type, is_local: bool) {
+        to.set_local(is_local);
+    }
+
     fn mark(&self, is_delete: bool, _: &mut Vec<u8>) {
         self.is_delete.set(is_delete);
     }

@@ -108,6 +108,21 @@ impl Session {
         })
     }
 
+    /// Of the operating system's zone, the server knows only an abbreviation such as CST, which
+    /// several zones share. Even GMT is also the winter time of London.
+    fn server_zone(&mut self) -> Result<Option<String>, Error> {
+        let rows = self
+            .db
+            .rows("select @@global.time_zone, @@system_time_zone")?;
+        Ok(rows.into_iter().next().and_then(|[zone, system]| {
+            if zone == "SYSTEM" {
+                (system == "UTC").then_some(system)
+            } else {
+                Some(zone)
+            }
+        }))
+    }
+
     /// Takes the server's present offset, for defaults and triggers. In its zone itself, a
     /// TIMESTAMP would be ambiguous for an hour each year.
     fn follow_zone(mut self, config: &Config) -> Result<Self, Error> {
@@ -183,15 +198,18 @@ impl DerefMut for Session {
 pub(crate) struct Sessions {
     pub(crate) call_limit: Duration,
     pub(crate) is_mariadb: bool,
+    /// The name or the offset of the server's time zone, if the server tells it.
+    pub(crate) zone: Option<String>,
     keeps_idle: bool,
     idle: Option<Session>,
 }
 
 impl Sessions {
     pub(crate) fn open(config: &Config, call_limit: Duration) -> Result<Self, Error> {
-        let db = Session::start(config, call_limit)?;
+        let mut db = Session::start(config, call_limit)?;
         Ok(Self {
             call_limit,
+            zone: db.server_zone()?,
             is_mariadb: db.server.is_mariadb(),
             keeps_idle: true,
             idle: Some(db),

@@ -51,8 +51,9 @@ pub(crate) struct Sink {
 }
 
 impl Sink {
-    pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
+    pub(crate) fn new(mut config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
+        config.zone = config.time_zone.at_server(sessions.zone.as_deref());
         schema::table::ask_for_headers();
         let keeper = ddl::keeper(&config, sessions.is_mariadb, setup);
         let mut sink = Self {

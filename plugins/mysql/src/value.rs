@@ -19,6 +19,7 @@ use crate::sql::{name, write_text};
 use crate::table::catalogue::Column;
 use number::Numeric;
 pub(crate) use number::write_bits;
+use time::TimeColumn;
 
 type Checked = Result<(), &'static str>;
 
@@ -85,8 +86,7 @@ enum Rule {
         round: bool,
     },
     Year,
-    /// With the minutes that turn UTC into the time that the session expects.
-    Time(Shape, i32),
+    Time(TimeColumn),
 }
 
 impl Type {
@@ -156,6 +156,13 @@ impl Type {
         }
     }
 
+    /// See [`Dialect::set_local`](weir_sdk::table::Dialect::set_local).
+    pub(crate) fn set_local(&self, is_local: bool) {
+        if let Rule::Time(column) = &self.rule {
+            column.is_local.set(is_local);
+        }
+    }
+
     pub(crate) fn is_json(&self) -> bool {
         matches!(self.rule, Rule::Json { .. } | Rule::Geometry)
     }
@@ -185,11 +192,7 @@ impl Type {
             Rule::Number { .. } | Rule::Year => "0",
             Rule::Enum(_) => "1",
             Rule::Json { .. } => "'null'",
-            Rule::Time(Shape { date: false, .. }, _) => "'00:00:00'",
-            Rule::Time(Shape { clock: false, .. }, _) => "'1970-01-01'",
-            // The first TIMESTAMP.
-            Rule::Time(_, 0) => "'1970-01-01 00:00:01'",
-            Rule::Time(..) => "from_unixtime(1)",
+            Rule::Time(ref column) => column.zero(),
             Rule::Parsed | Rule::Geometry => return None,
         })
     }
@@ -213,7 +216,7 @@ impl Type {
     pub(crate) fn write(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
         match &self.rule {
             Rule::Number { kind, round } => kind.write(value, *round, out),
-            Rule::Time(shape, offset) => time::write(*shape, *offset, value, out),
+            Rule::Time(column) => column.write(value, out),
             Rule::Geometry => write_geometry(value, out),
             Rule::Set(members)
                 if !value.is_empty()
@@ -274,7 +277,8 @@ impl Rule {
                     zone: false,
                     ..Shape::of(clock, decimals, round, keys.spelling())
                 };
-                Self::Time(shape, if base == "timestamp" { db.offset } else { 0 })
+                let session_offset = (base == "timestamp").then_some(db.offset);
+                Self::Time(TimeColumn::new(shape, session_offset, &config.zone))
             }
             (_, "float") => number(Numeric::Float(scale)),
             (_, "double") => number(Numeric::Double(scale)),
@@ -304,6 +308,7 @@ fn write_bytes(
 ) -> Checked {
     let decoded = decoder
         .map(|decoder| {
+            decoder.check_encoding(value)?;
             decoder.decode(value).ok_or(
                 "the value is not base64, or not hexadecimal with `binary: hex`; to store its own \
                  bytes, set `binary: text`",

@@ -6,7 +6,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use weir_sdk::Error;
 use weir_sdk::table::bytes::{Decoder, Spelling};
-use weir_sdk::table::{Keys, Product, Server, ddl, model};
+use weir_sdk::table::zone::{TableZone, ZoneOption};
+use weir_sdk::table::{Keys, Product, Server, ddl, libpq_variables, model};
 
 use crate::sql::{MAX_NAME_BYTES, name};
 
@@ -24,7 +25,7 @@ const DEFAULT_SCHEMA: &str = "public";
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "database_port": 5432 }))]
 #[schemars(extend("x-weir-first-config" = { "url": "postgres://loader:${DB_PASSWORD}@localhost/shop", "table": "NAME" }))]
 #[schemars(extend("x-weir-url" = {
-    "config": { "url": "URL", "password": "PASSWORD", "table": "TABLE", "mode": "staged", "create": true }, "renames": "columns",
+    "config": { "url": "URL", "password": "PASSWORD", "table": "TABLE", "mode": "staged", "create": true, "time_zone": "server" }, "renames": "columns",
     "upsert": { "mode": "upsert", "key": "KEY" }, "other_headers": { "add_columns": true, "missing_fields": "set_null" },
 }))]
 #[schemars(title = "PostgreSQL sink", extend("x-weir-needs-fields" = true))]
@@ -45,18 +46,26 @@ pub(crate) struct Config {
     pub(crate) ddl: ddl::Keys,
     #[serde(flatten)]
     pub(crate) model: model::Keys,
+    #[serde(default)]
+    pub(crate) time_zone: ZoneOption,
+    /// The zone that follows from `time_zone` and the server's own zone.
+    #[serde(skip)]
+    pub(crate) zone: TableZone,
     /// How the values for bytea columns are encoded. text: in PostgreSQL's syntax, such as \x00ff.
     /// The default is base64 with `deleted`, `create` or `add_columns`, and text otherwise.
     bytea: Option<Spelling>,
     /// The `options` of the URL.
     #[serde(skip)]
     pub(crate) server_options: Option<String>,
+    /// Whether the URL or the environment has `channel_binding=require`.
+    #[serde(skip)]
+    pub(crate) binds_channel: bool,
 }
 
 impl Config {
     /// Applies `url`, and checks the keys together.
     pub(crate) fn complete(mut self) -> Result<Self, Error> {
-        url::apply(&mut self)?;
+        url::apply(&mut self, &libpq_variables())?;
         self.keys.check()?;
         self.ddl.adapt(&mut self.keys);
         self.bytea = self
@@ -84,7 +93,7 @@ impl Config {
     }
 
     pub(crate) fn bytes(&self) -> Option<Decoder> {
-        Decoder::new("bytea", self.bytea, &self.keys)
+        Decoder::new(self.bytea, &self.keys)
     }
 
     /// The table's full name, quoted for SQL.

@@ -164,9 +164,7 @@ impl Connection {
         }
         loop {
             if is_foreign(&self.received) {
-                return Err(refused(
-                    "the server does not speak PostgreSQL's protocol; check `host` and `port`",
-                ));
+                return Err(foreign());
             }
             if let Some(message) = Message::parse(&mut self.received).map_err(cut_off)? {
                 return Ok(message);
@@ -176,6 +174,10 @@ impl Connection {
             self.received.extend_from_slice(buffer.split_at(length).0);
         }
     }
+}
+
+pub(crate) fn foreign() -> Error {
+    refused("the server does not speak PostgreSQL's protocol; check `host` and `port`")
 }
 
 /// Every type of message is a letter or digit, and no answer here nears 128 MiB. The parser would

@@ -118,7 +118,9 @@ impl Loader {
         {
             self.send_waiting()?;
         }
-        let (first, streams) = (self.text.len(), !waits && self.defaults.is_none());
+        let may_have_gaps = |defaults: &Defaults| defaults.may_be_needed(schema.is_some());
+        let streams = !waits && !self.defaults.as_ref().is_some_and(may_have_gaps);
+        let first = self.text.len();
         let (mut rows, mut rejections) = self.convert(batch, schema, streams)?;
         if waits {
             self.waiting.get_or_insert((first, 0)).1 += rows.len();

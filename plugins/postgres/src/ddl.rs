@@ -18,11 +18,22 @@ use crate::table::{self, Kind};
 pub(crate) const HEADER: i32 = 4;
 const MAX_DECIMALS: usize = 6;
 
-/// With the table's quoted name.
-struct Statements(String);
+struct Statements {
+    /// The table's quoted name.
+    relation: String,
+    /// The sink's time zone in SQL, if it is known.
+    zone: Option<String>,
+}
 
 pub(crate) fn keeper(config: &Config, setup: &Setup) -> Keeper {
-    Keeper::new(config.options(setup), Statements(config.relation()), setup)
+    let zone = config.zone.known().map(|zone| match zone.to_string() {
+        _ if config.zone.is_utc() => "'UTC'".to_owned(),
+        // As a string, an offset would have the opposite sign.
+        offset if offset.starts_with(['+', '-']) => format!("INTERVAL '{offset}'"),
+        name => format!("'{name}'"),
+    });
+    let relation = config.relation();
+    Keeper::new(config.options(setup), Statements { relation, zone }, setup)
 }
 
 pub(crate) fn read(db: &mut Connection, config: &Config) -> Result<Table, Error> {
@@ -211,7 +222,7 @@ impl Target for Statements {
             .chain((!key.is_empty()).then(|| format!("PRIMARY KEY ({})", names(key))));
         Ok(format!(
             "CREATE TABLE {} (\n  {}\n)",
-            self.0,
+            self.relation,
             Vec::from_iter(lines).join(",\n  ")
         ))
     }
@@ -219,7 +230,7 @@ impl Target for Statements {
     fn add(&self, columns: &[Change]) -> String {
         format!(
             "ALTER TABLE {} ADD COLUMN {}",
-            self.0,
+            self.relation,
             Vec::from_iter(columns.iter().map(|change| declare(&change.new))).join(", ADD COLUMN ")
         )
     }
@@ -231,14 +242,17 @@ impl Target for Statements {
             _ if new.has_default != old.has_default => format!("SET DEFAULT {PLACEHOLDER}"),
             _ if old.sql == *kind => "DROP NOT NULL".into(),
             _ if self.widens(change) => format!("TYPE {kind}"),
-            // Weir stores an instant in a column without a zone as UTC. A plain cast would use the
-            // session's zone.
+            // A plain cast would use the session's zone, and not the sink's.
             (
                 Some(Scalar::Time(Clock::Date | Clock::Local, _)),
                 Domain::Single(Scalar::Time(Clock::Utc, _)),
-            ) => format!("TYPE {kind} USING {column}::timestamp AT TIME ZONE 'UTC'"),
-            (Some(Scalar::Time(Clock::Utc, _)), Domain::Single(Scalar::Time(Clock::Local, _))) => {
-                format!("TYPE {kind} USING {column} AT TIME ZONE 'UTC'")
+            ) if let Some(zone) = &self.zone => {
+                format!("TYPE {kind} USING {column}::timestamp AT TIME ZONE {zone}")
+            }
+            (Some(Scalar::Time(Clock::Utc, _)), Domain::Single(Scalar::Time(Clock::Local, _)))
+                if let Some(zone) = &self.zone =>
+            {
+                format!("TYPE {kind} USING {column} AT TIME ZONE {zone}")
             }
             _ if is_float_to_decimal(change) => format!("TYPE {kind} USING {column}::text::{kind}"),
             (Some(Scalar::Text(_)), _) => format!("TYPE {kind} USING {column}::{kind}"),
@@ -251,7 +265,10 @@ impl Target for Statements {
             }
             _ => format!("TYPE {kind} USING {column}::{kind}"),
         };
-        format!("ALTER TABLE {} ALTER COLUMN {column} {action}", self.0)
+        format!(
+            "ALTER TABLE {} ALTER COLUMN {column} {action}",
+            self.relation
+        )
     }
 
     fn keeps_values(&self, change @ Change { old, new, .. }: &Change) -> bool {
@@ -267,6 +284,11 @@ impl Target for Statements {
             {
                 false
             }
+            _ if self.zone.is_none()
+                && old.contains(&is_instant) != new.domain.contains(&is_instant) =>
+            {
+                false
+            }
             _ => change.is_exact() || is_float_to_decimal(change),
         }
     }
@@ -277,7 +299,7 @@ impl Target for Statements {
             "set statement_timeout = '10s'; select count({}::{}) from {}",
             name(&new.name),
             new.sql,
-            self.0
+            self.relation
         ))
     }
 
@@ -288,7 +310,7 @@ impl Target for Statements {
         };
         Some(format!(
             "ALTER TABLE {} ADD COLUMN {} DEFAULT {}",
-            self.0,
+            self.relation,
             declare(column),
             text(&value).trim_start()
         ))
@@ -297,7 +319,7 @@ impl Target for Statements {
     fn rename_column(&self, _: &Table, old: &str, new: &str) -> Option<String> {
         Some(format!(
             "ALTER TABLE {} RENAME COLUMN {} TO {}",
-            self.0,
+            self.relation,
             name(old),
             name(new)
         ))
@@ -316,7 +338,7 @@ impl Target for Statements {
         let columns = names(key.iter().map(|change| &change.new.name));
         Some(format!(
             "ALTER TABLE {} {}DROP CONSTRAINT {}, ADD PRIMARY KEY ({columns})",
-            self.0,
+            self.relation,
             String::from_iter(new),
             name(&table.key_name)
         ))

@@ -8,7 +8,7 @@ use weir_sdk::table::{Missing, Mode};
 
 use crate::config::Config;
 use crate::connection::Connection;
-use crate::rows::{GAP, NULL, escape};
+use crate::rows::{GAP, NULL, REPLACING_GAP, escape};
 use crate::table::Table;
 
 pub(crate) struct Defaults {
@@ -17,6 +17,8 @@ pub(crate) struct Defaults {
     /// In an upsert, each row gets one more value: the array of its missing columns. These are the
     /// columns' names, as elements of that array.
     elements: Option<Vec<String>>,
+    /// Whether the config has `missing_fields: default`.
+    takes_any_record: bool,
 }
 
 impl Defaults {
@@ -31,11 +33,20 @@ impl Defaults {
                 .map(|column| table.kinds.get(column)?.default.clone()),
             &table.mapping.deletes,
         );
-        (config.keys.missing_fields == Missing::Default).then(|| Self {
-            expressions: defaults.chain(mark.iter().map(|_| None)).collect(),
-            elements: (config.keys.mode == Mode::Upsert)
+        let expressions: Vec<_> = defaults.chain(mark.iter().map(|_| None)).collect();
+        let takes_any_record = config.keys.missing_fields == Missing::Default;
+        (takes_any_record || expressions.iter().any(Option::is_some)).then(|| Self {
+            expressions,
+            elements: (takes_any_record && config.keys.mode == Mode::Upsert)
                 .then(|| table.mapping.columns().map(element).collect()),
+            takes_any_record,
         })
+    }
+
+    /// Whether the rows of a batch can have gaps. Without `missing_fields: default`, only a record
+    /// with types may lack a field.
+    pub(crate) fn may_be_needed(&self, has_types: bool) -> bool {
+        self.takes_any_record || has_types
     }
 
     pub(crate) fn lists_missing_columns(&self) -> bool {
@@ -59,13 +70,14 @@ impl Defaults {
             let mut missing = Vec::new();
             for (place, (cell, values)) in row.zip(&mut values).enumerate() {
                 text.extend((place > 0).then_some(b'\t'));
-                if cell != GAP {
+                if !is_gap(cell) {
                     text.extend_from_slice(cell);
                     continue;
                 }
                 missing.extend(
                     self.elements
                         .as_ref()
+                        .filter(|_| cell == GAP)
                         .and_then(|all| all.get(place))
                         .map(String::as_str),
                 );
@@ -92,7 +104,7 @@ impl Defaults {
         let mut gaps = vec![0; self.expressions.len()];
         cells(rows).for_each(|row| {
             row.zip(&mut gaps)
-                .for_each(|(cell, gaps)| *gaps += usize::from(cell == GAP))
+                .for_each(|(cell, gaps)| *gaps += usize::from(is_gap(cell)))
         });
         let values = self
             .expressions
@@ -106,6 +118,10 @@ impl Defaults {
             });
         values.map(|values| values.map(Vec::into_iter)).collect()
     }
+}
+
+fn is_gap(cell: &[u8]) -> bool {
+    cell == GAP || cell == REPLACING_GAP
 }
 
 fn cells(rows: &[u8]) -> impl Iterator<Item = impl Iterator<Item = &[u8]>> {

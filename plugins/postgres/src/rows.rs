@@ -12,6 +12,8 @@ use crate::value::Type;
 pub(crate) const NULL: &[u8] = b"\\N";
 /// Stands for a column's default until `defaults` replaces it. No value contains NUL.
 pub(crate) const GAP: &[u8] = b"\0";
+/// Like [`GAP`], for a default that also replaces the stored value in an upsert.
+pub(crate) const REPLACING_GAP: &[u8] = b"\0\0";
 
 pub(crate) struct CopyText;
 
@@ -53,6 +55,16 @@ impl Dialect for CopyText {
         }
         out.push(b'\t');
         Ok(())
+    }
+
+    fn default(&self, _: &Type, out: &mut Vec<u8>) -> Result<(), String> {
+        out.extend_from_slice(REPLACING_GAP);
+        out.push(b'\t');
+        Ok(())
+    }
+
+    fn set_local(&self, to: &Type, is_local: bool) {
+        to.set_local(is_local);
     }
 
     fn mark(&self, is_delete: bool, out: &mut Vec<u8>) {

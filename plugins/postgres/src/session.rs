@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use weir_sdk::Error;
 use weir_sdk::error::{refused, unavailable};
+use weir_sdk::table::zone::is_utc;
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -90,6 +91,15 @@ impl Sessions {
         let free = self.idle.as_mut().and_then(|db| db.value(FREE).ok());
         self.keeps_idle = free.is_none_or(weir_sdk::schema::table::limit_connections);
         self.idle.take_if(|_| !self.keeps_idle);
+    }
+
+    /// The name of the zone in which the server reads a time without an offset, for this user and
+    /// this database. `None` for a bare offset, whose sign PostgreSQL reverses.
+    pub(crate) fn zone(&mut self, config: &Config) -> Result<Option<String>, Error> {
+        let mut db = self.take(config)?;
+        let name: String = db.value("current_setting('TimeZone')")?;
+        self.put_back(db);
+        Ok((is_utc(&name) || !name.starts_with(['+', '-'])).then_some(name))
     }
 
     /// How long a call may wait for other sessions.

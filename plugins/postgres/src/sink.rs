@@ -37,8 +37,12 @@ pub(crate) struct Sink {
 }
 
 impl Sink {
-    pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
-        let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
+    pub(crate) fn new(mut config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
+        let mut sessions =
+            Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
+        config.zone = config
+            .time_zone
+            .at_server(sessions.zone(&config)?.as_deref());
         let at = |server: &str| {
             format!(
                 "postgres://{server}/{}/{}.{}",

@@ -17,6 +17,7 @@ use weir_sdk::table::{DecimalMark, bytes, number, time};
 use crate::config::Config;
 use crate::sql::MAX_NAME_BYTES;
 use crate::table::Column;
+use years::TimeColumn;
 
 type Checked = Result<(), &'static str>;
 
@@ -46,7 +47,6 @@ pub(crate) struct Type {
 }
 
 /// How a single value is written.
-#[derive(Clone, Copy)]
 enum Rule {
     Any,
     Json,
@@ -69,7 +69,7 @@ enum Rule {
     Float(Float),
     /// A type of pgvector. `None` allows rounding.
     Vector(Option<Float>),
-    Time(time::Shape),
+    Time(Box<TimeColumn>),
     Interval {
         decimals: usize,
     },
@@ -95,6 +95,7 @@ impl Type {
         let (modifier, round) = (kind.modifier, config.keys.round.contains(name));
         let takes_changes = config.keys.deleted.field().is_some();
         let shape = |clock| time::Shape::of(clock, kind.decimals(), round, config.keys.spelling());
+        let times = |shape| Rule::Time(TimeColumn::new(shape, &config.zone).into());
         let rule = match (kind.scalar(), kind.base.as_str()) {
             (Scalar::Json, _) => Rule::Json,
             (Scalar::Bytes, _) => config.bytes().map_or(Rule::Any, Rule::Encoded),
@@ -105,8 +106,8 @@ impl Type {
             (Scalar::Decimal(_, scale), _) => Rule::Scale(scale),
             (Scalar::Float, _) => Rule::Float(Float::Real),
             (Scalar::Double, _) => Rule::Float(Float::Double),
-            (Scalar::Time(clock, _), _) => Rule::Time(shape(clock)),
-            (_, "timetz") => Rule::Time(time::Shape {
+            (Scalar::Time(clock, _), _) => times(shape(clock)),
+            (_, "timetz") => times(time::Shape {
                 zone: true,
                 ..shape(Clock::TimeOfDay)
             }),
@@ -136,7 +137,6 @@ impl Type {
         let empty_is_null = kind.is_array || kind.is_range || !kind.has_empty;
         let is_number = !kind.is_array && !kind.is_range && NUMBERS.contains(&kind.base.as_str());
         Ok(Self {
-            rule,
             is_array: kind.is_array,
             is_range: kind.is_range,
             empty_is_null,
@@ -157,7 +157,15 @@ impl Type {
             } else {
                 number::Guard::default()
             },
+            rule,
         })
+    }
+
+    /// See [`Dialect::set_local`](weir_sdk::table::Dialect::set_local).
+    pub(crate) fn set_local(&self, is_local: bool) {
+        if let Rule::Time(column) = &self.rule {
+            column.is_local.set(is_local);
+        }
     }
 
     pub(crate) fn is_json(&self) -> bool {
@@ -197,7 +205,7 @@ impl Type {
 impl Rule {
     /// Most values need no check. Only that case is inlined, to keep the plugin small.
     #[inline(always)]
-    fn write(self, value: &[u8], out: &mut Vec<u8>) -> Checked {
+    fn write(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
         match self {
             Self::Any => {}
             Self::Integer { .. } if value.iter().all(u8::is_ascii_digit) => {}
@@ -208,8 +216,8 @@ impl Rule {
     }
 
     #[inline(never)]
-    fn write_checked(self, value: &[u8], out: &mut Vec<u8>) -> Checked {
-        match self {
+    fn write_checked(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
+        match *self {
             // The server itself refuses any excess but spaces.
             Self::Characters(most)
                 if value.ends_with(b" ")
@@ -239,7 +247,7 @@ impl Rule {
                 round,
             } => return money(value, scale, point, round, out),
             Self::Float(float) => float.check(value),
-            Self::Time(shape) => return years::write(shape, value, out),
+            Self::Time(ref column) => return column.write(value, out),
             Self::Interval { decimals } => {
                 let mut fractions = value.split(|byte| *byte == b'.').skip(1);
                 fractions
@@ -265,6 +273,9 @@ impl Float {
 /// The server refuses `3.0` and `1e3`.
 fn integer(value: &[u8], round: bool, out: &mut Vec<u8>) -> Checked {
     let whole = number::integer(value, round);
+    if whole.is_none() && weir_sdk::formats::Number::parse(value).is_some() {
+        number::check_scale(value, 0)?;
+    }
     out.extend_from_slice(whole.as_ref().map_or(value, String::as_bytes));
     Ok(())
 }
@@ -286,6 +297,7 @@ fn money(value: &[u8], scale: usize, point: char, round: bool, out: &mut Vec<u8>
 }
 
 fn encoded(decoder: bytes::Decoder, value: &[u8], out: &mut Vec<u8>) -> Checked {
+    decoder.check_encoding(value)?;
     let bytes = decoder.decode(value).ok_or(
         "the value is not base64, or not hexadecimal with `bytea: hex`; for PostgreSQL's own \
          syntax, set `bytea: text`",

@@ -9,6 +9,8 @@
 //! | [`model`], [`ddl`] | compare the table with the records' types, and create or alter it |
 //! | [`changes`], [`effects`] | apply deletes and versions, and count the changes without an effect |
 //! | [`number`], [`time`] | find values that a column would round or truncate |
+//! | [`zone`] | resolves the option `time_zone` |
+//! | [`faults`] | completes the reasons for the rejections of a batch |
 //! | [`bytes`], [`geometry`] | decode binary and spatial values |
 //! | [`search`] | finds the rows that made the server refuse a statement |
 //! | [`labels`] | tells from a table of labels how a transaction ended |
@@ -21,6 +23,7 @@ pub mod ddl;
 #[cfg(feature = "parquet")]
 mod declared;
 pub mod effects;
+pub mod faults;
 mod gaps;
 pub mod geometry;
 mod in_order;
@@ -36,12 +39,13 @@ mod server;
 mod shuffled;
 pub mod time;
 mod url;
+pub mod zone;
 
 use serde::Deserialize;
 use weir_formats::names;
 
 #[cfg(feature = "tls")]
-pub use connect::cut_off;
+pub use connect::{cut_off, libpq_variables};
 pub use gaps::Gaps;
 pub(crate) use in_order::check_nested;
 pub use keys::{DateOrder, DecimalMark, Keys, Missing, Mode, TimeUnit, Unknown};
@@ -76,6 +80,16 @@ pub trait Dialect {
         check_nested(self, to, json, out)
     }
 
+    /// Appends the column's default for a missing field. Unlike [`Value::Default`], it also replaces
+    /// the stored value in an upsert.
+    fn default(&self, to: &Self::Type, out: &mut Vec<u8>) -> Result<(), String> {
+        self.value(to, Value::Default, out)
+    }
+
+    /// Says whether the field of a column has the type `local_timestamp` in the current batch. Such
+    /// a time is stored as it is written, although Debezium may put a `Z` behind it.
+    fn set_local(&self, _to: &Self::Type, _is_local: bool) {}
+
     /// Appends the flag that says whether the row is a delete. If the configuration has `deleted`,
     /// this is called after each row's last value, for hard and soft deletes alike.
     fn mark(&self, is_delete: bool, out: &mut Vec<u8>);
@@ -87,7 +101,8 @@ pub trait Dialect {
 /// A field's value, as a [`Dialect`] receives it. Only `Json` is guaranteed to be UTF-8.
 #[derive(Clone, Copy)]
 pub enum Value<'a> {
-    /// JSON's `null`, or CSV's unquoted `\N`.
+    /// JSON's `null`, CSV's unquoted `\N`, or an empty CSV field without quotes for a column that
+    /// allows NULL.
     Null,
     /// The column gets its default: the record lacks the field, and the configuration has
     /// `missing_fields: default`.

@@ -43,7 +43,17 @@ mod bindings {
     reason = "generated from the interface"
 )]
 mod trust {
-    wit_bindgen::generate!({ path: "../../wit/trust/since-v0.1.0", world: "private" });
+    wit_bindgen::generate!({
+        path: "../../wit/trust/since-v0.1.0",
+        inline: "package weir:sdk; world trust { include weir:trust/private@0.1.0; import weir:trust/certificates@0.1.0; }",
+        generate_all,
+    });
+}
+
+/// Returns the server's certificate in the last TLS handshake, in DER.
+#[cfg(feature = "tls")]
+pub fn last_server_certificate() -> Option<Vec<u8>> {
+    trust::weir::trust::certificates::last_server()
 }
 
 /// Makes later TLS connections trust only the certificates in `grant.ca_file`, and skip the check

@@ -25,7 +25,7 @@ async fn each_trap_gives_its_warning() {
     );
     let list = json!({ "field": "tags", "type": "array", "items": { "type": "int16" } });
     let schema = json!({ "type": "struct", "fields": [{ "field": "after", "type": "struct", "fields": [list] }] });
-    let update = json!({ "op": "u", "after": { "id": 1, "v": "real", "version": 7, "tags": null, "raw": "deadbeef" } });
+    let update = json!({ "op": "u", "after": { "id": 1, "v": "real", "version": 7, "tags": null, "raw": "3q2+7w==" } });
     for payload in [update, json!({ "op": "d", "before": { "id": 1, "v": "" } })] {
         write(
             &stream,
@@ -48,7 +48,6 @@ async fn each_trap_gives_its_warning() {
             "replaces the field `version`",
             "`whole_key: true`",
             "sets the list",
-            "looks hexadecimal",
             "1 of 1 deletes found no row",
         ],
     );

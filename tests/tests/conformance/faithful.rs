@@ -167,7 +167,7 @@ async fn http(format: &str, keys: &str) {
     let read = serde_json::json!(webhook.read_command());
     let (url, grant) = (webhook.url("/orders"), webhook.grant());
     let config = format!(
-        "config: {{ url: '{url}', {keys} }}\n{grant}\ninput: {{ format: {format} }}\nread: \
+        "config: {{ url: '{url}', keys_kept: 24h, {keys} }}\n{grant}\ninput: {{ format: {format} }}\nread: \
          {read}\n"
     );
     let report = passes_as_sender("http", &project, &config).await;

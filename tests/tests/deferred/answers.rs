@@ -193,7 +193,7 @@ async fn posts_to_an_early_server(keys: &str) -> Option<usize> {
     );
     project.write("in.txt", "x".repeat(15 << 20) + "\n");
     let sink = format!(
-        "plugin: http, config: {{ url: 'http://{}/', {keys} }}",
+        "plugin: http, config: {{ url: 'http://{}/', keys_kept: 24h, {keys} }}",
         listener.local_addr().unwrap()
     );
     project.write(

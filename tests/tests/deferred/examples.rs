@@ -89,8 +89,8 @@ mod on_clickhouse {
     /// The same with the `http` sink.
     fn through_http(server: &ClickHouse) -> Project {
         let project = into_clickhouse(server);
-        let keys = r#"/?async_insert=0&query=INSERT+INTO+orders+FORMAT+JSONEachRow", key: { query: insert_deduplication_token },
-            max_records: 50, chunked: true, headers: { X-ClickHouse-User: weir, X-ClickHouse-Key: "${file:password}" }"#;
+        let keys = r#"/?async_insert=0&deduplicate_blocks_in_dependent_materialized_views=1&input_format_skip_unknown_fields=0&query=INSERT+INTO+orders+FORMAT+JSONEachRow", key: { query: insert_deduplication_token },
+            keys_kept: 24h, max_records: 50, chunked: true, headers: { X-ClickHouse-User: weir, X-ClickHouse-Key: "${file:password}" }"#;
         edit(
             &project.join("weir.yaml"),
             r#"", table: orders, user: weir, password: "${file:password}""#,

@@ -184,7 +184,7 @@ async fn csv_values_that_would_arrive_changed_are_rejected() {
 #[tokio::test(flavor = "multi_thread")]
 async fn csv_of_ones_own_is_taken_apart_by_doris_as_the_config_says() {
     let mut rig = Rig::new(Doris::new()).await;
-    let headers = json!({ "load_headers": { "column_separator": ";", "escape": "\\" }, "columns": "note,id" });
+    let headers = json!({ "load_headers": { "column_separator": ";", "escape": "\\" }, "columns": "note,id", "unchecked": true });
     let writer = rig.try_writer(csv(&["note;id"]), headers).await.unwrap();
     let records = [r#""a;\"b\"";1"#.to_owned(), "c,d;2".to_owned()];
     rig.send_by(writer, &[lines(&records)]).await.unwrap();

@@ -237,7 +237,7 @@ async fn a_record_chooses_no_server_and_no_folder() {
             "does not use `${route}`",
         ),
         (
-            "plugin: http, config: { url: 'http://${route}:1/' }, grant: { http: ['127.0.0.1:1'] }",
+            "plugin: http, config: { url: 'http://${route}:1/', keys_kept: 1h }, grant: { http: ['127.0.0.1:1'] }",
             "not a server or a folder",
         ),
         (

@@ -70,6 +70,8 @@ async fn a_plain_folder_serves_and_a_copy_of_the_config_needs_its_own_ledger() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_written_grant_or_a_plugin_from_a_file_gets_nothing_by_itself() {
     let (project, config) = init("http").await;
+    says(&expect(&config, &["check"], 3).await, &["keys_kept"]);
+    edit(&config, "config:\n", "config:\n          keys_kept: 24h\n");
     let line = r#"grant: { http: ["api.example.com:443"] }"#;
     for (grant, code) in [("{}", 3), ("{ http: ['api.example.com:80'] }", 8)] {
         let other = project.write(
@@ -108,16 +110,6 @@ async fn a_redirect_leads_to_no_second_server() {
     let place = second.url("/api/shop/orders/_stream_load");
     named.reply(move |_, _| Reply::Answer(307, vec![("location", place.clone())], String::new()));
     edit(&config, "localhost:8030", &named.address);
-    // Without these keys, the first request is the load.
-    let table_keys = [
-        "create: true",
-        "exact: true",
-        "table_properties:\n            replication_num: \"1\"",
-        "time_zone: cluster",
-    ];
-    for key in table_keys {
-        edit(&config, &format!("          {key}\n"), "");
-    }
     edit(&config, BACK_END, "");
     Host::start(&project.join("weir.yaml"), &[])
         .says(&format!(

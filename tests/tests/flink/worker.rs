@@ -231,6 +231,7 @@ fn open_deferred(project: &Project, webhook: &Webhook, delivery: &str) -> Result
     let target = [("config.url", url.as_str())];
     let sink = [
         ("plugin", "http"),
+        ("config.accept_duplicates", "true"),
         ("config.max_records", "2"),
         ("format", "json"),
         ("delivery", delivery),

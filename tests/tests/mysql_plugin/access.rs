@@ -54,13 +54,12 @@ async fn passwords_and_certificates_work_and_each_mistake_is_named(flavor: Flavo
     );
     mistake(&rig, &by_authority, "`grant.ca_file`").await;
     mistake(&rig, &secure, "`grant.ca_file`").await;
-    rig.grants.ca_file = Some(format!("{}/ca.pem", db.url).into());
     // The second login finds the hash in MySQL's cache.
+    let unencrypted = with(&plain, &json!({ "tls": false }));
     for keys in [
-        &plain,
-        &plain,
-        &secure,
-        &secure,
+        &unencrypted,
+        &unencrypted,
+        &login("default", &format!("{by_password} require ssl")),
         &with(&login("open", ""), &json!({ "password": "" })),
     ] {
         rig.probe(json_lines(), keys.clone()).await.unwrap();
@@ -77,6 +76,11 @@ async fn passwords_and_certificates_work_and_each_mistake_is_named(flavor: Flavo
         "`tls: true`",
     )
     .await;
+    rig.grants.ca_file = Some(format!("{}/ca.pem", db.url).into());
+    for _ in 0..2 {
+        rig.probe(json_lines(), secure.clone()).await.unwrap();
+    }
+    mistake(&rig, &unencrypted, "turns TLS off").await;
     mistake(
         &rig,
         &with(&secure, &json!({ "host": "127.0.0.1" })),
@@ -95,7 +99,9 @@ async fn passwords_and_certificates_work_and_each_mistake_is_named(flavor: Flavo
             "sha",
             &format!("identified with sha256_password by '{long}'"),
         );
+        let own = rig.grants.ca_file.take();
         mistake(&rig, &older, "`tls: true`").await;
+        rig.grants.ca_file = own;
         rig.probe(json_lines(), with(&older, &tls)).await.unwrap();
     } else {
         db.admin("install soname 'auth_ed25519'");

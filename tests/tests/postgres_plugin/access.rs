@@ -34,7 +34,14 @@ async fn a_password_and_a_client_certificate_work_over_tls_and_each_mistake_is_n
     };
     let by_password = json!({ "host": "localhost", "tls": true });
     let by_certificate = json!({ "host": "localhost", "tls": true, "user": "client" });
-    for (keys, files) in [(&by_password, &authority), (&by_certificate, &certificate)] {
+    let (by_default, off) = (json!({}), json!({ "tls": false }));
+    let bound = json!({ "host": "localhost", "url": "postgres://u@h/d?channel_binding=require" });
+    for (keys, files) in [
+        (&by_default, &String::new()),
+        (&by_password, &authority),
+        (&bound, &authority),
+        (&by_certificate, &certificate),
+    ] {
         let project = Project::default();
         project.quick_config(SOURCE, &sink(keys, files), "");
         project.run(0).await;
@@ -46,6 +53,8 @@ async fn a_password_and_a_client_certificate_work_over_tls_and_each_mistake_is_n
         (&by_password, "", "UnknownIssuer"),
         (&by_address, &authority, "not valid for name"),
         (&by_certificate, &authority, "client certificate"),
+        (&by_default, &authority, "not valid for name"),
+        (&off, &authority, "turns TLS off"),
         (&wrong, "", "password authentication failed"),
     ] {
         says(

@@ -34,7 +34,7 @@ async fn fields_match_by_name_or_by_columns_and_null_differs_from_empty() {
         let notes = db.sql(&format!("select json_agg(note order by id) from {mode}"));
         assert_eq!(
             notes,
-            [r#"[null, "", "\\N", null, "", "\\N", "a,\"b\"\r\n"]"#]
+            [r#"[null, "", "\\N", null, null, "\\N", "a,\"b\"\r\n"]"#]
         );
     }
 }
@@ -185,7 +185,7 @@ async fn a_csv_header_that_does_not_fit_stops_the_pipeline() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_empty_csv_field_is_null_where_the_type_has_no_empty_value() {
+async fn a_quoted_empty_csv_field_is_null_where_the_type_has_no_empty_value() {
     let db = Database::default();
     let columns = "id int, note text, code varchar(3), price numeric, day date, paid bool, tags \
                    text[], extra jsonb, size size, ip inet, place point, bytes bytea";
@@ -205,6 +205,6 @@ async fn an_empty_csv_field_is_null_where_the_type_has_no_empty_value() {
     .await;
     assert_eq!(
         rig.rows(),
-        [r#"(1,"","",,,,,,,,,"\\x")"#, r#"(2,"","",,,,,,,,,"\\x")"#]
+        ["(1,,,,,,,,,,,)", r#"(2,"","",,,,,,,,,"\\x")"#]
     );
 }

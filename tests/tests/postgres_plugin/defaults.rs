@@ -84,6 +84,7 @@ async fn defaults_use_the_zone_and_date_order_of_the_database_and_values_do_not(
     for mode in MODES {
         let mut keys = db.table(mode, columns, mode);
         keys["omit"] = json!(["local", "day"]);
+        keys["time_zone"] = json!("UTC");
         Rig::new(Table::of(&db, &keys))
             .await
             .write(

@@ -83,7 +83,10 @@ async fn a_server_that_demands_tls_is_named() {
         db.admin("select pg_conf_load_time()") != loaded
     })
     .await;
-    says(&check(&db.sink(&json!({})), false).await, &["`tls: true`"]);
+    says(
+        &check(&db.sink(&json!({ "tls": false })), false).await,
+        &["`tls: true`"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

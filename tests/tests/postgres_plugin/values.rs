@@ -145,6 +145,7 @@ pub(crate) async fn no_value_is_changed(db: &Database) {
     for mode in ["prepared", "staged"] {
         let mut keys = db.table(mode, &format!("id int{columns}"), mode);
         keys["missing_fields"] = json!("set_null");
+        keys["time_zone"] = json!("UTC");
         Rig::new(Table::of(db, &keys))
             .await
             .write(&records, &rejected)

@@ -2,6 +2,7 @@
 
 mod cases;
 mod changes;
+mod defaults;
 mod first_records;
 mod headers;
 mod init;
@@ -26,6 +27,26 @@ macro_rules! suite {
             #[tokio::test(flavor = "multi_thread")]
             async fn each_value_has_its_outcome() {
                 values::check(Kind::$kind).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn values_without_types_are_checked() {
+                defaults::check_values(Kind::$kind).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn a_missing_field_gets_its_default() {
+                defaults::check_missing_fields(Kind::$kind).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn an_empty_cell_is_null() {
+                defaults::check_empty_cells(Kind::$kind).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn a_time_is_not_moved_by_a_guessed_zone() {
+                defaults::check_zones(Kind::$kind).await;
             }
 
             #[tokio::test(flavor = "multi_thread")]

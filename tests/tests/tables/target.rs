@@ -85,13 +85,51 @@ impl Kind {
             Self::Iceberg => Target::Iceberg(iceberg::Catalog::shared().table(&json!({}))),
         }
     }
+
+    /// Opens a target whose server, if it has one, uses a zone at +05:30. Also returns the sink's
+    /// keys for a new table there.
+    pub(super) fn open_in_zone(self, project: &Project, zone: &str) -> (Target, Value) {
+        let mut keys = json!({ "create": true });
+        let target = match self.open(project) {
+            Target::Doris(table) => Target::Doris(
+                doris::Table::emulated(table.plugin, &json!({ "time_zone": "+05:30" })).into(),
+            ),
+            target => target,
+        };
+        match &target {
+            Target::Postgres(db) => {
+                db.admin(&format!(
+                    "alter database {} set timezone = '{zone}'",
+                    db.name
+                ));
+            }
+            Target::ClickHouse(_) => {
+                keys["url"] = json!(format!(
+                    "http://{}/?session_timezone={zone}",
+                    CLICKHOUSE.address
+                ));
+            }
+            Target::Parquet(_) => keys = json!({}),
+            // MySQL's shared server has that offset.
+            Target::Doris(_) | Target::MySql(_) | Target::Iceberg(_) => {}
+        }
+        (target, keys)
+    }
 }
 
 impl Target {
-    /// As the contents of a YAML flow mapping.
+    /// A sink that creates and extends its table, with times in UTC.
     pub(super) fn sink(&self, keys: &Value) -> String {
-        let keys = with(&json!({ "create": true, "add_columns": true }), keys);
-        let in_sql = with(&json!({ "table": "t" }), &keys);
+        let usual = json!({ "create": true, "add_columns": true, "time_zone": "UTC" });
+        match self {
+            Self::Parquet(_) => self.shortest_sink(&json!({ "time_zone": "UTC" })),
+            _ => self.shortest_sink(&with(&usual, keys)),
+        }
+    }
+
+    /// As the contents of a YAML flow mapping.
+    pub(super) fn shortest_sink(&self, keys: &Value) -> String {
+        let in_sql = with(&json!({ "table": "t" }), keys);
         let mut elsewhere = keys.clone();
         elsewhere
             .as_object_mut()
@@ -99,10 +137,9 @@ impl Target {
             .retain(|key, _| key != "mode" && key != "widen");
         match self {
             Self::Doris(table) => {
-                let keys = with(&json!({ "time_zone": "UTC" }), &elsewhere);
                 let set_aside = (table.plugin == doris::DECOUPLED)
                     .then(|| format!(", set_aside: {{ folder: ./{LETTERS} }}"));
-                table.sink(&keys) + &set_aside.unwrap_or_default()
+                table.sink(&elsewhere) + &set_aside.unwrap_or_default()
             }
             Self::Postgres(db) => db.sink(&in_sql),
             Self::MySql(db) => db.sink(&in_sql),
@@ -117,11 +154,15 @@ impl Target {
                      set_aside: {{ folder: ./{LETTERS} }}"
                 )
             }
-            Self::Parquet(_) => "plugin: file, config: { directory: /out, prefix: t, format: \
-                                 parquet }, grant: { folders: { /out: ./out } }"
-                .into(),
+            Self::Parquet(_) => format!(
+                "plugin: file, config: {}, grant: {{ folders: {{ /out: ./out }} }}",
+                with(
+                    &json!({ "directory": "/out", "prefix": "t", "format": "parquet" }),
+                    keys
+                )
+            ),
             Self::Iceberg(table) => iceberg::Table {
-                config: with(&table.config, &keys),
+                config: with(&table.config, keys),
                 ..table.clone()
             }
             .sink(""),

@@ -144,11 +144,17 @@ mod on_postgres {
                     .success()
             );
         }
-        let (tables, expected) = (["prepared", "staged", "upsert"], left.expected("rows"));
+        // These rows end with an empty cell, which is NULL unless 0.2.0 has written it.
+        let with_null = |row: String| match row.parse::<serde_json::Value>().unwrap()["id"].as_u64() {
+            Some(id) if id % 16 == 4 => row.replace(r#""note":"""#, r#""note":null"#),
+            _ => row,
+        };
+        let tables = ["prepared", "staged", "upsert"];
+        let expected = Vec::from_iter(left.expected("rows").into_iter().map(with_null));
         let mut rows = |table: &str| {
             let mut rows = db.run(&format!("select to_json(t) from public.{table} t"));
             rows.sort();
-            rows
+            Vec::from_iter(rows.into_iter().map(with_null))
         };
         let log = left
             .run(async || {

@@ -22,6 +22,11 @@ impl Left {
     pub(super) fn unpack(version: &str, name: &str, values: &[(&str, &str)]) -> Self {
         let project = Project::unpack(&paths::released(version, &format!("{name}.tar.gz")));
         let config = fs::read_to_string(paths::released(version, &format!("{name}.yaml"))).unwrap();
+        // As the changelog says for the HTTP sink.
+        let config = config.replace(
+            "config: { url: \"http:",
+            "config: { accept_duplicates: true, url: \"http:",
+        );
         let before = fs::read_to_string(project.join("port")).unwrap_or_default();
         // By chance, the port can be the same. Weir refuses to rename a target to its own name.
         let before = if values.contains(&("PORT", &before)) {

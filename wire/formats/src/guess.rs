@@ -50,8 +50,6 @@ pub struct Reading {
     /// Whether the file has semicolons, which suggest decimal commas. Then `1.200` may mean 1200,
     /// and a single `2,2` is a number.
     pub has_semicolons: bool,
-    /// Whether the source has the key `null`.
-    pub has_null_word: bool,
 }
 
 /// Collects what the values of each field have in common. A record that cannot be read adds

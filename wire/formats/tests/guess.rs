@@ -152,7 +152,6 @@ const FOR_TABLES: Reading = Reading {
     is_strict: false,
     keeps_local_times: true,
     has_semicolons: false,
-    has_null_word: false,
 };
 
 #[test]

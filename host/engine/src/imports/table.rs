@@ -1,4 +1,4 @@
-//! `weir:table/facts` and `weir:input/files`.
+//! `weir:table/facts`, `weir:table/rules` and `weir:input/files`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,6 +14,7 @@ use crate::limits::MAX_TARGET_BYTES;
 use crate::store::State;
 
 pub(crate) const INTERFACE: &str = "weir:table/facts@0.1.0";
+pub(crate) const RULES: &str = "weir:table/rules@0.2.0";
 pub(crate) const INPUT_FILES: &str = "weir:input/files@0.1.0";
 
 /// What the host knows about a sink's table.
@@ -40,6 +41,8 @@ pub(crate) struct Table {
     pub(crate) first_header: Header,
     /// That of the batch in hand.
     pub(crate) header: Option<Header>,
+    /// See [`weir_records::SendCall::has_first_rules`].
+    pub(crate) has_first_rules: bool,
     pub(crate) shown_as: Option<String>,
     /// The reason for each of the first records that a writer would reject.
     pub(crate) rejected: BTreeMap<u32, String>,
@@ -54,6 +57,10 @@ struct Details {
 
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     add_facts(linker)?;
+    let mut rules = linker.instance(RULES)?;
+    rules.func_wrap("has-first-rules", |store, (): ()| {
+        Ok((store.data().schemas.table.has_first_rules,))
+    })?;
     let mut files = linker.instance(INPUT_FILES)?;
     files.func_wrap("separator", |store, (): ()| {
         Ok((store.data().schemas.table.facts.separator,))

@@ -23,6 +23,17 @@ pub(crate) const INTERFACE: &str = "weir:net/tls@0.1.0";
 /// The interface for libraries that look at certificates.
 pub(crate) const CERTIFICATES: &str = "weir:trust/certificates@0.1.0";
 pub(crate) const PRIVATE_AUTHORITY: &str = "weir:trust/private-authority@0.1.0";
+pub(crate) const ENCRYPTION: &str = "weir:table/encryption@0.2.0";
+/// The variables with which libpq is asked for TLS, and whether a plugin may see the value.
+const LIBPQ_VARIABLES: [(&str, bool); 7] = [
+    ("PGSSLMODE", true),
+    ("PGCHANNELBINDING", true),
+    ("PGGSSENCMODE", true),
+    ("PGSSLROOTCERT", false),
+    ("PGSSLCERT", false),
+    ("PGSSLKEY", false),
+    ("PGSSLCRL", false),
+];
 /// Bytes that wait at each stage between the plugin and the socket.
 const BUFFER_BYTES: usize = 256 * 1024;
 /// How long the relay reads on after a failed write. The server's alert says why it hung up.
@@ -48,6 +59,7 @@ enum Failure {
 }
 
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+    add_encryption(linker)?;
     let mut certificates = linker.instance(CERTIFICATES)?;
     certificates.func_wrap("last-server", |store, (): ()| {
         Ok((store.data().last_server.clone(),))
@@ -70,6 +82,32 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
         .func_wrap_async("handshake", |mut store, arguments: Arguments| {
             Box::new(async move { Ok((handshake(store.data_mut(), arguments).await?,)) })
         })
+}
+
+fn add_encryption(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+    let mut encryption = linker.instance(ENCRYPTION)?;
+    encryption.func_wrap("has-certificates", |store, (): ()| {
+        Ok((has_certificates(store.data()),))
+    })?;
+    encryption.func_wrap("libpq-variables", |_, (): ()| {
+        let set = LIBPQ_VARIABLES.into_iter().filter_map(|(name, is_shown)| {
+            let value = std::env::var(name).ok().filter(|value| !value.is_empty())?;
+            Some((name, if is_shown { value } else { String::new() }))
+        });
+        Ok((Vec::from_iter(set),))
+    })?;
+    encryption.func_wrap("trust-any-server", |mut store, (): ()| {
+        let state = store.data_mut();
+        if !has_certificates(state) {
+            state.tls = weir_tls::trusting_any(state.tls.config()).into();
+        }
+        Ok(())
+    })
+}
+
+/// Whether the grant has `ca_file` or `cert_file`.
+fn has_certificates(state: &State) -> bool {
+    !state.authorities.is_empty() || state.tls.config().client_auth_cert_resolver.has_certs()
 }
 
 async fn handshake(

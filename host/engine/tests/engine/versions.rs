@@ -118,6 +118,7 @@ async fn a_released_sender_sends_and_its_sign_becomes_a_cause() {
         input: &request.input,
         part: &[lines(0, &["one"]), lines(5, &["two"])],
         sent_before: None,
+        has_first_rules: false,
     };
     sender.send(call).await.unwrap();
     assert_eq!(

@@ -103,6 +103,12 @@ impl Settling {
                     self.noted.was_unknown = true;
                     self.exchange_notes().await;
                 }
+                // The commit stays pending, for a run with a corrected configuration.
+                (AttemptResult::Failed(error), _)
+                    if error.needs_option() && self.context.has_bounded_source =>
+                {
+                    return Err(Stop::from_plugin(&self.handle.transaction.sink, error));
+                }
                 (AttemptResult::Failed(_), CommitPlan::Rewrite(bounds)) => {
                     let own = clock::now() + Duration::from_millis(self.sink()?.settle_ms.into());
                     tokio::time::sleep_until(own.max(self.quiet_at.unwrap_or(own))).await;

@@ -23,6 +23,9 @@ pub struct SendCall<'a> {
     pub part: &'a [Batch],
     /// The longest time since an earlier call can have stored the part.
     pub sent_before: Option<Duration>,
+    /// Whether Weir 0.6.0 or an earlier release has spooled the part. The sink then applies only the
+    /// checks of that time.
+    pub has_first_rules: bool,
 }
 
 /// An open instance of a deferred sink. Only [`Sender`] and conformance suites call it.

@@ -125,6 +125,7 @@ impl DirectSender {
                 input: &self.request.input,
                 part,
                 sent_before,
+                has_first_rules: false,
             })
             .await
     }

@@ -70,6 +70,7 @@ impl SinkInstance for SpoolWriter {
         let rules = PartRules {
             limits: self.limits,
             keeps_order: true,
+            has_first_rules: false,
         };
         let created =
             NewSpool::create(&self.files, &transaction.label, self.input.clone(), rules).await;

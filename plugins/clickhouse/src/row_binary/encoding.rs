@@ -7,7 +7,7 @@ use weir_sdk::formats::json::{Cursor, quick};
 use weir_sdk::formats::plain;
 use weir_sdk::formats::time::{iso_days, iso_micros};
 use weir_sdk::table::model::{Scalar, uuid};
-use weir_sdk::table::number;
+use weir_sdk::table::{number, zone};
 
 use crate::kind;
 
@@ -72,7 +72,8 @@ enum Resolution {
 }
 
 impl Encoding {
-    /// `sql` is the server's spelling of a type. `is_utc` is about a type without a time zone.
+    /// `sql` is the server's spelling of a type. `is_utc` says whether both the server and the
+    /// sink use UTC.
     pub(super) fn of(sql: &str, is_utc: bool) -> Option<Self> {
         let (base, arguments) = kind::parts(sql);
         let inner = |sql| Self::of(sql, is_utc).map(Box::new);
@@ -101,7 +102,8 @@ impl Encoding {
             },
             ("DateTime" | "DateTime64", _) => {
                 let zone = arguments.iter().find(|it| it.starts_with('\''));
-                let is_utc = zone.map_or(is_utc, |zone| kind::is_utc(zone.trim_matches('\'')));
+                let is_utc =
+                    is_utc && zone.is_none_or(|name| zone::is_utc(name.trim_matches('\'')));
                 Self::Time(Time::of(scalar?, base == "DateTime64", is_utc)?)
             }
             ("SimpleAggregateFunction", _) => return None,

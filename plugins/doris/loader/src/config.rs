@@ -11,4 +11,3 @@ pub(crate) mod layout;
 mod target;
 #[cfg(test)]
 mod tests;
-pub(crate) mod time_zone;

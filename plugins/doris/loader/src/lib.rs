@@ -53,7 +53,7 @@
 //! | | `error` | lists the errors of a configuration |
 //! | | `layout` | holds the keys that shape a new table |
 //! | | `keys` | declares the keys, their defaults and their schema |
-//! | | `time_zone`, `column_list` | parse the values of single keys |
+//! | | `column_list` | parses lists of columns |
 //! | | `endpoint` | parses server URLs, and checks redirects |
 
 mod client;

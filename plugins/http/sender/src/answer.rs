@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use serde_json::Value;
 use weir_sdk::error::{Cause, refused};
 use weir_sdk::http::Answer;
+use weir_sdk::schema::table::has_first_rules;
 use weir_sdk::{Error, ErrorKind};
 
 use crate::clickhouse;
@@ -17,9 +18,9 @@ use crate::url::Url;
 const REJECTED: [u16; 4] = [400, 413, 415, 422];
 /// How much of an answer a message shows.
 const EXCERPT_CHARS: usize = 500;
-const PARTLY_TAKEN: &str = "the target reports a status for each record, and the sink recognises \
-                            only the common formats of a failure; records whose failure is \
-                            reported in another format are lost";
+/// The response has a status for each record. The sink recognises only the common formats of a
+/// failure there, so it cannot take the absence of one for a success.
+const MULTI_STATUS: u16 = 207;
 
 /// The keys `accept` and `reject`. A status that the user names wins over `2xx` and the defaults.
 pub(crate) struct Statuses {
@@ -88,6 +89,9 @@ pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
         clickhouse::exception(answer),
         config.statuses.failure(answer.status),
     );
+    let is_unread = answer.status == MULTI_STATUS
+        && !config.statuses.accepted.contains(&MULTI_STATUS)
+        && !has_first_rules();
     let (kind, stored_nothing) = match (&exception, by_status, items::failed(answer)) {
         (Some(exception), ..) => (
             exception
@@ -103,6 +107,7 @@ pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
         ),
         (None, None, Some(Failed::AllForNow)) => (ErrorKind::Unavailable, true),
         (None, None, Some(Failed::Some)) => (ErrorKind::BadData, false),
+        (None, None, None) if is_unread => (ErrorKind::Refused, false),
         (None, None, None) => return Ok(()),
     };
     let secrets = config.secrets.with(
@@ -115,8 +120,8 @@ pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
     let error = Error::new(kind, excerpt(&config.url, &secrets, answer))
         .with_code(answer.status)
         .with_retry_after(retry_after(answer).unwrap_or_default());
-    let error = match advice(config, answer).filter(|_| exception.is_none() && by_status.is_some())
-    {
+    let blames_status = by_status.is_some() || kind == ErrorKind::Refused;
+    let error = match advice(config, answer).filter(|_| exception.is_none() && blames_status) {
         Some(advice) => error.with_advice(&advice),
         None => error,
     };
@@ -158,11 +163,6 @@ pub(crate) fn excerpt_of(url: &Url, secrets: &Secrets, status: u16, body: &[u8])
         message.replace_range(end.., "…");
     }
     message
-}
-
-/// A warning about an accepted answer that may hide lost records.
-pub(crate) fn hazard(answer: &Answer) -> Option<&'static str> {
-    (answer.status == 207).then_some(PARTLY_TAKEN)
 }
 
 fn advice(config: &Config, answer: &Answer) -> Option<String> {

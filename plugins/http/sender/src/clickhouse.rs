@@ -19,9 +19,6 @@ const VIEWS: &str = "before ClickHouse 26.2, a materialized view counts a retrie
                      add `deduplicate_blocks_in_dependent_materialized_views=1` to `url`";
 const SKIPS: &str = "ClickHouse drops unknown fields, and stores zeros; add \
                      `input_format_skip_unknown_fields=0` to `url`";
-const UNCHECKED: &str = "a non-replicated ClickHouse table stores a retried insert twice, unless \
-                         it has a `non_replicated_deduplication_window`; `plugin: clickhouse` \
-                         checks that, and chooses the settings";
 
 /// Refuses an insert that ClickHouse confirms before it has parsed or stored the rows.
 pub(crate) fn check(url: &Url) -> Result<(), Error> {
@@ -114,29 +111,36 @@ fn is_from_server(answer: &Answer) -> bool {
         .any(|(name, _)| name.to_ascii_lowercase().starts_with("x-clickhouse-"))
 }
 
-/// The warnings about a config, if it or the answer shows that the target is ClickHouse.
+/// Refuses a config with [`hazards`].
+pub(crate) fn refuse_hazards(config: &Config, answer: Option<&Answer>) -> Result<(), Error> {
+    match Vec::from_iter(hazards(config, answer)).join(". Also, ") {
+        none if none.is_empty() => Ok(()),
+        all => Err(refused(format!(
+            "{all}. Or use `plugin: clickhouse`, which chooses these settings itself"
+        ))),
+    }
+}
+
+/// The ways in which a config loses or duplicates records, if it or the answer shows that the
+/// target is ClickHouse.
 pub(crate) fn hazards(
     config: &Config,
-    answer: &Answer,
+    answer: Option<&Answer>,
 ) -> impl Iterator<Item = &'static str> + use<> {
     let has_token = config.head.key_parameter() == Some(TOKEN);
-    let is_clickhouse = has_token || is_from_server(answer);
+    let is_clickhouse = has_token || answer.is_some_and(is_from_server);
+    let url = &config.url;
+    let repeats_in_views = url.parameter(IN_VIEWS).is_none() || is_off(url, IN_VIEWS);
+    let needs_once = !config.accepts_duplicates;
     let hazards = [
-        (!has_token, NO_TOKEN),
-        (!is_off(&config.url, "async_insert"), MAY_BUFFER),
-        (!config.chunked, NOT_CHUNKED),
+        (needs_once && !has_token, NO_TOKEN),
+        (needs_once && !is_off(url, "async_insert"), MAY_BUFFER),
+        (has_token && !config.chunked, NOT_CHUNKED),
+        (needs_once && repeats_in_views, VIEWS),
         (
-            config.url.parameter(IN_VIEWS).is_none() || is_off(&config.url, IN_VIEWS),
-            VIEWS,
-        ),
-        (
-            config
-                .url
-                .parameter("input_format_skip_unknown_fields")
-                .is_none(),
+            url.parameter("input_format_skip_unknown_fields").is_none(),
             SKIPS,
         ),
-        (true, UNCHECKED),
     ];
     hazards
         .into_iter()

@@ -57,10 +57,18 @@ pub struct Raw {
     /// Where to put the idempotency key of each request. By default, it is in the header
     /// `Idempotency-Key`, in double quotes.
     key: Option<RawKey>,
-    /// How long the target remembers an idempotency key. Weir logs a warning before it retries a
-    /// request that is older.
+    /// How long the target remembers an idempotency key. The pipeline stops before it would retry
+    /// an older request. Required without `accept_duplicates`.
     #[schemars(extend("examples" = ["24h"]))]
     keys_kept: Option<Duration>,
+    /// Accept that a record can arrive more than once. Set this for a target that ignores
+    /// idempotency keys.
+    #[serde(default)]
+    accept_duplicates: bool,
+    /// With `method: PUT`: the target adds the records of each request, and does not replace those
+    /// of the previous one.
+    #[serde(default)]
+    put_appends: bool,
     /// The maximum number of records in one request.
     #[schemars(range(min = 1, max = 65536), extend("default" = 1000))]
     max_records: Option<u32>,
@@ -119,6 +127,8 @@ pub(crate) struct Config {
     /// The part of `max_bytes` that is left for the records' values.
     pub(crate) max_value_bytes: u32,
     pub(crate) keys_kept_s: Option<u32>,
+    pub(crate) accepts_duplicates: bool,
+    put_appends: bool,
 }
 
 impl Config {
@@ -165,12 +175,32 @@ impl Config {
             keys_kept_s: keys_kept_s.transpose().map_err(|time| {
                 invalid("keys_kept", &time.0, "a time of 1s or more, such as 24h")
             })?,
+            accepts_duplicates: raw.accept_duplicates,
+            put_appends: raw.put_appends,
             chunked: raw.chunked,
             max_records,
             url,
             head,
             encoding,
         })
+    }
+
+    /// Fails unless the user has said what the target does with repeated and with further requests.
+    /// The sink cannot find that out.
+    pub(crate) fn check_promises(&self) -> Result<(), Error> {
+        if self.keys_kept_s.is_none() && !self.accepts_duplicates {
+            return Err(refused(
+                "each record arrives exactly once only if the target remembers idempotency keys; \
+                 write how long it does, such as `keys_kept: 24h`, or set `accept_duplicates: true`",
+            ));
+        }
+        if self.head.method == "PUT" && self.head.key_parameter().is_none() && !self.put_appends {
+            return Err(refused(
+                "all requests go to one URL, so with `method: PUT` each request may replace the \
+                 previous one; use POST, or set `put_appends: true` if the target keeps them all",
+            ));
+        }
+        Ok(())
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::time::Duration;
 
 use weir_sdk::deferred::{DeferredSink, Part};
-use weir_sdk::error::Cause;
+use weir_sdk::error::{Cause, refused};
 use weir_sdk::http::{Answer, Body, Call, TransportError, WasiClient};
+use weir_sdk::schema::table::has_first_rules;
 use weir_sdk::{Error, Profile, Role, Setup, warn};
 
 use crate::config::{Config, Raw};
@@ -35,12 +37,9 @@ impl DeferredSink for Http {
     type Config = Raw;
 
     fn open(raw: Raw, setup: &Setup) -> Result<Self, Error> {
-        let mut sink = Self {
-            pipeline: setup.pipeline.clone(),
-            config: Config::check(raw, setup)?,
-            warned: BTreeSet::new(),
-            unanswered: None,
-        };
+        let mut sink = Self::new(raw, setup)?;
+        sink.config.check_promises()?;
+        clickhouse::refuse_hazards(&sink.config, None)?;
         if setup.role == Role::Probe {
             // Any status will do. The request has no secret, and cannot change anything.
             let answer = sink.config.url.exchange(&Call::new(
@@ -49,14 +48,8 @@ impl DeferredSink for Http {
                 "/",
                 sink.config.limits,
             ))?;
-            clickhouse::hazards(&sink.config, &answer).for_each(|hazard| warn!("{hazard}"));
+            clickhouse::refuse_hazards(&sink.config, Some(&answer))?;
             sink.token()?;
-            if sink.config.head.method == "PUT" {
-                warn!(
-                    "all requests go to one URL, so with `method: PUT` each request may replace \
-                     the previous one"
-                );
-            }
         }
         Ok(sink)
     }
@@ -81,10 +74,11 @@ impl DeferredSink for Http {
     }
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
+        self.check_age(part)?;
         let Some(answer) = self.deliver(key, part)? else {
             return Ok(());
         };
-        let hazards = clickhouse::hazards(&self.config, &answer).chain(answer::hazard(&answer));
+        let hazards = clickhouse::hazards(&self.config, Some(&answer));
         hazards
             .filter(|hazard| self.warned.insert(hazard))
             .for_each(|hazard| warn!("{hazard}"));
@@ -93,6 +87,36 @@ impl DeferredSink for Http {
 }
 
 impl Http {
+    /// Creates a sender for a sink that checks its target itself.
+    pub fn new(raw: Raw, setup: &Setup) -> Result<Self, Error> {
+        Ok(Self {
+            pipeline: setup.pipeline.clone(),
+            config: Config::check(raw, setup)?,
+            warned: BTreeSet::new(),
+            unanswered: None,
+        })
+    }
+
+    /// Fails if the target may have stored the part, and has since forgotten its idempotency key.
+    pub fn check_age(&self, part: Part<'_>) -> Result<(), Error> {
+        let kept = self
+            .config
+            .keys_kept_s
+            .map(|it| Duration::from_secs(it.into()));
+        let is_forgotten = part
+            .sent_before
+            .zip(kept)
+            .is_some_and(|(age, kept)| age >= kept);
+        if !is_forgotten || self.config.accepts_duplicates || has_first_rules() {
+            return Ok(());
+        }
+        Err(refused(
+            "an earlier request may have stored these records, and `keys_kept` has passed since \
+             then, so the target would not recognise a repeat",
+        )
+        .with_cause(Cause::Unknown))
+    }
+
     /// Sends a part without a warning about the target. There is no answer if all its records are
     /// skipped.
     pub fn deliver(&mut self, key: &str, part: Part<'_>) -> Result<Option<Answer>, Error> {

@@ -13,9 +13,9 @@ use weir_sdk::{Error, Format, Input, Profile, RecordBatch, Setup, testing};
 
 use crate::sink::Http;
 
-/// A config with a URL, unless `keys` has one.
+/// A config with a URL and `accept_duplicates`, unless `keys` has them.
 fn setup(format: Format, keys: &Value) -> Setup {
-    let mut config = json!({ "url": "https://api.example.com/orders" });
+    let mut config = json!({ "url": "https://api.example.com/orders", "accept_duplicates": true });
     config
         .as_object_mut()
         .unwrap()

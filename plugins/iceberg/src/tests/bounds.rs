@@ -219,7 +219,7 @@ fn check(draw: &mut Rng, kind: &str, transform: &str) -> usize {
         },
     );
     let properties = json!({ MERGE_FROM: "3", "write.metadata.metrics.default": draw.choice(["full", "truncate(2)"]) });
-    let keys = json!({ "columns": { "id": "long", "v": kind }, "partition_by": [format!("{transform}({width}v)")], "properties": properties });
+    let keys = json!({ "columns": { "id": "long", "v": kind }, "partition_by": [format!("{transform}({width}v)")], "properties": properties, "time_zone": "UTC" });
     let mut sink = open(&world, &keys).unwrap();
     let records = Vec::from_iter(
         (0..)

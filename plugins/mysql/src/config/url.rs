@@ -11,8 +11,8 @@ const IGNORED: &str = "charset characterencoding encoding collation useunicode s
                        connecttimeout sockettimeout timeout connectionlimit pool pooltimeout \
                        rewritebatchedstatements useserverprepstmts cacheprepstmts \
                        zerodatetimebehavior allowmultiqueries multistatements";
-const UNVERIFIED: &str = "turns off certificate verification, but the sink always verifies the \
-                          server; write `ssl-mode=REQUIRED`, and set `grant.ca_file`";
+const UNVERIFIED: &str = "requires TLS without certificate verification, but the sink verifies \
+                          the server if TLS is required; write `ssl-mode=REQUIRED`, and set `grant.ca_file`";
 
 /// Sets the keys that the config leaves out.
 pub(super) fn apply(
@@ -27,7 +27,8 @@ pub(super) fn apply(
     server.apply_url(&PRODUCT, |url, name, value| {
         match (plain(name).as_str(), plain(&value).as_str()) {
             ("sslmode" | "ssl" | "usessl" | "tls" | "sslaccept", mode) => {
-                url.tls = Some(asks_for_tls(mode)?);
+                // Of several parameters, the one that requires TLS wins.
+                url.tls = url.tls.max(asks_for_tls(mode)?);
                 *verifies_only_authority |= mode == "verifyca";
             }
             ("allowpublickeyretrieval" | "getserverpublickey", word) => {
@@ -49,16 +50,21 @@ pub(super) fn apply(
             }
         }
         Ok(())
-    })
+    })?;
+    server.apply_grant().map(drop)
 }
 
-fn asks_for_tls(mode: &str) -> Result<bool, &'static str> {
+/// Returns `None` for a mode that encrypts if the server offers TLS.
+fn asks_for_tls(mode: &str) -> Result<Option<bool>, &'static str> {
     match mode {
-        "disabled" | "disable" | "preferred" | "false" => Ok(false),
+        "preferred" => Ok(None),
+        "disabled" | "disable" | "false" => Ok(Some(false)),
         "required" | "require" | "verifyca" | "verifyidentity" | "verifyfull" | "strict"
-        | "true" => Ok(true),
+        | "true" => Ok(Some(true)),
         "skipverify" | "trust" | "acceptinvalidcerts" => Err(UNVERIFIED),
-        _ => Err("has an unknown `ssl-mode`; write DISABLED, REQUIRED or VERIFY_IDENTITY"),
+        _ => {
+            Err("has an unknown `ssl-mode`; write DISABLED, PREFERRED, REQUIRED or VERIFY_IDENTITY")
+        }
     }
 }
 

@@ -1,45 +1,85 @@
-//! Writes dates and times. The servers take no zone, so a timestamp is converted to UTC.
+//! Writes dates and times. The servers take no zone, so the sink converts each timestamp itself.
 
+use std::cell::Cell;
 use std::io::Write as _;
 
 use weir_sdk::table::time::Shape;
+use weir_sdk::table::zone::TableZone;
 
 use super::Checked;
 
 const DATE_BYTES: usize = "2024-01-31".len();
 const CLOCK_BYTES: usize = "23:59:59".len();
 
-#[inline]
-pub(super) fn write(shape: Shape, offset: i32, value: &[u8], out: &mut Vec<u8>) -> Checked {
-    let (excess, value) = value.split_at(if shape.date {
-        0
-    } else {
-        excess_of_duration(value)
-    });
-    out.push(b'\'');
-    out.extend_from_slice(excess);
-    let start = out.len();
-    shape.write_utc(value, out)?;
-    // The session allows zero dates, because the table may hold some.
-    if shape.date
-        && matches!(
-            out.split_at(start).1,
-            [_, _, _, _, _, b'0', b'0', ..] | [_, _, _, _, _, _, _, _, b'0', b'0', ..]
-        )
-    {
-        return Err("the month or the day is 0; make such a date null in a `map` step");
+/// A column for dates, times or timestamps.
+pub(super) struct TimeColumn {
+    shape: Shape,
+    /// For a TIMESTAMP, which holds instants: the minutes that turn UTC into the time that the
+    /// session expects.
+    session_offset: Option<i32>,
+    zone: TableZone,
+    /// Whether the column's field has the type `local_timestamp` in the current batch.
+    pub(super) is_local: Cell<bool>,
+}
+
+impl TimeColumn {
+    pub(super) fn new(shape: Shape, session_offset: Option<i32>, zone: &TableZone) -> Self {
+        Self {
+            shape,
+            session_offset,
+            zone: zone.clone(),
+            is_local: Cell::default(),
+        }
     }
-    if let Some(mark) = out.get_mut(start + DATE_BYTES).filter(|_| shape.date) {
-        *mark = b' ';
+
+    /// A value for a required column in the row of a soft delete.
+    pub(super) fn zero(&self) -> &'static str {
+        match self.session_offset {
+            _ if !self.shape.date => "'00:00:00'",
+            _ if !self.shape.clock => "'1970-01-01'",
+            // The first TIMESTAMP.
+            None | Some(0) => "'1970-01-01 00:00:01'",
+            Some(_) => "from_unixtime(1)",
+        }
     }
-    // Further decimals are zeros, but MariaDB reports their loss.
-    let seconds_end = start + CLOCK_BYTES + if shape.date { DATE_BYTES + 1 } else { 0 };
-    out.truncate(seconds_end + shape.decimals + usize::from(shape.decimals > 0));
-    out.push(b'\'');
-    if offset != 0 {
-        write!(out, "+interval {offset} minute").ok();
+
+    #[inline]
+    pub(super) fn write(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
+        let shape = self.shape;
+        let (excess, value) = value.split_at(if shape.date {
+            0
+        } else {
+            excess_of_duration(value)
+        });
+        out.push(b'\'');
+        out.extend_from_slice(excess);
+        let start = out.len();
+        match self.session_offset {
+            Some(_) => shape.write_instant(value, &self.zone, out),
+            None if self.is_local.get() => shape.write_utc(value, out),
+            None => shape.write_local(value, &self.zone, out),
+        }?;
+        // The session allows zero dates, because the table may hold some.
+        if shape.date
+            && matches!(
+                out.split_at(start).1,
+                [_, _, _, _, _, b'0', b'0', ..] | [_, _, _, _, _, _, _, _, b'0', b'0', ..]
+            )
+        {
+            return Err("the month or the day is 0; make such a date null in a `map` step");
+        }
+        if let Some(mark) = out.get_mut(start + DATE_BYTES).filter(|_| shape.date) {
+            *mark = b' ';
+        }
+        // Further decimals are zeros, but MariaDB reports their loss.
+        let seconds_end = start + CLOCK_BYTES + if shape.date { DATE_BYTES + 1 } else { 0 };
+        out.truncate(seconds_end + shape.decimals + usize::from(shape.decimals > 0));
+        out.push(b'\'');
+        if let Some(offset) = self.session_offset.filter(|offset| *offset != 0) {
+            write!(out, "+interval {offset} minute").ok();
+        }
+        Ok(())
     }
-    Ok(())
 }
 
 /// A TIME is also a duration, such as `-838:59:59`. Returns the length of its sign and its

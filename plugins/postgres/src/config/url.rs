@@ -1,7 +1,10 @@
-//! Reads the parameters of a connection URL, as libpq does.
+//! Reads the parameters of a connection URL, and the variables for TLS, as libpq does.
 
+use std::collections::BTreeMap;
+
+use weir_sdk::Error;
+use weir_sdk::error::refused;
 use weir_sdk::table::Url;
-use weir_sdk::{Error, warn};
 
 use super::{Config, PRODUCT};
 
@@ -9,25 +12,35 @@ const PARAMETERS: &str =
     "it accepts host, port, dbname, user, password, sslmode, options and schema";
 /// Settings that the sink chooses by itself, and those that only tune another driver or its pool.
 const IGNORED: &str = "application_name fallback_application_name ApplicationName connect_timeout \
-                       client_encoding target_session_attrs gssencmode sslnegotiation keepalives \
+                       client_encoding target_session_attrs sslnegotiation keepalives \
                        keepalives_idle keepalives_interval keepalives_count tcp_user_timeout \
                        connection_limit pool_timeout pool_max_conns pool_min_conns pgbouncer supa \
                        statement_cache_mode default_query_exec_mode prepareThreshold \
                        reWriteBatchedInserts";
 
-/// Sets the keys that the config leaves out.
-pub(super) fn apply(
-    Config {
+/// The variables that stand in for a parameter of the URL.
+const VARIABLES: [(&str, &str); 3] = [
+    ("PGSSLMODE", "sslmode"),
+    ("PGCHANNELBINDING", "channel_binding"),
+    ("PGGSSENCMODE", "gssencmode"),
+];
+
+/// Sets the keys that the config leaves out. `variables` are those of libpq in the host's
+/// environment.
+pub(super) fn apply(config: &mut Config, variables: &[(String, String)]) -> Result<(), Error> {
+    let Config {
         server,
         given_schema,
         server_options,
+        binds_channel,
         ..
-    }: &mut Config,
-) -> Result<(), Error> {
-    let (has_url, mut schema) = (server.url.is_some(), None);
+    } = config;
+    let has_url = server.url.is_some();
+    let mut parameters = BTreeMap::new();
     server.apply_url(&PRODUCT, |url, name, value| {
+        parameters.insert(name.to_owned(), value.clone());
         match name {
-            "schema" | "currentSchema" => schema = Some(value),
+            "schema" | "currentSchema" => *given_schema = given_schema.take().or(Some(value)),
             "options" => *server_options = Some(value),
             _ => set(url, name, value)?,
         }
@@ -36,7 +49,32 @@ pub(super) fn apply(
     if has_url && server.database.is_empty() {
         server.database.clone_from(&server.user);
     }
-    *given_schema = given_schema.take().or(schema);
+    let has_certificates = server.apply_grant()?;
+    for (variable, value) in variables {
+        match VARIABLES.iter().find(|(known, _)| known == variable) {
+            Some((_, name)) if parameters.get(*name).is_none_or(String::is_empty) => {
+                let mut url = Url::default();
+                set(&mut url, name, value.clone())
+                    .map_err(|why| refused(format!("the variable {variable} {why}")))?;
+                server.default_tls(url.tls);
+                parameters.insert((*name).to_owned(), value.clone());
+            }
+            None if server.prefers_tls() && !has_certificates => {
+                return Err(refused(format!(
+                    "the variable {variable} is set, but the sink reads its certificates only from \
+                     `ca_file`, `cert_file` and `key_file` under its `grant`; set them there, or \
+                     unset the variable"
+                )));
+            }
+            Some(_) | None => {}
+        }
+    }
+    *binds_channel = parameters
+        .get("channel_binding")
+        .is_some_and(|mode| mode == "require");
+    if *binds_channel {
+        server.require_tls("`channel_binding=require`")?;
+    }
     Ok(())
 }
 
@@ -45,20 +83,25 @@ fn set(url: &mut Url, name: &str, value: String) -> Result<(), String> {
         ("host", _) => url.host = value,
         ("port", _) => url.port = value,
         ("dbname", _) => url.database = value,
-        ("sslmode", "disable" | "allow" | "prefer") | ("ssl", "false") => url.tls = Some(false),
+        ("sslmode", "disable") | ("ssl", "false") if url.tls.is_none() => url.tls = Some(false),
         ("sslmode", "require" | "verify-ca" | "verify-full")
         | ("ssl", "true")
         | ("sslrootcert", "system") => url.tls = Some(true),
-        ("sslmode", "") => {}
+        ("sslmode", "" | "disable" | "allow" | "prefer")
+        | ("ssl", "false")
+        | ("channel_binding", "disable" | "prefer" | "require")
+        | ("gssencmode", "disable" | "prefer") => {}
         ("sslmode" | "ssl", "no-verify") => {
             return Err(
-                "turns off certificate verification, but the sink always verifies the server; \
-                 write `sslmode=require`, and set `grant.ca_file`"
+                "requires TLS without certificate verification, but the sink verifies the server \
+                 if TLS is required; write `sslmode=require`, and set `grant.ca_file`"
                     .into(),
             );
         }
         ("sslmode" | "ssl", _) => {
-            return Err("has an unknown `sslmode`; write disable, require or verify-full".into());
+            return Err(
+                "has an unknown `sslmode`; write disable, prefer, require or verify-full".into(),
+            );
         }
         ("sslrootcert" | "sslcert" | "sslkey", _) => {
             return Err(format!(
@@ -66,14 +109,18 @@ fn set(url: &mut Url, name: &str, value: String) -> Result<(), String> {
                  sink's `grant`"
             ));
         }
-        ("channel_binding", "require") => {
-            warn!(
-                "`url` requires channel binding, which the sink does not support; it verifies the \
-                 server's certificate instead"
+        ("channel_binding", _) => {
+            return Err(
+                "has an unknown `channel_binding`; write disable, prefer or require".into(),
             );
-            url.tls = Some(true);
         }
-        ("channel_binding", _) => {}
+        ("gssencmode", _) => {
+            return Err(
+                "asks for GSSAPI encryption, which the sink does not support; use TLS instead, \
+                 with `sslmode=require`"
+                    .into(),
+            );
+        }
         _ if IGNORED.split(' ').any(|ignored| ignored == name) => {}
         _ => {
             return Err(format!(
@@ -135,6 +182,46 @@ mod tests {
         }
         let keys = r#""url":"postgres://u:old@h:1/d?sslmode=disable","password":"new","tls":true,"port":2"#;
         assert_eq!(read(keys), Ok("u new h 2 d public true".into()));
+    }
+
+    #[test]
+    fn each_request_for_tls_is_honoured_or_refused() {
+        for (query, more, variable, expected) in [
+            ("", "", "", "prefers"),
+            ("sslmode=prefer", "", "", "prefers"),
+            ("sslmode=allow", "", "", "prefers"),
+            ("sslmode=disable", "", "", "off"),
+            ("", "", "PGSSLMODE=verify-full", "requires"),
+            ("", "", "PGSSLMODE=disable", "off"),
+            ("sslmode=prefer", "", "PGSSLMODE=disable", "prefers"),
+            ("", r#","tls":false"#, "PGSSLMODE=require", "off"),
+            ("", "", "PGCHANNELBINDING=require", "requires"),
+            ("", "", "PGSSLROOTCERT=", "under its `grant`"),
+            ("", "", "PGSSLMODE=strict", "PGSSLMODE has an unknown"),
+            ("sslmode=require", r#","tls":false"#, "", "turns TLS off"),
+            (
+                "sslmode=disable&channel_binding=require",
+                "",
+                "",
+                "turns TLS off",
+            ),
+            ("gssencmode=require", "", "", "GSSAPI"),
+        ] {
+            let keys = format!(r#"{{"table":"t","url":"postgres://u@h/d?{query}"{more}}}"#);
+            let variable = variable.split_once('=');
+            let variables =
+                Vec::from_iter(variable.map(|(name, value)| (name.into(), value.into())));
+            let applied = weir_sdk::config::parse(&keys).and_then(|mut config: Config| {
+                apply(&mut config, &variables).map(|()| config.server)
+            });
+            let found = match applied {
+                Ok(server) if server.tls() => "requires".to_owned(),
+                Ok(server) if server.prefers_tls() => "prefers".to_owned(),
+                Ok(_) => "off".to_owned(),
+                Err(error) => error.message,
+            };
+            assert!(found.contains(expected), "{keys} {variable:?}: {found}");
+        }
     }
 
     #[test]

@@ -93,7 +93,13 @@ fn values_arrive_unchanged() {
         ),
         (r#""unknown_fields":"ignore","#, "a,J", "x,1", "x"),
         ("", "j,a", r#"\N,"\N""#, r"\N|\\N"),
-        (r#""columns":{"id":"id"},"#, "id,a,j", ",,", r"\N||\N"),
+        (r#""columns":{"id":"id"},"#, "id,a,j", ",,", r"\N|\N|\N"),
+        (
+            r#""columns":{"id":"id"},"#,
+            "id,a,j",
+            r#""","","""#,
+            r"\N||\N",
+        ),
         ("", "a,", "\"x,\"\"\n\",", r#"x,"\n"#),
         (
             r#""missing_fields":"set_null","unknown_fields":"ignore","#,
@@ -218,7 +224,7 @@ fn csv_without_column_names_is_refused() -> Result<(), Error> {
 fn the_fast_path_agrees_with_the_full_parser() {
     let convert = |record: &str| convert(r#""columns":{"id":"n"},"omit":["j"],"#, "", record).ok();
     for record in [
-        r#"{"n":-10.5,"a":"xn"}"#,
+        r#"{"n":-10.0,"a":"xn"}"#,
         r#"{"n": null, "a": true}"#,
         r#"{"n":0,"a":false}"#,
     ] {

@@ -59,7 +59,7 @@ impl Type {
                     self.write_array(item, dimension + 1, out)?;
                     continue;
                 }
-                rule => decode(item, |value| match value {
+                ref rule => decode(item, |value| match value {
                     Value::Text(text) if self.is_range => rule.write_elements(text, &mut element),
                     Value::Text(text) | Value::Literal(text) => rule.write(text, &mut element),
                     _ => Err(NESTED),
@@ -74,7 +74,7 @@ impl Type {
 
 impl Rule {
     /// Copies an array or a range in PostgreSQL's syntax, and applies the rule to each element.
-    fn write_elements(self, list: &[u8], out: &mut Vec<u8>) -> Checked {
+    fn write_elements(&self, list: &[u8], out: &mut Vec<u8>) -> Checked {
         if matches!(
             self,
             Self::Any | Self::Json | Self::Vector(_) | Self::Object(_)

@@ -55,7 +55,7 @@ pub struct Keys {
     #[schemars(extend("examples" = ["Asia/Shanghai", "+08:00"]))]
     zone: Option<String>,
     /// The time zone of text that has no offset, in `time_field` or in a `timestamp` column. The
-    /// default is `zone`.
+    /// default is `zone`. Without either, such a text for a `timestamp` column stops the pipeline.
     #[schemars(extend("examples" = ["UTC"]))]
     time_zone: Option<String>,
     /// How to compress the files. Parquet supports `snappy`, which is its default, `zstd`, `gzip`
@@ -122,9 +122,8 @@ impl Keys {
             return Err(refused("roll_bytes must be more than 0"));
         }
         self.check_times(&prefix)?;
-        let zone = time_zone("zone", self.zone.as_deref())?.unwrap_or_default();
-        let time_zone =
-            time_zone("time_zone", self.time_zone.as_deref())?.unwrap_or_else(|| zone.clone());
+        let zone = time_zone("zone", self.zone.as_deref())?;
+        let time_zone = time_zone("time_zone", self.time_zone.as_deref())?.or_else(|| zone.clone());
         let time_unit: Option<Unit> = self
             .time_unit
             .as_deref()
@@ -138,7 +137,8 @@ impl Keys {
         }
         Ok(Settings {
             #[cfg(feature = "parquet")]
-            table: parquet::Table::of(&self, &time_zone, time_unit)?.map(std::sync::Arc::new),
+            table: parquet::Table::of(&self, time_zone.clone(), time_unit)?
+                .map(std::sync::Arc::new),
             compression: self.outer_compression()?,
             extension: self
                 .extension
@@ -152,8 +152,8 @@ impl Keys {
             separator: self.separator,
             time_field: self.time_field,
             time_unit,
-            time_zone,
-            zone,
+            time_zone: time_zone.unwrap_or_default(),
+            zone: zone.unwrap_or_default(),
         })
     }
 

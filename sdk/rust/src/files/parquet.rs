@@ -94,6 +94,7 @@ impl Encoder {
         let is_table = table.columns.iter().any(|(_, column)| column.id.is_some());
         let mapping = Mapping::declared(
             fields,
+            |target| target.column.is_some_and(|column| column.required),
             is_table,
             &table.renamed,
             table.missing.into(),

@@ -6,6 +6,8 @@
 pub use crate::export::look::exports::weir::table::look::Fit;
 pub(super) use bindings::weir::table::facts;
 pub(super) use input_bindings::weir::input::files;
+#[cfg(all(feature = "table", feature = "tls"))]
+pub(crate) use rules_bindings::weir::table::encryption;
 
 use super::Schema;
 use crate::{Batch, Error, Rejection};
@@ -32,7 +34,18 @@ mod input_bindings {
     wit_bindgen::generate!({ path: "../../wit/input/since-v0.1.0", world: "imports" });
 }
 
-fn ask<T: Default>(host: impl FnOnce() -> T) -> T {
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated"
+)]
+mod rules_bindings {
+    wit_bindgen::generate!({ path: "../../wit/table/since-v0.2.0", world: "for-rules" });
+}
+
+pub(crate) fn ask<T: Default>(host: impl FnOnce() -> T) -> T {
     if cfg!(target_family = "wasm") {
         host()
     } else {
@@ -68,6 +81,13 @@ pub fn limit_connections(free: u32) -> bool {
 /// called [`follow`].
 pub fn has_filled() -> bool {
     ask(facts::has_filled)
+}
+
+/// Whether the current records may have been accepted by the first rules, which are those of Weir
+/// 0.6.0 and earlier: they belong to a repair, or to a part that such a release has spooled. A check
+/// that was added since must let them pass.
+pub fn has_first_rules() -> bool {
+    crate::context::is_repair() || ask(rules_bindings::weir::table::rules::has_first_rules)
 }
 
 /// Returns the names of the fields that the pipeline's `types` declare.

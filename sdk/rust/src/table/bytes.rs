@@ -1,7 +1,5 @@
 //! Reads and writes the values of binary columns.
 
-use std::cell::Cell;
-
 use data_encoding::{BASE64_NOPAD, BASE64URL_NOPAD, HEXLOWER, HEXLOWER_PERMISSIVE};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -35,41 +33,42 @@ pub enum Spelling {
 #[derive(Clone, Copy)]
 pub struct Decoder {
     is_hex: bool,
-    /// The name of the configuration key that selects the encoding, if the user has not set it.
-    unset_key: Option<&'static str>,
+    /// Whether the user has set the configuration key that selects the encoding.
+    is_chosen: bool,
 }
 
 impl Decoder {
-    /// Creates the decoder that the sink's configuration key `key` selects. `given` is that key's
+    /// Creates the decoder that the sink's configuration key selects. `given` is that key's
     /// value, whose default is base64 in a change stream and text otherwise. Returns `None` for
     /// text, which needs no decoding.
-    pub fn new(key: &'static str, given: Option<Spelling>, keys: &Keys) -> Option<Self> {
+    pub fn new(given: Option<Spelling>, keys: &Keys) -> Option<Self> {
         let is_encoded = given.map_or(keys.deleted.field().is_some(), |given| {
             given != Spelling::Text
         });
         is_encoded.then_some(Self {
             is_hex: given == Some(Spelling::Hex),
-            unset_key: given.is_none().then_some(key),
+            is_chosen: given.is_some(),
         })
     }
 
-    /// Decodes a value, or returns `None` if it is invalid.
-    ///
-    /// Hexadecimal digits are often valid base64, too. If the user has not chosen an encoding, this
-    /// warns when the first value of at least 8 bytes looks hexadecimal.
-    pub fn decode(self, value: &[u8]) -> Option<Vec<u8>> {
-        thread_local!(static HAS_GUESSED: Cell<bool> = const { Cell::new(false) });
-        if let Some(key) = self.unset_key
+    /// Fails for a value that looks hexadecimal, unless the user has chosen an encoding. Such digits
+    /// are often valid base64, too, which gives other bytes.
+    pub fn check_encoding(self, value: &[u8]) -> Result<(), &'static str> {
+        let is_doubtful = !self.is_chosen
             && value.len() >= MIN_BYTES_TO_GUESS
-            && !HAS_GUESSED.replace(true)
-            && from_hex(value).is_some()
-            && !value.starts_with(b"AAAA")
-        {
-            crate::warn!(
-                "a binary value looks hexadecimal, but the sink decodes it as base64, and so \
-                 stores different bytes; set `{key}` to `hex` or `base64`"
+            && value.iter().all(u8::is_ascii_hexdigit)
+            && !value.starts_with(b"AAAA");
+        if is_doubtful && !crate::schema::table::has_first_rules() {
+            return Err(
+                "the value looks hexadecimal, but the sink would decode it as base64; set \
+                        PostgreSQL's `bytea` or MySQL's `binary` to `hex` or `base64`",
             );
         }
+        Ok(())
+    }
+
+    /// Decodes a value, or returns `None` if it is invalid.
+    pub fn decode(self, value: &[u8]) -> Option<Vec<u8>> {
         if self.is_hex {
             from_hex(value)
         } else {

@@ -6,9 +6,20 @@ use std::time::Duration;
 use super::Server;
 use crate::Error;
 use crate::error::{refused, unavailable};
+use crate::schema::table::{ask, encryption};
 use crate::tcp::{ErrorCode, Socket, TlsError};
 
 impl<const PORT: u16> Server<PORT> {
+    /// Requires TLS if the sink's grant has certificate files, and returns whether it has some. Call
+    /// this after [`Server::apply_url`].
+    pub fn apply_grant(&mut self) -> Result<bool, Error> {
+        let has_certificates = ask(encryption::has_certificates);
+        if has_certificates {
+            self.require_tls("a certificate file in `grant`")?;
+        }
+        Ok(has_certificates)
+    }
+
     /// Opens an unencrypted TCP connection to the server, with the timeout `limit`.
     pub fn connect(&self, limit: Duration) -> Result<Socket, Error> {
         let host = &self.host;
@@ -25,11 +36,18 @@ impl<const PORT: u16> Server<PORT> {
     }
 
     /// Upgrades a connection to TLS, with the timeout `limit`. Call this after the server has
-    /// agreed to the upgrade.
+    /// agreed to the upgrade. Like the database's own client, this verifies the server's
+    /// certificate only if TLS is required.
     pub fn start_tls(&self, socket: Socket, limit: Duration) -> Result<Socket, Error> {
         let host = &self.host;
         let port = self.port();
+        if !self.tls() {
+            encryption::trust_any_server();
+        }
         socket.start_tls(host, limit).map_err(|error| match error {
+            TlsError::Refused(why) if !self.tls() => refused(format!(
+                "TLS with {host}:{port} failed: {why}; to connect without TLS, set `tls: false`"
+            )),
             TlsError::Refused(why) => refused(format!(
                 "TLS with {host}:{port} failed: {why}; check `host` and `grant.ca_file`"
             )),
@@ -38,6 +56,12 @@ impl<const PORT: u16> Server<PORT> {
             }
         })
     }
+}
+
+/// Returns the variables of the host's environment with which libpq is asked for TLS, such as
+/// `PGSSLMODE`. A variable that holds a path has an empty value.
+pub fn libpq_variables() -> Vec<(String, String)> {
+    ask(encryption::libpq_variables)
 }
 
 /// Converts the I/O error of a failed read or write on a database connection into a sink error.

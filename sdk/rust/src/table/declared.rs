@@ -8,11 +8,12 @@ use super::{Column, Fill, Keys, Mapping, Missing, Mode, Unknown};
 use crate::{Error, Input};
 
 impl<T: Clone> Mapping<T> {
-    /// Creates a mapping in which each column is nullable, and is filled by the field of the same
-    /// name. `is_table` says whether the columns come from a table format, and not from the
-    /// configuration.
+    /// Creates a mapping in which each column is filled by the field of the same name. `is_required`
+    /// says whether a column refuses null. `is_table` says whether the columns come from a table
+    /// format, and not from the configuration.
     pub(crate) fn declared(
         columns: Vec<(String, T)>,
+        is_required: impl Fn(&T) -> bool,
         is_table: bool,
         renamed: &BTreeMap<String, String>,
         missing: Missing,
@@ -39,7 +40,7 @@ impl<T: Clone> Mapping<T> {
         let columns = columns.into_iter().map(|(name, kind)| Column {
             name,
             fill: Fill::Null,
-            not_null: false,
+            not_null: is_required(&kind),
             is_primary: false,
             kind,
         });

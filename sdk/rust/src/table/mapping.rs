@@ -86,6 +86,7 @@ pub struct Written<T> {
     pub part: Part,
     pub(super) field: String,
     has_default: bool,
+    pub(super) not_null: bool,
 }
 
 /// The field that marks a delete.
@@ -257,6 +258,7 @@ impl<T> Mapping<T> {
                     part: config.part(&column.name),
                     field,
                     has_default: column.fill == Fill::Default,
+                    not_null: column.not_null,
                 });
             } else {
                 unwritten.insert(field, why_unwritten(column, config.keys));

@@ -9,7 +9,7 @@ use weir_formats::{Mark, Number, plain};
 use super::DecimalMark;
 use super::model::Scalar;
 
-const ROUNDED: &str = "the number has more digits than the column keeps, and would be rounded; to \
+pub(super) const ROUNDED: &str = "the number has more digits than the column keeps, and would be rounded; to \
                        allow that, put the column in `round`, or else give it a wider type, in \
                        `types` too";
 const NEEDS_MARK: &str = "a comma in a number can be a decimal separator or a thousands \

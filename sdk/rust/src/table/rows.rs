@@ -3,9 +3,10 @@
 use weir_formats::{csv, json};
 
 use super::changes::{Part, check_version_of_delete, is_delete};
+use super::faults::RecordFaults;
 use super::mapping::{CsvFieldUse, DeleteMarker};
 use super::shuffled::ShuffledFields;
-use super::{Dialect, Mapping, Value, Written, in_order};
+use super::{Dialect, Mapping, Value, Written, in_order, zone};
 use crate::schema::{self, Schema};
 use crate::{Batch, Error, Rejection};
 
@@ -43,8 +44,13 @@ impl<'a, D: Dialect> Converter<'a, D> {
     }
 
     /// Sets the batch's schema. With `add_columns`, the schema decides how a missing field is
-    /// handled.
+    /// handled. It also says which times are wall-clock times.
     pub fn with_schema(self, schema: Option<&'a Schema>) -> Self {
+        for to in &self.mapping.written {
+            let kind = schema.and_then(|schema| schema.get(&to.field)?.kind.as_ref());
+            self.dialect
+                .set_local(&to.kind, kind.is_some_and(zone::is_local));
+        }
         Self { schema, ..self }
     }
 
@@ -117,19 +123,20 @@ impl<'a, D: Dialect> Converter<'a, D> {
             let marker = csv::fields(row).nth(*index).transpose()?.flatten();
             self.is_delete = is_delete(field, marker.as_deref())?;
         }
-        let mut fields = csv::fields(row);
+        let mut fields = csv::split(csv::without_line_end(row));
         let mut columns = self.mapping.written.iter();
+        let mut faults = RecordFaults::default();
         for usage in header {
-            let value = fields.next().ok_or(TOO_FEW)??;
+            let written = fields.next().ok_or(TOO_FEW)??;
             match usage {
-                CsvFieldUse::Write => self.put(
-                    columns.next().ok_or(TOO_MANY)?,
-                    value.as_deref().map_or(Value::Null, Value::Cell),
-                    out,
-                )?,
-                other => check_unwritten(other, value)?,
+                CsvFieldUse::Write => {
+                    let to = columns.next().ok_or(TOO_MANY)?;
+                    faults.note(&to.column, self.put_cell(to, written, out));
+                }
+                other => check_unwritten(other, written)?,
             }
         }
+        faults.finish()?;
         columns.try_for_each(|to| self.put_missing(to, out))?;
         fields.next().map_or(Ok(()), |_| Err(TOO_MANY.into()))
     }
@@ -137,30 +144,30 @@ impl<'a, D: Dialect> Converter<'a, D> {
     #[inline(never)]
     fn csv_in_any_order(&mut self, row: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
         let mapping = self.mapping;
-        let mut fields = csv::fields(row);
+        let mut fields = csv::split(csv::without_line_end(row));
         let mut cells = vec![None; mapping.written.len() + 1];
         for (usage, column_index) in &self.own_header {
-            let value = fields.next().ok_or(TOO_FEW)??;
+            let written = fields.next().ok_or(TOO_FEW)??;
             if let Some(cell) = column_index.and_then(|column_index| cells.get_mut(column_index)) {
-                *cell = Some(value);
+                *cell = Some(written);
             } else {
-                check_unwritten(usage, value)?;
+                check_unwritten(usage, written)?;
             }
         }
         if let Some(DeleteMarker { field, .. }) = &mapping.mark {
             let column_index = mapping.indexes.get(field);
-            let marker = column_index
-                .and_then(|column_index| cells.get(*column_index)?.as_ref()?.as_deref());
-            self.is_delete = is_delete(field, marker)?;
+            let marker = column_index.and_then(|index| csv::decode((*cells.get(*index)?)?));
+            self.is_delete = is_delete(field, marker.as_deref())?;
         }
+        let mut faults = RecordFaults::default();
         for (to, cell) in mapping.written.iter().zip(cells) {
-            match cell {
-                Some(value) => {
-                    self.put(to, value.as_deref().map_or(Value::Null, Value::Cell), out)?
-                }
-                None => self.put_missing(to, out)?,
-            }
+            let checked = match cell {
+                Some(written) => self.put_cell(to, written, out),
+                None => self.put_missing(to, out),
+            };
+            faults.note(&to.column, checked);
         }
+        faults.finish()?;
         fields.next().map_or(Ok(()), |_| Err(TOO_MANY.into()))
     }
 
@@ -221,11 +228,9 @@ impl<'a, D: Dialect> Converter<'a, D> {
         {
             check_version_of_delete(&to.column, written.as_bytes());
         }
-        mapping
-            .written
-            .iter()
-            .zip(&self.fields)
-            .try_for_each(|(to, field)| match *field {
+        let mut faults = RecordFaults::default();
+        for (to, field) in mapping.written.iter().zip(&self.fields) {
+            let checked = match *field {
                 None => self.put_missing(to, out),
                 Some(written) if written == "null" || self.replacement(to).is_some() => {
                     self.put(to, Value::Null, out)
@@ -235,7 +240,10 @@ impl<'a, D: Dialect> Converter<'a, D> {
                 }
                 Some(written) => decode(written, |value| self.dialect.value(&to.kind, value, out))
                     .map_err(|why| column_error(to, &why)),
-            })
+            };
+            faults.note(&to.column, checked);
+        }
+        faults.finish()
     }
 
     /// Returns the value that replaces a field's own: `Unused` for the plain values of a delete,
@@ -250,12 +258,31 @@ impl<'a, D: Dialect> Converter<'a, D> {
     }
 
     fn put_missing(&self, to: &Written<D::Type>, out: &mut Vec<u8>) -> Result<(), String> {
-        self.put(
-            to,
-            self.replacement(to)
-                .map_or_else(|| self.mapping.allow_missing(to, self.schema), Ok)?,
-            out,
-        )
+        if let Some(value) = self.replacement(to) {
+            return self.put(to, value, out);
+        }
+        let filling = self.mapping.allow_missing(to, self.schema)?;
+        filling
+            .write(&self.dialect, &to.kind, out)
+            .map_err(|why| column_error(to, &why))
+    }
+
+    /// Appends a CSV field. `written` still has its quotes.
+    #[inline(always)]
+    fn put_cell(
+        &self,
+        to: &Written<D::Type>,
+        written: &[u8],
+        out: &mut Vec<u8>,
+    ) -> Result<(), String> {
+        let cell = csv::decode(written).filter(|_| !written.is_empty() || !self.allows_null(to));
+        self.put(to, cell.as_deref().map_or(Value::Null, Value::Cell), out)
+    }
+
+    /// Whether the column, its role in a change and the field's type all allow NULL.
+    fn allows_null(&self, to: &Written<D::Type>) -> bool {
+        let field = self.schema.and_then(|schema| schema.get(&to.field));
+        !to.not_null && to.part == Part::Value && !field.is_some_and(|field| field.required)
     }
 
     #[inline(always)]
@@ -295,8 +322,9 @@ pub fn decode<E: From<&'static str>>(
 }
 
 #[inline(never)]
-fn check_unwritten(usage: &CsvFieldUse, value: csv::Field<'_>) -> Result<(), &'static str> {
-    if matches!(usage, CsvFieldUse::ExpectEmpty) && value.is_some_and(|value| !value.is_empty()) {
+fn check_unwritten(usage: &CsvFieldUse, written: &[u8]) -> Result<(), &'static str> {
+    let has_value = || csv::decode(written).is_some_and(|value| !value.is_empty());
+    if matches!(usage, CsvFieldUse::ExpectEmpty) && has_value() {
         Err(UNNAMED)
     } else {
         Ok(())

@@ -34,8 +34,8 @@ pub struct Server<const PORT: u16> {
     /// The user's password.
     #[schemars(extend("writeOnly" = true))]
     pub password: Option<String>,
-    /// Encrypt the connections with TLS. Set certificate files under the sink's `grant`.
-    #[schemars(extend("default" = false))]
+    /// true: require TLS, and verify the server's certificate. false: never use TLS. By default,
+    /// the sink encrypts if the server offers TLS. Set certificate files under the sink's `grant`.
     tls: Option<bool>,
 }
 
@@ -72,7 +72,10 @@ impl<const PORT: u16> Server<PORT> {
             }
         }
         self.password = self.password.take().or(url.password);
-        self.tls = self.tls.or(url.tls);
+        if url.tls == Some(true) {
+            self.require_tls("`url`")?;
+        }
+        self.default_tls(url.tls);
         Ok(())
     }
 
@@ -138,9 +141,30 @@ impl<const PORT: u16> Server<PORT> {
         self.port.unwrap_or(PORT)
     }
 
-    /// Whether connections use TLS. The default is false.
+    /// Whether connections must use TLS, with a verified certificate.
     pub fn tls(&self) -> bool {
         self.tls.unwrap_or_default()
+    }
+
+    /// Whether a connection uses TLS if the server offers it.
+    pub fn prefers_tls(&self) -> bool {
+        self.tls != Some(false)
+    }
+
+    /// Requires TLS, as the setting `cause` does. Fails if the configuration turns TLS off.
+    pub fn require_tls(&mut self, cause: &str) -> Result<(), Error> {
+        if !self.prefers_tls() {
+            return Err(refused(format!(
+                "{cause} needs TLS, but `tls` or `url` turns TLS off; remove one of these settings"
+            )));
+        }
+        self.tls = Some(true);
+        Ok(())
+    }
+
+    /// Sets whether TLS is required or turned off, unless the configuration already says so.
+    pub fn default_tls(&mut self, tls: Option<bool>) {
+        self.tls = self.tls.or(tls);
     }
 
     /// Returns the password, or an error that asks the user to set one. Call this when the server

@@ -100,15 +100,13 @@ impl<'a> ShuffledFields<'a> {
     ) -> Option<()> {
         for (to, field) in mapping.written.iter().zip(&mut self.fields) {
             let (written, is_plain) = std::mem::take(field);
-            let value = match written {
-                "" => mapping.allow_missing(to, schema).ok()?,
-                _ => value_of(
-                    written,
-                    is_plain,
-                    dialect.takes_json(&to.kind),
-                    &mut self.text,
-                )?,
-            };
+            if written.is_empty() {
+                let filling = mapping.allow_missing(to, schema).ok()?;
+                filling.write(dialect, &to.kind, out).ok()?;
+                continue;
+            }
+            let takes_json = dialect.takes_json(&to.kind);
+            let value = value_of(written, is_plain, takes_json, &mut self.text)?;
             dialect.value(&to.kind, value, out).ok()?;
         }
         Some(())

@@ -6,6 +6,7 @@ use weir_formats::Number;
 use weir_formats::time::{Clock, Order, Parts, Problem, TimeZone, Unit, Zone};
 
 use super::model::Spelling;
+use super::zone::TableZone;
 use crate::schema;
 
 const BAD_DATE: &str = "the value does not have a format like 2024-01-31, with an optional time \
@@ -25,15 +26,16 @@ const SMALL_NUMBER: &str = "the number is not a plausible time; convert a spread
                             number in a `map` step, and set `time_unit` only for a count since \
                             1970";
 const BAD_UNIT: &str = "the time is outside the years 1 to 9999; check `time_unit`";
-const OWN_UNIT: &str =
-    "set the unit of a Parquet column in `column_units`, or convert the number in a `map` step";
-const MAY_BE_DAYS: &str = "with this `time_unit`, the number is a time in 1970. If it counts \
-                           days, set that unit in Parquet's `column_units`, or convert the number \
-                           in a `map` step";
+const MAY_BE_DAYS: &str = "with this `time_unit`, the number is a time near the start of 1970. If \
+                           it has another unit, such as days, set that in Parquet's \
+                           `column_units`, or convert the number in a `map` step. If the time is \
+                           right, put the column in `round`";
 const NO_CLOCK: &str = "the column keeps only the date, and would drop the time of day; to allow \
                         that, put the column in `round`";
 const NO_ZONE: &str =
     "the column would drop the time zone; use a type with a time zone, or send the time in UTC";
+const NO_OFFSET: &str = "a time of day has no date that could select an offset of `time_zone`; \
+                         add the offset in a `map` step";
 const BAD_YEAR: &str = "in UTC, the time is outside the years 1 to 9999";
 const LEAP_SECOND: &str =
     "the column cannot keep a leap second; to truncate it, put the column in `round`";
@@ -105,24 +107,93 @@ impl Shape {
             Err(NO_ZONE) if self.date => {}
             written => return written,
         }
-        let given = Self { zone: true, ..self }.read(value)?;
-        let ms = given.ms(Zone::default()).ok_or(BAD_DATE)?;
-        let utc = Parts::from_number(ms.to_string().as_bytes(), Some(Unit::Milliseconds))
+        self.write_shifted(self.with_zone().read(value)?, |utc| utc, out)
+    }
+
+    /// Like [`Shape::write_utc`], for a column that holds instants. A time without an offset is
+    /// read in `zone`.
+    #[inline]
+    pub fn write_instant(
+        self,
+        value: &[u8],
+        zone: &TableZone,
+        out: &mut Vec<u8>,
+    ) -> Result<(), &'static str> {
+        if zone.is_utc() || !self.clock {
+            return self.write_utc(value, out);
+        }
+        let given = self.with_zone().parse_kept(value)?;
+        if given.zone.is_some() {
+            return self.write_utc(value, out);
+        }
+        let zone = zone.require()?;
+        if self.date {
+            self.write_shifted(given, |local| zone.to_utc(local), out)
+        } else if schema::table::has_first_rules() {
+            self.write(value, out)
+        } else {
+            Err(NO_OFFSET)
+        }
+    }
+
+    /// Like [`Shape::write`], for a column that holds wall-clock times. A time with an offset is
+    /// converted to `zone`.
+    #[inline]
+    pub fn write_local(
+        self,
+        value: &[u8],
+        zone: &TableZone,
+        out: &mut Vec<u8>,
+    ) -> Result<(), &'static str> {
+        if zone.is_utc() || !self.date || !self.clock {
+            return self.write_utc(value, out);
+        }
+        let given = self.with_zone().parse_kept(value)?;
+        if given.zone.is_none() {
+            return self.write(value, out);
+        }
+        let zone = zone.require()?;
+        self.write_shifted(given, |utc| utc + zone.offset_ms(utc), out)
+    }
+
+    fn with_zone(self) -> Self {
+        Self { zone: true, ..self }
+    }
+
+    /// Appends a timestamp after `shift` has changed its milliseconds since 1970.
+    fn write_shifted(
+        self,
+        given: Parts,
+        shift: impl FnOnce(i64) -> i64,
+        out: &mut Vec<u8>,
+    ) -> Result<(), &'static str> {
+        let ms = shift(given.ms(Zone::default()).ok_or(BAD_DATE)?);
+        let shifted = Parts::from_number(ms.to_string().as_bytes(), Some(Unit::Milliseconds))
             .map_err(|_| BAD_YEAR)?;
-        let clock = utc.clock.zip(given.clock).map(|(utc, given)| Clock {
-            nanos: given.nanos,
-            ..utc
-        });
-        out.extend_from_slice(
-            Parts {
-                date: utc.date,
-                clock,
-                zone: None,
-            }
-            .to_string()
-            .as_bytes(),
-        );
+        let clock = shifted
+            .clock
+            .zip(given.clock)
+            .map(|(shifted, given)| Clock {
+                nanos: given.nanos,
+                ..shifted
+            });
+        let parts = Parts {
+            date: shifted.date,
+            clock,
+            zone: self.zone.then(Zone::default),
+        };
+        out.extend_from_slice(parts.to_string().as_bytes());
         Ok(())
+    }
+
+    /// Whether the value is a time with an offset, or a number since 1970. Returns `None` if it is
+    /// not a time.
+    pub fn has_offset(self, value: &[u8]) -> Option<bool> {
+        let lenient = Self {
+            round: true,
+            ..self.with_zone()
+        };
+        Some(lenient.parse_kept(value).ok()?.zone.is_some())
     }
 
     /// Converts a value to days since 1970, for a column that keeps only the date.
@@ -263,28 +334,16 @@ impl Shape {
     }
 
     /// Parses a number of `time_unit`s since 1970. A result within 60 days of 1970-01-01 suggests
-    /// that the number has a coarser unit, and causes a warning or a rejection.
+    /// that the number has a coarser unit, and needs `round`.
     fn parse_epoch_number(self, value: &[u8]) -> Result<Parts, &'static str> {
-        thread_local!(static HAS_WARNED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
         const SUSPICIOUS_DAYS: i32 = 60;
         let parts = Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?;
         let is_early = value != b"0"
             && parts
                 .date
                 .is_some_and(|date| date.to_epoch_days().abs() < SUSPICIOUS_DAYS);
-        if is_early
-            && !self.clock
-            && !self.round
-            && parts.clock.is_some_and(|clock| clock != Clock::default())
-        {
+        if is_early && !self.round && !schema::table::has_first_rules() {
             return Err(MAY_BE_DAYS);
-        }
-        if is_early && !HAS_WARNED.replace(true) {
-            crate::warn!(
-                "the number {} becomes {parts}. If that is wrong, its unit is not `time_unit`; \
-                 {OWN_UNIT}",
-                value.escape_ascii()
-            );
         }
         Ok(parts)
     }
@@ -394,6 +453,59 @@ mod tests {
                 "{value}"
             );
         }
+    }
+
+    #[test]
+    fn a_zone_shifts_only_the_times_that_need_it() -> Result<(), String> {
+        let east = TableZone::of_files(Some("+08:00".parse()?));
+        let unknown = TableZone::of_files(None);
+        for (clock, value, in_the_east, needs_zone) in [
+            (
+                schema::Clock::Utc,
+                "2026-03-01 04:00:00.5",
+                "2026-02-28T20:00:00.5+00:00",
+                true,
+            ),
+            (
+                schema::Clock::Utc,
+                "2026-03-01",
+                "2026-02-28T16:00:00+00:00",
+                true,
+            ),
+            (
+                schema::Clock::Utc,
+                "2026-03-01T04:00:00Z",
+                "2026-03-01T04:00:00Z",
+                false,
+            ),
+            (
+                schema::Clock::Local,
+                "2026-03-01T20:00:00Z",
+                "2026-03-02T04:00:00",
+                true,
+            ),
+            (
+                schema::Clock::Local,
+                "2026-03-01 20:00:00",
+                "2026-03-01 20:00:00",
+                false,
+            ),
+            (schema::Clock::Date, "2026-03-01", "2026-03-01", false),
+        ] {
+            let shape = Shape::of(clock, 6, false, Spelling::default());
+            let write = |zone| {
+                let mut out = Vec::new();
+                let written = if shape.zone {
+                    shape.write_instant(value.as_bytes(), zone, &mut out)
+                } else {
+                    shape.write_local(value.as_bytes(), zone, &mut out)
+                };
+                written.map(|()| String::from_utf8_lossy(&out).into_owned())
+            };
+            assert_eq!(write(&east)?, in_the_east);
+            assert_eq!(write(&unknown).is_err(), needs_zone, "{value}");
+        }
+        Ok(())
     }
 
     #[test]

@@ -34,6 +34,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
             paths::compiled().display().to_string(),
             format!("delivery={delivery}"),
             format!("config.url={}", webhook.url("/orders")),
+            "config.accept_duplicates=true".to_owned(),
             format!("grant.http={}", webhook.address),
         ];
         let arguments = arguments.each_ref().map(String::as_str);

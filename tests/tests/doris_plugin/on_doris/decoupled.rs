@@ -162,7 +162,7 @@ async fn a_large_file_goes_in_loads_of_tens_of_megabytes() {
     job.add_file(
         Vec::from_iter((0..6_000).map(|id| format!(r#"{{"id":{id},"v":"{text}"}}"#))).join("\n"),
     );
-    let sink = job.table.sink(&json!({ "exact": true }));
+    let sink = job.table.sink(&json!({}));
     let source =
         "source: { file: { path: in/1, format: json } }, lanes: 1, checkpoint: { interval: 10m }";
     job.project.config(
@@ -180,7 +180,7 @@ async fn each_order_arrives_once_through_fifty_kills_and_lost_answers() {
         "customer STRING, product STRING, quantity INT, price DOUBLE, created DATETIME(6)",
     );
     let doris = job.table.control();
-    let sink = job.table.sink(&json!({ "time_zone": "cluster" }));
+    let sink = job.table.sink(&json!({ "time_zone": "server" }));
     let configure = |rate: &str| {
         job.project.quick_config(
             &format!("generate: {{ records: {ORDERS}{rate} }}"),

@@ -151,7 +151,7 @@ async fn a_login_without_statements_learns_why_and_what_is_not_checked() {
         ("binds_users", "from 127.0.0.1"),
     ] {
         let job = job(json!({ setting: true }));
-        let keys = || json!({ "user": "loader", "create": true });
+        let keys = || json!({ "user": "loader", "create": true, "time_zone": "UTC" });
         job.add_loader(false);
         says(&job.run(keys(), TYPES, 5).await, &["grant the user SELECT"]);
         job.add_loader(true);

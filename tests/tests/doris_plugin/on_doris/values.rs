@@ -29,44 +29,17 @@ async fn csv_names_with_a_dot_or_another_spacing_fill_their_columns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_config_keeps_its_zone_and_is_told_of_the_clusters() {
+async fn each_way_to_name_a_zone_counts() {
     let mut job = Job::new(json!({ "time_zone": "Asia/Shanghai" })).with_columns("at DATETIME");
-    for (keys, is_warned, hour) in [
-        (json!({}), false, "10"),
-        (json!({ "add_columns": true }), true, "02"),
-        (
-            json!({ "load_headers": { "timezone": "+01:00" } }),
-            true,
-            "03",
-        ),
-        (
-            json!({ "load_headers": { "timezone": "+08:00" } }),
-            false,
-            "10",
-        ),
-        (
-            json!({ "add_columns": true, "time_zone": "cluster" }),
-            false,
-            "10",
-        ),
-        (
-            json!({ "add_columns": true, "time_zone": "UTC" }),
-            false,
-            "02",
-        ),
+    for (keys, hour) in [
+        (json!({ "load_headers": { "timezone": "+01:00" } }), "03"),
+        (json!({ "time_zone": "server" }), "10"),
+        (json!({ "time_zone": "cluster" }), "10"),
+        (json!({ "time_zone": "UTC" }), "02"),
     ] {
         job.add_file(json!({ "id": job.files, "at": "2024-05-01T02:00:00Z" }));
-        let log = job
-            .run(keys.clone(), "types: { id: int, at: timestamp }", 0)
-            .await;
-        assert_eq!(
-            (
-                log.contains("`time_zone: cluster`"),
-                &job.column("at").pop().unwrap()[11..13]
-            ),
-            (is_warned, hour),
-            "{keys}"
-        );
+        job.run(keys.clone(), "", 0).await;
+        assert_eq!(&job.column("at").pop().unwrap()[11..13], hour, "{keys}");
     }
 }
 
@@ -89,35 +62,49 @@ async fn an_old_doris_gets_summer_time_and_the_right_day() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn values_without_types_are_named_and_with_exact_rejected() {
-    for (kind, value, by_doris, rounded) in [
-        ("INT", json!(2.9), "2", "3"),
-        ("DECIMAL(9,2)", json!("1.239"), "1.24", "1.24"),
-        (
-            "DATETIME",
-            json!("2024-12-31 23:59:59.5"),
-            "2025-01-01 00:00:00",
-            "2024-12-31 23:59:59",
-        ),
-    ] {
-        let mut job = Job::new(json!({})).with_columns(&format!("v {kind}, word STRING"));
-        job.add_file(json!({ "id": 1, "v": value, "word": true }));
-        says(
-            &job.run(json!({}), "", 0).await,
-            &["`round: [v]`", "`exact: true` to store the words"],
-        );
-        job.add_file(json!({ "id": 2, "v": value, "word": true }));
-        says(
-            &job.run(json!({ "exact": true }), "", 5).await,
-            &["column v: "],
-        );
-        job.run(json!({ "exact": true, "round": ["v"] }), "", 0)
-            .await;
-        assert_eq!(
-            [job.column("v"), job.column("word")],
-            [[by_doris, rounded], ["1", "true"]]
-        );
-    }
+async fn one_line_accepts_all_values_of_a_batch_that_would_be_rounded() {
+    let mut job =
+        Job::new(json!({})).with_columns("n INT, price DECIMAL(9,2), at DATETIME, word STRING");
+    job.add_file(
+        [
+            json!({ "id": 1, "n": 2.9, "price": "1.239", "word": true }),
+            json!({ "id": 2, "at": "2024-12-31 23:59:59.5" }),
+        ]
+        .map(|record| record.to_string())
+        .join("\n"),
+    );
+    says(
+        &job.run(json!({}), "", 5).await,
+        &["set `round: [n, price, at]`"],
+    );
+    job.run(json!({ "round": ["n", "price", "at"] }), "", 0)
+        .await;
+    assert_eq!(
+        json!(job.table.rows()),
+        json!([
+            { "id": "1", "n": "3", "price": "1.24", "word": "true" },
+            { "id": "2", "at": "2024-12-31 23:59:59" },
+        ])
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_user_who_cannot_read_the_table_needs_types_or_accepts_unchecked_loads() {
+    let mut job = Job::new(json!({})).with_columns("v INT");
+    job.add_loader(false);
+    job.set(json!({ "enable_all_http_auth": true }));
+    let (loader, types) = (json!({ "user": "loader" }), "types: { id: int, v: int }");
+    job.add_file(json!({ "id": 1, "v": 2 }));
+    says(
+        &job.run(loader.clone(), "", 5).await,
+        &["`types`", "`unchecked: true`"],
+    );
+    job.run(loader.clone(), types, 0).await;
+    job.add_file(json!({ "id": 2, "v": 2.9 }));
+    says(&job.run(loader, types, 5).await, &["`round: [v]`"]);
+    job.run(json!({ "user": "loader", "unchecked": true }), "", 0)
+        .await;
+    assert_eq!(job.column("v"), ["2", "2"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -161,15 +148,14 @@ async fn nested_values_keep_their_text_and_an_invalid_item_is_rejected() {
 async fn a_repair_takes_what_its_first_attempt_took() {
     let mut job = Job::new(json!({})).with_columns("v INT");
     job.add_file(json!({ "id": 1, "v": 2.9 }));
-    job.configure(&json!({}), "");
+    job.configure(&json!({ "round": ["v"] }), "");
     job.project.crash_at("sink.commit.before").await;
     job.table
         .control()
         .advance_clock(std::time::Duration::from_secs(4_000))
         .unwrap();
     says(
-        &job.run(json!({ "exact": true }), "types: { v: int }", 0)
-            .await,
+        &job.run(json!({}), "types: { v: int }", 0).await,
         &["as the first attempt did"],
     );
     assert_eq!(job.column("v"), ["2"]);
@@ -180,8 +166,8 @@ async fn loads_are_compressed_where_doris_reads_that() {
     let text = "x".repeat(100_000);
     for (plugin, dialect, format, is_compressed) in [
         ("doris", "4.1", "json", true),
-        ("doris", "2.1", "csv", true),
-        ("doris", "2.1", "json", false),
+        ("doris", "4.1", "csv", true),
+        ("doris", "2.1", "csv", false),
         ("doris-decoupled", "cloud", "csv", true),
         ("doris-decoupled", "2.1", "json", false),
     ] {

@@ -42,22 +42,13 @@ async fn a_nested_time_arrives_in_the_zone_of_the_load() {
     let mut job =
         Job::new(json!({ "dialect": "2.1", "time_zone": "UTC" })).with_columns("a ARRAY<DATETIME>");
     let record = |id| json!({ "id": id, "a": ["2026-03-01T12:00:00+02:00"] });
-    job.add_file(record(1));
-    says(
-        &job.run(json!({}), "", 0).await,
-        &["stores NULL for the times in a", "`time_zone`"],
-    );
-    for (id, zone) in [(2, "UTC"), (3, "+03:00")] {
+    for (id, keys) in [(1, json!({})), (2, json!({ "time_zone": "+03:00" }))] {
         job.add_file(record(id));
-        job.run(json!({ "time_zone": zone }), "", 0).await;
+        job.run(keys, "", 0).await;
     }
     assert_eq!(
         job.column("a"),
-        [
-            "[null]",
-            r#"["2026-03-01 10:00:00"]"#,
-            r#"["2026-03-01 13:00:00"]"#
-        ]
+        [r#"["2026-03-01 10:00:00"]"#, r#"["2026-03-01 13:00:00"]"#]
     );
 }
 

@@ -49,7 +49,6 @@ pub(super) struct Seen {
     /// The short word, such as `NA`, that is the only text of a CSV column.
     word: Option<String>,
     has_other_text: bool,
-    has_empty_cell: bool,
     /// The values that are text, less the others. A few numbers among text surprise no one.
     text_lead: i64,
     /// Its type in the records' schema.
@@ -174,7 +173,6 @@ impl Seen {
 
     pub(super) fn add_cell(&mut self, cell: &str, reading: Reading) {
         if cell.is_empty() {
-            self.has_empty_cell = true;
             return;
         }
         let number = match reading.decimal_mark {
@@ -266,7 +264,6 @@ impl Seen {
             self.note_word(word);
         }
         self.has_other_text |= other.has_other_text;
-        self.has_empty_cell |= other.has_empty_cell;
         self.text_lead += other.text_lead;
         self.declared = self.declared.take().or_else(|| other.declared.clone());
     }
@@ -344,19 +341,16 @@ impl Seen {
             ),
             Class::Time if reading.keeps_local_times => (self.lacks_zone && self.has_zone)
                 .then_some(
-                    "only some times have a zone; with the type timestamp, the others would count \
-                     as UTC",
+                    "only some times have a zone; with the type timestamp, the others need \
+                     `time_zone`",
                 ),
             Class::Time if self.lacks_zone && self.has_zone => {
-                Some("times without a zone count as UTC, unless you set `time_zone`")
+                Some("some times have no zone, so they need `time_zone`")
             }
             Class::Time if self.lacks_zone => Some(
-                "the times count as UTC; set `time_zone`, or keep them as written with \
+                "the times have no zone; set `time_zone`, or keep them as written with \
                  local_timestamp",
             ),
-            Class::Text if self.has_empty_cell && !reading.has_null_word => {
-                Some("an empty cell stays empty text; for null, set `null: \"\"` at the source")
-            }
             Class::Nothing => Some("no record has a value"),
             Class::FineTime => {
                 Some("the times are finer than microseconds; the type timestamp needs `round`")

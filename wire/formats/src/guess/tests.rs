@@ -172,8 +172,7 @@ proptest! {
         }
         for decimal_mark in [None, Some(Mark::Point), Some(Mark::Comma)] {
             for date_order in [None, Some(Order::DayFirst), Some(Order::MonthFirst)] {
-                let has_null_word = conventions.null.is_some();
-                let reading = Reading { decimal_mark, date_order, has_null_word, ..first };
+                let reading = Reading { decimal_mark, date_order, ..first };
                 let plainly = read_plainly(&table, is_csv, reading, conventions.null);
                 let names = header();
                 let fields = names.iter().zip(&plainly);

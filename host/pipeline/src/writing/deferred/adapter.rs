@@ -174,6 +174,7 @@ impl Adapter {
         let cut = lost.map(|lost| lost.cut).unwrap_or(PartRules {
             limits: PartLimits::of(&profile),
             keeps_order: self.0.keeps_order,
+            has_first_rules: false,
         });
         let request = self.0.sink.open_request(lane);
         let instance = AdapterInstance::writer(self.0.clone(), request.input.clone(), cut);

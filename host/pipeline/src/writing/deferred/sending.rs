@@ -267,6 +267,7 @@ impl SpoolCommitter {
                     input: &spool.input,
                     part: piece,
                     sent_before,
+                    has_first_rules: spool.has_first_rules,
                 };
                 effect::send(self.lease(), sender, call).await
             }

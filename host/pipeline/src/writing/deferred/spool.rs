@@ -33,6 +33,10 @@ pub struct PartRules {
     /// Whether a repair reads the records in the order of their first read. They then stay in that
     /// order. Otherwise they are sorted by split and number.
     pub keeps_order: bool,
+    /// See [`weir_records::SendCall::has_first_rules`]. Only the handle stores this, because the
+    /// layout of the index is fixed.
+    #[serde(skip)]
+    pub has_first_rules: bool,
 }
 
 /// The handle of a spooled transaction. It is stored as JSON, in the handle format `weir-parts/1`.
@@ -43,11 +47,16 @@ pub(super) struct SpoolHandle {
     /// Whether the spool holds schemas. Handles of Weir 0.4.0 lack this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_schemas: bool,
+    /// Whether the sink checks every value. Handles of Weir 0.6.0 lack this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    checks_all: bool,
 }
 
 impl SpoolHandle {
     pub(super) fn read(bytes: &[u8]) -> Option<Self> {
-        serde_json::from_slice(bytes).ok()
+        let mut handle: Self = serde_json::from_slice(bytes).ok()?;
+        handle.cut.has_first_rules = !handle.checks_all;
+        Some(handle)
     }
 
     /// The checksum of the spool. It covers the label, the input format, the part limits and every
@@ -224,6 +233,7 @@ impl NewSpool {
             cut: self.index.cut,
             index,
             has_schemas: !self.schemas.all.is_empty(),
+            checks_all: !self.index.cut.has_first_rules,
         };
         Ok(Prepared {
             handle: serde_json::to_vec(&handle)?,
@@ -292,6 +302,8 @@ pub(super) enum SpoolError {
 pub(super) struct Spool {
     file: Box<dyn OpenFile>,
     pub(super) input: Input,
+    /// See [`PartRules::has_first_rules`].
+    pub(super) has_first_rules: bool,
     blocks: VecDeque<SpoolBlock>,
     cutter: Cutter,
     schemas: Vec<Arc<Schema>>,
@@ -324,6 +336,7 @@ impl Spool {
         Ok(Self {
             file,
             input,
+            has_first_rules: handle.cut.has_first_rules,
             blocks: blocks.into(),
             cutter: Cutter::new(cut.limits),
             schemas: all.into_iter().map(Arc::new).collect(),

@@ -263,7 +263,6 @@ impl InferencePass {
         } else {
             found
         };
-        reading.has_null_word = conventions.null.is_some();
         reading.date_order = conventions.date_order;
         reading.decimal_mark = conventions.decimal_mark;
         self.guess = std::mem::take(&mut self.guess).with(*reading);

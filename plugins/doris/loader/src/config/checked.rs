@@ -6,18 +6,16 @@
 use std::collections::BTreeMap;
 
 use weir_sdk::http::Endpoint;
-use weir_sdk::table::ddl;
 use weir_sdk::table::model::Spelling;
+use weir_sdk::table::zone::ZoneOption;
+use weir_sdk::table::{Unknown, ddl};
 
 use crate::config::endpoint;
 use crate::config::error::DorisConfigError;
 use crate::config::headers::load_headers;
 use crate::config::headers::{NOT_FOR_CHANGES, check_value};
-use crate::config::keys::{
-    Compression, Keys, LONGEST_LOAD_TIMEOUT, LONGEST_PREPARED_LIFETIME, UnknownFields,
-};
+use crate::config::keys::{Compression, Keys, LONGEST_LOAD_TIMEOUT, LONGEST_PREPARED_LIFETIME};
 use crate::config::layout::TableLayout;
-use crate::config::time_zone::ZoneChoice;
 
 /// The lower bound in seconds for the default of `load_timeout`. It is generous because an epoch
 /// stays open beyond its checkpoint interval while the previous epoch cannot be committed.
@@ -45,14 +43,14 @@ pub(crate) struct DorisConfig {
     pub(crate) create_database: bool,
     pub(crate) layout: TableLayout,
     pub(crate) renamed: BTreeMap<String, String>,
-    pub(crate) exact: bool,
+    pub(crate) unchecked: bool,
     pub(crate) round: Vec<String>,
     pub(crate) spelling: Spelling,
-    pub(crate) time_zone: ZoneChoice,
+    pub(crate) time_zone: ZoneOption,
     pub(crate) reads_escaped_quotes: bool,
     pub(crate) compression: Compression,
     pub(crate) load_headers: Vec<(String, String)>,
-    pub(crate) unknown_fields: UnknownFields,
+    pub(crate) unknown_fields: Unknown,
     pub(crate) strict: bool,
     pub(crate) max_filter_ratio: f64,
     pub(crate) load_timeout_s: u32,
@@ -76,11 +74,6 @@ impl DorisConfig {
         check_single_keys(&raw)?;
         let deleted = raw.deleted.field().map(str::to_owned);
         let ddl = ddl::Keys::new(raw.create, raw.add_columns);
-        let default_unknown_fields = if deleted.is_some() || ddl.are_set() {
-            UnknownFields::Reject
-        } else {
-            UnknownFields::Warn
-        };
         let mut config = Self {
             fe: endpoints("fe", &raw.fe)?,
             be: endpoints("be", &raw.be)?,
@@ -90,7 +83,7 @@ impl DorisConfig {
             database: raw.database,
             table: raw.table,
             columns: raw.columns,
-            unknown_fields: raw.unknown_fields.unwrap_or(default_unknown_fields),
+            unknown_fields: raw.unknown_fields,
             key: raw.key,
             deleted,
             version: raw.version,
@@ -106,14 +99,14 @@ impl DorisConfig {
                 properties: raw.table_properties,
             },
             renamed: raw.renamed,
-            exact: raw.exact,
+            unchecked: raw.unchecked,
             round: raw.round,
             spelling: Spelling {
                 time_unit: raw.time_unit.map(Into::into),
                 date_order: raw.date_order.map(Into::into),
                 decimal_mark: raw.decimal_mark,
             },
-            time_zone: ZoneChoice::of(raw.time_zone).ok_or(DorisConfigError::Zone)?,
+            time_zone: raw.time_zone,
             reads_escaped_quotes: raw.reads_escaped_quotes,
             compression: raw.compression,
             strict: raw.strict,
@@ -128,7 +121,7 @@ impl DorisConfig {
             labels_kept_s: raw.labels_kept,
             cluster: raw.cluster,
         };
-        config.respell_zone_header();
+        config.take_zone_headers()?;
         config.check_together()?;
         Ok(config)
     }
@@ -139,12 +132,6 @@ impl DorisConfig {
             return Err(DorisConfigError::DdlWithMapping);
         }
         self.check_headers_of_changes()?;
-        if self.unknown_fields == UnknownFields::Reject && self.maps_json() {
-            return Err(DorisConfigError::RejectWithPaths);
-        }
-        if self.time_zone != ZoneChoice::Unset && self.gives_header("timezone") {
-            return Err(DorisConfigError::TwoZones);
-        }
         if self.takes_changes() && !self.layout.sort_by.is_empty() {
             return Err(DorisConfigError::SortedChanges);
         }
@@ -156,24 +143,25 @@ impl DorisConfig {
         !self.key.is_empty() || self.deleted.is_some() || self.version.is_some()
     }
 
-    /// Whether the configuration forbids loading any record before the table's schema is known.
-    pub(crate) fn needs_schema(&self) -> bool {
-        self.unknown_fields == UnknownFields::Reject
-            || self.takes_changes()
-            || self.ddl.are_set()
-            || self.has_rules_for_values()
-            || self.time_zone == ZoneChoice::Cluster
+    /// Whether the configuration needs the table's own definition, for which the records' types
+    /// cannot stand in.
+    pub(crate) fn needs_definition(&self) -> bool {
+        self.takes_changes() || self.ddl.are_set()
     }
 
-    /// Whether a key is set that makes the sink parse and check each value of a record.
+    /// Whether a key is set that only works if the sink parses each value of a record.
     pub(crate) fn has_rules_for_values(&self) -> bool {
-        self.exact || !self.renamed.is_empty() || self.has_spelling()
+        !self.renamed.is_empty() || self.has_spelling()
     }
 
-    /// Whether the sink sends invalid records on to Doris, which drops them under
-    /// `max_filter_ratio`, instead of rejecting them itself.
-    pub(crate) fn lets_doris_filter(&self) -> bool {
-        self.max_filter_ratio > 0.0 && !self.takes_changes() && !self.has_rules_for_values()
+    /// What happens to a field without a column. The [first
+    /// rules](weir_sdk::schema::table::has_first_rules) let Doris drop it in a plain load.
+    pub(crate) fn unknown_fields_by(&self, has_first_rules: bool) -> Unknown {
+        if has_first_rules && self.deleted.is_none() && !self.ddl.are_set() {
+            Unknown::Ignore
+        } else {
+            self.unknown_fields
+        }
     }
 
     /// Whether a key says how the input writes times, dates or decimal numbers.
@@ -210,9 +198,9 @@ impl DorisConfig {
         Ok(())
     }
 
-    /// Whether `load_headers` has a header that depends on CSV rows, or on their names in the
-    /// header `columns`. The sink must then not convert CSV rows to JSON.
-    pub(crate) fn keeps_csv(&self) -> bool {
+    /// Whether `load_headers` has a header that depends on the names of the CSV columns, so that
+    /// the header `columns` must list them.
+    pub(crate) fn uses_csv_names(&self) -> bool {
         NOT_FOR_CHANGES
             .iter()
             .flat_map(|(names, _)| *names)
@@ -233,15 +221,19 @@ impl DorisConfig {
             .map(|(_, value)| value.trim())
     }
 
-    /// Doris also reads a load's zone from the header `time_zone`, but prefers `timezone`. So the
-    /// first gets the name of the second, unless it only repeats the key `time_zone`.
-    fn respell_zone_header(&mut self) {
-        let Some(zone) = self.header("time_zone").map(str::to_owned) else {
-            return;
+    /// Turns the headers from which Doris reads a load's zone into the key `time_zone`.
+    fn take_zone_headers(&mut self) -> Result<(), DorisConfigError> {
+        let is_zone = |(name, _): &mut (String, String)| {
+            name.eq_ignore_ascii_case("timezone") || name.eq_ignore_ascii_case("time_zone")
         };
-        if !self.gives_header("timezone") && self.time_zone != ZoneChoice::Named(zone.clone()) {
-            self.load_headers.push(("timezone".to_owned(), zone));
+        for (_, name) in self.load_headers.extract_if(.., is_zone) {
+            let zone = ZoneOption::Named(name.trim().parse().map_err(DorisConfigError::Zone)?);
+            if self.time_zone != ZoneOption::Unset && self.time_zone != zone {
+                return Err(DorisConfigError::TwoZones);
+            }
+            self.time_zone = zone;
         }
+        Ok(())
     }
 
     /// Whether loads are partial updates of the columns that each row has.

@@ -3,9 +3,27 @@
 /// The plain names in a column list such as `a, b, c = f(a, b)`, without the entries that are
 /// expressions. These are the fields that Doris reads from a record.
 pub(crate) fn field_names(list: &str) -> Vec<&str> {
+    entries(list)
+        .map(unquoted)
+        .filter(|entry| !entry.is_empty() && !entry.contains('='))
+        .collect()
+}
+
+/// The names of the columns that an expression of the list fills, such as `c` in `c = f(a, b)`.
+pub(crate) fn computed_names(list: &str) -> Vec<&str> {
+    entries(list)
+        .filter_map(|entry| Some(unquoted(entry.split_once('=')?.0)))
+        .collect()
+}
+
+fn unquoted(entry: &str) -> &str {
+    entry.trim().trim_matches('`')
+}
+
+fn entries(list: &str) -> impl Iterator<Item = &str> {
     let mut depth = 0;
     let mut quote = None;
-    let entries = list.split(|mark| {
+    list.split(move |mark| {
         match (quote, mark) {
             (Some(open), _) if open == mark => quote = None,
             (Some(_), _) => {}
@@ -15,9 +33,5 @@ pub(crate) fn field_names(list: &str) -> Vec<&str> {
             (None, _) => {}
         }
         mark == ',' && depth == 0 && quote.is_none()
-    });
-    entries
-        .map(|entry| entry.trim().trim_matches('`'))
-        .filter(|entry| !entry.is_empty() && !entry.contains('='))
-        .collect()
+    })
 }

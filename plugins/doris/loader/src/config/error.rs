@@ -41,26 +41,18 @@ pub(crate) enum DorisConfigError {
     #[error("option `max_filter_ratio`: {0} is not between 0 and 1")]
     Ratio(f64),
     #[error(
-        "option `unknown_fields`: with `jsonpaths` or `json_root`, the sink cannot tell which \
-         fields are unknown; remove `reject`"
-    )]
-    RejectWithPaths,
-    #[error(
         "`create` and `add_columns` do not work with `columns`, `jsonpaths` or `json_root`; \
          rename fields in a `map` step"
     )]
     DdlWithMapping,
     #[error(
-        "`exact`, `renamed`, `time_unit`, `date_order` and `decimal_mark` work only if the sink \
-         parses each value, but with your `columns` or `load_headers`, Doris parses the values; \
+        "`renamed`, `time_unit`, `date_order` and `decimal_mark` work only if the sink \
+         parses each value, but with your `load_headers`, Doris parses the values; \
          remove these options, or transform the records in a `map` step"
     )]
     ValuesWithMapping,
-    #[error(
-        "option `time_zone`: write `cluster`, `UTC`, an offset such as +08:00, or a name such as \
-         Europe/Berlin"
-    )]
-    Zone,
+    #[error("option `load_headers`: {0}")]
+    Zone(String),
     #[error("option `load_headers`: remove `timezone`, because the option `time_zone` replaces it")]
     TwoZones,
     #[error(

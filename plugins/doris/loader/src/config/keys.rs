@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use weir_sdk::table::changes::Deleted;
-use weir_sdk::table::{DateOrder, DecimalMark, TimeUnit};
+use weir_sdk::table::zone::ZoneOption;
+use weir_sdk::table::{DateOrder, DecimalMark, TimeUnit, Unknown};
 
 /// The largest `load_timeout` in seconds. This is the default maximum of the front ends (FE
 /// `Config.java`, `max_stream_load_timeout_second`).
@@ -23,11 +24,14 @@ const URL_START: &str = "^https?://";
 // The numbers are the defaults of Doris's `label_num_threshold` and
 // `streaming_label_keep_max_second`.
 #[schemars(extend("x-weir-checks-replay" = true))]
+#[schemars(extend("x-weir-removed" = {
+    "exact": "remove it, because the sink checks every value; list the columns that may lose digits in `round`",
+}))]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "http": ["/fe", "/be", "/addresses"] }))]
 #[schemars(extend("x-weir-url" = {
     "config": {
         "fe": ["SERVER"], "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "TABLE",
-        "create": true, "create_database": true, "exact": true, "time_zone": "cluster",
+        "create": true, "create_database": true, "time_zone": "server",
     },
     "ports": [8030, 8050], "upsert": { "key": "KEY" }, "other_headers": { "add_columns": true },
     "servers": {
@@ -37,7 +41,7 @@ const URL_START: &str = "^https?://";
 }))]
 #[schemars(extend("x-weir-first-config" = {
     "fe": ["http://localhost:8030"], "be": ["http://localhost:8040"], "database": "shop", "table": "NAME", "user": "root",
-    "create": true, "table_properties": { "replication_num": "1" }, "exact": true, "time_zone": "cluster",
+    "create": true, "table_properties": { "replication_num": "1" }, "time_zone": "server",
 }))]
 #[schemars(extend("x-weir-shared-labels" = {
     "scope": "^doris://([^.]*)[.].*@(.*)$",
@@ -118,10 +122,11 @@ pub struct Keys {
     #[serde(default)]
     #[schemars(extend("examples" = [{ "customer": "buyer" }]))]
     pub(super) renamed: BTreeMap<String, String>,
-    /// Reject a value that its column would change, even if the field has no type. The sink then
-    /// parses every value.
+    /// Accept loads whose fields and values the sink cannot check, because it cannot read the
+    /// table's definition, or because Doris parses the records itself. Doris may then change or
+    /// drop values without an error.
     #[serde(default)]
-    pub(super) exact: bool,
+    pub(super) unchecked: bool,
     /// Columns whose numbers may be rounded, and whose times may be truncated.
     #[serde(default)]
     pub(super) round: Vec<String>,
@@ -133,9 +138,8 @@ pub struct Keys {
     /// The decimal separator of numbers in CSV fields and JSON strings. comma: 1.234,5. point:
     /// 1,234.5.
     pub(super) decimal_mark: Option<DecimalMark>,
-    /// The time zone of DATETIME columns: `cluster`, `UTC`, an offset, or a name such as
-    /// Europe/Berlin.
-    pub(super) time_zone: Option<String>,
+    #[serde(default)]
+    pub(super) time_zone: ZoneOption,
     /// Whether Doris reads a quote behind a backslash inside an ARRAY, a MAP or a STRUCT, as it does
     /// since apache/doris#61995. Otherwise the sink rejects a nested text with both kinds of quotes.
     #[serde(default)]
@@ -150,18 +154,16 @@ pub struct Keys {
     /// authentication.
     #[serde(default)]
     pub(super) load_headers: BTreeMap<String, String>,
-    /// What to do with a JSON field that has no column: `warn` logs its name, `reject` rejects the
-    /// record, and `ignore` drops the value silently. An unknown CSV column stops the pipeline,
-    /// except with `ignore`. With `warn`, a field that differs from a column only in case also
-    /// stops the pipeline. With `deleted`, the default is `reject`.
-    #[schemars(extend("default" = "warn"))]
-    pub(super) unknown_fields: Option<UnknownFields>,
-    /// Doris's strict mode. A value that cannot be converted to its column's type, or is too long,
-    /// fails the transaction instead of becoming NULL or being truncated.
+    /// What to do with a record that has a field without a column: `reject` the record, or `ignore`
+    /// the field. With `reject`, an unknown CSV column stops the pipeline.
+    #[serde(default)]
+    pub(super) unknown_fields: Unknown,
+    /// Doris's strict mode, for the values that the sink cannot check. A value that cannot be
+    /// converted to its column's type fails the transaction instead of becoming NULL.
     #[serde(default = "yes")]
     pub(super) strict: bool,
-    /// The fraction of a transaction's rows that Doris may drop because they do not fit the table.
-    /// Dropped rows are lost, and only the log shows their number.
+    /// The fraction of a transaction's rows that Doris may drop after they have passed the sink's
+    /// checks, for example because no partition fits. Dropped rows are lost, and only the log shows their number.
     #[serde(default)]
     #[schemars(range(min = 0, max = 1), extend("default" = 0))]
     pub(super) max_filter_ratio: f64,
@@ -215,16 +217,6 @@ pub struct Keys {
     #[serde(default = "default_labels_kept")]
     #[schemars(range(min = 1))]
     pub(super) labels_kept: u32,
-}
-
-/// What to do with a field that has no column in the table.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum UnknownFields {
-    #[default]
-    Warn,
-    Reject,
-    Ignore,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]

@@ -15,16 +15,6 @@ use crate::encode::swar::{equal, every};
 /// The CSV value that Doris reads as NULL.
 const NULL: &[u8] = b"\\N";
 
-/// What all CSV rows of a load have in common, as derived from the header and the table.
-#[derive(Debug, Default)]
-pub(crate) struct CsvLayout {
-    /// The number of trailing fields without a name in the header. Spreadsheets often leave such
-    /// empty columns.
-    pub(crate) unnamed: usize,
-    /// For each field, whether an empty value means NULL. This holds for columns that are not text.
-    pub(crate) empty_is_null: Vec<bool>,
-}
-
 /// The byte between two values: ASCII's unit separator. It is a single byte, because Doris searches
 /// for longer separators more slowly.
 const VALUE_END: u8 = 0x1f;
@@ -48,15 +38,16 @@ const LINE_FEED: &str =
     "the record has a line feed outside quotes, so Doris would read it as more than one row";
 
 /// Appends a CSV record to `out` as a row for Doris. On failure, appends nothing and returns the
-/// reason for rejecting the record.
+/// reason for rejecting the record. `unnamed` is the number of trailing fields without a name in
+/// the header. Spreadsheets often leave such empty columns.
 pub(crate) fn push_row(
     out: &mut Vec<u8>,
     record: &[u8],
-    fields: &CsvLayout,
+    unnamed: usize,
 ) -> Result<(), &'static str> {
     let start = out.len();
     let pushed = match push_values(out, csv::without_line_end(record))
-        .and_then(|()| fit(out, start, fields))
+        .and_then(|()| drop_unnamed(out, start, unnamed))
     {
         Ok(()) if out.len() == start => Err(NOTHING),
         pushed => pushed,
@@ -68,10 +59,9 @@ pub(crate) fn push_row(
     pushed
 }
 
-/// Adapts the row that begins at `start` in `out` to the table: removes trailing unnamed fields,
-/// and turns empty values into NULL where the column is not text.
-fn fit(out: &mut Vec<u8>, start: usize, fields: &CsvLayout) -> Result<(), &'static str> {
-    for _ in 0..fields.unnamed {
+/// Removes the trailing unnamed fields from the row that begins at `start` in `out`.
+fn drop_unnamed(out: &mut Vec<u8>, start: usize, unnamed: usize) -> Result<(), &'static str> {
+    for _ in 0..unnamed {
         // With `null: ""`, the source has turned the empty value into NULL.
         let row = out.get(start..).unwrap_or_default();
         let before = row
@@ -81,52 +71,7 @@ fn fit(out: &mut Vec<u8>, start: usize, fields: &CsvLayout) -> Result<(), &'stat
             .ok_or(UNNAMED)?;
         out.truncate(start + before.len());
     }
-    let row = out.get(start..).unwrap_or_default();
-    if !fields.empty_is_null.contains(&true) || !has_empty_value(row) {
-        return Ok(());
-    }
-    let mut fitting = Vec::with_capacity(row.len() + 2 * fields.empty_is_null.len());
-    let known = fields
-        .empty_is_null
-        .iter()
-        .copied()
-        .chain(std::iter::repeat(false));
-    for (at, (value, empty_is_null)) in row.split(|byte| *byte == VALUE_END).zip(known).enumerate()
-    {
-        if at > 0 {
-            fitting.push(VALUE_END);
-        }
-        fitting.extend_from_slice(if value.is_empty() && empty_is_null {
-            NULL
-        } else {
-            value
-        });
-    }
-    out.truncate(start);
-    out.append(&mut fitting);
     Ok(())
-}
-
-/// Whether a re-encoded row has an empty value. This runs for every row, so it checks eight bytes
-/// at a time.
-fn has_empty_value(row: &[u8]) -> bool {
-    let (words, rest) = row.as_chunks();
-    let mut after_end = true;
-    for bytes in words {
-        let ends = equal(u64::from_le_bytes(*bytes), VALUE_END);
-        if ends & (ends << 8 | u64::from(after_end) << 7) != 0 {
-            return true;
-        }
-        after_end = ends >> 63 != 0;
-    }
-    for byte in rest {
-        let is_end = *byte == VALUE_END;
-        if is_end && after_end {
-            return true;
-        }
-        after_end = is_end;
-    }
-    after_end
 }
 
 /// Appends the values of a CSV row without their quotes, separated by [`VALUE_END`].
@@ -187,12 +132,12 @@ mod tests {
 
     /// Parses a row as Doris does, by splitting only at the separators.
     fn values(record: &str) -> Result<Vec<String>, &'static str> {
-        fitted(record, &CsvLayout::default())
+        fitted(record, 0)
     }
 
-    fn fitted(record: &str, fields: &CsvLayout) -> Result<Vec<String>, &'static str> {
+    fn fitted(record: &str, unnamed: usize) -> Result<Vec<String>, &'static str> {
         let mut out = b"before".to_vec();
-        let pushed = push_row(&mut out, record.as_bytes(), fields);
+        let pushed = push_row(&mut out, record.as_bytes(), unnamed);
         let row = String::from_utf8(out).unwrap();
         let row = row.strip_prefix("before").unwrap();
         pushed.inspect_err(|_| assert_eq!(row, "", "a part of the row is left"))?;
@@ -232,42 +177,12 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_value_is_null_where_the_column_holds_no_text() {
-        let fields = CsvLayout {
-            unnamed: 0,
-            empty_is_null: vec![true, false, true],
-        };
-        for (record, expected) in [
-            ("1,a,2", ["1", "a", "2"]),
-            ("1,a,", ["1", "a", r"\N"]),
-            (",,2", [r"\N", "", "2"]),
-            (",a,2", [r"\N", "a", "2"]),
-            ("12345678,,", ["12345678", "", r"\N"]),
-            ("1234567,,12345678", ["1234567", "", "12345678"]),
-            (r#"1,"",2"#, ["1", "", "2"]),
-        ] {
-            assert_eq!(fitted(record, &fields).unwrap(), expected, "{record:?}");
-        }
-        for length in 0..20 {
-            let text = "x".repeat(length + 1);
-            assert_eq!(
-                fitted(&format!("{text},{text},"), &fields).unwrap(),
-                [&text, &text, r"\N"]
-            );
-        }
-    }
-
-    #[test]
     fn columns_without_a_name_are_left_out_where_they_are_empty() {
-        let fields = CsvLayout {
-            unnamed: 2,
-            empty_is_null: vec![false, true],
-        };
-        assert_eq!(fitted("a,1,,", &fields).unwrap(), ["a", "1"]);
-        assert_eq!(fitted("a,,,", &fields).unwrap(), ["a", r"\N"]);
-        assert_eq!(fitted(r"a,\N,\N,\N", &fields).unwrap(), ["a", r"\N"]);
+        assert_eq!(fitted("a,1,,", 2).unwrap(), ["a", "1"]);
+        assert_eq!(fitted("a,,,", 2).unwrap(), ["a", ""]);
+        assert_eq!(fitted(r"a,\N,\N,\N", 2).unwrap(), ["a", r"\N"]);
         for record in ["a,1,x,", "a,1,,x", r"a,1,,x\N", "a"] {
-            assert_eq!(fitted(record, &fields).unwrap_err(), UNNAMED, "{record:?}");
+            assert_eq!(fitted(record, 2).unwrap_err(), UNNAMED, "{record:?}");
         }
     }
 

@@ -8,18 +8,20 @@ use std::collections::BTreeSet;
 
 use weir_sdk::formats::time::TimeZone;
 use weir_sdk::formats::{Value, json, short};
-use weir_sdk::schema::{Clock, Schema, Type};
+use weir_sdk::schema::Schema;
 use weir_sdk::table::changes::Part;
+use weir_sdk::table::faults::RecordFaults;
 use weir_sdk::table::model::{OrdinaryRecords, OrdinaryValues};
+use weir_sdk::table::zone::{self, TableZone};
 use weir_sdk::{Batch, Error, Rejection, context};
 
 use crate::config::checked::DorisConfig;
 use crate::encode::record_reader::{ColumnSlot, ParsedRecord, RecordReader};
-use crate::encode::rows::{EncodedRows, NO_VALUE};
+use crate::encode::rows::{EncodedRows, NO_VALUE, push_line};
 use crate::encode::scalar::{Strictness, ValueWriter};
 use crate::encode::time::TimeWriter;
-use crate::encode::zone;
-use crate::table::definition::{DELETE_SIGN, DorisColumn, DorisTable};
+use crate::encode::zone::LoadZone;
+use crate::table::definition::{DELETE_SIGN, DorisTable};
 
 /// Converts JSON or CSV records into JSON lines for one definition of the table.
 pub(crate) struct JsonRowEncoder {
@@ -31,25 +33,30 @@ pub(crate) struct JsonRowEncoder {
     zone: Option<TimeZone>,
     /// The load's time zone of any kind, if the sink knows it.
     load_zone: Option<TimeZone>,
+    table_zone: TableZone,
+    /// See [`weir_sdk::schema::table::has_first_rules`].
+    has_first_rules: bool,
+    /// Whether the sink knows which columns have a default, and a load inserts whole rows.
+    knows_required_columns: bool,
 }
 
 impl JsonRowEncoder {
     pub(crate) fn new(
         table: &DorisTable,
         config: &DorisConfig,
-        zone: Option<&str>,
-        cluster_zone: Option<&str>,
+        zone: &LoadZone,
+        has_first_rules: bool,
     ) -> Result<Self, Error> {
-        let reader = RecordReader::new(table, config)?;
-        let load_zone = zone.or(cluster_zone.filter(|_| !zone::is_uncertain(cluster_zone)));
-        let zone = zone
-            .filter(|name| name.contains('/'))
-            .and_then(|name| name.parse().ok());
+        let header = zone.header.as_deref();
+        let named = header.filter(|name| name.contains('/'));
         Ok(Self {
-            reader,
+            reader: RecordReader::new(table, config)?,
             schema: None,
-            zone,
-            load_zone: load_zone.and_then(|name| name.parse().ok()),
+            zone: named.and_then(|name| name.parse().ok()),
+            load_zone: header.and_then(|name| name.parse().ok()),
+            table_zone: zone.of_table.clone(),
+            has_first_rules,
+            knows_required_columns: table.storage.is_some() && !config.updates_flexible_columns(),
         })
     }
 
@@ -89,22 +96,15 @@ impl JsonRowEncoder {
                 .ok_or_else(|| NO_VALUE.to_owned())
                 .and_then(|record| self.reader.read(record));
             let Err(reason) =
-                read.and_then(|record| self.push_line(&record, &value_writers, &mut bytes))
+                read.and_then(|record| self.push_record(&record, &value_writers, &mut bytes))
             else {
                 self.learn(record.unwrap_or_default(), &value_writers, &mut ordinary);
                 continue;
             };
             bytes.truncate(start);
-            // With `max_filter_ratio`, an invalid JSON record is sent unchanged, and Doris drops
-            // it.
-            let line = record.filter(|line| {
-                self.reader.config.lets_doris_filter()
-                    && self.reader.cells.is_none()
-                    && !line.is_empty()
-            });
-            match line.map(|line| json::write_line(line, &mut bytes)) {
-                Some(Ok(())) => bytes.push(b'\n'),
-                Some(Err(_)) | None => rejections.push(Rejection { index, reason }),
+            match record.filter(|line| self.lets_doris_filter() && !line.is_empty()) {
+                Some(line) => push_line(&mut bytes, line, true),
+                None => rejections.push(Rejection { index, reason }),
             }
         }
         Ok(EncodedRows {
@@ -143,35 +143,14 @@ impl JsonRowEncoder {
         });
     }
 
-    /// Parses one record, and returns each column with its value. If `warns` is true, also logs a
-    /// warning for each value that Doris would round or cut.
-    pub(crate) fn sample<'a>(
-        &self,
-        record: &'a [u8],
-        warns: bool,
-    ) -> Vec<(&DorisColumn, Value<'a>)> {
-        let values = self
-            .reader
-            .read(record)
-            .map(|record| record.values)
-            .unwrap_or_default();
-        if warns {
-            for (slot, value) in self.reader.slots.iter().zip(&values) {
-                let value_writer = ValueWriter {
-                    strictness: Strictness::None,
-                    ..self.value_writer(slot)
-                };
-                value_writer
-                    .write(&slot.field, &slot.column.kind, value, &mut Vec::new())
-                    .ok();
-            }
-        }
-        self.reader
-            .slots
-            .iter()
-            .map(|slot| &slot.column)
-            .zip(values)
-            .collect()
+    /// Whether an invalid record is sent unchanged, so that Doris drops it under
+    /// `max_filter_ratio`. The first rules did that.
+    fn lets_doris_filter(&self) -> bool {
+        let config = &self.reader.config;
+        self.has_first_rules
+            && config.max_filter_ratio > 0.0
+            && !config.takes_changes()
+            && !config.has_rules_for_values()
     }
 
     /// Copies the field types of the record schema into the slots, if the schema has changed.
@@ -203,11 +182,11 @@ impl JsonRowEncoder {
     /// The rules for checking and writing the values of one slot's column.
     fn value_writer(&self, slot: &ColumnSlot) -> ValueWriter<'_> {
         let config = &self.reader.config;
-        let strictness = if context::is_repair() || config.lets_doris_filter() {
+        let strictness = if !self.has_first_rules {
+            Strictness::All
+        } else if context::is_repair() || self.lets_doris_filter() {
             // A repair replays records that are already decided, so it must reject none.
             Strictness::None
-        } else if config.exact {
-            Strictness::All
         } else if !config.strict && slot.part == Part::Value {
             // `strict: false` applies only to plain values. An altered key or version would update
             // the wrong row.
@@ -219,12 +198,6 @@ impl JsonRowEncoder {
         } else {
             Strictness::Items
         };
-        let has = |clock| {
-            slot.kind.as_ref().is_some_and(|kind| {
-                kind.contains(&|kind| matches!(kind, Type::Time(own, _) if *own == clock))
-            })
-        };
-        let is_local = has(Clock::Local) && !has(Clock::Utc);
         ValueWriter {
             spelling: config.spelling,
             round: &config.round,
@@ -233,19 +206,21 @@ impl JsonRowEncoder {
             times: TimeWriter {
                 load_zone: self.load_zone.as_ref(),
                 zone: self.zone.as_ref(),
-                is_local,
+                table_zone: &self.table_zone,
+                is_local: slot.kind.as_ref().is_some_and(zone::is_local),
             },
         }
     }
 
     /// Appends a parsed record as one JSON line. An error is the reason for rejecting the record.
-    fn push_line(
+    fn push_record(
         &self,
         record: &ParsedRecord<'_>,
         value_writers: &[ValueWriter<'_>],
         out: &mut Vec<u8>,
     ) -> Result<(), String> {
         let flag = |is_set: bool| if is_set { "1" } else { "0" };
+        let mut faults = RecordFaults::default();
         out.push(b'{');
         for ((slot, value_writer), value) in self
             .reader
@@ -271,7 +246,8 @@ impl JsonRowEncoder {
                 // column's default.
                 (_, Value::Missing) if slot.is_newer_than_records => {}
                 (part, Value::Missing) | (part @ (Part::Key | Part::Version), Value::Null) => {
-                    part.allow_none(field)?
+                    part.allow_none(field)?;
+                    self.allow_missing(slot)?;
                 }
                 (_, Value::Null) if is_nullable == Some(false) => {
                     return Err(format!(
@@ -281,10 +257,11 @@ impl JsonRowEncoder {
                 }
                 _ => {
                     json::write_name(field, out);
-                    value_writer.write(field, &column.kind, value, out)?;
+                    faults.note(field, value_writer.write(field, &column.kind, value, out));
                 }
             }
         }
+        faults.finish()?;
         if self.reader.config.deleted.is_some() {
             push_member(
                 DELETE_SIGN,
@@ -304,6 +281,26 @@ impl JsonRowEncoder {
         }
         out.extend_from_slice(b"}\n");
         Ok(())
+    }
+
+    /// Fails if Doris could not give a column its default for a record that lacks the field.
+    fn allow_missing(&self, ColumnSlot { field, column, .. }: &ColumnSlot) -> Result<(), String> {
+        let is_required = column.is_nullable == Some(false) && !column.has_default();
+        if self.has_first_rules {
+            Ok(())
+        } else if self.reader.config.updates_fixed_columns() {
+            Err(format!(
+                "the field {field:?} is missing, and the partial update would erase its column; \
+                 for records with varying fields, use `unique_key_update_mode: \
+                 UPDATE_FLEXIBLE_COLUMNS`"
+            ))
+        } else if is_required && self.knows_required_columns {
+            Err(format!(
+                "the field {field:?} is missing, and its column is NOT NULL without a default"
+            ))
+        } else {
+            Ok(())
+        }
     }
 }
 

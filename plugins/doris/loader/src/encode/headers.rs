@@ -10,8 +10,8 @@ use weir_sdk::{Error, Format};
 use crate::config::checked::DorisConfig;
 use crate::config::column_list::field_names;
 use crate::config::headers::check_value;
-use crate::encode::csv::{self, CsvLayout};
-use crate::table::definition::{DELETE_SIGN, DorisColumn, DorisTable};
+use crate::encode::csv;
+use crate::table::definition::DELETE_SIGN;
 
 /// The encoding of a record in the body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -158,42 +158,9 @@ pub(crate) fn named(columns: &[String]) -> &[String] {
     columns.get(..end).unwrap_or(columns)
 }
 
-/// Derives the CSV field layout from the sink's `columns` if that is a list of names, else from the
-/// header, else from the table's column order.
-pub(crate) fn fields(header: &[String], config: &DorisConfig, table: &DorisTable) -> CsvLayout {
-    let mapped = config.columns.as_deref().map(|columns| {
-        columns
-            .split(',')
-            .map(|name| name.trim().trim_matches('`'))
-            .collect::<Vec<_>>()
-    });
-    let names = match &mapped {
-        Some(names) if names.iter().any(|name| name.contains(['=', '(', ')'])) => {
-            return CsvLayout::default();
-        }
-        Some(names) => names.clone(),
-        None => named(header).iter().map(String::as_str).collect(),
-    };
-    let unnamed = if mapped.is_some() {
-        0
-    } else {
-        header.len() - named(header).len()
-    };
-    let by_name = |name: &&str| table.column(name).is_some_and(DorisColumn::is_non_text);
-    let empty_is_null = if names.is_empty() {
-        table.columns.iter().map(DorisColumn::is_non_text).collect()
-    } else {
-        names.iter().map(by_name).collect()
-    };
-    CsvLayout {
-        unnamed,
-        empty_is_null,
-    }
-}
-
 /// The value of the header `columns`: the key `columns` if it is set, or else the quoted names of
 /// the CSV header `given`.
-fn columns(
+pub(crate) fn columns(
     config: &DorisConfig,
     format: BodyFormat,
     given: &[String],

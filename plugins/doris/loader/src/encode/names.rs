@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::formats::names::Matcher;
+use weir_sdk::table::Unknown;
 
 use crate::config::checked::DorisConfig;
 use crate::config::column_list::field_names;
-use crate::config::keys::UnknownFields;
 use crate::encode::headers::BodyFormat;
 use crate::table::definition::{DELETE_SIGN, DorisTable, HIDDEN_COLUMNS, KeyModel};
 
@@ -22,7 +22,7 @@ impl DorisTable {
         } else {
             config.maps_json()
         };
-        if is_mapped || self.columns.is_empty() || config.unknown_fields == UnknownFields::Ignore {
+        if is_mapped || self.columns.is_empty() || config.unknown_fields == Unknown::Ignore {
             return BTreeSet::new();
         }
         let listed = field_names(config.columns.as_deref().unwrap_or_default());
@@ -71,7 +71,7 @@ impl DorisTable {
             .collect()
     }
 
-    /// Compares a CSV header or the keys of some JSON records with the columns. CSV names become
+    /// Compares a CSV header or the keys of the first JSON records with the columns. CSV names become
     /// SQL, so their case does not matter.
     pub(crate) fn check_names(
         &self,
@@ -91,7 +91,6 @@ impl DorisTable {
                 one == other
             }
         };
-        let is_filled = |column: &str| given.iter().any(|name| is_same(column, name));
         let unknown: Vec<String> = given
             .iter()
             .filter(|name| !known.iter().any(|column| is_same(column, name)))
@@ -100,61 +99,15 @@ impl DorisTable {
         if format.is_csv() && !unknown.is_empty() {
             return Err(self.unknown_csv_columns(&unknown, given.len(), table));
         }
-        let other_case = |key: &String| {
-            let column = known
-                .iter()
-                .find(|column| column.eq_ignore_ascii_case(key) && !is_filled(column))?;
-            Some((key.clone(), column.clone()))
-        };
-        self.report_keys(&unknown, unknown.iter().find_map(other_case), config)?;
-        for column in self.columns.iter().filter(|column| {
-            column.is_nullable == Some(false)
-                && !column.has_default()
-                && config.columns.is_none()
-                && !is_filled(&column.name)
-        }) {
-            let name = &column.name;
-            weir_sdk::info!(
-                "the input has no field for the column {name} of the table {table}, which is NOT \
-                 NULL: loads fail unless the column has a default"
-            );
-        }
-        Ok(())
-    }
-
-    /// Warns about unknown JSON keys. Fails for a key that differs from a column only in case,
-    /// unless its record is rejected.
-    pub(crate) fn report_keys(
-        &self,
-        unknown: &[String],
-        other_case: Option<(String, String)>,
-        config: &DorisConfig,
-    ) -> Result<(), Error> {
-        let table = &config.table;
-        let rejects = config.unknown_fields == UnknownFields::Reject;
-        if !rejects && let Some((key, column)) = other_case {
-            return Err(refused(format!(
-                "the field `{key}` differs from the column `{column}` of the table {table} in \
-                 upper or lower case, and Doris would drop its values: rename one of them, or map \
-                 it with `load_headers: {{ jsonpaths }}` and `columns`"
-            )));
-        }
-        let effect = if rejects {
-            "the sink rejects the records with"
-        } else {
-            "Doris drops the values of"
-        };
-        match (unknown.join(", "), &config.columns) {
-            _ if unknown.is_empty() => {}
-            (names, Some(_)) => {
-                weir_sdk::warn!("`columns` does not list {names}, and {effect} these fields")
-            }
-            (names, None) => weir_sdk::warn!(
-                "the table {table} has no column {names}, and {effect} these fields; the table's \
-                 columns are {}",
+        let listing = match (unknown.join(", "), &config.columns) {
+            _ if unknown.is_empty() => return Ok(()),
+            (names, Some(_)) => format!("`columns` does not list {names}"),
+            (names, None) => format!(
+                "the table {table} has no column {names}; its columns are {}",
                 self.names()
             ),
-        }
+        };
+        weir_sdk::warn!("some of the first records would be rejected: {listing}");
         Ok(())
     }
 

@@ -6,11 +6,10 @@ use std::collections::BTreeSet;
 use serde::de::IgnoredAny;
 use weir_sdk::formats::json;
 
-use crate::config::keys::UnknownFields;
 use crate::encode::flat;
 use crate::encode::skip::skip_lines;
 
-/// The most unknown keys that a writer remembers and reports. In some inputs, each record has a new
+/// The most unknown keys that a writer remembers. In some inputs, each record has a new
 /// key.
 const MAX_UNKNOWN_KEYS: usize = 100;
 /// The smallest batch for the `flat` fast path. For a smaller one, analysing the first line costs
@@ -25,24 +24,19 @@ pub(crate) const TRAILING_TEXT: &str = "the record has text after its first JSON
 pub(crate) struct JsonLineChecker {
     /// The JSON keys that Doris reads. The set is empty if keys are not checked.
     known: BTreeSet<String>,
-    unknown_fields: UnknownFields,
     /// The keys and punctuation of the last line that passed the check. Lines that match it are
     /// skipped.
     layout: json::Layout,
     /// The unknown keys seen so far, up to [`MAX_UNKNOWN_KEYS`].
     unknown: BTreeSet<String>,
-    /// The unknown keys that have not been reported yet. The caller empties the list.
+    /// The unknown keys for which the table has not been read again yet. The caller empties the list.
     pub(crate) new_unknown_keys: Vec<String>,
-    /// A JSON key that differs from a column only in case, and that column. The caller takes the
-    /// pair out to report it.
-    pub(crate) other_case: Option<(String, String)>,
 }
 
 impl JsonLineChecker {
-    pub(crate) fn new(known: BTreeSet<String>, unknown_fields: UnknownFields) -> Self {
+    pub(crate) fn new(known: BTreeSet<String>) -> Self {
         Self {
             known,
-            unknown_fields,
             ..Self::default()
         }
     }
@@ -96,18 +90,15 @@ impl JsonLineChecker {
             if self.unknown.len() < MAX_UNKNOWN_KEYS && self.unknown.insert(key.to_string()) {
                 self.new_unknown_keys.push(key.to_string());
             }
-            let is_filled = |column: &str| members.iter().any(|(key, _)| key == column);
-            if let Some(column) = self
-                .known
-                .iter()
-                .find(|column| column.eq_ignore_ascii_case(key) && !is_filled(column))
-            {
-                self.other_case = Some((key.to_string(), column.clone()));
-            }
         }
-        if let (Some(key), UnknownFields::Reject) = (first_unknown, self.unknown_fields) {
+        if let Some(key) = first_unknown {
+            let mut columns = self.known.iter();
+            let remedy = match columns.find(|column| column.eq_ignore_ascii_case(key)) {
+                Some(column) => format!("set `renamed: {{ {key}: {column} }}`"),
+                None => "add the column".to_owned(),
+            };
             return Err(format!(
-                "the table has no column for the field `{key}`; add the column, or set \
+                "the table has no column for the field `{key}`; {remedy}, or set \
                  `unknown_fields: ignore`"
             ));
         }

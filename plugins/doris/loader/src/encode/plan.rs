@@ -1,63 +1,92 @@
 //! Decides how records are sent to one definition of the table, and with which headers.
 //!
-//! There are two paths. On the *pass-through path*, a record keeps its format, and the sink reads
-//! only its field names. On the *encoding path*, the `encoder` parses each value, and writes JSON.
-//! A load has one format, so CSV rows take the same path for a whole load.
+//! On the *encoding path*, the `encoder` checks each value, and writes JSON. Only the loads that the
+//! option `unchecked` accepts take the *pass-through path*, on which a record keeps its format.
+
+use std::collections::BTreeSet;
 
 use weir_sdk::error::refused;
-use weir_sdk::formats::Value;
-use weir_sdk::formats::time::Parts;
 use weir_sdk::schema::{self, Schema};
+use weir_sdk::table::Unknown;
+use weir_sdk::table::model::Scalar;
 use weir_sdk::{Batch, Error};
 
-use crate::client::messages::warn_once;
 use crate::config::checked::DorisConfig;
 use crate::config::column_list::field_names;
 use crate::config::error::DorisConfigError;
-use crate::encode::csv::CsvLayout;
 use crate::encode::encoder::JsonRowEncoder;
-use crate::encode::headers::{BodyFormat, fields, load_headers, named};
+use crate::encode::headers::{BodyFormat, columns, load_headers, named};
 use crate::encode::objects::JsonLineChecker;
 use crate::encode::rows::{EncodedRows, ends_of, rows};
-use crate::encode::zone;
+use crate::encode::zone::LoadZone;
 use crate::table::catalogue::TableCatalogue;
-use crate::table::definition::{DorisTable, is_hidden};
+use crate::table::definition::{DorisColumn, DorisTable, is_hidden};
+use crate::table::kind::TypeShape;
 
 /// The headers and the encoding of loads, for one definition of the table. The writer makes a new
 /// plan when the table changes.
 pub(crate) struct LoadPlan {
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) line_checker: JsonLineChecker,
+    /// See [`schema::table::has_first_rules`].
+    pub(crate) has_first_rules: bool,
     format: BodyFormat,
     /// The encoder for the encoding path. It is `None` if only Doris knows which field fills which
     /// column.
     encoder: Option<JsonRowEncoder>,
-    /// Whether all records go through the encoder. Otherwise only JSON records with a schema do.
-    encodes_all: bool,
     /// The CSV header that was last checked against the table.
     header: Option<Vec<String>>,
-    fields: CsvLayout,
-    /// Whether the load's time zone depends on the version of Doris, because no header sets it.
-    has_uncertain_zone: bool,
+    /// The number of trailing CSV fields without a name.
+    unnamed: usize,
 }
 
-/// Whether the encoder can be used: the sink can tell which column each field fills, and the
-/// configuration allows sending the records as JSON.
-fn can_encode(format: BodyFormat, config: &DorisConfig) -> bool {
-    match &config.columns {
-        _ if config.takes_changes() => true,
-        columns if format.is_csv() => columns.is_none() && !config.keeps_csv(),
-        columns => !config.maps_json() && !columns.as_ref().is_some_and(|list| list.contains('=')),
-    }
+/// Whether the configuration lets the sink tell which column each field fills.
+pub(crate) fn can_encode(format: BodyFormat, config: &DorisConfig) -> bool {
+    format != BodyFormat::CsvAsGiven && !config.maps_json()
 }
 
-/// Whether the configuration sends all records through the encoder, whatever the table's columns
-/// are.
-pub(crate) fn always_encodes(format: BodyFormat, config: &DorisConfig) -> bool {
-    let has_typed_cells =
-        format.is_csv() && !config.lets_doris_filter() && !schema::table::declared().is_empty();
-    can_encode(format, config)
-        && (config.takes_changes() || config.has_rules_for_values() || has_typed_cells)
+/// Whether the header `columns` must list the names of a CSV header, although the rows are sent as
+/// JSON. All files must then have that header.
+pub(crate) fn lists_csv_names(header: &[String], config: &DorisConfig) -> bool {
+    !config.takes_changes() && (config.uses_csv_names() || header.iter().any(|it| is_hidden(it)))
+}
+
+/// Fails if the sink cannot check all fields and values, unless the user has accepted that.
+pub(crate) fn refuse_unchecked(
+    format: BodyFormat,
+    catalogue: &TableCatalogue,
+    config: &DorisConfig,
+) -> Result<(), Error> {
+    let TableCatalogue { table, .. } = catalogue;
+    // `_schema` reports neither the precision of a time nor the types inside a nested column.
+    let lacks_details = |column: &DorisColumn| match column.kind.shape {
+        TypeShape::Single(scalar) => matches!(scalar, Scalar::Time(_, 1..)),
+        _ => true,
+    };
+    let is_unknown = table.columns.is_empty()
+        || (table.storage.is_none()
+            && table.columns.iter().any(lacks_details)
+            && schema::table::declared().is_empty());
+    let cause = if config.unchecked || schema::table::has_first_rules() {
+        return Ok(());
+    } else if !can_encode(format, config) {
+        "Doris parses the records itself if `load_headers` has `jsonpaths`, `json_root`, \
+         `column_separator`, `enclose` or `escape`. Use a `map` step or the source's CSV options \
+         instead"
+            .to_owned()
+    } else if is_unknown && let Some(error) = &catalogue.statement_error {
+        format!(
+            "`SHOW CREATE TABLE {}` fails: {:.400}. Let the user run that statement, or declare \
+             the table's columns in the pipeline's `types`",
+            config.table, error.message
+        )
+    } else {
+        return Ok(());
+    };
+    Err(refused(format!(
+        "the sink cannot check the fields and values, because {cause}. To accept that Doris may \
+         change or drop values without an error, set `unchecked: true`"
+    )))
 }
 
 /// Checks the configuration against the input's format and CSV header, without the table's schema.
@@ -79,53 +108,42 @@ impl LoadPlan {
         catalogue: &TableCatalogue,
         config: &DorisConfig,
     ) -> Result<Self, Error> {
-        let TableCatalogue {
-            table,
-            zone: cluster,
-            ..
-        } = catalogue;
-        let zone = zone::for_loads(config, table, cluster.as_deref())?;
-        let has_hidden = !config.takes_changes() && header.iter().any(|name| is_hidden(name));
-        let has_encoder = can_encode(format, config) && !table.columns.is_empty() && !has_hidden;
-        let encoder = has_encoder
-            .then(|| JsonRowEncoder::new(table, config, zone, cluster.as_deref()))
-            .transpose()?;
+        let table = &catalogue.table;
+        let has_first_rules = schema::table::has_first_rules();
+        let zone = LoadZone::new(config, catalogue.zone.as_deref(), has_first_rules);
         let names = table.respell(header, config);
-        let has_nested = table.columns.iter().any(|column| column.kind.is_nested())
-            && !(format.is_csv() && config.lets_doris_filter());
-        let encodes_all = has_encoder
-            && (always_encodes(format, config)
-                || has_nested
-                || names.iter().any(|name| name.contains('.')));
-        let mut headers = load_headers(
-            config,
-            if encodes_all {
-                BodyFormat::Json
-            } else {
-                format
-            },
-            &names,
-        )?;
+        let (mut headers, encoder) = if can_encode(format, config) && !table.columns.is_empty() {
+            let mut as_json = config.clone();
+            if lists_csv_names(header, config) {
+                as_json.columns = columns(config, format, &names)?;
+            }
+            let encoder = JsonRowEncoder::new(table, &as_json, &zone, has_first_rules)?;
+            (
+                load_headers(&as_json, BodyFormat::Json, &names)?,
+                Some(encoder),
+            )
+        } else {
+            (load_headers(config, format, &names)?, None)
+        };
         refuse_dots(&headers, table)?;
-        if let Some(zone) = zone
-            && !config.gives_header("timezone")
-        {
-            headers.push(("timezone".to_owned(), zone.to_owned()));
-        }
+        headers.extend(zone.header.map(|zone| ("timezone".to_owned(), zone)));
+        let known = match config.unknown_fields_by(has_first_rules) {
+            Unknown::Reject => table.known_names(format, config),
+            Unknown::Ignore => BTreeSet::new(),
+        };
         let mut plan = Self {
             headers,
-            line_checker: JsonLineChecker::new(
-                table.known_names(format, config),
-                config.unknown_fields,
-            ),
+            line_checker: JsonLineChecker::new(known),
+            has_first_rules,
             format,
             encoder,
-            encodes_all,
             header: None,
-            fields: fields(&names, config, table),
-            has_uncertain_zone: zone.is_none() && zone::is_uncertain(cluster.as_deref()),
+            unnamed: match config.columns {
+                Some(_) => 0,
+                None => header.len() - named(header).len(),
+            },
         };
-        if !encodes_all {
+        if plan.encoder.is_none() {
             plan.set_header(header, table, config)?;
         }
         Ok(plan)
@@ -141,7 +159,11 @@ impl LoadPlan {
         if !self.format.is_csv() || self.header.as_deref() == Some(header) {
             return Ok(());
         }
-        if self.header.is_some() && !self.encodes_all {
+        if let Some(first) = &self.header
+            && (self.encoder.is_none()
+                || lists_csv_names(first, config)
+                || lists_csv_names(header, config))
+        {
             return Err(refused(
                 "a CSV file has a different header from the first file, so Doris would load its \
                  values into the wrong columns; use the same header in all files",
@@ -171,62 +193,21 @@ impl LoadPlan {
         schema: Option<&Schema>,
         batch: Batch<'a>,
     ) -> Result<EncodedRows<'a>, Error> {
-        let is_json = !self.format.is_csv();
         let mut rows = match &mut self.encoder {
-            Some(encoder) if self.encodes_all || (is_json && schema.is_some()) => encoder.rows(
+            Some(encoder) => encoder.rows(
                 schema,
                 Batch {
                     ends: &ends_of(batch),
                     ..batch
                 },
             )?,
-            _ => rows(self.format, &self.fields, batch)?,
+            None => rows(self.format, self.unnamed, batch)?,
         };
-        if is_json {
+        if !self.format.is_csv() {
             rows.reject_lines(self.line_checker.check(&rows.bytes))?;
         }
         Ok(rows)
     }
-
-    /// Warns about values in the batch's first record that Doris would silently change.
-    pub(crate) fn sample(&self, schema: Option<&Schema>, batch: Batch<'_>) {
-        let Some(encoder) = &self.encoder else { return };
-        let end = batch
-            .ends
-            .first()
-            .map(|end| *end as usize)
-            .or_else(|| batch.bytes.iter().position(|byte| *byte == b'\n'));
-        let is_fast = !self.encodes_all && schema.is_none();
-        let first_record = batch
-            .bytes
-            .get(..end.unwrap_or_default())
-            .unwrap_or_default();
-        for (column, value) in encoder.sample(first_record, is_fast) {
-            let name = &column.name;
-            match value {
-                Value::Boolean(_) if is_fast && !column.is_non_text() && !name.is_empty() => {
-                    warn_once(format!(
-                        "Doris stores true and false as 1 and 0 in the text column {name}; set \
-                         `exact: true` to store the words instead"
-                    ));
-                }
-                Value::Text(text)
-                    if self.has_uncertain_zone && column.kind.is_datetime() && has_zone(&text) =>
-                {
-                    warn_once(format!(
-                        "the times for the column {name} have a time zone, and Doris converts \
-                         them to Asia/Shanghai or to the cluster's zone, depending on its \
-                         version. Choose the time zone, for example with `time_zone: cluster`"
-                    ))
-                }
-                _ => {}
-            }
-        }
-    }
-}
-
-fn has_zone(text: &str) -> bool {
-    Parts::parse(text.as_bytes()).is_some_and(|time| time.zone.is_some())
 }
 
 /// Refuses a column name with a dot in the header `columns`. Since April 2025, Doris matches no
@@ -247,7 +228,7 @@ fn refuse_dots(headers: &[(String, String)], table: &DorisTable) -> Result<(), E
     let remedy = if table.columns.is_empty() {
         "grant the user SELECT on the table"
     } else {
-        "remove `columns`, and the `load_headers` that select or parse fields"
+        "remove `columns`, and the `load_headers` that use the names of fields"
     };
     Err(refused(format!(
         "Doris would store NULL in the column {name}, because its name has a dot; rename the \

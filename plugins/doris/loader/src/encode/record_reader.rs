@@ -7,10 +7,11 @@ use weir_sdk::error::refused;
 use weir_sdk::formats::names::Matcher;
 use weir_sdk::formats::{Value, csv, json};
 use weir_sdk::schema::Type;
+use weir_sdk::schema::table::has_first_rules;
 use weir_sdk::table::changes::{Part, is_delete};
 
 use crate::config::checked::DorisConfig;
-use crate::config::column_list::field_names;
+use crate::config::column_list::{computed_names, field_names};
 use crate::encode::objects::{TRAILING_TEXT, has_trailing_text};
 use crate::table::changes::check_table;
 use crate::table::definition::{DELETE_SIGN, DorisColumn, DorisTable, is_hidden};
@@ -72,6 +73,7 @@ impl RecordReader {
             Vec::new()
         };
         let listed = field_names(config.columns.as_deref().unwrap_or_default());
+        let computed = computed_names(config.columns.as_deref().unwrap_or_default());
         let mut slots = Vec::new();
         for column in &table.columns {
             let is_this_column = |name: &String| name.eq_ignore_ascii_case(&column.name);
@@ -97,7 +99,12 @@ impl RecordReader {
                 Some(field) => slots.push(ColumnSlot {
                     field: field.to_owned(),
                     part,
-                    column: column.clone(),
+                    // Only the expression's result has to fit the column.
+                    column: if computed.iter().any(|name| name.eq_ignore_ascii_case(field)) {
+                        DorisColumn::default()
+                    } else {
+                        column.clone()
+                    },
                     kind: None,
                     is_newer_than_records: false,
                 }),
@@ -115,7 +122,7 @@ impl RecordReader {
         // that list may read them.
         for name in listed.iter().filter(|name| {
             table.column(name).is_none()
-                && !is_hidden(name)
+                && !(is_hidden(name) && config.takes_changes())
                 && config.deleted.as_deref() != Some(name)
         }) {
             slots.push(ColumnSlot {
@@ -213,10 +220,14 @@ impl RecordReader {
                 Some(value @ Value::Missing) => {
                     *value = json::value(written).ok_or("a string is not valid Unicode")?
                 }
-                Some(_) if self.config.takes_changes() || self.config.has_rules_for_values() => {
+                Some(_)
+                    if self.config.takes_changes()
+                        || self.config.has_rules_for_values()
+                        || !has_first_rules() =>
+                {
                     return Err(duplicate_field(&name));
                 }
-                // Of duplicate keys, keep the first value, as Doris does.
+                // Of duplicate keys, the first rules keep the first value, as Doris does.
                 Some(_) => {}
                 None if name == DELETE_SIGN && self.config.takes_changes() => {}
                 None => record.unknown.push((name, written)),
@@ -246,11 +257,11 @@ impl RecordReader {
                     if let Some((slot, own)) =
                         self.slots.get(index).zip(record.values.get_mut(index)) =>
                 {
-                    let value = if is_empty && slot.column.is_non_text() {
-                        Value::Null
-                    } else {
-                        value
-                    };
+                    let allows_null =
+                        slot.part == Part::Value && slot.column.is_nullable != Some(false);
+                    let is_null = (written.is_empty() && allows_null)
+                        || (is_empty && slot.column.is_non_text());
+                    let value = if is_null { Value::Null } else { value };
                     if std::mem::replace(own, value) != Value::Missing {
                         return Err(duplicate_field(&slot.field));
                     }

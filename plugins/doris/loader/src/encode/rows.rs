@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use weir_sdk::error::broken;
 use weir_sdk::{Batch, Error, Framing, Rejection};
 
-use crate::encode::csv::{self, CsvLayout};
+use crate::encode::csv;
 use crate::encode::headers::BodyFormat;
 use crate::encode::vector;
 
@@ -72,10 +72,10 @@ pub(crate) const NO_VALUE: &str = "the record's value is null, so it cannot beco
 const EMPTY: &str = "the record is empty, and Doris skips empty lines";
 
 /// Frames the records of a batch as rows of the given format. Borrows the batch's bytes if they
-/// need no change.
+/// need no change. `unnamed` is the number of trailing CSV fields that the header does not name.
 pub(crate) fn rows<'a>(
     format: BodyFormat,
-    fields: &CsvLayout,
+    unnamed: usize,
     batch: Batch<'a>,
 ) -> Result<EncodedRows<'a>, Error> {
     let Batch {
@@ -124,7 +124,7 @@ pub(crate) fn rows<'a>(
         } else if is_blank(record) {
             Err(EMPTY)
         } else if format == BodyFormat::Csv {
-            csv::push_row(&mut bytes, record, fields)
+            csv::push_row(&mut bytes, record, unnamed)
         } else {
             push_line(&mut bytes, record, replaces_line_feeds);
             Ok(())
@@ -146,7 +146,7 @@ pub(crate) fn rows<'a>(
 /// Appends one record and a line feed. With `replaces_line_feeds`, each line feed inside the record
 /// becomes a space, which is equivalent in valid JSON. In CSV, such a line feed is inside quotes,
 /// where Doris treats it as part of the value.
-fn push_line(bytes: &mut Vec<u8>, record: &[u8], replaces_line_feeds: bool) {
+pub(super) fn push_line(bytes: &mut Vec<u8>, record: &[u8], replaces_line_feeds: bool) {
     if replaces_line_feeds && weir_formats::short::find(record, b'\n').is_some() {
         let replace = |byte: &u8| if *byte == b'\n' { b' ' } else { *byte };
         bytes.extend(record.iter().map(replace));
@@ -230,10 +230,10 @@ mod tests {
 
     fn rows(
         format: BodyFormat,
-        fields: &CsvLayout,
+        unnamed: usize,
         batch: RecordBatch,
     ) -> Result<EncodedRows<'static>, Error> {
-        super::rows(format, fields, Batch::from(&*Box::leak(Box::new(batch))))
+        super::rows(format, unnamed, Batch::from(&*Box::leak(Box::new(batch))))
     }
 
     fn text<'a>(rows: &'a EncodedRows<'_>) -> &'a str {
@@ -244,7 +244,7 @@ mod tests {
     fn lines_are_passed_on_in_their_own_buffer() {
         let batch = batch(Framing::LineFeed, &["{}\n", "\n", "[1]\r\n"], false, &[]);
         let before = batch.values.bytes.as_ptr();
-        let rows = rows(BodyFormat::Json, &CsvLayout::default(), batch).unwrap();
+        let rows = rows(BodyFormat::Json, 0, batch).unwrap();
         assert_eq!((text(&rows), rows.count), ("{}\n\n[1]\r\n", 3));
         assert_eq!(rows.bytes.as_ptr(), before, "the buffer was copied");
     }
@@ -258,7 +258,7 @@ mod tests {
         ] {
             let rows = rows(
                 format,
-                &CsvLayout::default(),
+                0,
                 batch(Framing::LineFeed, &["a\n", "\n", "\r\n", "b\n"], true, &[]),
             )
             .unwrap();
@@ -277,7 +277,7 @@ mod tests {
     fn bare_records_become_lines() {
         let rows = rows(
             BodyFormat::Json,
-            &CsvLayout::default(),
+            0,
             batch(Framing::Bare, &["{\n \"a\": 1\n}", "", "2"], true, &[]),
         )
         .unwrap();
@@ -291,7 +291,7 @@ mod tests {
         );
         let rows = self::rows(
             BodyFormat::CsvAsGiven,
-            &CsvLayout::default(),
+            0,
             batch(Framing::Bare, &["1,\"two\nlines\"", "2,x"], true, &[]),
         )
         .unwrap();
@@ -305,7 +305,7 @@ mod tests {
                 ["1,\"two\nlines\"", "2,a\x1fb", "3,x"].map(|record| format!("{record}{end}"));
             let rows = rows(
                 BodyFormat::Csv,
-                &CsvLayout::default(),
+                0,
                 batch(framing, &records.each_ref().map(String::as_str), true, &[]),
             )
             .unwrap();
@@ -332,7 +332,7 @@ mod tests {
             for with_ends in [true, framing == Framing::Bare] {
                 let rows = rows(
                     BodyFormat::Json,
-                    &CsvLayout::default(),
+                    0,
                     batch(framing, &records, with_ends, &[1]),
                 )
                 .unwrap();
@@ -349,12 +349,7 @@ mod tests {
     #[test]
     fn no_records_are_no_bytes() {
         for format in [BodyFormat::Csv, BodyFormat::CsvAsGiven] {
-            let rows = rows(
-                format,
-                &CsvLayout::default(),
-                batch(Framing::LineFeed, &[], false, &[]),
-            )
-            .unwrap();
+            let rows = rows(format, 0, batch(Framing::LineFeed, &[], false, &[])).unwrap();
             assert_eq!((rows.bytes.len(), rows.count), (0, 0));
         }
     }
@@ -370,9 +365,7 @@ mod tests {
         let open = batch(Framing::LineFeed, &["a"], false, &[]);
         for bad in [long, falling, short, open] {
             assert_eq!(
-                rows(BodyFormat::Json, &CsvLayout::default(), bad)
-                    .unwrap_err()
-                    .kind,
+                rows(BodyFormat::Json, 0, bad).unwrap_err().kind,
                 ErrorKind::Broken
             );
         }

@@ -2,19 +2,23 @@
 //! misread it. The SDK's [`Checker`] has the rules for what fits a type.
 
 use weir_sdk::formats::{Number, Value, json};
+use weir_sdk::schema::table::has_first_rules;
 use weir_sdk::table::model::{Checker, Column, Scalar, Spelling, boolean};
 use weir_sdk::table::number;
+use weir_sdk::table::time::infinity;
 
-use crate::client::messages::warn_once;
 use crate::encode::time::{self, TimeWriter};
 use crate::table::kind::DorisType;
 
 const NO_DECIMAL: &str = "the value is not a decimal number; JSON without a schema needs \
                           Debezium's `decimal.handling.mode=string`";
+const INFINITE: &str = "Doris has no infinite times; to store the first or the last day of its \
+                        calendar instead, put the column in `round`";
 const TOO_LONG: &str = "the value is too long for the column, whose length is measured in bytes";
 
 /// Which faulty values make the sink reject a record. If the sink lets a value pass, Doris fails
-/// the load for an invalid one, and rounds or cuts a valid one that does not fit.
+/// the load for an invalid one, and rounds or cuts a valid one that does not fit. Only the
+/// [first rules](has_first_rules) have the levels below `All`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Strictness {
     /// The sink rejects no value.
@@ -61,18 +65,22 @@ impl ValueWriter<'_> {
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };
         let Err(why) = self.check(kind, scalar, value, self.round.iter().any(is_within)) else {
+            if matches!(scalar, Scalar::Time(..)) {
+                self.times
+                    .check_zone(kind, self.spelling, text)
+                    .map_err(|why| format!("column {path}: {why}"))?;
+            }
             let times = if is_item {
-                self.times.for_item(path, kind, text)
+                self.times.for_item()
             } else {
                 self.times
             };
             return Ok(self.respell(kind, scalar, (value, text), times));
         };
-        let is_valid = self.check(kind, scalar, value, true).is_ok();
         let rejects = match (self.strictness, scalar) {
             (Strictness::None, _) => false,
             (Strictness::All, _) => true,
-            _ if is_item => !is_valid,
+            _ if is_item => self.check(kind, scalar, value, true).is_err(),
             (Strictness::Changes, Scalar::Boolean | Scalar::Signed(_) | Scalar::Decimal(..)) => {
                 true
             }
@@ -81,9 +89,6 @@ impl ValueWriter<'_> {
         };
         if rejects {
             return Err(format!("column {path}: {why}"));
-        }
-        if is_valid {
-            warn_of_change(path, kind);
         }
         Ok(None)
     }
@@ -117,6 +122,11 @@ impl ValueWriter<'_> {
             }
             Scalar::Decimal(..) if kind.is_integer() && text.parse::<i128>().is_err() => {
                 number::units(text.trim().as_bytes(), 0, may_round).map(drop)
+            }
+            Scalar::Time(..)
+                if !may_round && infinity(text.as_bytes()).is_some() && !has_first_rules() =>
+            {
+                Err(INFINITE)
             }
             Scalar::Time(..) if shared.is_err() && time::has_named_zone(text) => Ok(()),
             _ => shared,
@@ -162,14 +172,6 @@ impl ValueWriter<'_> {
             _ => None,
         }
     }
-}
-
-fn warn_of_change(path: &str, kind: &DorisType) {
-    warn_once(format!(
-        "Doris changes some values for the column {path}, which is {}. Widen the column, allow \
-         the changes with `round: [{path}]`, or let the sink check each value with `exact: true`",
-        kind.sql
-    ));
 }
 
 pub(super) fn text_of<'a>(value: &'a Value<'_>) -> Option<&'a str> {

@@ -5,8 +5,8 @@ use weir_sdk::formats::time::{Parts, TimeZone, Unit, iso_micros};
 use weir_sdk::schema::Clock;
 use weir_sdk::table::model::Spelling;
 use weir_sdk::table::time::{Shape, infinity, without_zone_of_day};
+use weir_sdk::table::zone::TableZone;
 
-use crate::client::messages::warn_once;
 use crate::table::kind::DorisType;
 
 /// Rewrites the dates and times of one column.
@@ -16,28 +16,44 @@ pub(crate) struct TimeWriter<'a> {
     pub(crate) zone: Option<&'a TimeZone>,
     /// The load's time zone of any kind, if the sink knows it.
     pub(crate) load_zone: Option<&'a TimeZone>,
+    /// The zone that the user has chosen, or that the cluster's UTC implies.
+    pub(crate) table_zone: &'a TableZone,
     /// Whether the column's values are wall-clock times, so that a zone in their text is dropped.
     pub(crate) is_local: bool,
 }
 
 impl TimeWriter<'_> {
-    /// The rules for the value `text` inside an ARRAY, a MAP or a STRUCT. Before
-    /// apache/doris#54027, Doris stores NULL for a time with a zone there, so the sink converts it.
-    pub(super) fn for_item(self, path: &str, kind: &DorisType, text: &str) -> Self {
-        if self.load_zone.is_none()
-            && !self.is_local
-            && kind.is_datetime()
-            && Parts::parse(text.as_bytes()).is_none_or(|time| time.zone.is_some())
-        {
-            warn_once(format!(
-                "Doris before version 4 stores NULL for the times in {path}, because they have a \
-                 time zone. Set `time_zone`, so that the sink can convert them"
-            ));
-        }
+    /// The rules for a value inside an ARRAY, a MAP or a STRUCT. Before apache/doris#54027, Doris
+    /// stores NULL for a time with a zone there, so the sink converts it.
+    pub(super) fn for_item(self) -> Self {
         Self {
             zone: self.load_zone,
             ..self
         }
+    }
+
+    /// Fails if Doris would convert a time by a zone that nobody has chosen. A DATETIME does that
+    /// to a time with an offset, and a TIMESTAMPTZ to a time without one.
+    pub(super) fn check_zone(
+        &self,
+        kind: &DorisType,
+        spelling: Spelling,
+        text: &str,
+    ) -> Result<(), &'static str> {
+        if self.table_zone.known().is_some() {
+            return Ok(());
+        }
+        let shape = Shape::of(Clock::Utc, 0, true, spelling);
+        let has_offset = shape.has_offset(text.as_bytes());
+        let needs_zone = match has_offset.or(has_named_zone(text).then_some(true)) {
+            Some(true) => kind.is_datetime() && !self.is_local,
+            Some(false) => kind.base() == "TIMESTAMPTZ",
+            None => false,
+        };
+        if needs_zone {
+            self.table_zone.require()?;
+        }
+        Ok(())
     }
 
     /// Rewrites the value of a date or time column. Returns `None` if the text should be sent

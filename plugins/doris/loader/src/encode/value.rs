@@ -37,8 +37,10 @@ impl ValueWriter<'_> {
             return OrdinaryValues::NONE;
         };
         let values = OrdinaryValues::of(&scalar.into());
-        let rewrites_zones = self.times.is_local || self.times.zone.is_some();
-        if rewrites_zones {
+        let lacks_zone = self.times.table_zone.known().is_none();
+        if lacks_zone && kind.base() == "TIMESTAMPTZ" {
+            OrdinaryValues::NONE
+        } else if lacks_zone || self.times.is_local || self.times.zone.is_some() {
             values.without_zones()
         } else {
             values

@@ -10,6 +10,7 @@ use crate::client::deadline::CallDeadline;
 use crate::client::operation::abort_headers;
 use crate::client::reply::DorisReply;
 use crate::client::verdict::{DorisAbortAnswer, abort_answer, is_success};
+use crate::encode::plan::refuse_unchecked;
 use crate::sinks::writer::TableWriter;
 
 /// A label for probing, which no real load has: the host's labels end in generation, epoch, lane
@@ -25,7 +26,7 @@ impl<T: Transport> DorisClient<T> {
         deadline: CallDeadline,
     ) -> Result<(), Error> {
         let reply = self.schema(deadline)?;
-        writer.update_from_schema(self, reply, deadline)?;
+        writer.catalogue.update_from_schema(self, reply, deadline)?;
         let headers = writer
             .open(&self.config, setup)?
             .map(|plan| plan.headers.clone());
@@ -45,6 +46,7 @@ impl<T: Transport> DorisClient<T> {
         let Some(headers) = headers else {
             return Ok(());
         };
+        refuse_unchecked(writer.format, &writer.catalogue, &self.config)?;
         if !writer.format.is_csv() {
             self.probe_keys(writer, &setup.input.columns)?;
         }

@@ -16,8 +16,6 @@ use crate::client::deadline::CallDeadline;
 use crate::config::checked::DorisConfig;
 use crate::config::error::DorisConfigError;
 use crate::config::keys::Keys;
-use crate::encode::headers::BodyFormat;
-use crate::encode::plan::always_encodes;
 use crate::encode::rows::EncodedRows;
 use crate::sinks::load::StreamLoad;
 use crate::sinks::needs::NEEDS;
@@ -65,10 +63,7 @@ impl<T: Transport> TwoPhase<T> {
     fn new(keys: Keys, setup: &Setup, transport: T) -> Result<(Self, Profile), Error> {
         let config = DorisConfig::check(keys).map_err(refused)?;
         let writer = TableWriter::new(&config, setup);
-        let parses = |TableWriter { format, .. }: &TableWriter| {
-            *format == BodyFormat::Csv || config.ddl.are_set() || always_encodes(*format, &config)
-        };
-        let profile = profile(&config, writer.as_ref().is_ok_and(parses));
+        let profile = profile(&config);
         let mut sink = Self {
             client: DorisClient::new(transport, config, setup.call_limit_ms, setup.lane),
             writer: None,
@@ -102,8 +97,7 @@ impl<T: Transport> TwoPhase<T> {
     }
 
     /// Returns the writer and the client, after refusing a cluster that cannot abort prepared
-    /// loads, and refreshing the table's schema. If the cluster is unavailable and the schema is
-    /// optional, this succeeds, and the next load reports the failure.
+    /// loads, and refreshing the table's schema.
     fn checked_writer(
         &mut self,
         deadline: CallDeadline,
@@ -116,11 +110,7 @@ impl<T: Transport> TwoPhase<T> {
                 Ok(StorageMode::Unclear(_)) | Err(_) => {}
             }
         }
-        // If the cluster has not answered above, fetch the schema only if it is required, so as not
-        // to wait for a second timeout.
-        if self.is_integrated || writer.needs_table(&self.client.config) {
-            writer.refresh(&mut self.client, deadline)?;
-        }
+        writer.refresh(&mut self.client, deadline)?;
         Ok((writer, &mut self.client))
     }
 }
@@ -214,11 +204,10 @@ fn no_writer() -> Error {
     broken("this instance is not a writer")
 }
 
-/// The profile that the sink reports to the host. `ends` says whether the sink needs the end offset
-/// of each record. It does when it parses values, or CSV rows, which can contain line feeds.
-fn profile(config: &DorisConfig, ends: bool) -> Profile {
+/// The profile that the sink reports to the host.
+fn profile(config: &DorisConfig) -> Profile {
     Profile {
-        ends,
+        ends: true,
         max_batch_bytes: BATCH_BYTES,
         prepared_lifetime_s: Some(config.prepared_lifetime_s),
         settle_ms: config.settle_ms,

@@ -9,12 +9,12 @@ use weir_sdk::http::Transport;
 use weir_sdk::migration::{Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Respelled, Schema};
+use weir_sdk::table::faults;
 use weir_sdk::table::model::{Keeper, Statement};
 use weir_sdk::{Batch, Error, ErrorKind, Input, Setup};
 
 use crate::client::cluster::DorisClient;
 use crate::client::deadline::CallDeadline;
-use crate::client::reply::DorisReply;
 use crate::client::statement::{SYSTEM_DATABASE, quote_name};
 use crate::config::checked::DorisConfig;
 use crate::encode::headers::BodyFormat;
@@ -44,8 +44,6 @@ pub(crate) struct TableWriter {
     /// have a newer one.
     table: Rc<RefCell<DorisTable>>,
     plan: Option<LoadPlan>,
-    /// Whether the next batch is the first of its load.
-    is_first_batch: bool,
 }
 
 impl TableWriter {
@@ -58,7 +56,8 @@ impl TableWriter {
             || config.maps_json()
             || (format == BodyFormat::CsvAsGiven && !config.ddl.are_set());
         let keeper = (!is_mapped).then(|| ddl::keeper(config, Rc::clone(&table), setup));
-        if !is_mapped && plan::always_encodes(format, config) {
+        let has_fixed_header = is_mapped || config.unchecked || plan::lists_csv_names(&[], config);
+        if !has_fixed_header {
             schema::table::ask_for_headers();
         }
         Ok(Self {
@@ -68,7 +67,6 @@ impl TableWriter {
             keeper,
             table,
             plan: None,
-            is_first_batch: false,
         })
     }
 
@@ -99,17 +97,7 @@ impl TableWriter {
             .collect()
     }
 
-    /// Whether loads require a current schema of the table. If so, an outdated schema would reject
-    /// valid records, and a missing one would let records pass unchecked.
-    pub(crate) fn needs_table(&self, config: &DorisConfig) -> bool {
-        let has_types = self.keeper.as_ref().is_some_and(|keeper| {
-            !keeper.options.declared.is_empty() || !schema::all_in_hand().is_empty()
-        });
-        config.needs_schema() || has_types || self.header().iter().any(|name| name.contains('.'))
-    }
-
-    /// Fetches the table's schema, unless the last one is recent. If the sink can work without the
-    /// schema, a failure is ignored here, and the load reports it.
+    /// Fetches the table's schema, unless the last one is recent.
     pub(crate) fn refresh<T: Transport>(
         &mut self,
         client: &mut DorisClient<T>,
@@ -128,11 +116,8 @@ impl TableWriter {
             .catalogue
             .fetched_ms
             .is_none_or(|fetched_ms| client.transport.now_ms() >= fetched_ms + lifetime_ms);
-        if is_stale
-            && let Err(error) = self.fetch_table(client, deadline)
-            && self.needs_table(&client.config)
-        {
-            return Err(error);
+        if is_stale {
+            self.fetch_table(client, deadline)?;
         }
         Ok(())
     }
@@ -143,26 +128,20 @@ impl TableWriter {
         deadline: CallDeadline,
     ) -> Result<(), Error> {
         let reply = client.get_any(&client.schema_path(), deadline)?;
-        self.update_from_schema(client, reply, deadline)
-    }
-
-    /// Updates the catalogue from a reply of `_schema`.
-    pub(crate) fn update_from_schema<T: Transport>(
-        &mut self,
-        client: &mut DorisClient<T>,
-        reply: DorisReply,
-        deadline: CallDeadline,
-    ) -> Result<(), Error> {
-        self.catalogue
-            .update_from_schema(client, reply, self.needs_table(&client.config), deadline)
+        self.catalogue.update_from_schema(client, reply, deadline)
     }
 
     /// Applies the table schema that was fetched last. Doris plans a load when it begins, so this
     /// must not be called during a load.
     fn apply_fetched_table(&mut self, config: &DorisConfig) -> Result<(), Error> {
+        let is_hidden = self.catalogue.table.columns.is_empty() && self.catalogue.missing.is_none();
+        if is_hidden && !config.needs_definition() {
+            self.catalogue.table = self.declared_table(config);
+        }
         let table = &self.catalogue.table;
         let name = &config.table;
-        if table.columns.is_empty() && self.catalogue.missing.is_none() && config.needs_schema() {
+        let needs_columns = config.needs_definition() || config.has_rules_for_values();
+        if is_hidden && table.columns.is_empty() && needs_columns {
             return Err(refused(format!(
                 "this config requires the sink to read the columns of the table {name}; grant the \
                  user SELECT on that table"
@@ -189,6 +168,14 @@ impl TableWriter {
         }
         self.plan = None;
         Ok(())
+    }
+
+    /// The table that the pipeline's `types` describe. It has no columns if there are no types.
+    fn declared_table(&self, config: &DorisConfig) -> DorisTable {
+        if self.keeper.is_none() || schema::table::declared().is_empty() {
+            return DorisTable::default();
+        }
+        ddl::table_of_types(config, &schema::expected())
     }
 
     /// Compares the input with the table, without changing the table, and returns the plan for
@@ -293,11 +280,15 @@ impl TableWriter {
             self.change_table(client, deadline)
                 .map_err(|error| self.unless_outdated(error, client, deadline))?;
         }
+        plan::refuse_unchecked(self.format, &self.catalogue, &client.config)?;
+        let has_first_rules = schema::table::has_first_rules();
+        if let Some(keeper) = &mut self.keeper {
+            keeper.options.rules.unknown_fields = client.config.unknown_fields_by(has_first_rules);
+        }
         let plan = match self.plan.take() {
-            Some(plan) => plan,
-            None => LoadPlan::new(self.format, &self.header(), &self.catalogue, &client.config)?,
+            Some(plan) if plan.has_first_rules == has_first_rules => plan,
+            _ => LoadPlan::new(self.format, &self.header(), &self.catalogue, &client.config)?,
         };
-        self.is_first_batch = true;
         Ok(self.plan.insert(plan).headers.clone())
     }
 
@@ -370,15 +361,15 @@ impl TableWriter {
         }
     }
 
-    /// Encodes a batch, and reports its unknown JSON keys. Fails with a retriable error if the
-    /// table has meanwhile got a column for one of them.
-    pub(crate) fn rows<'a, T: Transport>(
+    /// Encodes a batch. Fails with a retriable error if the table has meanwhile got a column for
+    /// one of its unknown JSON keys.
+    pub(crate) fn rows<T: Transport>(
         &mut self,
         client: &mut DorisClient<T>,
         schema: Option<&Schema>,
-        batch: Batch<'a>,
+        batch: Batch<'_>,
         deadline: CallDeadline,
-    ) -> Result<EncodedRows<'a>, Error> {
+    ) -> Result<EncodedRows<'static>, Error> {
         let rows = self
             .encode(&client.config, schema, batch)
             .map_err(|error| self.unless_outdated(error, client, deadline))?;
@@ -386,7 +377,6 @@ impl TableWriter {
             return Ok(rows);
         };
         let unknown = std::mem::take(&mut line_checker.new_unknown_keys);
-        let other_case = line_checker.other_case.take();
         if !unknown.is_empty() {
             self.refresh(client, deadline)?;
             let known = self
@@ -402,39 +392,24 @@ impl TableWriter {
                 )));
             }
         }
-        self.catalogue
-            .table
-            .report_keys(&unknown, other_case, &client.config)?;
         Ok(rows)
     }
 
     /// Encodes a batch with the current plan, without a request to Doris.
-    pub(crate) fn encode<'a>(
+    pub(crate) fn encode(
         &mut self,
         config: &DorisConfig,
         schema: Option<&Schema>,
-        batch: Batch<'a>,
-    ) -> Result<EncodedRows<'a>, Error> {
+        batch: Batch<'_>,
+    ) -> Result<EncodedRows<'static>, Error> {
         let header = self.header();
         let plan = self
             .plan
             .as_mut()
             .ok_or_else(|| weir_sdk::error::broken("no load has begun"))?;
-        let is_first_batch = std::mem::take(&mut self.is_first_batch);
-        let check = |plan: &mut LoadPlan, batch: Batch<'_>| -> Result<(), Error> {
-            plan.set_header(&header, &self.table.borrow(), config)?;
-            if is_first_batch {
-                plan.sample(schema, batch);
-            }
-            Ok(())
-        };
-        if schema.is_none() {
-            check(plan, batch)?;
-            return plan.rows(None, batch);
-        }
         let mut rows = EncodedRows::default();
         let mut write = |batch: Batch<'_>| {
-            check(plan, batch)?;
+            plan.set_header(&header, &self.table.borrow(), config)?;
             rows = plan.rows(schema, batch)?.into_owned();
             Ok(std::mem::take(&mut rows.rejections))
         };
@@ -444,7 +419,10 @@ impl TableWriter {
         };
         let rejections = match &mut self.keeper {
             Some(keeper) => keeper.pass(schema, batch, write)?,
-            None => write(Respelled::default().of(batch, schema, &self.input))?,
+            None => {
+                let rejections = write(Respelled::default().of(batch, schema, &self.input))?;
+                faults::conclude(rejections, &config.round)?
+            }
         };
         Ok(EncodedRows { rejections, ..rows })
     }

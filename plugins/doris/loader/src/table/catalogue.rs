@@ -20,8 +20,6 @@ use crate::client::verdict::refusal;
 use crate::config::endpoint::encode_segment;
 use crate::table::definition::DorisTable;
 
-/// The longest wait for the statements that describe the table, if the sink can work without them.
-const SHORT_WAIT_MS: u64 = 2_000;
 /// Asks for the cluster's time zone. Unlike `SELECT @@time_zone`, it needs no back end.
 const SHOW_ZONE: &str = "SHOW VARIABLES LIKE 'time_zone'";
 
@@ -34,8 +32,7 @@ pub(crate) struct TableCatalogue {
     pub(crate) missing: Option<MissingObject>,
     /// The cluster's time zone.
     pub(crate) zone: Option<String>,
-    /// The error that Doris returned when the user last failed to describe the table with SQL. The
-    /// sink warns only when this is first set.
+    /// The error that Doris returned when the user last failed to describe the table with SQL.
     pub(crate) statement_error: Option<Error>,
     /// When the table was last fetched, on the transport's clock. `None` forces a new fetch.
     pub(crate) fetched_ms: Option<u64>,
@@ -61,21 +58,14 @@ enum DescribeError {
 
 impl TableCatalogue {
     /// Updates the catalogue from a reply of `_schema`, and runs SQL statements for the details if
-    /// the table may have changed. If `is_needed` is false, the sink can work without those
-    /// details, and waits at most [`SHORT_WAIT_MS`] for them.
+    /// the table may have changed.
     pub(crate) fn update_from_schema<T: Transport>(
         &mut self,
         client: &mut DorisClient<T>,
         reply: DorisReply,
-        is_needed: bool,
         deadline: CallDeadline,
     ) -> Result<(), Error> {
         let now_ms = client.transport.now_ms();
-        let deadline = if is_needed {
-            deadline
-        } else {
-            deadline.sooner(now_ms + SHORT_WAIT_MS)
-        };
         self.missing = None;
         self.table = match reply {
             DorisReply::Entity { code: 0, data, .. }
@@ -86,13 +76,13 @@ impl TableCatalogue {
             DorisReply::Entity { code: 0, data, .. }
                 if let Some(outline) = DorisTable::from_schema(&data) =>
             {
-                let table = self.complete(client, outline, is_needed, deadline)?;
+                let table = self.complete(client, outline, deadline)?;
                 let has_version = table.storage.is_some() && data.get("schema_version").is_some();
                 self.described_schema = has_version.then_some(data);
                 table
             }
             reply if statement_answer(&reply) == StatementAnswer::NoSelect => {
-                self.complete(client, DorisTable::default(), is_needed, deadline)?
+                self.complete(client, DorisTable::default(), deadline)?
             }
             reply => self.note_missing(client, &reply)?,
         };
@@ -106,7 +96,6 @@ impl TableCatalogue {
         &mut self,
         client: &mut DorisClient<T>,
         outline: DorisTable,
-        is_needed: bool,
         deadline: CallDeadline,
     ) -> Result<DorisTable, Error> {
         let error = match self.describe(client, deadline) {
@@ -117,9 +106,7 @@ impl TableCatalogue {
                     ..table
                 });
             }
-            Err(DescribeError::NoAnswer(error)) => {
-                return if is_needed { Err(error) } else { Ok(outline) };
-            }
+            Err(DescribeError::NoAnswer(error)) => return Err(error),
             Err(DescribeError::Answer(reply))
                 if matches!(
                     statement_answer(&reply),
@@ -129,7 +116,7 @@ impl TableCatalogue {
                 return self.note_missing(client, &reply);
             }
             Err(DescribeError::Answer(reply))
-                if is_needed && statement_answer(&reply) == StatementAnswer::Transient =>
+                if statement_answer(&reply) == StatementAnswer::Transient =>
             {
                 return Err(failure(&reply));
             }
@@ -142,18 +129,6 @@ impl TableCatalogue {
         // the partial description.
         if error.kind == ErrorKind::Unavailable && self.table.storage.is_some() {
             return Err(error);
-        }
-        if self.statement_error.is_none() {
-            let unchecked = if outline.columns.is_empty() {
-                "column names and values (grant the user SELECT to enable that)"
-            } else {
-                "lengths, fractional seconds, nested values, the sequence column and the time zone"
-            };
-            weir_sdk::warn!(
-                "without `SHOW CREATE TABLE {}`, the sink cannot check {unchecked}: {:.400}",
-                client.config.table,
-                error.message
-            );
         }
         self.statement_error = Some(error);
         Ok(outline)

@@ -9,8 +9,7 @@ mod create;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use weir_sdk::schema::{Clock, Type};
-use weir_sdk::table::Unknown;
+use weir_sdk::schema::{Clock, Schema, Type};
 use weir_sdk::table::ddl::Rules;
 use weir_sdk::table::model::{
     self, Change, Constant, Keeper, Options, Scalar, Target, with_suffix,
@@ -19,8 +18,6 @@ use weir_sdk::{Error, Setup};
 
 use crate::client::statement::quote_name;
 use crate::config::checked::DorisConfig;
-use crate::config::keys::UnknownFields;
-use crate::config::time_zone::ZoneChoice;
 use crate::table::definition::{DorisColumn, DorisTable, KeyModel};
 use crate::table::kind::DorisType;
 use builder::{DdlBuilder, KEY_TEXT, declare, from_model};
@@ -58,11 +55,7 @@ pub(crate) fn keeper(
         deleted: config.deleted.clone(),
         version: config.version.clone(),
         round: config.round.clone(),
-        unknown_fields: if config.unknown_fields == UnknownFields::Reject {
-            Unknown::Reject
-        } else {
-            Unknown::Ignore
-        },
+        unknown_fields: config.unknown_fields,
         ..Rules::default()
     };
     let mut options = Options::new(config.ddl, model::Keys::default(), rules, setup);
@@ -70,6 +63,23 @@ pub(crate) fn keeper(
     options.spelling = config.spelling;
     options.sends_records = true;
     Keeper::new(options, statements, setup)
+}
+
+/// The table that the sink would create for these types. It stands in for a table whose definition
+/// the user may not read.
+pub(crate) fn table_of_types(config: &DorisConfig, types: &Schema) -> DorisTable {
+    let builder = DdlBuilder {
+        config: config.clone(),
+        table: Rc::default(),
+    };
+    let columns = types.columns().iter().filter_map(|field| {
+        let name = config.renamed.get(&field.name).unwrap_or(&field.name);
+        Some(from_model(&builder.column(name, field.kind.as_ref()?, &[])))
+    });
+    DorisTable {
+        columns: columns.collect(),
+        ..DorisTable::default()
+    }
 }
 
 impl DdlBuilder {
@@ -176,7 +186,7 @@ impl Target for DdlBuilder {
 
     /// A JSON or VARIANT column can have no default, and an instant depends on the load's zone.
     fn add_with_default(&self, column: &model::Column, default: &Constant) -> Option<String> {
-        let is_utc = matches!(&self.config.time_zone, ZoneChoice::Named(zone) if zone == "UTC");
+        let is_utc = self.config.time_zone.at_server(None).is_utc();
         let can_be_default = match default {
             Constant::Json(_) => false,
             Constant::Time(Clock::Utc, _) => is_utc,

@@ -187,35 +187,76 @@ fn an_exception_of_clickhouse_is_judged_by_its_code_whatever_the_status() {
 }
 
 #[test]
-fn traps_behind_a_success_give_warnings() {
-    let hazards = |keys: Value, headers: &[(&str, &str)]| {
-        let setup = setup(Format::Json, &keys);
-        clickhouse::hazards(
-            &Config::check(config::parse(&setup.config).unwrap(), &setup).unwrap(),
-            &answer(200, headers, ""),
-        )
-        .count()
-    };
-    let (summary, token) = (
-        [("X-ClickHouse-Summary", "{}")],
-        json!({ "query": "insert_deduplication_token" }),
-    );
-    assert_eq!(
-        [
-            hazards(json!({}), &[]),
-            hazards(json!({}), &summary),
-            hazards(json!({ "key": token }), &[])
-        ],
-        [0, 6, 5]
-    );
-    assert_eq!(
-        hazards(
-            json!({ "url": "http://a/?async_insert=0&deduplicate_blocks_in_dependent_materialized_views=1&input_format_skip_unknown_fields=0", "key": token, "chunked": true }),
-            &summary
+fn a_config_that_may_lose_or_repeat_records_is_refused() {
+    let token = json!({ "query": "insert_deduplication_token" });
+    let safe = "http://a/?async_insert=0&deduplicate_blocks_in_dependent_materialized_views=1&\
+                input_format_skip_unknown_fields=0";
+    for (mut keys, refusal) in [
+        (
+            json!({}),
+            Some("`keys_kept: 24h`, or set `accept_duplicates: true`"),
         ),
-        1
+        (json!({ "keys_kept": "1h" }), None),
+        (
+            json!({ "keys_kept": "1h", "method": "PUT" }),
+            Some("`put_appends: true`"),
+        ),
+        (
+            json!({ "keys_kept": "1h", "method": "PUT", "put_appends": true }),
+            None,
+        ),
+        (
+            json!({ "keys_kept": "1h", "method": "PUT", "key": { "query": "k" } }),
+            None,
+        ),
+        (
+            json!({ "keys_kept": "1h", "key": token }),
+            Some("async_insert=0"),
+        ),
+        (
+            json!({ "keys_kept": "1h", "key": token, "url": safe }),
+            Some("`chunked: true`"),
+        ),
+        (
+            json!({ "keys_kept": "1h", "key": token, "url": safe, "chunked": true }),
+            None,
+        ),
+    ] {
+        keys["accept_duplicates"] = false.into();
+        match (super::open(&keys).map(drop), refusal) {
+            (Err(error), Some(words)) => assert!(error.message.contains(words), "{error:?}"),
+            (opened, refusal) => assert_eq!((opened, refusal), (Ok(()), None), "{keys}"),
+        }
+    }
+}
+
+#[test]
+fn a_response_of_clickhouse_shows_the_traps_of_a_config() {
+    let setup = setup(Format::Json, &json!({ "accept_duplicates": false }));
+    let config = Config::check(config::parse(&setup.config).unwrap(), &setup).unwrap();
+    let hazards = |headers| clickhouse::hazards(&config, Some(&answer(200, headers, ""))).count();
+    assert_eq!(
+        [hazards(&[]), hazards(&[("X-ClickHouse-Summary", "{}")])],
+        [0, 4]
     );
-    assert!(answer::hazard(&answer(207, &[], "")).is_some());
+}
+
+#[test]
+fn a_part_is_not_repeated_after_its_key_is_forgotten() {
+    let input = setup(Format::Json, &json!({})).input;
+    for (accepts, age_s, cause) in [
+        (false, None, None),
+        (false, Some(59), None),
+        (false, Some(60), Some(weir_sdk::error::Cause::Unknown)),
+        (true, Some(60), None),
+    ] {
+        let (sink, _) =
+            super::open(&json!({ "keys_kept": "1m", "accept_duplicates": accepts })).unwrap();
+        let mut part = weir_sdk::deferred::Part::new(&input, &[]);
+        part.sent_before = age_s.map(std::time::Duration::from_secs);
+        let found = sink.check_age(part).err();
+        assert_eq!(found.map(|error| error.known_cause()), cause.map(Some));
+    }
 }
 
 #[test]
@@ -223,7 +264,7 @@ fn a_failure_inside_a_success_is_an_error() {
     let (sink, _) = super::open(&json!({ "split": true })).unwrap();
     for (status, body, expected) in [
         (200, r#"{"errors":false,"items":[{"status":404}]}"#, None),
-        (207, r#"[{"status":201}]"#, None),
+        (207, r#"[{"status":201}]"#, Some((Refused, None))),
         (
             200,
             "{\n  \"errors\" : true",

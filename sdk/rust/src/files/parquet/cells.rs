@@ -158,7 +158,8 @@ impl Cells<'_> {
             Kind::Timestamp => match iso_micros(text)? {
                 (micros, Some(zone)) => micros - zone.minutes * 60_000_000,
                 (micros, None) => {
-                    self.0.zone.to_utc(micros.div_euclid(1000)) * 1000 + micros.rem_euclid(1000)
+                    self.0.zone.known()?.to_utc(micros.div_euclid(1000)) * 1000
+                        + micros.rem_euclid(1000)
                 }
             },
             Kind::LocalTimestamp => iso_micros(text).filter(|(_, zone)| zone.is_none())?.0,
@@ -320,7 +321,13 @@ impl Cells<'_> {
                 .to_le_bytes(),
             ),
             Kind::Date => out.extend(shape(false).days(text)?.to_le_bytes()),
-            Kind::Timestamp => out.extend(shape(true).micros(text, &self.0.zone)?.to_le_bytes()),
+            Kind::Timestamp => {
+                let zone = match self.0.zone.require() {
+                    Err(why) if shape(true).has_offset(text) == Some(false) => return Err(why),
+                    zone => zone.unwrap_or_default(),
+                };
+                out.extend(shape(true).micros(text, &zone)?.to_le_bytes())
+            }
             Kind::Time => out.extend(
                 Shape {
                     date: false,

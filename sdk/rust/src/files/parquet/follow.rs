@@ -11,8 +11,8 @@ use super::{Encoder, Missing, Table};
 use crate::error::refused;
 use crate::files::Settings;
 use crate::schema::{self, Column, Respelled, Schema};
-use crate::table::Unknown;
 use crate::table::model::{BatchValidator, Options};
+use crate::table::{Unknown, faults};
 use crate::{Batch, Error, Input, Rejection};
 
 pub(in crate::files) struct Follower {
@@ -54,6 +54,15 @@ impl Follower {
     /// Lets `write` have the checked batch, and the result of [`Follower::next`]. `columns` wins
     /// over any schema.
     pub(in crate::files) fn pass(
+        &mut self,
+        batch: Batch<'_>,
+        write: impl FnOnce(Batch<'_>, Option<Encoder>) -> Result<Vec<Rejection>, Error>,
+    ) -> Result<Vec<Rejection>, Error> {
+        let rejections = self.validate(batch, write)?;
+        faults::conclude(rejections, &self.options.rules.round)
+    }
+
+    fn validate(
         &mut self,
         batch: Batch<'_>,
         write: impl FnOnce(Batch<'_>, Option<Encoder>) -> Result<Vec<Rejection>, Error>,

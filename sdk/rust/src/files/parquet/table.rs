@@ -22,6 +22,7 @@ use crate::files::Keys;
 use crate::files::compression::GZIP_LEVEL;
 use crate::files::keys::Codec;
 use crate::schema;
+use crate::table::zone::TableZone;
 use crate::table::{self, DecimalMark, Unknown, model};
 
 /// Each column of each row group takes memory until its file ends.
@@ -99,7 +100,7 @@ pub(in crate::files) struct Table {
     pub(super) missing: Missing,
     pub(super) unknown: Unknown,
     /// The zone of text that has no offset.
-    pub(super) zone: TimeZone,
+    pub(super) zone: TableZone,
     pub(super) unit: Option<Unit>,
     pub(super) order: Option<Order>,
     pub(super) decimal_mark: Option<DecimalMark>,
@@ -113,7 +114,7 @@ impl Table {
     /// None for another format, which takes none of these keys.
     pub(in crate::files) fn of(
         keys: &Keys,
-        zone: &TimeZone,
+        zone: Option<TimeZone>,
         unit: Option<Unit>,
     ) -> Result<Option<Self>, Error> {
         if !keys.is_parquet() {
@@ -142,7 +143,7 @@ impl Table {
             renamed: BTreeMap::new(),
             missing: keys.missing_fields.unwrap_or_default(),
             unknown: keys.unknown_fields.unwrap_or_default(),
-            zone: zone.clone(),
+            zone: TableZone::of_files(zone),
             unit,
             order: keys.date_order.map(Into::into),
             decimal_mark: keys.decimal_mark,

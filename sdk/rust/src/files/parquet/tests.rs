@@ -151,7 +151,7 @@ fn a_value_that_fits_is_kept() {
         ("date", r#""1969-12-31""#, "-1"),
         ("date", r#""1970-01-03T00:00:00Z""#, "2"),
         ("timestamp", r#""1970-01-01T01:00:00.000001+01:00""#, "1"),
-        ("timestamp", r#""1969-12-31 23:59:59.999999000""#, "-1"),
+        ("timestamp", r#""1969-12-31 23:59:59.999999000Z""#, "-1"),
         ("timestamp", r#""Thu, 01 Jan 1970 00:00:01 GMT""#, "1000000"),
         (
             "timestamp",
@@ -238,7 +238,12 @@ fn a_value_that_no_rounding_helps_is_rejected_with_a_remedy() {
 #[test]
 fn keys_say_how_times_and_numbers_are_spelled() {
     for (kind, key, written, expected) in [
-        ("timestamp", r#""time_unit":"ms""#, "-1.5", "-1500"),
+        (
+            "timestamp",
+            r#""time_unit":"ms","round":["a"]"#,
+            "-1.5",
+            "-1500",
+        ),
         (
             "timestamp",
             r#""time_unit":"ms","column_units":{"a":"s"}"#,
@@ -335,7 +340,7 @@ fn csv_fills_the_columns_in_their_order_and_not_in_the_headers() {
     );
     assert_eq!(
         read(file.unwrap()).1,
-        ["1|null|a|[1]", "null|null||null", "3|null|null|null"]
+        ["1|null|a|[1]", "null|null|null|null", "3|null|null|null"]
     );
     assert!(
         reasons[0].contains("not valid JSON") && reasons[1].contains("fewer fields"),

@@ -11,7 +11,7 @@ use crate::Error;
 use crate::error::refused;
 use crate::schema::Schema;
 use crate::table::changes::{Part, no_mark};
-use crate::table::{Missing, Unknown, Value};
+use crate::table::{Dialect, Missing, Unknown, Value};
 
 /// The most fields that one instance warns about.
 const MAX_WARNED_FIELDS: usize = 20;
@@ -25,6 +25,32 @@ thread_local! {
     /// The fields that this instance has warned about. The set is not part of a mapping, because a
     /// mapping lasts only for one transaction.
     static WARNED_FIELDS: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
+}
+
+/// What a column gets for a missing field.
+#[derive(Clone, Copy)]
+pub(in crate::table) enum Filling {
+    Null,
+    /// The column's default in a new row, and the stored value in an upsert.
+    DefaultOrStored,
+    /// The column's default in any row.
+    Default,
+}
+
+impl Filling {
+    #[inline]
+    pub(in crate::table) fn write<D: Dialect>(
+        self,
+        dialect: &D,
+        to: &D::Type,
+        out: &mut Vec<u8>,
+    ) -> Result<(), String> {
+        match self {
+            Self::Null => dialect.value(to, Value::Null, out),
+            Self::DefaultOrStored => dialect.value(to, Value::Default, out),
+            Self::Default => dialect.default(to, out),
+        }
+    }
 }
 
 impl<T> Mapping<T> {
@@ -174,7 +200,7 @@ impl<T> Mapping<T> {
         complete.map(|()| uses)
     }
 
-    /// Handles a field without a column: fails with the reason for a rejection, or warns once that
+    /// Handles a field without a column: fails with the reason for a rejection, or logs once that
     /// the field is dropped, as `unknown_fields` says.
     pub(in crate::table) fn allow_unknown(&self, field: &str) -> Result<(), String> {
         if self.omitted.iter().any(|omitted| omitted == field) {
@@ -225,7 +251,7 @@ impl<T> Mapping<T> {
         }
     }
 
-    /// Returns the value for a column whose field is missing, or the reason for rejecting the
+    /// Returns what a column gets whose field is missing, or the reason for rejecting the
     /// record.
     pub(in crate::table) fn allow_missing(
         &self,
@@ -236,7 +262,7 @@ impl<T> Mapping<T> {
             ..
         }: &Written<T>,
         schema: Option<&Schema>,
-    ) -> Result<Value<'static>, String> {
+    ) -> Result<Filling, String> {
         let typed = schema.and_then(|schema| schema.get(field));
         // A schema whose key lacks this field was written before the column became part of the key.
         let has_other_key = || {
@@ -245,7 +271,7 @@ impl<T> Mapping<T> {
         };
         if *part == Part::Key && *has_default && self.missing_in_schema.is_some() && has_other_key()
         {
-            return Ok(Value::Default);
+            return Ok(Filling::DefaultOrStored);
         }
         if self.takes_changes {
             part.allow_none(field)?;
@@ -255,14 +281,18 @@ impl<T> Mapping<T> {
             _ => self.missing,
         };
         match policy {
-            Missing::SetNull => Ok(Value::Null),
-            Missing::Default => Ok(Value::Default),
+            Missing::SetNull => Ok(Filling::Null),
+            Missing::Default => Ok(Filling::DefaultOrStored),
             Missing::Reject
                 if self.allows_optional
                     && *part == Part::Value
                     && typed.is_some_and(|field| field.kind.is_some() && !field.required) =>
             {
-                Ok(Value::Null)
+                Ok(if *has_default {
+                    Filling::Default
+                } else {
+                    Filling::Null
+                })
             }
             Missing::Reject
                 if self.allows_older
@@ -277,7 +307,7 @@ impl<T> Mapping<T> {
                          keep stored values, set `missing_fields: default`"
                     );
                 }
-                Ok(Value::Null)
+                Ok(Filling::Null)
             }
             Missing::Reject
                 if matches!(self.origin, ColumnOrigin::Config | ColumnOrigin::Format) =>
@@ -295,12 +325,12 @@ impl<T> Mapping<T> {
     }
 }
 
-/// Warns that `unknown_fields: ignore` drops a field. `advice` tells the user how to write it. An
-/// instance warns once for each field, and for at most 20 fields.
+/// Logs that `unknown_fields: ignore` drops a field. `advice` tells the user how to write it. An
+/// instance logs each field once, and at most 20 fields.
 pub fn warn_of_dropped(field: &str, advice: impl FnOnce() -> String) {
     let shown = field.split_at(field.floor_char_boundary(MAX_NAME_BYTES)).0;
     if is_first_mention(shown) {
-        crate::warn!(
+        crate::info!(
             "the field {shown:?} is dropped, because it has no column that the sink writes; {}",
             advice()
         );

@@ -262,12 +262,17 @@ impl Checker<'_> {
         };
         match (scalar, scalar.range()) {
             (_, Some(range)) => {
-                let fits =
-                    number::units(text, 0, round).is_ok_and(|integer| range.contains(&integer));
-                require(
-                    fits || (!self.is_declared && boolean(text).is_some()),
-                    NO_INTEGER,
-                )
+                let fits = |round| {
+                    number::units(text, 0, round).is_ok_and(|integer| range.contains(&integer))
+                };
+                if fits(round) || (!self.is_declared && boolean(text).is_some()) {
+                    return Ok(());
+                }
+                Err(if fits(true) {
+                    number::ROUNDED
+                } else {
+                    NO_INTEGER
+                })
             }
             (Scalar::Float, _) => number::float::<f32>(text, f32::DIGITS, round).map(drop),
             (Scalar::UnroundedFloat, _) => {

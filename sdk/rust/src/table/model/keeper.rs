@@ -13,6 +13,7 @@ use crate::error::{Cause, broken, refused, unavailable};
 use crate::migration::{Outcome, Request, Stop};
 use crate::schema::table::{self as host, Fit};
 use crate::schema::{self, Schema, Type};
+use crate::table::faults;
 use crate::{Batch, Error, ErrorKind, Rejection, Role, Setup, context};
 
 /// The advice in messages about records that have no types.
@@ -295,8 +296,19 @@ impl Keeper {
 
     /// Validates a batch, rewrites its values as the columns need them, and passes it to `write`.
     /// Records that the keeper rejects are null in that batch, so the others keep their indexes.
-    /// Returns the rejections of both the keeper and `write`. Fails if the table must change first.
+    /// Returns the rejections of both the keeper and `write`. Fails if the table must change first,
+    /// or if a time needs a zone.
     pub fn pass(
+        &mut self,
+        schema: Option<&Schema>,
+        batch: Batch<'_>,
+        write: impl FnOnce(Batch<'_>) -> Result<Vec<Rejection>, Error>,
+    ) -> Result<Vec<Rejection>, Error> {
+        let rejections = self.validate(schema, batch, write)?;
+        faults::conclude(rejections, &self.options.rules.round)
+    }
+
+    fn validate(
         &mut self,
         schema: Option<&Schema>,
         batch: Batch<'_>,

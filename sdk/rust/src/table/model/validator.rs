@@ -12,6 +12,7 @@ use super::field_rule::{FieldRule, Violation};
 use super::{Checker, Column, Options, OrdinaryRecords, OrdinaryValues, Scalar, boolean};
 use crate::error::refused;
 use crate::schema::{self, Respelled, Schema};
+use crate::table::faults::RecordFaults;
 use crate::table::respell;
 use crate::{Batch, Error, Format, Input, Rejection};
 use edit::EditedBatch;
@@ -176,7 +177,7 @@ impl BatchValidator {
         let mut rejections = Vec::new();
         let mut has_warned = false;
         let mut ordinary = OrdinaryRecords::default();
-        'records: for (index, record) in batch.values()? {
+        for (index, record) in batch.values()? {
             let Some(record) = record.filter(|record| !ordinary.contains(record)) else {
                 continue;
             };
@@ -189,6 +190,8 @@ impl BatchValidator {
                 .and_then(|marker| boolean(&fields.bytes(marker).ok()??))
                 == Some(true);
             let mut edits = Vec::new();
+            let mut faults = RecordFaults::default();
+            let mut is_rejected = false;
             for (rule, slot) in &active_rules {
                 let Ok(value) = fields.get(slot) else {
                     continue;
@@ -211,13 +214,12 @@ impl BatchValidator {
                             );
                         }
                     }
-                    Err(Violation::TableMismatch(why)) if options.follows() => {
+                    Err(Violation::TableMismatch(why)) if options.follows() && !is_rejected => {
                         return Err(refused(why));
                     }
                     Err(Violation::BadRecord(reason) | Violation::TableMismatch(reason)) => {
-                        rejections.push(Rejection { index, reason });
-                        edited.remove(index);
-                        continue 'records;
+                        faults.note(&rule.typed_column.name, Err(reason));
+                        is_rejected = true;
                     }
                 }
                 let new = rule.edit.and_then(|edit| edit.apply(&value, input.format));
@@ -225,7 +227,10 @@ impl BatchValidator {
                     edits.push((*rule, new));
                 }
             }
-            if !edits.is_empty() {
+            if let Err(reason) = faults.finish() {
+                rejections.push(Rejection { index, reason });
+                edited.remove(index);
+            } else if !edits.is_empty() {
                 edited.replace(index, &edits);
             } else if input.format == Format::Json && !is_delete {
                 // A delete is no example for other records, because it may lack required fields.

@@ -92,6 +92,7 @@ fn sorted(records: u32) -> PartRules {
             bytes: 1 << 20,
         },
         keeps_order: false,
+        has_first_rules: false,
     }
 }
 

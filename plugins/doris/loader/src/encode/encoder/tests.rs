@@ -1,7 +1,8 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use serde_json::{Value, json};
-use weir_sdk::schema::Column;
+use weir_sdk::schema::{Column, Type};
+use weir_sdk::table::zone::ZoneOption;
 use weir_sdk::testing;
 
 use super::*;
@@ -40,11 +41,21 @@ fn a_record_gives_the_same_row_alone_and_in_a_batch() {
     for (zone, kind) in [
         (None, "timestamp"),
         (None, "local_timestamp"),
+        (Some("UTC"), "timestamp"),
         (Some("Europe/Berlin"), "timestamp"),
     ] {
-        for name in table.columns.iter().map(|column| &column.name) {
+        let zone = LoadZone {
+            of_table: ZoneOption::Server.at_server(zone),
+            header: zone.map(str::to_owned),
+        };
+        for column in &table.columns {
+            let name = &column.name;
+            let table = DorisTable {
+                columns: vec![column.clone()],
+                ..table.clone()
+            };
             let schema = Schema::from_iter([Column::new(name, kind.parse::<Type>().unwrap())]);
-            let mut encoder = JsonRowEncoder::new(&table, &config, zone, None).unwrap();
+            let mut encoder = JsonRowEncoder::new(&table, &config, &zone, false).unwrap();
             let values = VALUES.lines().chain(VALUES.lines()).chain(["[1,\n2]"]);
             let records = Vec::from_iter(values.map(|value| format!(r#"{{"{name}": {value}}}"#)));
             for (record, line) in records.iter().zip(encode(&mut encoder, &schema, &records)) {

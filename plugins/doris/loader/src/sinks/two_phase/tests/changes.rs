@@ -129,7 +129,7 @@ fn a_value_that_doris_would_change_or_fail_at_is_rejected_alone() {
             line(
                 kind,
                 "No",
-                more,
+                &format!(r#","time_zone":"UTC"{more}"#),
                 &format!(r#"{{"id":1,"v":{value},"d":0}}"#),
             )
         };
@@ -142,15 +142,10 @@ fn a_value_that_doris_would_change_or_fail_at_is_rejected_alone() {
             );
         }
         for value in bad.split(' ') {
-            assert!(
-                with("", value).unwrap_err().starts_with("column v: "),
-                "{kind} {value}"
-            );
-            assert_eq!(
-                with(r#","strict":false"#, value).is_ok(),
-                value != "null",
-                "{kind} {value}"
-            );
+            for more in ["", r#","strict":false"#] {
+                let reason = with(more, value).unwrap_err();
+                assert!(reason.starts_with("column v: "), "{kind} {value}");
+            }
         }
     }
     assert!(

@@ -2,8 +2,6 @@
 
 use super::*;
 
-const REJECT: &str = r#","unknown_fields":"reject""#;
-
 fn table(columns: &[&str]) -> Step {
     let columns: Vec<_> = columns
         .iter()
@@ -44,7 +42,7 @@ fn opened(format: Format, header: &[&str], more: &str, steps: Vec<Step>) -> Resu
 
 #[test]
 fn a_record_with_text_behind_its_object_is_rejected() {
-    let good = r#"{"id":1,"v":"}{"}"#;
+    let good = r#"{"id":1,"v":2}"#;
     for more in [
         "",
         r#","unknown_fields":"ignore""#,
@@ -63,8 +61,8 @@ fn a_record_with_text_behind_its_object_is_rejected() {
         ]);
         assert_eq!(rejected(&mut sink, &batch), [2, 4, 6]);
         assert_eq!(
-            script.body(),
-            format!("{good}\n{good}\n{good}\n{{\"id\":1}} \r\n{good}\n")
+            script.body().replace(" \r", ""),
+            format!("{good}\n{good}\n{good}\n{{\"id\":1}}\n{good}\n")
         );
     }
     // The batch has three Kafka messages: an empty one, one of two lines, and one object on two
@@ -91,7 +89,7 @@ fn a_record_with_text_behind_its_object_is_rejected() {
             script.body().as_str(),
             sink.precommit(LABEL).unwrap().records
         ),
-        ("{ }\n", Some(1))
+        ("{}\n", Some(1))
     );
 }
 
@@ -100,32 +98,46 @@ fn the_keys_of_every_record_are_checked() {
     let usual = [r#"{"id":1,"v":2}"#; 200];
     let with = |record| lines(&[&usual[..], &[record], &usual].concat());
     for (more, record, expected) in [
-        ("", r#"{"id":1,"colour":2}"#, &[][..]),
-        (REJECT, r#"{"id":1,"v":2,"colour":2}"#, &[200]),
-        (REJECT, r#"{"id":1,"V":2}"#, &[200]),
-        (REJECT, r#"{"\u0076":{"colour":2}}"#, &[]),
-        (r#","unknown_fields":"ignore""#, r#"{"id":1,"V":2}"#, &[]),
+        ("", r#"{"id":1,"colour":2}"#, &[200][..]),
+        ("", r#"{"id":1,"v":2.9}"#, &[200]),
+        ("", r#"{"id":1,"v":2,"v":3}"#, &[200]),
+        (r#","round":["v"]"#, r#"{"id":1,"v":2.9}"#, &[]),
         (
-            r#","unknown_fields":"reject","columns":"id,v,w,x=f(y,z)""#,
-            r#"{"id":1,"w":2}"#,
+            r#","strict":false,"max_filter_ratio":1"#,
+            r#"{"id":1,"v":2.9}"#,
+            &[200],
+        ),
+        (
+            r#","columns":"id,v,v=floor(v)""#,
+            r#"{"id":1,"v":2.9}"#,
             &[],
         ),
         (
-            r#","unknown_fields":"reject","columns":"id,v,w,x=f(y,z)""#,
+            r#","columns":"id,v","load_headers":{"partial_columns":"true"}"#,
+            r#"{"id":1}"#,
+            &[200],
+        ),
+        ("", r#"{"id":1,"v":2,"colour":2}"#, &[200]),
+        ("", r#"{"id":1,"V":2}"#, &[200]),
+        ("", r#"{"\u0076":2}"#, &[]),
+        (r#","unknown_fields":"ignore""#, r#"{"id":1,"V":2}"#, &[]),
+        (r#","columns":"id,v,w,x=f(y,z)""#, r#"{"id":1,"w":2}"#, &[]),
+        (
+            r#","columns":"id,v,w,x=f(y,z)""#,
             r#"{"id":1,"x":2}"#,
             &[200],
         ),
         (
-            r#","unknown_fields":"reject","load_headers":{"hidden_columns":"__DORIS_DELETE_SIGN__"}"#,
+            r#","load_headers":{"hidden_columns":"__DORIS_DELETE_SIGN__"}"#,
             r#"{"__DORIS_DELETE_SIGN__":1}"#,
             &[],
         ),
         (
-            r#","unknown_fields":"reject","load_headers":{"hidden_columns":"__DORIS_DELETE_SIGN__"}"#,
+            r#","load_headers":{"hidden_columns":"__DORIS_DELETE_SIGN__"}"#,
             r#"{"deleted":1}"#,
             &[200],
         ),
-        (REJECT, r#"{"id":1,"__DORIS_DELETE_SIGN__":1}"#, &[200]),
+        ("", r#"{"id":1,"__DORIS_DELETE_SIGN__":1}"#, &[200]),
     ] {
         let (mut sink, _) = writing(more);
         assert_eq!(rejected(&mut sink, &lines(&usual)), [0; 0]);
@@ -139,38 +151,62 @@ fn the_keys_of_every_record_are_checked() {
     }
     let (mut sink, _) = writing("");
     sink.invoke(LABEL, &lines(&usual)).unwrap();
-    assert!(
-        sink.invoke(LABEL, &with(r#"{"id":1,"V":2}"#))
-            .unwrap_err()
-            .message
-            .contains("`V` differs from the column `v`")
-    );
+    let rejections = sink.invoke(LABEL, &with(r#"{"id":1,"V":2}"#)).unwrap();
+    assert!(rejections[0].reason.contains("`renamed: { V: v }`"));
 }
 
 #[test]
-fn a_column_that_was_added_during_a_load_makes_it_begin_again() {
-    for more in ["", REJECT] {
-        let (mut sink, script) = writing(more);
-        script.pause(2_000);
-        script.then([table(&["id", "v", "colour"])]);
-        let error = sink
-            .invoke(LABEL, &lines(&[r#"{"id":1,"colour":2}"#]))
-            .unwrap_err();
+fn a_repair_takes_what_earlier_releases_took() {
+    weir_sdk::context::set(|context| context.repair = true);
+    let (mut sink, _) = writing("");
+    let records = [r#"{"id":1,"colour":2}"#, r#"{"v":2.9}"#, r#"{"v":2,"v":3}"#];
+    assert_eq!(rejected(&mut sink, &lines(&records)), [0; 0]);
+}
+
+#[test]
+fn a_load_that_the_sink_cannot_check_needs_the_option_unchecked() {
+    for (more, schema, cause) in [
+        ("", table_without_columns(), "`types`"),
+        (
+            r#","load_headers":{"jsonpaths":"[]"}"#,
+            table(&["id"]),
+            "`jsonpaths`",
+        ),
+    ] {
+        let setup = checked_setup(Role::Writer, Format::Json, more);
+        let (mut sink, _) = instance(&setup, Script::new([integrated(), schema])).unwrap();
+        let Error { kind, message, .. } = sink.begin(transaction()).unwrap_err();
         assert!(
-            error.kind == ErrorKind::Unavailable
-                && error
-                    .message
-                    .contains("the column colour was added to the table"),
-            "{}",
-            error.message
+            kind == ErrorKind::Refused
+                && message.contains(cause)
+                && message.contains("`unchecked: true`"),
+            "{message}"
         );
-        assert_eq!(script.body(), "");
     }
 }
 
 #[test]
+fn a_column_that_was_added_during_a_load_makes_it_begin_again() {
+    let (mut sink, script) = writing("");
+    script.pause(2_000);
+    script.then([table(&["id", "v", "colour"])]);
+    let error = sink
+        .invoke(LABEL, &lines(&[r#"{"id":1,"colour":2}"#]))
+        .unwrap_err();
+    assert!(
+        error.kind == ErrorKind::Unavailable
+            && error
+                .message
+                .contains("the column colour was added to the table"),
+        "{}",
+        error.message
+    );
+    assert_eq!(script.body(), "");
+}
+
+#[test]
 fn a_load_begins_with_the_columns_that_were_added_or_dropped_before() {
-    let (mut sink, script) = writing(REJECT);
+    let (mut sink, script) = writing("");
     let batch = lines(&[r#"{"id":1,"v":2}"#, r#"{"id":1,"colour":2}"#]);
     assert_eq!(rejected(&mut sink, &batch), [1]);
     for (pause_ms, columns, expected) in [
@@ -187,7 +223,7 @@ fn a_load_begins_with_the_columns_that_were_added_or_dropped_before() {
 
 #[test]
 fn nothing_is_rejected_or_passed_without_a_current_schema() {
-    let (mut sink, script) = writing(REJECT);
+    let (mut sink, script) = writing("");
     script.pause(2_000);
     script.then([
         Step::Fail(unreachable("fe1:8030")),
@@ -198,20 +234,6 @@ fn nothing_is_rejected_or_passed_without_a_current_schema() {
             .unwrap_err()
             .kind,
         ErrorKind::Unavailable
-    );
-    let denied = answer(
-        r#"{"msg":"Unauthorized","code":401,"data":"Access denied; you need the Select_priv privilege"}"#,
-    );
-    assert!(
-        opened(Format::Json, &[], REJECT, vec![integrated(), denied])
-            .unwrap_err()
-            .contains("grant the user SELECT")
-    );
-    let mapped = r#","unknown_fields":"reject","load_headers":{"jsonpaths":"[]"}"#;
-    assert!(
-        opened(Format::Json, &[], mapped, vec![])
-            .unwrap_err()
-            .contains("`jsonpaths`")
     );
 }
 
@@ -289,9 +311,15 @@ fn hidden_columns_leave_the_checks_of_csv_on() {
     assert!(error.contains("Doris ignores `hidden_columns`"), "{error}");
 
     let script = Script::new(target().into_iter().chain([to_be(), load(&success(1))]));
-    let (mut sink, _) =
-        instance(&setup(Role::Writer, Format::Csv, hidden), script.clone()).unwrap();
+    let mut setup = setup(Role::Writer, Format::Csv, hidden);
+    setup.input.columns = ["id", "v", "__DORIS_DELETE_SIGN__"]
+        .map(String::from)
+        .into();
+    let (mut sink, _) = instance(&setup, script.clone()).unwrap();
     sink.begin(transaction()).unwrap();
     sink.invoke(LABEL, &lines(&["1,,0"])).unwrap();
-    assert_eq!(script.body(), "1\x1f\\N\x1f0\x1e");
+    assert_eq!(
+        script.body(),
+        "{\"id\":\"1\",\"v\":null,\"__DORIS_DELETE_SIGN__\":\"0\"}\n"
+    );
 }

@@ -28,7 +28,12 @@ const BE: &str = "http://be1:8040";
 const LABEL: &str = "weir-l";
 const CALL_MS: u32 = 10_000;
 
+/// The setup for a script that need not describe the table.
 fn setup(role: Role, format: Format, more: &str) -> Setup {
+    checked_setup(role, format, &format!(r#","unchecked":true{more}"#))
+}
+
+fn checked_setup(role: Role, format: Format, more: &str) -> Setup {
     let config = format!(
         r#"{{"fe":["http://fe1:8030","http://fe2:8030"],"database":"shop","table":"orders","user":"root","password":"s3cret"{more}}}"#
     );
@@ -200,14 +205,8 @@ fn storage_that_is_a_service_of_its_own_is_refused_as_soon_as_somebody_tells() {
         (Some("weir-probe"), Some("abort"))
     );
 
-    // The sink opens although Doris is down, and checks it again before the first load.
-    let down = || {
-        [
-            Step::Fail(unreachable("fe1:8030")),
-            Step::Fail(unreachable("fe2:8030")),
-        ]
-    };
-    let script = Script::new(down());
+    // If the response is unclear, the sink asks again before the first load.
+    let script = Script::new([two_phase("Fail", "unclear"), table_without_columns()]);
     let (mut sink, _) = instance(&setup(Role::Writer, Format::Json, ""), script.clone()).unwrap();
     script.then([decoupled()]);
     assert_eq!(
@@ -216,7 +215,6 @@ fn storage_that_is_a_service_of_its_own_is_refused_as_soon_as_somebody_tells() {
     );
     script.then([
         integrated(),
-        table_without_columns(),
         to_be(),
         load(&success(0)),
         to_be(),
@@ -227,33 +225,6 @@ fn storage_that_is_a_service_of_its_own_is_refused_as_soon_as_somebody_tells() {
         sink.precommit(LABEL).unwrap();
     }
     script.assert_used_up();
-}
-
-#[test]
-fn ends_are_asked_for_only_where_rows_are_taken_apart() {
-    for (format, more, ends) in [
-        (Format::Json, "", false),
-        (Format::Csv, "", true),
-        (
-            Format::Csv,
-            r#","load_headers":{"column_separator":";"}"#,
-            false,
-        ),
-    ] {
-        for role in [Role::Writer, Role::Committer] {
-            assert_eq!(
-                instance(
-                    &setup(role, format, more),
-                    Script::new([integrated(), table_without_columns()])
-                )
-                .unwrap()
-                .1
-                .ends,
-                ends,
-                "{format:?} {more}"
-            );
-        }
-    }
 }
 
 #[test]

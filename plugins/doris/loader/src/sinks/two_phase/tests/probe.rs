@@ -129,7 +129,7 @@ fn a_probe_does_not_need_the_right_to_read_the_table() {
 }
 
 #[test]
-fn keys_of_json_are_compared_by_exact_case_where_they_are_known() {
+fn a_probe_accepts_any_first_records_but_no_load_that_it_cannot_check() {
     let probe = |keys: &[&str], more: &str, steps: Vec<Step>| {
         let script = Script::new([answer(SCHEMA), answer(SCHEMA)].into_iter().chain(steps));
         let input = Input {
@@ -139,7 +139,7 @@ fn keys_of_json_are_compared_by_exact_case_where_they_are_known() {
         let error = instance(
             &Setup {
                 input,
-                ..setup(Role::Probe, Format::Json, more)
+                ..checked_setup(Role::Probe, Format::Json, more)
             },
             script.clone(),
         )
@@ -147,27 +147,20 @@ fn keys_of_json_are_compared_by_exact_case_where_they_are_known() {
         script.assert_used_up();
         error
     };
-    let error = probe(&["id", "amount"], "", vec![]).unwrap();
-    assert!(
-        error.kind == ErrorKind::Refused
-            && error
-                .message
-                .contains("`amount` differs from the column `Amount`"),
-        "{}",
-        error.message
-    );
-    for (keys, more) in [
-        (&["id", "Amount"][..], ""),
-        (&["id", "goes_nowhere"], ""),
-        (&[], ""),
-        (
-            &["id", "amount"],
-            r#","load_headers":{"jsonpaths":"[\"$.id\",\"$.amount\"]"}"#,
-        ),
+    for keys in [
+        &["id", "Amount"][..],
+        &["id", "amount"],
+        &["id", "goes_nowhere"],
+        &[],
     ] {
-        let error = probe(keys, more, fine());
+        let error = probe(keys, "", fine());
         assert!(error.is_none(), "{keys:?}: {error:?}");
     }
+    let paths = r#","load_headers":{"jsonpaths":"[\"$.id\",\"$.amount\"]"}"#;
+    let error = probe(&["id"], paths, vec![]).unwrap();
+    assert!(error.message.contains("`unchecked: true`"), "{error:?}");
+    let accepted = format!(r#"{paths},"unchecked":true"#);
+    assert_eq!(probe(&["id"], &accepted, fine()), None);
 }
 
 #[test]

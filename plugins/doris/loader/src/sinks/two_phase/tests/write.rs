@@ -209,7 +209,7 @@ fn redirects_are_followed_only_where_they_may_lead() {
         (&listed, "http://10.0.0.8:8040", "addresses"),
     ] {
         let json = format!(
-            r#"{{"fe":["http://fe"],"database":"shop","table":"orders","user":"root"{more}}}"#
+            r#"{{"fe":["http://fe"],"database":"shop","table":"orders","user":"root","unchecked":true{more}}}"#
         );
         let json = if more.contains("\"fe\"") {
             json.replacen(r#""fe":["http://fe"],"#, "", 1)
@@ -534,7 +534,7 @@ fn table() -> Step {
 }
 
 #[test]
-fn a_json_key_that_differs_from_a_column_in_case_alone_is_refused_with_the_first_record() {
+fn a_json_key_that_differs_from_a_column_in_case_alone_rejects_its_record() {
     let written = |records: &[&str]| {
         let script = Script::new([integrated(), table(), to_be(), load(&success(1))]);
         let (mut sink, _) =
@@ -543,25 +543,19 @@ fn a_json_key_that_differs_from_a_column_in_case_alone_is_refused_with_the_first
         sink.invoke(LABEL, &lines(records))
             .map_err(|error| (error.kind, error.message))
     };
-    let (kind, message) = written(&[r#"{"id":1,"Customer":"Anna"}"#]).unwrap_err();
-    assert!(
-        kind == ErrorKind::Refused
-            && message.contains("the field `Customer` differs from the column `customer`"),
-        "{message}"
-    );
-    for good in [
-        r#"{"id":1,"customer":"Anna","Customer":"x","more":{"a":[1]}}"#,
+    let records = [
         r#"{"id":1}"#,
-        "[1]",
-        "no json",
-    ] {
-        assert_eq!(written(&[good, r#"{"id":2}"#]).unwrap().len(), 0, "{good}");
-        assert_eq!(
-            written(&[good, r#"{"ID":2}"#]).unwrap_err().0,
-            ErrorKind::Refused,
-            "{good}"
-        );
-    }
+        r#"{"id":2,"Customer":"Anna"}"#,
+        r#"{"id":3,"customer":"Bo"}"#,
+    ];
+    let [rejection] = written(&records).unwrap().try_into().unwrap();
+    assert_eq!(rejection.index, 1);
+    assert!(
+        rejection
+            .reason
+            .contains("`renamed: { Customer: customer }`"),
+        "{rejection:?}"
+    );
 }
 
 #[test]
@@ -599,13 +593,7 @@ fn a_csv_header_that_the_table_does_not_have_is_refused_before_anything_is_loade
     opened(&["a", "b"], r#","columns":"id,customer""#, vec![table()]).unwrap();
     let denied = r#"{"msg":"Unauthorized","code":401,"data":"Access denied; you need (at least one of) the Admin_priv,Select_priv privilege(s) for this operation"}"#;
     opened(&["id;customer"], "", vec![answer(denied)]).unwrap();
-    opened(
-        &["id"],
-        "",
-        vec![
-            Step::Fail(unreachable("fe1:8030")),
-            Step::Fail(unreachable("fe2:8030")),
-        ],
-    )
-    .unwrap();
+    let down = ["fe1:8030", "fe2:8030"].map(|fe| Step::Fail(unreachable(fe)));
+    let (kind, _) = opened(&["id"], "", down.into()).unwrap_err();
+    assert_eq!(kind, ErrorKind::Unavailable);
 }

@@ -33,7 +33,11 @@ public final class WebhookTarget implements Target, AutoCloseable {
     @Override
     public Map<String, String> options() {
         String address = "127.0.0.1:" + server.getAddress().getPort();
-        return Map.of("plugin", "http", "config.url", "http://" + address + "/orders", "grant.http", address);
+        return Map.of(
+                "plugin", "http",
+                "config.url", "http://" + address + "/orders",
+                "config.accept_duplicates", "true",
+                "grant.http", address);
     }
 
     @Override
