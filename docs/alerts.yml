@@ -76,10 +76,6 @@ groups:
         expr: weir_copy_may_differ > 0
         labels: { severity: warning }
         annotations: { summary: "The copy of {{ $labels.pipeline }}/{{ $labels.sink }} may differ from its source. `weir status` says why." }
-      - alert: WeirSetAside
-        expr: increase(weir_sink_records_set_aside_total[1h]) > 0
-        labels: { severity: warning }
-        annotations: { summary: "The target of {{ $labels.pipeline }}/{{ $labels.sink }} rejected records, and Weir wrote them to the `set_aside` folder." }
       - alert: WeirRecordsLost
         expr: increase(weir_records_lost_total[1h]) > 0
         labels: { severity: warning }

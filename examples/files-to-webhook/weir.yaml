@@ -16,5 +16,5 @@ pipelines:
           max_records: 2
           keys_kept: 24h
         grant: { http: ["${WEBHOOK}"] }
-        # This folder receives the requests that the webhook rejects, for example with status 422.
-        set_aside: { folder: ./refused, at_most: 100 }
+    # This folder receives the orders that the webhook rejects, for example with status 422.
+    dead_letter: { plugin: file, config: { directory: ./refused, prefix: orders } }

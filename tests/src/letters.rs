@@ -53,12 +53,21 @@ pub fn in_folder(folder: &Path) -> Vec<Letter> {
     visible_in_folder(folder)
 }
 
+/// The key of a pipeline whose dead letters go to the project's folder `refused`.
+pub const TO_FOLDER: &str =
+    "dead_letter: { plugin: file, config: { directory: ./refused, prefix: dead } }";
+
 /// Those that readers of a folder see, whatever else is there.
 pub fn visible_in_folder(folder: &Path) -> Vec<Letter> {
     let mut letters = Vec::new();
     for entry in std::fs::read_dir(folder).unwrap() {
         let entry = entry.unwrap();
-        if !entry.file_name().as_encoded_bytes().starts_with(b".") {
+        if entry.file_name().as_encoded_bytes().starts_with(b".") {
+            continue;
+        }
+        if entry.path().is_dir() {
+            letters.extend(visible_in_folder(&entry.path()));
+        } else {
             letters.extend(
                 std::fs::read_to_string(entry.path())
                     .unwrap()

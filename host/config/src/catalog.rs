@@ -38,6 +38,11 @@ pub trait PluginFacts {
         false
     }
 
+    /// Whether the plugin can use the version of a change without an option.
+    fn may_take_version(&self) -> bool {
+        false
+    }
+
     /// The JSON Schema of the plugin's config.
     fn config_schema(&self) -> &Json;
 
@@ -158,6 +163,10 @@ impl PluginFacts for Plugin {
 
     fn is_built_in(&self) -> bool {
         self.inspection().built_in
+    }
+
+    fn may_take_version(&self) -> bool {
+        Plugin::may_take_version(self)
     }
 
     fn digest(&self) -> Hash {

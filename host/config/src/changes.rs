@@ -3,7 +3,9 @@
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use weir_sources::{DELETED, SourceConfig};
+use weir_engine::VersionField;
+use weir_sources::kafka::KafkaSourceConfig;
+use weir_sources::{DELETED, SourceConfig, SourceKind};
 
 use crate::catalog::{Catalog, PluginFacts};
 use crate::draft::{Draft, keys, under};
@@ -43,6 +45,47 @@ pub(crate) fn apply_deletes(sink: &mut SinkConfig, catalog: &dyn Catalog) {
         config.entry("mode").or_insert(json!("upsert"));
     }
     sink.config_json = Value::Object(config).to_string();
+}
+
+/// Lets a change stream give each change a version if a sink may want one. A step that is no filter
+/// could drop the field, or copy it into another, so the version then needs its options.
+pub(crate) fn add_version<'a>(
+    draft: &Draft,
+    at_pipeline: &[PathSegment],
+    source: &mut KafkaSourceConfig,
+    mut sinks: impl Iterator<Item = &'a SinkConfig>,
+    catalog: &dyn Catalog,
+) {
+    let steps = draft.item_paths(&under(at_pipeline, "steps"));
+    let has_only_filters = steps
+        .iter()
+        .all(|it| draft.node(&under(it, "filter")).is_some());
+    let may_want_version = |sink: &SinkConfig| {
+        let config: Value = sink.config_json.parse().unwrap_or_default();
+        let facts = catalog.facts(&sink.plugin).and_then(Result::ok);
+        facts.is_some_and(PluginFacts::may_take_version)
+            && config.get("version").is_none()
+            && config.get("deleted") != Some(&json!(false))
+    };
+    if has_only_filters && sinks.any(may_want_version) {
+        source.add_automatic_version();
+    }
+}
+
+impl SinkConfig {
+    /// The version field of `source` that the sink may take, unless its config names a version.
+    pub fn version_offer(&self, source: &dyn SourceKind) -> Option<VersionField> {
+        let config: Value = self.config_json.parse().ok()?;
+        let name = source.version_field().filter(|_| source.gives_changes())?;
+        let written = config.get("version");
+        written
+            .is_none_or(|written| written != name)
+            .then(|| VersionField {
+                name: name.to_owned(),
+                is_automatic: source.has_automatic_version(),
+                is_offered: written.is_none(),
+            })
+    }
 }
 
 fn has_upsert_mode(facts: &dyn PluginFacts) -> bool {

@@ -1,13 +1,17 @@
-//! Reads the keys that only deferred sinks need: a pipeline's `spool`, and a sink's `set_aside`.
+//! Reads the keys that only deferred sinks need: a pipeline's `spool`, and a Flink job's
+//! `set-aside`.
 
 use std::path::PathBuf;
 
 use weir_records::Guarantee;
 
-use crate::catalog::{Catalog, PluginFacts};
+use crate::catalog::Catalog;
 use crate::draft::{Draft, under};
 use crate::node::PathSegment;
-use crate::{LedgerConfig, SetAsideConfig, codes, raw};
+use crate::{LedgerConfig, SetAsideConfig, SinkConfig, codes, raw};
+
+/// The subfolder of a Flink job's dead letters that gets those of refused parts.
+const REFUSED_PARTS: &str = "refused-parts";
 
 impl Draft {
     /// Returns the folder that holds a pipeline's spools. With a SQLite ledger there always is one,
@@ -57,26 +61,26 @@ impl Draft {
             .map(|(_, name)| name)
     }
 
-    /// Reads a sink's `set_aside`. Returns `None` if the key is absent or has an error.
+    /// Finds the folder for the parts that the target of a Flink job refuses: that of `set-aside`,
+    /// or else that of the job's dead letters.
     pub(crate) fn read_set_aside(
         &mut self,
-        at_sink: &[PathSegment],
-        plugin: &str,
-        facts: &dyn PluginFacts,
+        dead_letter: Option<&SinkConfig>,
+        has_spools: bool,
     ) -> Option<SetAsideConfig> {
-        let at = under(at_sink, "set_aside");
-        let raw::SetAside { folder, at_most } = self.value_at::<raw::SetAside>(&at)?;
-        if facts.guarantee() != Guarantee::Deferred {
-            let message = format!(
-                "plugin {plugin} is not a deferred sink, and only deferred sinks support \
-                 `set_aside`"
-            );
+        let at = under(&[], "set_aside");
+        let Some(raw::SetAside { folder, at_most }) = self.value_at::<raw::SetAside>(&at) else {
+            return Some(SetAsideConfig {
+                folder: dead_letter?.output_folder()?.join(REFUSED_PARTS),
+                at_most: raw::default_set_aside_at_most().0,
+            });
+        };
+        if !has_spools {
             return self.refuse(
                 &at,
-                codes::CONFIG_BAD_VALUE,
-                message,
-                "remove `set_aside`; the records that this sink rejects go to the pipeline's \
-                 `dead_letter`",
+                codes::CONFIG_NOT_ON_FLINK,
+                "`set-aside` needs a deferred sink and exactly-once delivery".to_owned(),
+                "remove it",
             );
         }
         let folder = self.absolute(&folder);

@@ -11,11 +11,11 @@ use weir_protocol::{PipelineId, SinkId};
 use crate::draft::{Draft, keys, under};
 use crate::node::{PathSegment, YamlNode, YamlString, descend};
 use crate::spelling::list;
-use crate::{codes, each, passwords, short_source, yaml};
+use crate::{SinkConfig, codes, each, passwords, raw, short_source, yaml};
+use weir_sources::kafka::KafkaSourceConfig;
 
 /// The keys of a pipeline that are accepted for Flink. `time` and `state` are listed because they
-/// need a window, and the error is reported at the window. `spool` and `on_migration` have no
-/// effect in a worker.
+/// need a window, and the error is reported at the window. `spool` has no effect in a worker.
 const PIPELINE_KEYS: &[&str] = &[
     "source",
     "steps",
@@ -50,7 +50,7 @@ const CHANGES: &[&str] = &["debezium", "upsert"];
 const STEP_KEYS: &[&str] = &[
     "filter", "failing", "map", "format", "plugin", "sha256", "config", "limits",
 ];
-const SINK_KEYS: &[&str] = &["plugin", "sha256", "config", "grant", "limits", "set_aside"];
+const SINK_KEYS: &[&str] = &["plugin", "sha256", "config", "grant", "limits"];
 const DEAD_LETTER_LIMITS: &[&str] = &["stop_after", "stop_at_share", "window"];
 /// The Java package into which Flink's Kafka connector relocates Kafka's classes.
 const KAFKA_PACKAGE: &str = "org.apache.flink.kafka.shaded.org.apache.kafka.common";
@@ -127,35 +127,31 @@ impl Draft {
         );
         self.refuse_other_values(at, "delivery", DELIVERIES);
         self.refuse_other_values(&under(at, "kafka"), "changes", CHANGES);
-        self.refuse_set_aside_without_spools(at);
     }
 
-    /// Refuses `set_aside` under at-least-once delivery, where a worker keeps no spool and no
-    /// notes.
-    fn refuse_set_aside_without_spools(&mut self, at: &[PathSegment]) {
-        let delivery = self
-            .node(&under(at, "delivery"))
-            .and_then(|node| node.text());
-        if delivery.is_none_or(|delivery| delivery.text != "at-least-once") {
-            return;
-        }
-        let at_sinks = under(at, "sinks");
-        let mut sinks = vec![at.to_vec(), under(at, "dead_letter")];
-        sinks.extend(
-            keys(self.node(&at_sinks))
-                .iter()
-                .map(|name| under(&at_sinks, name)),
-        );
-        for sink in sinks {
-            let at = under(&sink, "set_aside");
-            if self.node(&at).is_some() {
-                self.refuse::<()>(
-                    &at,
-                    codes::CONFIG_NOT_ON_FLINK,
-                    "`set_aside` cannot run on Flink with at-least-once delivery".to_owned(),
-                    "set `delivery` to `exactly-once`, or remove `set_aside`",
-                );
-            }
+    /// Refuses a sink that keeps a copy of a table whose events have schemas, unless the option
+    /// `on_migration` at `at` accepts that the copy may differ. A job keeps no earlier schema, so it
+    /// could not stop at a rename, a converted type or a new default.
+    pub(crate) fn refuse_unwatched_copy(
+        &mut self,
+        at: &[PathSegment],
+        source: &KafkaSourceConfig,
+        sink: &SinkConfig,
+    ) {
+        let config: Json = sink.config_json.parse().unwrap_or_default();
+        let is_copy = config.get("deleted").is_some_and(Json::is_string);
+        let on_migration = self.value_or(at, "on_migration", raw::OnMigration::default());
+        if is_copy && source.has_schemas_of_tables() && on_migration == Some(raw::OnMigration::Stop)
+        {
+            self.refuse::<()>(
+                &under(at, "on_migration"),
+                codes::CONFIG_NOT_ON_FLINK,
+                "a Flink job cannot notice a migration of the source table, so its copy could \
+                 silently differ"
+                    .to_owned(),
+                "keep running the pipeline with `weir run`. Or set `on_migration: continue`, and \
+                 load the copy again after each rename, converted type or new default",
+            );
         }
     }
 
@@ -234,7 +230,7 @@ impl Draft {
             ("folder".to_owned(), escaped(json!(self.folder.to_str()?))?),
         ]);
         shared.extend(
-            ["steps", "types", "dead_letter"]
+            ["steps", "types", "dead_letter", "on_migration"]
                 .into_iter()
                 .filter_map(|key| Some((key.to_owned(), written.get(key)?.to_json()))),
         );

@@ -175,6 +175,9 @@ pub struct LeaseConfig {
 /// One source, its sinks, and their settings.
 #[derive(Clone, Debug)]
 pub struct PipelineConfig {
+    /// Whether each run has a new ledger on purpose, as in `weir dev`. Such a run delivers the same
+    /// records again without a question.
+    pub is_trial: bool,
     /// The source of the records.
     pub source: SourceConfig,
     /// The pipeline's settings that depend on neither the source nor the sink plugins.
@@ -232,8 +235,8 @@ pub struct SinkConfig {
     pub implied_grant: Option<String>,
     /// The plugin's memory and time limits.
     pub limits: Limits,
-    /// Where a deferred sink stores the parts that its target refuses. If this is `None`, a refused
-    /// part is retried for ever.
+    /// On Flink, where a deferred sink stores the parts that its target refuses. If this is `None`,
+    /// a refused part fails the job.
     pub set_aside: Option<SetAsideConfig>,
 }
 
@@ -248,6 +251,20 @@ pub struct SetAsideConfig {
 }
 
 impl SinkConfig {
+    /// The folder on this machine to which the sink writes its files, if it has one.
+    pub fn output_folder(&self) -> Option<PathBuf> {
+        let config: serde_json::Value = self.config_json.parse().ok()?;
+        // `directory` is a path in the plugin's sandbox. The folder grants map it to the host.
+        let directory = std::path::Path::new(config.get("directory")?.as_str()?);
+        self.grants.folders.iter().find_map(|folder| {
+            Some(
+                folder
+                    .host
+                    .join(directory.strip_prefix(&folder.guest).ok()?),
+            )
+        })
+    }
+
     /// Whether the config sets `create`, with which a sink creates its table.
     pub fn creates_table(&self) -> bool {
         let keys = self.config_json.parse::<serde_json::Value>();

@@ -126,6 +126,7 @@ impl Draft {
         Some(PipelineConfig {
             templates: route.iter().flat_map(|_| sinks.clone()).collect(),
             source: source?,
+            is_trial: false,
             settings: Settings {
                 lanes: lanes?,
                 steps,
@@ -170,6 +171,9 @@ impl Draft {
         if source.kind().gives_changes() {
             for sink in sinks.values_mut() {
                 changes::apply_deletes(sink, catalog);
+            }
+            if let SourceConfig::Kafka(kafka) = source {
+                changes::add_version(self, at, kafka, sinks.values(), catalog);
             }
         }
         let at_ordered = under(&under(&under(at, "source"), source.name()), "ordered");

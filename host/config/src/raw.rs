@@ -381,6 +381,7 @@ impl Default for Restart {
 /// the resources that the plugin may access.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields)]
+#[schemars(extend("x-weir-removed" = removed_from_sinks()))]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Sink {
     /// The plugin: `clickhouse`, `doris`, `doris-decoupled`, `file`, `http`, `iceberg`, `kafka`, `mysql`, `postgres`, `s3`,
@@ -402,11 +403,6 @@ pub(crate) struct Sink {
     /// The plugin's memory and time limits.
     #[serde(default)]
     limits: SinkLimits,
-    /// Lets a deferred sink, such as `http`, continue after its target has rejected a part (one
-    /// request). Without this option, Weir retries that request for ever.
-    #[serde(default, skip_serializing)]
-    #[schemars(with = "SetAside")]
-    set_aside: Option<SetAside>,
 }
 
 /// The dead-letter queue (DLQ) is a sink that receives one JSON line, a dead letter, for each
@@ -414,6 +410,7 @@ pub(crate) struct Sink {
 /// the same checkpoints as the other sinks. See docs/reference/dead-letters.md.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields)]
+#[schemars(extend("x-weir-removed" = removed_from_sinks()))]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct DeadLetter {
     /// The plugin: `clickhouse`, `doris`, `doris-decoupled`, `file`, `http`, `iceberg`, `kafka`,
@@ -436,11 +433,6 @@ pub(crate) struct DeadLetter {
     /// The plugin's memory and time limits.
     #[serde(default)]
     limits: SinkLimits,
-    /// Lets a deferred sink, such as `http`, continue after its target has rejected a part (one
-    /// request). Without this option, Weir retries that request for ever.
-    #[serde(default, skip_serializing)]
-    #[schemars(with = "SetAside")]
-    set_aside: Option<SetAside>,
     /// The maximum number of dead letters within the period that `window` sets. If a checkpoint
     /// would exceed this limit, the pipeline stops without completing that checkpoint.
     #[serde(default = "default_stop_after")]
@@ -621,7 +613,15 @@ pub(crate) fn default_narrow_at_most() -> Count {
     Count(100)
 }
 
-fn default_set_aside_at_most() -> Count {
+fn removed_from_sinks() -> serde_json::Value {
+    serde_json::json!({
+        "set_aside": "remove it, and give the pipeline a `dead_letter`, which also gets the \
+                      records of rejected requests. `weir replay PIPELINE FOLDER` still replays \
+                      the old folder",
+    })
+}
+
+pub(crate) fn default_set_aside_at_most() -> Count {
     Count(100)
 }
 

@@ -132,7 +132,10 @@ impl SchemaViolation<'_> {
 
     fn unknown_key(&self, key: &str) -> ExplainedError {
         let keys = self.keys();
+        let removed = self.schema.get("x-weir-removed").and_then(|it| it.get(key));
+        let replacement = removed.and_then(Json::as_str);
         let help = match nearest(key, keys.iter().copied()) {
+            _ if replacement.is_some() => replacement.unwrap_or_default().to_owned(),
             _ if key == "type" && keys.contains(&"plugin") => {
                 "write `plugin`, and put the sink's own options under `config`".to_owned()
             }
@@ -145,7 +148,10 @@ impl SchemaViolation<'_> {
         ExplainedError {
             code: codes::CONFIG_UNKNOWN_KEY,
             // Without a space after its colon, `password:text` is one key.
-            message: format!("unknown option `{}`", masked(key)),
+            message: match replacement {
+                Some(_) => format!("the option `{key}` has been removed"),
+                None => format!("unknown option `{}`", masked(key)),
+            },
             help,
             segments,
             at_key: true,

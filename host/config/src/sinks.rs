@@ -93,7 +93,6 @@ pub(crate) fn read_entry(
     } else {
         read_config(draft, &at_config, plugin, facts.config_schema())
     };
-    let set_aside = draft.read_set_aside(at, plugin, facts);
     let implied_grant = if is_implied { named.shown() } else { None };
     Some(SinkConfig {
         plugin: plugin.to_owned(),
@@ -101,7 +100,7 @@ pub(crate) fn read_entry(
         grants: grants?,
         implied_grant,
         limits: limits?,
-        set_aside,
+        set_aside: None,
     })
 }
 

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use schemars::JsonSchema;
 use serde_json::Value as Json;
 use weir_pipeline::letter_limits::Limits;
+use weir_protocol::question::AnsweredEvents;
 use weir_protocol::{Delivery, PipelineId};
 use weir_records::{Guarantee, Input};
 use weir_sources::SourceKind;
@@ -51,6 +52,8 @@ pub struct WorkerConfig {
     pub is_exactly_once: bool,
     /// What the operator has said about parts that the target may have forgotten.
     pub part_answers: Vec<PartAnswer>,
+    /// The operator's answers to all other questions.
+    pub answers: AnsweredEvents,
 }
 
 /// The options of a Weir sink on Flink.
@@ -78,13 +81,17 @@ struct WorkerKeys {
     /// The plugin's memory and time limits.
     #[serde(default)]
     limits: raw::SinkLimits,
-    /// Where a deferred sink puts the requests that its target rejects.
+    /// Where a deferred sink puts the requests that its target rejects. By default, that is below
+    /// the folder of the dead-letter sink.
     #[serde(default, skip_serializing)]
     #[schemars(with = "raw::SetAside")]
     set_aside: Option<raw::SetAside>,
-    /// The answers to the error `part-unknown`, as that error shows them.
+    /// The answers to questions, as the job's errors show them.
     #[serde(default)]
     resolve: Vec<String>,
+    /// A job cannot follow the migrations of a source table, so a copy needs `continue`.
+    #[serde(default)]
+    on_migration: raw::OnMigration,
     /// The sink for rejected records.
     #[serde(default, skip_serializing)]
     #[schemars(with = "raw::DeadLetter")]
@@ -158,18 +165,26 @@ pub async fn check(
     .read()
     .await;
     let mut sink = sinks::read(&mut draft, &[], delivery, catalog);
-    if let Some(sink) = sink
-        .as_mut()
-        .filter(|_| source.iter().any(SourceKind::gives_changes))
+    if let (Some(sink), Some(source)) = (&mut sink, &mut source)
+        && source.gives_changes()
     {
         crate::changes::apply_deletes(sink, catalog);
+        draft.refuse_unwatched_copy(&[], source, sink);
+        crate::changes::add_version(&draft, &[], source, [&*sink].into_iter(), catalog);
     }
     let updates = draft.value_or(&[], "updates", false).unwrap_or_default();
     let dead_letter = sinks::read_dead_letter(&mut draft, &[], delivery, catalog);
+    if let Some(sink) = &mut sink {
+        let letters = dead_letter.iter().flatten().next();
+        let facts = catalog.facts(&sink.plugin).and_then(Result::ok);
+        let has_spools = delivery == Some(Delivery::ExactlyOnce)
+            && facts.is_some_and(|facts| facts.guarantee() == Guarantee::Deferred);
+        sink.set_aside = draft.read_set_aside(letters.map(|(sink, _)| sink), has_spools);
+    }
     let drops_unreadable = draft.value_or(&[], "drop_unreadable", false);
     let (part_answers, answers) = part_answers::read(&mut draft);
     if let Some(source) = &mut source {
-        source.answers = Some(answers);
+        source.answers = Some(answers.clone());
     }
     if !steps.before.is_empty() {
         refuse_idempotent(
@@ -205,6 +220,7 @@ pub async fn check(
             updates,
             is_exactly_once: delivery == Some(Delivery::ExactlyOnce),
             part_answers,
+            answers,
         }),
         Err(error) => {
             draft.refuse::<()>(

@@ -212,6 +212,9 @@ pub(crate) fn is_served(import: &str, contract: &str) -> bool {
             crate::imports::tls::PRIVATE_AUTHORITY,
             crate::imports::tls::ENCRYPTION,
             crate::imports::table::RULES,
+            crate::imports::versions::INTERFACE,
+            crate::imports::findings::REFUSED_ROWS,
+            crate::imports::findings::EARLIER_RUNS,
         ]
         .contains(&import)
     {

@@ -2,6 +2,7 @@
 
 pub(crate) mod faults;
 pub(crate) mod file;
+pub(crate) mod findings;
 pub(crate) mod frozen;
 pub(crate) mod http;
 pub(crate) mod log;
@@ -11,3 +12,4 @@ pub(crate) mod sqlite_lock;
 pub(crate) mod table;
 pub(crate) mod tcp;
 pub(crate) mod tls;
+pub(crate) mod versions;

@@ -523,6 +523,8 @@ impl SinkInstance for Instance {
             .data_mut()
             .schemas
             .show(std::slice::from_ref(batch));
+        let visible = (live.store.data().schemas).visible_batches(std::slice::from_ref(batch));
+        let batch = visible.iter().flatten().next().unwrap_or(batch);
         let outcome = self
             .run(
                 &live.gate.clone(),
@@ -549,6 +551,7 @@ impl SinkInstance for Instance {
 
     async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError> {
         let mut live = self.take(Call::Commit)?;
+        live.store.data_mut().schemas.table.committing = Some(right.transaction().label.clone());
         let outcome = self
             .run(
                 &live.gate.clone(),
@@ -647,6 +650,11 @@ impl SenderInstance for Instance {
         let mut live = self.take(Call::Send)?;
         live.store.data_mut().schemas.show(call.part);
         live.store.data_mut().schemas.table.has_first_rules = call.has_first_rules;
+        let visible = live.store.data().schemas.visible_batches(call.part);
+        let call = SendCall {
+            part: visible.as_deref().unwrap_or(call.part),
+            ..call
+        };
         let outcome = self
             .run(
                 &live.gate.clone(),

@@ -19,8 +19,10 @@ use crate::component::Inspection;
 use crate::engine::linker;
 use crate::error::EngineError;
 use crate::imports::faults;
+use crate::imports::findings::{EARLIER_RUNS, EarlierRunSearch};
 use crate::imports::log::{Echoes, Origin};
 use crate::imports::table::{self, TableFacts};
+use crate::imports::versions;
 use crate::instance::Instance;
 use crate::limits::{
     DESCRIBE_LIMIT, Limits, MAX_DESCRIPTION_ITEMS, MAX_DOCUMENTATION_BYTES, MAX_FORMAT_BYTES,
@@ -117,6 +119,42 @@ impl Plugin {
             first_records,
             ..TableFacts::clone(&self.table)
         })
+    }
+
+    /// With a request to look for signs of an earlier run in `open`.
+    #[must_use]
+    pub fn searching(&self, search: Arc<EarlierRunSearch>) -> Self {
+        self.with_table(TableFacts {
+            earlier_run: Some(search),
+            ..TableFacts::clone(&self.table)
+        })
+    }
+
+    /// For instances that get no records, and so are not offered a version field.
+    #[must_use]
+    pub fn only_to_commit(&self) -> Self {
+        let mut facts = TableFacts::clone(&self.table);
+        facts
+            .version
+            .iter_mut()
+            .for_each(|it| it.is_offered = false);
+        self.with_table(facts)
+    }
+
+    /// Whether it imports `weir:table/versions`.
+    pub fn may_take_version(&self) -> bool {
+        self.inspection()
+            .imports
+            .iter()
+            .any(|it| it == versions::INTERFACE)
+    }
+
+    /// Whether it imports `weir:table/earlier-runs`.
+    pub fn finds_earlier_runs(&self) -> bool {
+        self.inspection()
+            .imports
+            .iter()
+            .any(|it| it == EARLIER_RUNS)
     }
 
     /// Whether it imports `weir:table`.

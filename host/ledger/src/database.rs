@@ -13,6 +13,8 @@ use weir_protocol::{
 
 use crate::durable::vouch;
 use crate::lease::{self, Doubts};
+use crate::letters::LateLetters;
+use crate::letters::stored::store_late;
 use crate::pause::stored::{self as pause, ForPaused};
 use crate::pause::{PauseScope, Pauses};
 use crate::questions::{QuestionChange, Questions, stored as questions};
@@ -78,6 +80,11 @@ pub(crate) trait Database: std::fmt::Debug + Send + Sync + 'static {
         false
     }
 
+    /// See [`Ledger::lacks_witness`].
+    fn misses_witness(&self, _pipeline: &PipelineId) -> bool {
+        false
+    }
+
     /// See [`Ledger::earlier_ledgers`].
     fn other_witnesses(&self, _pipeline: &PipelineId) -> Vec<String> {
         Vec::new()
@@ -113,6 +120,10 @@ impl<D: Database> Ledger for D {
 
     fn is_vouched_for(&self, pipeline: &PipelineId) -> bool {
         self.has_witness(pipeline)
+    }
+
+    fn lacks_witness(&self, pipeline: &PipelineId) -> bool {
+        self.misses_witness(pipeline)
     }
 
     async fn take_lease(
@@ -380,6 +391,17 @@ impl<D: Database> Ledger for D {
         let mut session = self.begin(Work::Write(pipeline)).await?;
         let written =
             write::write_notes(session.conn(), pipeline, generation, added, removed).await;
+        session.finish(written, Step::WriteNotes).await
+    }
+
+    async fn store_late_letters(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        late: &LateLetters,
+    ) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = store_late(session.conn(), pipeline, generation, late).await;
         session.finish(written, Step::WriteNotes).await
     }
 

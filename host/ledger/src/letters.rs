@@ -13,9 +13,11 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
+use weir_protocol::notes::Note;
 use weir_protocol::{Epoch, Hash, PipelineId, SinkId, SplitId};
 
 use crate::LedgerError;
+use crate::queues::Queue;
 
 /// The ledger keeps so many characters of a reason, while its letter is open.
 pub const REASON_CHARACTERS: usize = 300;
@@ -49,6 +51,19 @@ pub struct Refused {
     pub reason: String,
     /// Whether the pipeline had steps.
     pub is_behind_steps: bool,
+}
+
+/// The dead letters of records that a target has refused after their checkpoint.
+#[derive(Clone, Debug)]
+pub struct LateLetters {
+    /// The [`Note::Refused`] that names the part or the transaction.
+    pub note: Note,
+    /// The epoch of the records.
+    pub epoch: Epoch,
+    /// The queue from which a later checkpoint writes the dead letters to their sink.
+    pub queue: Queue,
+    /// Each refusal, with its dead letter as a record of that queue.
+    pub letters: Vec<(Refused, Vec<u8>)>,
 }
 
 /// The ledger's row for one refusal.
@@ -149,14 +164,6 @@ pub trait Letters: Send + Sync {
 
     /// How many each pipeline has open, if it has any.
     async fn open_letters(&self) -> Result<BTreeMap<PipelineId, u64>, LedgerError>;
-
-    /// Lists the records of a part that is set aside. A repeat changes nothing.
-    async fn list_letters(
-        &self,
-        pipeline: &PipelineId,
-        epoch: Epoch,
-        refused: &[Refused],
-    ) -> Result<(), LedgerError>;
 
     /// Closes letters for good, unless they are closed already.
     async fn discard(&self, pipeline: &PipelineId, letters: &[Discard]) -> Result<(), LedgerError>;

@@ -208,6 +208,12 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         false
     }
 
+    /// Whether this kind of ledger has a witness file, and that file is missing or does not know the
+    /// pipeline. That is so in a backup.
+    fn lacks_witness(&self, _pipeline: &PipelineId) -> bool {
+        false
+    }
+
     /// When a pipeline's facts were written, for display only. Empty if the ledger keeps no times.
     async fn times(&self, _pipeline: &PipelineId) -> Result<Times, LedgerError> {
         Ok(Times::default())
@@ -318,6 +324,16 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         generation: Generation,
         added: &[Note],
         removed: &[Note],
+    ) -> Result<(), LedgerError>;
+
+    /// Writes the note of late dead letters, lists them, and appends them to their queue, in one
+    /// write. It is fenced by the generation, and durable on return. A repeat changes nothing. A
+    /// ledger without [queues](Ledger::queues) keeps only the note.
+    async fn store_late_letters(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        late: &letters::LateLetters,
     ) -> Result<(), LedgerError>;
 
     /// Writes the [note of a withdrawal](Withdrawal::note), which lets this generation abort a

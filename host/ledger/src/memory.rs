@@ -16,6 +16,7 @@ use weir_protocol::{
 use crate::check::{self, DECISIONS_KEPT, Sealed};
 use crate::durable::vouch;
 use crate::lease::{self, Doubts};
+use crate::letters::LateLetters;
 use crate::pause::{Pause, PauseScope, Pauses};
 use crate::questions::{QuestionChange, Questions};
 use crate::{Decided, Holder, LeaseAnswer, Ledger, LedgerError, PipelineSummary};
@@ -860,6 +861,16 @@ impl Ledger for MemoryLedger {
         let mut store = self.write()?;
         store.fenced(pipeline, generation)?.note(added, removed);
         Ok(())
+    }
+
+    async fn store_late_letters(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        late: &LateLetters,
+    ) -> Result<(), LedgerError> {
+        self.write_notes(pipeline, generation, std::slice::from_ref(&late.note), &[])
+            .await
     }
 
     async fn questions(&self, only: Option<&PipelineId>) -> Result<Questions, LedgerError> {

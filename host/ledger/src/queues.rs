@@ -1,8 +1,9 @@
-//! The records that `weir replay` hands to the holder of the lease. A queue only grows, and its
-//! records never change. So it is a source like any other, and its writes need no fence.
+//! The records that `weir replay` hands to the holder of the lease, and the dead letters of records
+//! that a target has refused after their checkpoint. A queue only grows, and its records never
+//! change. So it is a source like any other, and its writes need no fence.
 
 #[cfg(feature = "sql")]
-mod stored;
+pub(crate) mod stored;
 
 use std::ops::Range;
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
+use weir_protocol::notes::Note;
 use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 
 use crate::{Holder, LedgerError, Pauses, PipelineSummary, Questions, Times};
@@ -51,6 +52,9 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
 
     /// See [`Ledger::schema_history`](crate::Ledger::schema_history).
     async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
+
+    /// See [`Ledger::notes`](crate::Ledger::notes).
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<Note>, LedgerError>;
 
     /// The [questions](crate::Ledger::questions) of all pipelines.
     async fn questions(&self) -> Result<Questions, LedgerError>;

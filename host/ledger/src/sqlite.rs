@@ -216,6 +216,10 @@ impl Database for SqliteLedger {
         self.witness.write(pipeline, mark).await;
     }
 
+    fn misses_witness(&self, pipeline: &PipelineId) -> bool {
+        !self.has_witness(pipeline)
+    }
+
     fn has_witness(&self, pipeline: &PipelineId) -> bool {
         self.witness.read().contains_key(pipeline)
     }

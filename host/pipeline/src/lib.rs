@@ -15,6 +15,7 @@
 //! | `recovery` | `sweep` | aborts the undecided transactions of earlier generations |
 //! | | `settling` | retries the commit of a decided transaction, or withdraws it |
 //! | | `waiting` | asks an operator about a commit that keeps failing |
+//! | | `refused_rows` | makes dead letters of the rows that a target refuses at a commit |
 //! | | `repair` | writes the records of a lost or withdrawn transaction again |
 //! | | `transaction_reader` | reads the contents of a prepared transaction again |
 //! | | `filled` | remembers the tables that have received records |

@@ -6,6 +6,7 @@ pub mod filled;
 pub mod ids;
 pub mod missing;
 pub mod reconfigured;
+pub(crate) mod refused_rows;
 pub(crate) mod repair;
 pub(crate) mod restored;
 pub(crate) mod transaction_reader;

@@ -313,6 +313,14 @@ impl Labels {
         Self { ledger, pipeline }
     }
 
+    /// The text that all labels of this pipeline and a sink contain, in every ledger.
+    pub fn mark(&self, sink: &SinkId) -> String {
+        // Names cannot contain a line feed, so the pair is unambiguous.
+        let pair = format!("{}\n{}", self.pipeline, sink);
+        let hash = BASE32_NOPAD.encode(&Sha256::digest(pair.as_bytes()));
+        format!("-{:.8}-g", hash.to_ascii_lowercase())
+    }
+
     /// The transaction that one lane opens at one sink in one epoch.
     ///
     /// The label is `<slug>-<ledger id>-<hash of pipeline and
@@ -338,15 +346,10 @@ impl Labels {
                 attempt,
             });
         }
-        // Names cannot contain a line feed, so the pair is unambiguous.
-        let pair = format!("{}\n{}", self.pipeline, sink);
-        let hash = BASE32_NOPAD
-            .encode(&Sha256::digest(pair.as_bytes()))
-            .to_ascii_lowercase();
-        let hash = hash.get(..8).unwrap_or(&hash);
         let unique = format!(
-            "{}-{hash}-g{generation}-e{epoch}-l{lane}-a{attempt}",
-            self.ledger
+            "{}{}{generation}-e{epoch}-l{lane}-a{attempt}",
+            self.ledger,
+            self.mark(sink)
         );
         let room = MAX_LABEL_BYTES.saturating_sub(unique.len().saturating_add(1));
         let slug: String = self

@@ -12,6 +12,10 @@ use crate::ids::{Epoch, Generation, Hash, Label, SinkId, SplitId};
 /// unconfirmed, so no commit needs an older note.
 pub const EPOCHS_KEPT: u64 = 16;
 
+/// The number of epochs for which a [`Note::Refused`] is kept. `weir status` needs these notes for
+/// every decision that the ledger still has.
+const REFUSALS_KEPT: u64 = 256;
+
 /// The epoch in the stored text of a note that never expires.
 const FOR_EVER: Epoch = Epoch(u64::MAX);
 
@@ -25,6 +29,18 @@ pub enum Note {
         /// The part's idempotency key.
         key: String,
         /// The part's epoch. In an operator's note, the newest decided epoch at that time.
+        epoch: Epoch,
+    },
+    /// A target has refused records after their checkpoint. They have become dead letters in the
+    /// same write as this note, or an operator has skipped them. They are never sent again.
+    Refused {
+        /// The idempotency key of the refused part, or the label of the transaction.
+        key: String,
+        /// The sink whose target lacks the records.
+        sink: SinkId,
+        /// The number of records.
+        records: u64,
+        /// The epoch of the records.
         epoch: Epoch,
     },
     /// The target of a deferred sink has responded at least once.
@@ -102,7 +118,7 @@ pub enum PartFact {
     /// The commit has continued after a part that waited, so later parts may have been sent.
     WentOn,
     /// The target has stored nothing of the part, and the part is never sent again. `weir replay`
-    /// relies on that.
+    /// relies on that. Flink workers write this note, and hosts did so up to 0.6.0.
     SetAside,
     /// An operator has given the part a new key.
     Rekeyed,
@@ -129,6 +145,9 @@ impl Note {
     pub fn to_stored(&self) -> String {
         let kind_and_subject = match self {
             Self::Part { fact, key, .. } => format!("{} {key}", fact.stored_name()),
+            Self::Refused {
+                key, sink, records, ..
+            } => format!("refused {key}/{sink}/{records}"),
             Self::Reached { target_key } => format!("reached {target_key}"),
             Self::Rewrite {
                 label, max_records, ..
@@ -179,6 +198,15 @@ impl Note {
             Some((label(name)?, max_records.parse().ok()?))
         };
         Some(match kind {
+            "refused" => {
+                let mut fields = subject.splitn(3, '/');
+                Self::Refused {
+                    key: fields.next()?.to_owned(),
+                    sink: fields.next()?.parse().ok()?,
+                    records: fields.next()?.parse().ok()?,
+                    epoch,
+                }
+            }
             "reached" => Self::Reached {
                 target_key: subject.to_owned(),
             },
@@ -246,20 +274,36 @@ impl Note {
     }
 
     /// Whether this note may be deleted once the pipeline has reached the epoch `current`. That is
-    /// the case [`EPOCHS_KEPT`] epochs after the note's own epoch, except for three kinds:
+    /// the case [`EPOCHS_KEPT`] epochs after the note's own epoch, except for four kinds:
     ///
+    /// * [`Note::Refused`] stays for 256 epochs.
     /// * [`Note::Reached`] stays for ever.
     /// * [`Note::Filled`] stays until a rewind to the beginning.
     /// * [`Note::IdsOpen`] stays until its generation ends, or until the next one starts.
     pub fn is_expired(&self, current: Epoch) -> bool {
+        let kept = if self.refused_key().is_some() {
+            REFUSALS_KEPT
+        } else {
+            EPOCHS_KEPT
+        };
         self.expires_from()
-            .is_some_and(|epoch| epoch.0.saturating_add(EPOCHS_KEPT) < current.0)
+            .is_some_and(|epoch| epoch.0.saturating_add(kept) < current.0)
+    }
+
+    /// The key of a [`Note::Refused`].
+    pub fn refused_key(&self) -> Option<&str> {
+        if let Self::Refused { key, .. } = self {
+            Some(key)
+        } else {
+            None
+        }
     }
 
     /// The epoch from which this note's age counts, or `None` if the note never expires.
     fn expires_from(&self) -> Option<Epoch> {
         match self {
             Self::Part { epoch, .. }
+            | Self::Refused { epoch, .. }
             | Self::Rewrite { epoch, .. }
             | Self::Withdrawn { epoch, .. }
             | Self::Unknown { epoch, .. }

@@ -107,6 +107,14 @@ impl Question {
         )
     }
 
+    /// The question for fields that a step reads, and that no record has had.
+    pub fn about_missing_fields(events: Vec<String>) -> Self {
+        Self::about(events).choice(
+            ACCEPT,
+            "Choose this if the field is optional. It counts as null in each record that lacks it.",
+        )
+    }
+
     /// Whether the pipelines that `each` makes from one pattern share this question.
     pub fn is_shared_by_pattern(&self) -> bool {
         self.events.contains(EARLIER_RUN)

@@ -76,6 +76,7 @@ impl IdCheck<'_> {
             | Note::IdsUnknown { .. }
             | Note::Part { .. }
             | Note::Reached { .. }
+            | Note::Refused { .. }
             | Note::Rewrite { .. }
             | Note::Withdrawn { .. }
             | Note::Unknown { .. }

@@ -81,7 +81,7 @@ weir_protocol::codes! {
         "Fix the cause at the target. Then start Weir again, so that it repeats the last commits. Only after that, load the records that are still missing, by hand or with `weir rewind`.";
     PART_UNKNOWN = "part-unknown", User, Never,
         "Weir does not know whether the target of a deferred sink has stored a part (one request). Sending it again could duplicate records, because the target may have forgotten the part's idempotency key.",
-        "Check whether the part's records are in the target. If they are, run `weir resolve PIPELINE KEY --as committed`; if not, use `--as lost`. Then start Weir again.";
+        "Check whether the part's records are in the target. If they are, run `weir resolve PIPELINE KEY --as committed`; if not, use `--as lost`.";
     PLUGIN_BROKEN = "plugin-broken", Plugin, Later,
         "The plugin reports a bug of its own.",
         "Report the error to the plugin's author, with the log lines.";

@@ -115,23 +115,8 @@ pub fn with_new_names<N: AsRef<NewNames>>(
     for record in batch.values() {
         out.clear();
         let names = record.and_then(&names_of);
-        match names.zip(record.and_then(|record| json::members(record).ok())) {
-            Some((names, members)) => {
-                out.push(b'{');
-                for (old, written) in members {
-                    let new = names
-                        .as_ref()
-                        .get(&*old)
-                        .map_or(Some(&*old), Option::as_deref);
-                    if let Some(new) = new {
-                        json::write_name(new, &mut out);
-                        out.extend_from_slice(written.as_bytes());
-                    }
-                }
-                out.push(b'}');
-            }
-            None => out.extend_from_slice(record.unwrap_or_default()),
-        }
+        let names = names.as_ref().map(AsRef::as_ref);
+        record_with_new_names(record.unwrap_or_default(), names, &mut out);
         out.extend((batch.framing == Framing::LineFeed).then_some(b'\n'));
         values.push(record.map(|_| out.as_slice()));
     }
@@ -141,6 +126,23 @@ pub fn with_new_names<N: AsRef<NewNames>>(
         ends: Some(values.ends),
         ..batch.clone()
     })
+}
+
+/// Appends one record as [`with_new_names`] writes it.
+pub fn record_with_new_names(record: &[u8], names: Option<&NewNames>, out: &mut Vec<u8>) {
+    let Some((names, members)) = names.and_then(|it| Some((it, json::members(record).ok()?)))
+    else {
+        out.extend_from_slice(record);
+        return;
+    };
+    out.push(b'{');
+    for (old, written) in members {
+        if let Some(new) = names.get(&*old).map_or(Some(&*old), Option::as_deref) {
+            json::write_name(new, out);
+            out.extend_from_slice(written.as_bytes());
+        }
+    }
+    out.push(b'}');
 }
 
 /// The rows of Debezium's snapshots that a source has read from one topic. Times are those of the

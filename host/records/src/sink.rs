@@ -2,6 +2,7 @@
 //! into an open writer, and `precommit` turns it back. Each commit consumes a permit.
 
 mod bounds;
+pub mod findings;
 mod profile;
 mod sender;
 

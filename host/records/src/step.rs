@@ -26,9 +26,9 @@ pub trait Step: Debug + Send + Sync {
         false
     }
 
-    /// Warns about the fields that it reads and that no record has had, in any instance. It returns
-    /// each warning once, and only after `min_records` records.
-    fn take_warnings(&self, _min_records: u64) -> Vec<String> {
+    /// A sentence about each field that the step reads and that no record has had, in any instance.
+    /// It returns nothing before `min_records` records.
+    fn missing_fields(&self, _min_records: u64) -> Vec<String> {
         Vec::new()
     }
 

@@ -107,7 +107,7 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
         if let Some(place) = state_bucket(pipeline) {
             findings.warn(id, place.bucket().warnings());
         }
-        findings.warn(id, changes::warnings(pipeline, plugins));
+        findings.warn(id, changes::warnings(pipeline));
         let endpoints = ConfiguredPipeline::new(id, pipeline, config, plugins);
         let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
             Ok(inputs) => inputs,

@@ -11,7 +11,7 @@ use weir_engine::Plugin;
 use weir_pipeline::clock::WallClock;
 use weir_pipeline::deferred::Folder;
 use weir_pipeline::host::Pipeline;
-use weir_pipeline::queue::QueueSource;
+use weir_pipeline::queue::{self, QueueSource};
 use weir_pipeline::settings::RecordIds;
 use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink};
@@ -28,6 +28,10 @@ use crate::spool_folder::SpoolFolder;
 use crate::state_store::StateStores;
 
 pub use plugin_sink::PluginSink;
+
+/// The name of the dead-letter sink in the pipeline that delivers late dead letters. They are that
+/// pipeline's ordinary records.
+const LATE_LETTERS_SINK: &str = "late_letters";
 
 /// The loaded sink plugins that the configuration names, keyed by the stem of their file name.
 pub type Plugins = BTreeMap<String, Plugin>;
@@ -129,11 +133,17 @@ impl ConfiguredPipeline {
     pub fn replaying(&self, source: QueueSource) -> Option<Self> {
         let mut config = self.config.clone();
         config.sinks.retain(|id, _| *id == source.queue.sink);
+        if queue::has_late_letters(&source.queue) {
+            config.templates.clear();
+            config.settings.dead_letters = None;
+            let sink = config.dead_letter.take()?;
+            config.sinks.insert(LATE_LETTERS_SINK.parse().ok()?, sink);
+        }
         // The sink of a routed table is made when the replay starts.
         if config.sinks.is_empty() && config.templates.is_empty() {
             return None;
         }
-        let types = config.settings.steps.declared_for(&source.queue.sink);
+        let types = queue::declared_types(&source.queue, &config.settings.steps);
         config.settings.lanes = 1;
         config.settings.route = None;
         config.settings.steps = Steps {
@@ -216,6 +226,10 @@ impl Endpoints for ConfiguredPipeline {
 
     fn is_followed(&self) -> bool {
         self.queue.is_none() && self.config.source.kind().follows()
+    }
+
+    fn is_trial(&self) -> bool {
+        self.config.is_trial
     }
 
     fn siblings(&self) -> &[PipelineId] {

@@ -71,7 +71,7 @@ pub async fn evaluate(
             records: traces(records, &passed, &[]),
             rows: None,
             format,
-            warnings: steps.take_warnings(1).collect(),
+            warnings: steps.missing_fields(1).collect(),
         });
     };
     let mut adder = Adder::new(step.window.clone(), before.output(), before.reads_times())?;
@@ -84,8 +84,8 @@ pub async fn evaluate(
     step.missing
         .add(&adder.missing_fields(), || passed.values.count().into());
     let warnings = step
-        .take_warnings(1)
-        .chain(steps.take_warnings(1))
+        .missing_fields(1)
+        .chain(steps.missing_fields(1))
         .collect();
     Ok(Evaluation {
         records: traces(records, &passed, &rejected),

@@ -73,9 +73,10 @@ impl Folder for SpoolFolder {
     async fn publish(&self, name: &str, contents: Bytes) -> io::Result<()> {
         let hidden = self.0.file(&format!(".{name}.tmp"));
         let path = self.0.file(name);
-        let folder = self.0.path.clone();
+        let folder = self.0.clone();
         spawn_blocking(move || {
-            write_and_rename(&hidden, &path, &contents).and_then(|()| sync(&folder))
+            folder.create_folder()?;
+            write_and_rename(&hidden, &path, &contents).and_then(|()| sync(&folder.path))
         })
         .await?
     }

@@ -63,7 +63,8 @@ impl Worker {
         plugins: &Plugins,
         files: &CallerFiles,
     ) -> Result<(Self, Answer), WorkerError> {
-        let part = |sink: &weir_protocol::SinkId, config: &SinkConfig, input| {
+        let answers = &config.answers;
+        let part = |sink: &weir_protocol::SinkId, config: &SinkConfig, input, facts| {
             let pipeline = open.pipeline.clone();
             let config_json = config.config_json.clone();
             let request = OpenRequest {
@@ -75,31 +76,37 @@ impl Worker {
                 config_json,
                 arrival: Arrival::default(),
             };
-            WorkerSink::new(request, config, plugins)
+            WorkerSink::new(request, config, plugins, facts, answers.clone())
         };
         let [sink, dead_letter_name] = &open.sinks;
-        let mut first = part(sink, &config.sink, config.inputs.sinks.clone())?;
+        let source = config.source.as_ref();
+        let facts = weir_engine::TableFacts {
+            declared: config.steps.types.clone(),
+            version: source.and_then(|(source, _)| config.sink.version_offer(source)),
+            ..Default::default()
+        };
+        let mut first = part(sink, &config.sink, config.inputs.sinks.clone(), facts)?;
         first.request.arrival.updates = config.updates;
         let source_has_types = config
             .source
             .as_ref()
             .is_some_and(|(source, _)| source.converts());
         if config.steps.types.id() != 0 || source_has_types {
-            let facts = weir_engine::TableFacts {
-                declared: config.steps.types.clone(),
-                ..Default::default()
-            };
-            first.plugin = first.plugin.with_schemas(Vec::new()).with_table(facts);
+            first.plugin = first.plugin.with_schemas(Vec::new());
         }
         let mut parts = vec![first];
         if let Some((letters, _)) = &config.dead_letter {
-            parts.push(part(dead_letter_name, letters, dead_letters::input())?);
+            parts.push(part(
+                dead_letter_name,
+                letters,
+                dead_letters::input(),
+                Default::default(),
+            )?);
         }
         let spools = SpoolSettings {
             files: open.stores_files.then(|| files.clone()),
             is_exactly_once: config.is_exactly_once,
             answers: config.part_answers.clone(),
-            has_steps: !config.steps.before.is_empty(),
         };
         for part in &mut parts {
             part.use_spools(&spools)?;

@@ -129,6 +129,10 @@ impl SourceKind for KafkaSourceConfig {
         self.metadata.version.as_deref()
     }
 
+    fn has_automatic_version(&self) -> bool {
+        self.has_automatic_version
+    }
+
     fn rehearse(
         &self,
         key: Option<&[u8]>,
@@ -345,6 +349,8 @@ impl Source for KafkaSource {
         } else {
             Rules::First
         };
+        let mut from = from;
+        from.omits_version = to.version.is_none();
         Ok(self.reader(
             &slice.split,
             from,

@@ -105,6 +105,11 @@ pub trait SourceKind: Debug + Send + Sync {
         None
     }
 
+    /// Whether the source adds that field for a sink, although no option asks for it.
+    fn has_automatic_version(&self) -> bool {
+        false
+    }
+
     /// Decodes the input values of a test, for `weir test`. All records get the same `key`.
     fn rehearse(
         &self,

@@ -46,8 +46,8 @@ impl Step for Convert {
         format!("{:?} {:?}", self.to, self.columns)
     }
 
-    fn take_warnings(&self, min_records: u64) -> Vec<String> {
-        self.missing.take(&self.name, min_records).collect()
+    fn missing_fields(&self, min_records: u64) -> Vec<String> {
+        self.missing.describe(&self.name, min_records)
     }
 
     async fn open(&self, input: &Input) -> Result<Box<dyn StepInstance>, SourceError> {

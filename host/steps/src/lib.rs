@@ -25,7 +25,7 @@ pub mod window;
 pub use chain::Chain;
 pub use fields::mentions;
 pub use list::{AtEnd, BeforeEnd, Inputs, Steps, WindowStep};
-pub use missing_fields::{MissingFields, RECORDS_BEFORE_WARNING};
+pub use missing_fields::{MissingFields, RECORDS_BEFORE_QUESTION};
 pub use record::check_record;
 pub use rows::RowsOfEvents;
 pub use source::{Intake, Stepped};

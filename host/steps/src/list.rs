@@ -127,13 +127,13 @@ impl Steps {
             .any(|step| !step.is_filter())
     }
 
-    /// See [`Step::take_warnings`].
-    pub fn take_warnings(&self, min_records: u64) -> impl Iterator<Item = String> {
+    /// See [`Step::missing_fields`].
+    pub fn missing_fields(&self, min_records: u64) -> impl Iterator<Item = String> {
         let all = self
             .before
             .iter()
             .chain(self.window.iter().flat_map(|step| &step.after));
-        all.flat_map(move |step| step.take_warnings(min_records))
+        all.flat_map(move |step| step.missing_fields(min_records))
     }
 
     /// Opens every step once, to check it and to learn the formats.
@@ -173,9 +173,9 @@ impl WindowStep {
         }
     }
 
-    /// See [`Step::take_warnings`].
-    pub fn take_warnings(&self, min_records: u64) -> impl Iterator<Item = String> {
-        self.missing.take("the window", min_records)
+    /// See [`Step::missing_fields`].
+    pub fn missing_fields(&self, min_records: u64) -> impl Iterator<Item = String> {
+        self.missing.describe("the window", min_records).into_iter()
     }
 
     /// Opens the steps after the window.

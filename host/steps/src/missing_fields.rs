@@ -6,14 +6,15 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-/// A field may be optional, so a warning waits for this many records, unless no more will come.
-pub const RECORDS_BEFORE_WARNING: u64 = 1000;
+/// A field may be optional, so a pipeline that follows its source and has run before asks only
+/// after this many records.
+pub const RECORDS_BEFORE_QUESTION: u64 = 1000;
 
 /// The fields that every record has lacked, over all instances of one step.
 #[derive(Default)]
 pub struct MissingFields {
     found: Mutex<Found>,
-    /// No field is left to warn about, so batches need no count and no lock.
+    /// No field is left to ask about, so batches need no count and no lock.
     is_done: AtomicBool,
 }
 
@@ -26,7 +27,7 @@ struct Found {
 
 impl MissingFields {
     /// Adds records of an instance whose records have all lacked `fields`. `records` counts them,
-    /// and is called only while a warning is still possible.
+    /// and is called only while a field is still missing.
     pub fn add(&self, fields: &BTreeSet<String>, records: impl FnOnce() -> u64) {
         if self.is_done.load(Ordering::Relaxed) {
             return;
@@ -40,21 +41,13 @@ impl MissingFields {
         }
     }
 
-    /// A warning for each field, after `min_records` records. It returns none twice.
-    pub fn take(&self, step: &str, min_records: u64) -> impl Iterator<Item = String> {
-        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
-        let records = found.records;
-        let fields = found
-            .fields
-            .as_mut()
-            .filter(|_| records >= min_records)
-            .map(std::mem::take);
-        fields.into_iter().flatten().map(move |field| {
-            format!(
-                "{step} reads the field `{field}`, but no record has it so far ({records} read). \
-                 Check its spelling and its case"
-            )
-        })
+    /// A sentence about each field, after `min_records` records. The ledger stores the sentences as
+    /// the events of a question.
+    pub fn describe(&self, step: &str, min_records: u64) -> Vec<String> {
+        let found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        let fields = found.fields.iter().filter(|_| found.records >= min_records);
+        let sentence = |field| format!("{step} reads the field `{field}`, but no record has it");
+        fields.flatten().map(sentence).collect()
     }
 }
 

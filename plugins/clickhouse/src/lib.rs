@@ -65,6 +65,21 @@ impl ClickHouse {
         Ok(table.is_some())
     }
 
+    /// Says that the table has rows, if it would keep a second copy of them.
+    fn find_rows(&mut self) -> Result<Option<String>, Error> {
+        let table = self
+            .catalogue
+            .look_up(self.config.database.as_deref(), &self.config.table)?;
+        let Some(table) = table.filter(|it| !it.engine.ends_with("ReplacingMergeTree")) else {
+            return Ok(None);
+        };
+        let relation = table.relation();
+        let first_row = self
+            .catalogue
+            .run(&format!("SELECT 1 FROM {relation} LIMIT 1"))?;
+        Ok((!first_row.is_empty()).then(|| format!("the table {relation} already has rows")))
+    }
+
     fn model(&mut self, table: &catalogue::Table) -> Result<Table, Error> {
         Ok(Table {
             columns: self.catalogue.columns(table)?,
@@ -146,7 +161,11 @@ impl DeferredSink for ClickHouse {
     const NEEDS: &[(&str, &str)] = Http::NEEDS;
     type Config = Config;
 
-    fn open(config: Config, setup: &Setup) -> Result<Self, Error> {
+    fn open(mut config: Config, setup: &Setup) -> Result<Self, Error> {
+        // The engine applies deletes only with a version.
+        if config.deleted.field().is_some() && config.version.is_none() {
+            config.version = schema::table::take_version(|_| Ok::<_, Error>(true))?;
+        }
         changes::check_config(&config, setup)?;
         let mut sink = Self {
             catalogue: Catalogue(config.reader(setup)?),
@@ -156,6 +175,7 @@ impl DeferredSink for ClickHouse {
             ready: None,
             binary_refusals: 0,
         };
+        schema::table::look_for_earlier_run(|_| sink.find_rows())?;
         if setup.role != Role::Probe {
             return Ok(sink);
         }

@@ -20,6 +20,7 @@ pub mod transaction;
 
 #[cfg(target_family = "wasm")]
 mod plugin {
+    use weir_sdk::schema::table::look_for_earlier_run;
     use weir_sdk::{About, Guarantee, Plugin, Profile, Setup};
 
     use crate::config::{Config, Raw};
@@ -60,17 +61,17 @@ mod plugin {
                 ..Profile::new(config.directory.target())
             };
             let instance = Instance::new(&setup.pipeline, &setup.sink, setup.call_limit_ms, random);
-            Ok((
-                Self::new(
-                    config,
-                    setup.input.format,
-                    &setup.input.columns,
-                    setup.role,
-                    folder,
-                    instance,
-                )?,
-                profile,
-            ))
+            let input = &setup.input;
+            let sink = Self::new(
+                config,
+                input.format,
+                &input.columns,
+                setup.role,
+                folder,
+                instance,
+            )?;
+            look_for_earlier_run(|mark| Ok::<_, Error>(sink.find_earlier_run(mark)))?;
+            Ok((sink, profile))
         }
 
         fn read_config(json: &str) -> Result<Self::Config, Error> {

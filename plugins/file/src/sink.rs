@@ -11,7 +11,7 @@ use crate::config::Config;
 use crate::error::Error;
 use crate::folder::{Folder, steps};
 use crate::handle::Handle;
-use crate::name::{Label, Published};
+use crate::name::{Label, Published, is_visible};
 use crate::roll::Roller;
 use crate::settle;
 use crate::staged::handle::StagedHandle;
@@ -101,6 +101,22 @@ impl<F: Folder> Sink<F> {
             sink.probe()?;
         }
         Ok(sink)
+    }
+
+    /// Finds a published file whose label contains `mark`. Files in subfolders and rolled files are
+    /// known by their history, unless the folder has been emptied.
+    pub fn find_earlier_run(&self, mark: &str) -> Option<String> {
+        let visible = self.folder.names(&is_visible).ok()?;
+        if let Some(name) = visible.iter().find(|name| name.contains(mark)) {
+            return Some(format!("the folder has the file {name}"));
+        }
+        visible.first()?;
+        let history = self.folder.names_in(history::NAME).ok()?;
+        let name = history.iter().find(|name| name.contains(mark))?;
+        Some(format!(
+            "the folder has files, and {}/{name} lists its commits",
+            history::NAME
+        ))
     }
 
     fn probe(&self) -> Result<(), Error> {

@@ -154,7 +154,7 @@ pub(crate) struct Config {
     /// Whether the records' own types count.
     takes_own_types: bool,
     pub(crate) ignores_unknown: bool,
-    ddl: ddl::Keys,
+    pub(crate) ddl: ddl::Keys,
     model: model::Keys,
     /// The table's name in SQL.
     relation: String,

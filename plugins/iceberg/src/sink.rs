@@ -3,7 +3,7 @@
 use weir_s3_link::{Link, Platform};
 use weir_sdk::error::broken;
 use weir_sdk::schema::Schema;
-use weir_sdk::schema::table::Fit;
+use weir_sdk::schema::table::{Fit, look_for_earlier_run, take_version};
 use weir_sdk::table::model::Keeper;
 use weir_sdk::{
     Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
@@ -25,7 +25,7 @@ pub(crate) struct Sink<P> {
 }
 
 impl<P: Platform> Sink<P> {
-    /// A committer sends no request here.
+    /// A committer sends no request here, unless the host asks for signs of an earlier run.
     pub(crate) fn new(raw: Raw, setup: &Setup, platform: P) -> Result<(Self, Profile), Error> {
         let (config, mut catalog, store, profile) = raw.check(setup)?;
         catalog.session.delegation = store.wants_keys().then_some(Delegation::Keys);
@@ -36,10 +36,16 @@ impl<P: Platform> Sink<P> {
             store,
             marks_key,
         };
+        // A table keeps no order of rows, so a log of changes needs a column for it.
+        take_version(|field| {
+            let table = crate::model::of(lake.find(&[])?.as_ref());
+            Ok::<_, Error>(table.wants_version(field, config.ddl.create))
+        })?;
         let (mut keeper, has_types) = config.keeper(&lake.catalog, setup);
         if setup.role != Role::Committer {
             probe::run(&mut lake, &config, &mut keeper, setup, has_types)?;
         }
+        look_for_earlier_run(|mark| find_earlier_run(&mut lake, mark))?;
         Ok((
             Self {
                 lake,
@@ -50,6 +56,16 @@ impl<P: Platform> Sink<P> {
             profile,
         ))
     }
+}
+
+/// Finds the marks of this pipeline and sink in a table that has rows.
+fn find_earlier_run(lake: &mut Lake<impl Platform>, mark: &str) -> Result<Option<String>, Error> {
+    let has_run = lake.find(&[])?.is_some_and(|table| {
+        let has_rows = table.head.is_some_and(|head| head.totals[0] != Some(0));
+        has_rows && table.marks.is_some()
+    });
+    let key = &lake.marks_key;
+    Ok(has_run.then(|| format!("the table's property {key} lists commits of labels with {mark}")))
 }
 
 impl<P: Platform> weir_sdk::Look for Sink<P> {

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use weir_sdk::Error;
 use weir_sdk::error::unavailable;
-use weir_sdk::table::Gaps;
 use weir_sdk::table::labels::{HORIZON, MAX_CLEANED_ROWS, Outcome, hash, taken};
+use weir_sdk::table::{Gaps, Mode};
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -202,6 +202,29 @@ fn try_lock(db: &mut Connection, label: &str, wait: Duration) -> Result<bool, Er
 /// The statement that releases the label's lock.
 pub(crate) fn release(label: &str) -> String {
     format!("do release_lock({})", text(label))
+}
+
+/// Finds a committed label that contains `mark`, if the sink appends to a table that has rows.
+pub(crate) fn find_earlier_run(
+    db: &mut Connection,
+    config: &Config,
+    mark: &str,
+) -> Result<Option<String>, Error> {
+    if config.keys.mode == Mode::Upsert
+        || !is_visible(db)?
+        || !catalogue::exists(db, &config.keys.table)?
+    {
+        return Ok(None);
+    }
+    let labels = db.rows(&format!(
+        "select label from weir_labels where state = 'committed' and instr(label, {}) > 0 limit 1",
+        text(mark)
+    ))?;
+    let Some([label]) = labels.first() else {
+        return Ok(None);
+    };
+    let has_rows = db.exists(&config.relation())?;
+    Ok(has_rows.then(|| format!("weir_labels shows that it has committed {label}")))
 }
 
 /// Whether the server has lately refused a statement of several batches, or too many rows of one,

@@ -50,9 +50,9 @@ pub(crate) fn check(
             warn_of_text_mark(mark);
         }
         table.warnings.iter().for_each(|warning| warn!("{warning}"));
-        stage::refused::warn_of_waiting_rows(db, config)?;
     }
     if setup.role == Role::Probe {
+        stage::refused::warn_of_kept_rows(db, config)?;
         table.mapping.warn_of_misfit(&setup.input.columns);
         keeper.try_first_records(|schema, batch| {
             Rows::default().add(&table, batch, schema, usize::MAX)

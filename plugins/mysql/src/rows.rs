@@ -5,6 +5,7 @@ use std::io::Write as _;
 
 use weir_sdk::schema::Schema;
 use weir_sdk::table::changes::Deletes;
+use weir_sdk::table::refused::RecordIds;
 use weir_sdk::table::{Converter, Dialect, Value};
 use weir_sdk::{Batch, Error, Rejection};
 
@@ -45,6 +46,8 @@ impl Rows {
             .map_or((false, false), |layout: &Layout| {
                 (layout.has_order(), layout.keeps_all)
             });
+        let is_guarded = table.layout.iter().any(|layout| layout.guard.is_some());
+        let ids = is_guarded.then(|| RecordIds::of(batch));
         let has_hard_deletes = table.mapping.deletes == Some(Deletes::Hard);
         let lacks = vec![
             Cell::new(b'0');
@@ -74,6 +77,11 @@ impl Rows {
             if has_order {
                 self.order += 1;
                 write!(text, "{},", self.order).ok();
+            }
+            if let Some(ids) = &ids {
+                text.push(b'\'');
+                ids.append(index, text);
+                text.extend_from_slice(b"',");
             }
             if keeps_all && !is_hard_delete {
                 text.push(b'\'');

@@ -28,7 +28,7 @@ pub(crate) fn commit(
     }: &Handle,
 ) -> Result<Verdict, Error> {
     let mut has_committed = false;
-    exclusively(db, label, COMMIT_WAIT, |db| {
+    let verdict = exclusively(db, label, COMMIT_WAIT, |db| {
         has_committed |= match staged {
             None => db
                 .run_unless(&[UNKNOWN_XID], &format!("xa commit {}", text(label)))?
@@ -45,7 +45,11 @@ pub(crate) fn commit(
             stage::remove(db, label)?;
         }
         Ok(verdict)
-    })
+    })?;
+    if let (Some(staged), Verdict::Committed | Verdict::AlreadyCommitted) = (staged, verdict) {
+        stage::report_refused(db, label, staged)?;
+    }
+    Ok(verdict)
 }
 
 /// Covers all modes, because the label may come from an earlier config.

@@ -52,9 +52,18 @@ pub(crate) struct Sink {
 
 impl Sink {
     pub(crate) fn new(mut config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
-        let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
+        let mut sessions =
+            Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
         config.zone = config.time_zone.at_server(sessions.zone.as_deref());
         schema::table::ask_for_headers();
+        if config.keys.deleted.field().is_some() && config.keys.version.is_none() {
+            config.keys.version = schema::table::take_version(|field| {
+                let mut db = sessions.take(&config)?;
+                let table = ddl::read(&mut db, &config)?;
+                sessions.put_back(db);
+                Ok::<_, Error>(table.wants_version(field, config.ddl.create))
+            })?;
+        }
         let keeper = ddl::keeper(&config, sessions.is_mariadb, setup);
         let mut sink = Self {
             config,
@@ -93,6 +102,9 @@ impl Sink {
                 probe::check(&mut db, &sink.config, &mut sink.keeper, setup).map_err(made_final)?;
             sink.sessions.put_back(db);
         }
+        schema::table::look_for_earlier_run(|mark| {
+            sink.in_session(|db, config| labels::find_earlier_run(db, config, mark))
+        })?;
         // The host takes the limits from a committer, which must open in any case.
         let ms_per_bad_record = sink
             .in_session(ms_per_bad_record)

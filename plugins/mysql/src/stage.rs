@@ -2,7 +2,7 @@
 //!
 //! No record can be rejected after the decision. So a staging table is a copy of the target's
 //! definition, and refuses every row that the target would refuse. `table::hazards` finds the
-//! exceptions. `bisect` finds the rows that a constraint refuses, and `refused` keeps them.
+//! exceptions. `bisect` finds the rows that a constraint refuses, and `refused` reports them.
 //! `layout` and `moves` have the SQL, and `pool` lends the tables.
 
 mod bisect;
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use weir_sdk::error::{refused, unavailable};
 use weir_sdk::table::effects::Effects;
 use weir_sdk::table::labels::hash;
-use weir_sdk::{Error, ErrorKind, Rejection, warn};
+use weir_sdk::{Error, ErrorKind, Rejection};
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -270,7 +270,7 @@ pub(crate) fn commit(
          records again",
         names.rows
     );
-    let (effects, refusals) = move_rows(db, config, &names, staged, label).map_err(|error| {
+    let effects = move_rows(db, config, &names, staged, label).map_err(|error| {
         if error.kind == ErrorKind::Refused {
             error.with_advice(&advice)
         } else {
@@ -279,10 +279,19 @@ pub(crate) fn commit(
     })?;
     db.run("commit")?;
     effects.report(&config.relation());
-    refusals
-        .iter()
-        .for_each(|refusals| warn!("{} {refusals}", config.relation()));
     Ok(true)
+}
+
+/// Reports the rows that the target has refused in the commit of a label.
+pub(crate) fn report_refused(
+    db: &mut Connection,
+    label: &str,
+    staged: &Staged,
+) -> Result<(), Error> {
+    match &staged.layout.guard {
+        Some(guard) => refused::report(db, guard, label),
+        None => Ok(()),
+    }
 }
 
 fn is_whole(
@@ -302,14 +311,13 @@ fn is_whole(
     Ok(count.is_some_and(|count| count.rows == [[staged.rows.to_string()]]))
 }
 
-/// Also returns a warning, if it has set rows aside.
 fn move_rows(
     db: &mut Session,
     config: &Config,
     names: &Names,
     staged: &Staged,
     label: &str,
-) -> Result<(Effects, Option<String>), Error> {
+) -> Result<Effects, Error> {
     let (table, layout) = (&config.keys.table, &staged.layout);
     // This keeps the definition as it is until the commit.
     db.run(&format!("select 1 from {} limit 0", config.relation()))?;
@@ -331,14 +339,10 @@ fn move_rows(
     if let Some(guard) = &layout.guard {
         let has_marks =
             Bisector::new(db, layout, names, config.relation(), has_changed).run(guard)?;
-        return Ok((
-            effects,
-            if has_marks {
-                refused::set_aside(db, layout, &guard.refused, names, label)?
-            } else {
-                None
-            },
-        ));
+        if has_marks {
+            refused::keep(db, layout, guard, names, label)?;
+        }
+        return Ok(effects);
     }
     if db
         .run(&layout.moves(names, &config.relation(), None))?
@@ -351,7 +355,7 @@ fn move_rows(
             "the table has changed, and would change a value: {words}"
         )));
     }
-    Ok((effects, None))
+    Ok(effects)
 }
 
 /// Call it only after the label is final, because DDL commits. It asks first: a login that only

@@ -4,6 +4,7 @@
 use postgres_protocol::message::frontend;
 use weir_sdk::error::{Cause, broken, unavailable};
 use weir_sdk::schema::Schema;
+use weir_sdk::table::refused::{ID_COLUMN, RecordIds};
 use weir_sdk::table::search::{Deadline, Refusal, search};
 use weir_sdk::table::{Converter, Gaps, Mode};
 use weir_sdk::{Batch, Error, Rejection};
@@ -47,6 +48,8 @@ pub(crate) struct Loader {
     /// The target's name in SQL.
     relation: String,
     defaults: Option<Defaults>,
+    /// Whether the rows go into a staging table, which needs their records' ids.
+    has_ids: bool,
     gaps: Gaps,
     /// The rows since the savepoint, and the number of those that the server has.
     text: Vec<u8>,
@@ -74,7 +77,10 @@ impl Loader {
             .deletes
             .is_some()
             .then(|| stage::MARK.to_owned());
-        let columns = names(target.mapping.columns().chain(&mark).chain(&missing));
+        let has_ids = config.keys.mode != Mode::Prepared;
+        let id = has_ids.then(|| ID_COLUMN.to_owned());
+        let own = mark.iter().chain(&id).chain(&missing);
+        let columns = names(target.mapping.columns().chain(own));
         let statement = format!(
             "copy {}.{} ({columns}) from stdin",
             name(schema),
@@ -94,6 +100,7 @@ impl Loader {
             target,
             relation,
             defaults,
+            has_ids,
             gaps: Gaps::default(),
             text: Vec::new(),
             unsaved: 0,
@@ -162,6 +169,7 @@ impl Loader {
             .with_schema(schema)
             .with_own_header()?;
         let (mut rows, mut rejections) = (Vec::with_capacity(batch.count as usize), Vec::new());
+        let ids = self.has_ids.then(|| RecordIds::of(batch));
         let first = self.text.len();
         let (mut sent, mut piece) = (
             first,
@@ -177,7 +185,15 @@ impl Loader {
         for (index, record) in batch.values()? {
             let start = self.text.len();
             match converter.append(record, &mut self.text) {
-                Ok(()) => rows.push((index, start)),
+                Ok(()) => {
+                    if let Some(ids) = &ids {
+                        self.text.pop();
+                        self.text.push(b'\t');
+                        ids.append(index, &mut self.text);
+                        self.text.push(b'\n');
+                    }
+                    rows.push((index, start));
+                }
                 Err(reason) => rejections.push(Rejection { index, reason }),
             }
             let to_come = || {

@@ -12,7 +12,8 @@ use crate::rows::{GAP, NULL, REPLACING_GAP, escape};
 use crate::table::Table;
 
 pub(crate) struct Defaults {
-    /// Each written column's default, as SQL. The mark of deletes follows, and has none.
+    /// Each written column's default, as SQL. The mark of deletes and the record's id follow, and
+    /// have none.
     expressions: Vec<Option<String>>,
     /// In an upsert, each row gets one more value: the array of its missing columns. These are the
     /// columns' names, as elements of that array.
@@ -33,7 +34,8 @@ impl Defaults {
                 .map(|column| table.kinds.get(column)?.default.clone()),
             &table.mapping.deletes,
         );
-        let expressions: Vec<_> = defaults.chain(mark.iter().map(|_| None)).collect();
+        let mut expressions: Vec<_> = defaults.chain(mark.iter().map(|_| None)).collect();
+        expressions.extend((config.keys.mode != Mode::Prepared).then_some(None));
         let takes_any_record = config.keys.missing_fields == Missing::Default;
         (takes_any_record || expressions.iter().any(Option::is_some)).then(|| Self {
             expressions,

@@ -211,6 +211,35 @@ pub(crate) fn postpone_commit(db: &mut Connection, label: &str) -> Result<(), Er
     .map(drop)
 }
 
+/// Finds a committed label that contains `mark`, if the sink appends to a table that has rows.
+pub(crate) fn find_earlier_run(
+    db: &mut Connection,
+    config: &Config,
+    mark: &str,
+) -> Result<Option<String>, Error> {
+    let table = config.relation();
+    if config.keys.mode == Mode::Upsert
+        || !exists(db)?
+        || db.value(&format!("to_regclass({}) is null", text(&table)))?
+    {
+        return Ok(None);
+    }
+    let label: Option<String> = db.value(&format!(
+        "select max(label) from weir.labels where state = 'committed' and strpos(label, {}) > 0",
+        text(mark)
+    ))?;
+    let Some(label) = label else {
+        return Ok(None);
+    };
+    // A role that may only insert cannot see whether the table was emptied.
+    let may_read = db.value(&format!(
+        "has_any_column_privilege({}, 'select')",
+        text(&table)
+    ))?;
+    let is_empty = may_read && db.value(&format!("not exists (select from {table})"))?;
+    Ok((!is_empty).then(|| format!("weir.labels shows that it has committed {label}")))
+}
+
 /// Whether the server has lately refused a COPY of several batches for this table.
 pub(crate) fn is_careful(db: &mut Connection, table: &str) -> Result<bool, Error> {
     db.value(&format!(

@@ -11,7 +11,7 @@ use weir_sdk::{Error, Role, Setup, schema, warn};
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::rows::CopyText;
-use crate::stage::{bisect, sequences};
+use crate::stage::{refused as stage_refused, sequences};
 use crate::{ddl, labels, locks, table};
 
 /// Two epochs can be in flight.
@@ -76,10 +76,8 @@ pub(crate) fn check(
     }
     db.run("rollback")?;
     check_server(db, config, setup)?;
-    if is_probe || setup.lane == 0 {
-        warn_of_refused_rows(db, config)?;
-    }
     if is_probe {
+        stage_refused::warn_of_kept_rows(db, config)?;
         table.mapping.warn_of_misfit(&setup.input.columns);
         keeper.try_first_records(|schema, batch| {
             Converter::new(CopyText, &table.mapping)
@@ -110,17 +108,6 @@ fn check_server(db: &mut Connection, config: &Config, setup: &Setup) -> Result<(
     }
     if is_probe {
         warn_of_server(db, config)?;
-    }
-    Ok(())
-}
-
-fn warn_of_refused_rows(db: &mut Connection, config: &Config) -> Result<(), Error> {
-    let (tables, target) = (bisect::tables(db, config)?.join(", "), config.relation());
-    if !tables.is_empty() {
-        warn!(
-            "rows that {target} rejected after their checkpoint completed are in {tables}; \
-             correct and insert them, and drop those tables"
-        );
     }
     Ok(())
 }

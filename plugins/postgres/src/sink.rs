@@ -58,6 +58,14 @@ impl Sink {
             config.server.port()
         )));
         schema::table::ask_for_headers();
+        if config.keys.deleted.field().is_some() && config.keys.version.is_none() {
+            config.keys.version = schema::table::take_version(|field| {
+                let mut db = sessions.take(&config)?;
+                let table = ddl::read(&mut db, &config)?;
+                sessions.put_back(db);
+                Ok::<_, Error>(table.wants_version(field, config.ddl.create))
+            })?;
+        }
         let keeper = ddl::keeper(&config, setup);
         let mut sink = Self {
             config,
@@ -84,6 +92,9 @@ impl Sink {
             )?;
             sink.sessions.put_back(db);
         }
+        schema::table::look_for_earlier_run(|mark| {
+            sink.in_session(|db, config| labels::find_earlier_run(db, config, mark))
+        })?;
         let ms_per_bad_record = sink.in_session(|db, config| {
             let is_careful = labels::exists(db)? && labels::is_careful(db, &config.relation())?;
             if is_careful {
@@ -235,7 +246,14 @@ impl weir_sdk::Sink for Sink {
         handle: &[u8],
     ) -> Result<Verdict, Error> {
         let (handle, patience) = (Handle::decode(handle, label)?, self.sessions.patience());
-        self.in_session(|db, config| settle::commit(db, config, &handle, patience))
+        self.in_session(|db, config| {
+            let verdict = settle::commit(db, config, &handle, patience)?;
+            let is_visible = matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted);
+            if is_visible && handle.mode != Mode::Prepared {
+                stage::refused::report(db, label)?;
+            }
+            Ok(verdict)
+        })
     }
 
     fn abort(&mut self, Transaction { label, .. }: &Transaction) -> Result<(), Error> {

@@ -2,11 +2,12 @@
 //!
 //! No record can be rejected after the decision. So a staging table refuses every row that the
 //! target would refuse, and `precommit` looks for what else could stop the commit. If the target
-//! refuses rows all the same, `bisect` sets them aside.
+//! refuses rows all the same, `bisect` finds them, and `refused` reports them to the host.
 
-pub(crate) mod bisect;
+mod bisect;
 mod changes;
 mod fit;
+pub(crate) mod refused;
 mod rows;
 pub(crate) mod sequences;
 
@@ -14,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use weir_sdk::error::{broken, unavailable};
 use weir_sdk::table::changes::Part;
+use weir_sdk::table::refused::ID_COLUMN;
 use weir_sdk::table::{Missing, Unknown};
 use weir_sdk::{Error, ErrorKind, warn};
 
@@ -61,7 +63,8 @@ pub(crate) fn create(
         "including constraints"
     };
     let mut sql = vec![format!(
-        "create table {stage} (like {} {checks} including generated including storage)",
+        "create table {stage} (like {} {checks} including generated including storage, \
+         {ID_COLUMN} text)",
         config.relation()
     )];
     if has_deletes {
@@ -227,14 +230,13 @@ pub(crate) fn move_and_commit(
         let effects = takes_changes
             .then(|| changes::Changes::new(db, config, handle, &fit)?.effects(db, &stage))
             .transpose()?;
-        let refusals = bisect::move_fitting(db, config, handle, &fit, deadline)?;
+        if bisect::move_fitting(db, config, handle, &fit, deadline)? {
+            refused::keep(db, config, handle, &fit)?;
+        }
         let reply = db.run(&format!("drop table {stage}; commit"))?;
         effects
             .into_iter()
             .for_each(|effects| effects.report(&target));
-        if let Some(refusals) = refusals {
-            warn!("{refusals}");
-        }
         for column in fit.dropped {
             warn!(
                 "column {column:?} of {target} was dropped, so the rows of {} are committed \

@@ -1,5 +1,5 @@
-//! The checks of `weir check --connect`. They name only a note and an upload that cannot exist, so
-//! they change nothing.
+//! The checks of `weir check --connect`, and the search for an earlier run. The checks name only a
+//! note and an upload that cannot exist, so they change nothing.
 
 use weir_s3::{Bytes, Call, Upload};
 use weir_s3_link::Platform;
@@ -11,6 +11,9 @@ use crate::note;
 
 /// No label has a dot.
 const NO_LABEL: &str = "probe.absent";
+
+/// A page has up to 1,000 names.
+const MAX_SEARCHED_PAGES: usize = 100;
 
 /// A writer does this much, so that a wrong address shows before the ledger owes it an abort.
 pub(crate) fn reach(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
@@ -47,4 +50,25 @@ pub(crate) fn run(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
         warn!("the sink may be unable to write: {}", error.message);
     }
     Ok(())
+}
+
+/// Finds a file whose label contains `mark`, among the first [`MAX_SEARCHED_PAGES`] pages of the
+/// sink's path.
+pub(crate) fn find_earlier_run(
+    bucket: &Bucket<impl Platform>,
+    mark: &str,
+) -> Result<Option<String>, Error> {
+    let is_own_file = |name: &&String| name.contains(mark) && !name.starts_with(note::FOLDER);
+    let mut token = None;
+    for _ in 0..MAX_SEARCHED_PAGES {
+        let page = bucket.one(Call::list("", token.as_deref()))?;
+        if let Some(name) = page.names.iter().find(is_own_file) {
+            return Ok(Some(format!("the file {} exists", bucket.name_of(name))));
+        }
+        token = page.next;
+        if token.is_none() {
+            break;
+        }
+    }
+    Ok(None)
 }

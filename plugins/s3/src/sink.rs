@@ -2,6 +2,7 @@
 
 use weir_s3_link::{Files, Limits, Link, Platform};
 use weir_sdk::files::{Settings, Writer};
+use weir_sdk::schema::table::look_for_earlier_run;
 use weir_sdk::{
     Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
     warn,
@@ -28,7 +29,7 @@ pub(crate) struct Sink<P> {
 }
 
 impl<P: Platform> Sink<P> {
-    /// A committer sends no request here.
+    /// A committer sends no request here, unless the host asks for signs of an earlier run.
     pub(crate) fn new(
         raw: Raw,
         setup: &Setup,
@@ -52,7 +53,7 @@ impl<P: Platform> Sink<P> {
         match setup.role {
             Role::Probe => probe::run(&bucket)?,
             Role::Writer => probe::reach(&bucket)?,
-            Role::Committer => {}
+            Role::Committer => look_for_earlier_run(|mark| probe::find_earlier_run(&bucket, mark))?,
         }
         let profile = Profile {
             ends: config.files.wants_ends(),

@@ -32,6 +32,7 @@ pub mod labels;
 mod mapping;
 pub mod model;
 pub mod number;
+pub mod refused;
 mod rows;
 mod rules;
 pub mod search;

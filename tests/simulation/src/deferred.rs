@@ -11,9 +11,11 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use weir_ledger::Ledger as _;
+use weir_ledger::letters::Refused;
 use weir_protocol::notes::Note;
 use weir_protocol::{Answer, Decision, PipelineState, Resolution, SplitId};
 
+use crate::Sabotage;
 use crate::dice::Dice;
 use crate::kinds::Kind;
 use crate::records::is_one_in;
@@ -21,7 +23,7 @@ use crate::target::Trouble;
 use crate::time::Millis;
 use crate::world::{By, World};
 
-pub(crate) use disk::{HostDisk, REFUSED};
+pub(crate) use disk::HostDisk;
 
 /// The name of the deferred sink.
 pub(crate) const HOOK: &str = "hook";
@@ -36,7 +38,6 @@ pub(crate) type Body = Vec<(Id, String)>;
 pub(crate) struct Deferred {
     /// The limit of a part. Without it, each instance draws another one.
     pub(crate) part_records: Option<u32>,
-    pub(crate) set_aside_at_most: Option<u64>,
     pub(crate) keys_kept: Option<Duration>,
     /// The pipeline has no other sink of records.
     pub(crate) is_alone: bool,
@@ -77,10 +78,12 @@ pub(crate) struct Deferred {
     pub(crate) requests: Vec<Request>,
     /// The records that the target holds, in the order of their arrival.
     pub(crate) stored: Vec<String>,
+    /// The dead letters that the ledger has queued, as JSON lines.
+    pub(crate) letters: Vec<String>,
     pub(crate) bodies: BTreeMap<String, Body>,
-    /// The keys whose records are stored or set aside.
+    /// The keys whose records are stored, skipped or dead letters.
     done: BTreeSet<String>,
-    /// How often each record is decided, and how often it is stored or set aside.
+    /// How often each record is decided, and how often it is stored, skipped or a dead letter.
     counts: BTreeMap<Id, (u64, u64)>,
 }
 
@@ -95,7 +98,6 @@ pub(crate) struct Request {
 impl Deferred {
     pub(crate) fn draw(dice: &Dice) -> Self {
         Self {
-            set_aside_at_most: Some(u64::MAX),
             refuses_one_in: dice.one_of([0, 40]),
             splits: dice.percent(50),
             shares_spools: dice.percent(50),
@@ -107,10 +109,7 @@ impl Deferred {
 
     /// The files of all spool folders.
     pub(crate) fn spool_folders(&mut self) -> impl Iterator<Item = &mut BTreeMap<String, Vec<u8>>> {
-        self.folders
-            .iter_mut()
-            .filter(|(name, _)| *name != REFUSED)
-            .map(|(_, files)| files)
+        self.folders.values_mut()
     }
 
     /// Counts the records of a key, unless it is known. Returns whether it was new.
@@ -192,6 +191,20 @@ impl World {
         }
     }
 
+    /// The ledger has stored a note that a part is never sent again, with these dead letters.
+    pub(crate) fn part_refused(&self, key: &str, letters: &[(Refused, Vec<u8>)]) {
+        let mut deferred = self.deferred.borrow_mut();
+        if self.sabotages(Sabotage::QueuesNoLateLetters) || !deferred.take(self, key) {
+            return;
+        }
+        self.count(Kind::PartRefused);
+        let named = letters.iter().map(|(it, _)| (it.split.clone(), it.record));
+        let sent = deferred.bodies[key].iter().map(|(id, _)| id.clone());
+        assert!(letters.is_empty() || named.eq(sent), "the letters of {key}");
+        let lines = letters.iter().map(|(_, it)| String::from_utf8_lossy(it));
+        deferred.letters.extend(lines.map(String::from));
+    }
+
     /// A decision is new and durable.
     pub(crate) fn parts_decided(&self, decision: &Decision) {
         let mut deferred = self.deferred.borrow_mut();
@@ -228,7 +241,7 @@ impl World {
         }
     }
 
-    /// The end: each decided record is at the target, or set aside.
+    /// The end: each decided record is at the target, was skipped, or is a dead letter.
     pub(crate) fn judge_parts(&self) {
         let deferred = self.deferred.borrow();
         if let Some(((split, number), _)) = deferred

@@ -248,8 +248,8 @@ kinds! {
     Rewritten = "rewritten in pieces",
     /// One of them was lost, or was still too large.
     PieceReplaced = "piece replaced",
-    /// A refused part was written to a file.
-    PartSetAside = "part set aside",
+    /// The records of a refused part became dead letters, or were skipped.
+    PartRefused = "part refused",
     /// A spool was gone or damaged when a host opened it.
     SpoolHarmed = "spool gone or damaged",
     /// A mark was gone, torn, or that of another spool.

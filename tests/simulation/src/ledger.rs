@@ -7,6 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
+use weir_ledger::letters::LateLetters;
 use weir_ledger::{
     Decided, Holder, LeaseAnswer, Ledger, LedgerError, MemoryLedger, Pauses, PipelineSummary,
     QuestionChange, Questions,
@@ -424,6 +425,22 @@ impl Ledger for HostLedger {
         written.await
     }
 
+    async fn store_late_letters(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        late: &LateLetters,
+    ) -> Result<(), LedgerError> {
+        let (ledger, pipeline, late) = (self.ledger.clone(), pipeline.clone(), late.clone());
+        let what = format!("store {}", late.note.to_stored());
+        let written = call(&self.host, what, move |world| {
+            now(ledger.store_late_letters(&pipeline, generation, &late))?;
+            world.part_refused(late.note.refused_key().unwrap_or_default(), &late.letters);
+            Ok(())
+        });
+        written.await
+    }
+
     async fn questions(&self, only: Option<&PipelineId>) -> Result<Questions, LedgerError> {
         now(self.ledger.questions(only))
     }
@@ -441,8 +458,14 @@ impl Ledger for HostLedger {
         let ledger = self.ledger.clone();
         let pipeline = pipeline.clone();
         let change = change.clone();
-        let written = call(&self.host, "act on an answer".to_owned(), move |_| {
-            now(ledger.write_question(&pipeline, &change))
+        let written = call(&self.host, "act on an answer".to_owned(), move |world| {
+            let was_open = now(ledger.write_question(&pipeline, &change))?;
+            if let QuestionChange::Close { added, .. } = &change {
+                for key in added.iter().filter_map(Note::refused_key) {
+                    world.part_refused(key, &[]);
+                }
+            }
+            Ok(was_open)
         });
         written.await
     }

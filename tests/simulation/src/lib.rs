@@ -125,6 +125,9 @@ pub fn run(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Report {
     let mut plan = Plan::draw(&dice, sabotage);
     let has_deferred = sabotage.map_or(seed % 10 == 7, Sabotage::needs_a_deferred_sink);
     let has_limit = sabotage.map_or(seed % 10 == 3, Sabotage::needs_a_limit);
+    if has_deferred {
+        plan.allow_any_letters(&dice);
+    }
     if (has_deferred || has_limit) && sabotage.is_none() {
         plan.promise_exactly_once();
     }

@@ -198,6 +198,13 @@ impl Plan {
             .for_each(|sink| sink.shows_at_once = false);
     }
 
+    /// Gives the parts that a deferred sink's target refuses a place, so that none waits for ever.
+    pub(crate) fn allow_any_letters(&mut self, dice: &Dice) {
+        let sink = self.sinks.entry(name(DEAD_LETTER_SINK));
+        sink.or_insert_with(|| SinkPlan::for_letters(dice));
+        self.letters_allowed = u64::MAX;
+    }
+
     pub(crate) fn has_letters(&self) -> bool {
         self.sinks.values().any(|sink| sink.dead_letters)
     }
@@ -215,15 +222,7 @@ impl Plan {
                 .any(|sink| sink.rejects_one_in + sink.refuses_one_in > 0)
             || dice.percent(20)
         {
-            sinks.insert(
-                name(DEAD_LETTER_SINK),
-                SinkPlan {
-                    rejects_one_in: 0,
-                    refuses_one_in: 0,
-                    dead_letters: true,
-                    ..SinkPlan::draw(dice)
-                },
-            );
+            sinks.insert(name(DEAD_LETTER_SINK), SinkPlan::for_letters(dice));
         }
         // A few runs are long enough for a second snapshot.
         let long = dice.percent(2);
@@ -283,6 +282,15 @@ fn draw_deliveries(dice: &Dice) -> [Delivery; 2] {
 }
 
 impl SinkPlan {
+    fn for_letters(dice: &Dice) -> Self {
+        Self {
+            rejects_one_in: 0,
+            refuses_one_in: 0,
+            dead_letters: true,
+            ..Self::draw(dice)
+        }
+    }
+
     fn draw(dice: &Dice) -> Self {
         Self {
             settle: dice.one_of([100, 2_000, 15_000]),

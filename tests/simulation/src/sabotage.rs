@@ -73,8 +73,8 @@ pub enum Sabotage {
     AcceptsAPartUnsent,
     /// A repair cuts a half-sent transaction by the current limits (EO-6).
     RepairsByOtherLimits,
-    /// A refused part counts as set aside, and has no file (EO-6).
-    SetsNothingAside,
+    /// A refused part has its note, but no dead letters (EO-6).
+    QueuesNoLateLetters,
     /// A part is split whose refusal has stored records (EO-6).
     SplitsWhatIsPartlyStored,
     /// A part is split although one of its answers was lost (EO-6).
@@ -117,7 +117,7 @@ impl Sabotage {
                 | Self::RepeatsUnderANewKey
                 | Self::AcceptsAPartUnsent
                 | Self::RepairsByOtherLimits
-                | Self::SetsNothingAside
+                | Self::QueuesNoLateLetters
                 | Self::SplitsWhatIsPartlyStored
                 | Self::SplitsAfterALostAnswer
                 | Self::SplitsWhatAnotherHostSent

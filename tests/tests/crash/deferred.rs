@@ -1,5 +1,5 @@
 //! The steps of a deferred sink, and the cases of [`crate::kafka`], with the `http` sink and a
-//! target that ignores known keys. The target refuses the second part, so every run sets one aside.
+//! target that ignores known keys. The target refuses the second part, so every run has its dead letters.
 
 use std::sync::{Arc, Mutex};
 
@@ -7,6 +7,7 @@ use libtest_mimic::Trial;
 use tokio::runtime::Runtime;
 use weir_pipeline::effect::Effect;
 use weir_tests::compare::Comparison;
+use weir_tests::host::weir;
 use weir_tests::project::Project;
 use weir_tests::webhook::{Reply, Webhook};
 use weir_tests::{letters, orders, paths};
@@ -25,7 +26,7 @@ const SPOOLS: &str = "weir.db.spool";
 const OWN_STEPS: [(Effect, &[u64]); 4] = [
     (Effect::Send, &[1, 4, 7]),
     (Effect::WriteMark, &[1]),
-    (Effect::SetAside, &[1]),
+    (Effect::StoreLateLetters, &[1]),
     (Effect::RemoveSpool, &[1]),
 ];
 
@@ -106,7 +107,7 @@ async fn run(
     assert!(webhook.count() <= decided, "{found}");
     if let Some((step, side)) = own {
         assert_eq!(
-            times_made(step, &project, &webhook),
+            times_made(step, &project, &webhook).await,
             pass - u64::from(side == Side::Before),
             "{found}"
         );
@@ -125,12 +126,12 @@ async fn run(
         ),
         (expected, 0)
     );
-    let set_aside: Vec<u64> = letters::visible_in_folder(&project.join("refused"))
+    let refused: Vec<u64> = letters::visible_in_folder(&project.join("refused"))
         .iter()
         .map(letters::Letter::record)
         .collect();
     assert_eq!(
-        (set_aside, spool_files(&project)),
+        (refused, spool_files(&project)),
         ((PART_RECORDS..2 * PART_RECORDS).collect(), Vec::new())
     );
     Row {
@@ -160,20 +161,23 @@ async fn prepare() -> (Project, Webhook) {
     let sink = webhook.sink(&format!("max_records: {PART_RECORDS}"));
     let pipeline = format!(
         "orders: {{ source: {{ generate: {{ records: {RECORDS} }} }}, checkpoint: {{ interval: \
-         1h, records: {EPOCH_RECORDS} }}, sinks: {{ out: {{ {sink}, set_aside: {{ folder: \
-         ./refused }} }} }} }}"
+         1h, records: {EPOCH_RECORDS} }}, sinks: {{ out: {{ {sink} }} }}, {} }}",
+        letters::TO_FOLDER
     );
     project.config(&paths::plugins(), &pipeline);
     (project, webhook)
 }
 
 /// How often the traces show that a step was made. Of marks and removals, they show only the first.
-fn times_made(step: Effect, project: &Project, webhook: &Webhook) -> u64 {
+async fn times_made(step: Effect, project: &Project, webhook: &Webhook) -> u64 {
     let has_file = |part: &str| spool_files(project).iter().any(|name| name.contains(part));
     match step {
         Effect::Send => webhook.requests().len() as u64,
         Effect::WriteMark => has_file(".mark").into(),
-        Effect::SetAside => std::fs::read_dir(project.join("refused")).unwrap().count() as u64,
+        Effect::StoreLateLetters => {
+            let status = weir(&project.join("weir.yaml"), &["status"]).await;
+            status.stderr.contains("unresolved").into()
+        }
         Effect::RemoveSpool => (!has_file("-e1-")).into(),
         other => panic!("{other:?} is no step of a deferred sink"),
     }

@@ -123,7 +123,10 @@ impl Point {
             ) => false,
             (Effect::WriteOutput | Effect::WriteState | Effect::RemoveFile, _) => false,
             (Effect::Migrate, _) => false,
-            (Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool, _) => false,
+            (
+                Effect::Send | Effect::WriteMark | Effect::StoreLateLetters | Effect::RemoveSpool,
+                _,
+            ) => false,
         }
     }
 
@@ -151,7 +154,9 @@ impl Point {
                 false
             }
             Effect::RefillBegin | Effect::RefillInvoke | Effect::RefillPrecommit => false,
-            Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool => false,
+            Effect::Send | Effect::WriteMark | Effect::StoreLateLetters | Effect::RemoveSpool => {
+                false
+            }
         }
     }
 

@@ -55,7 +55,10 @@ impl Case {
                 }
                 // Its sink is not deferred.
                 Step::Effect(
-                    Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool,
+                    Effect::Send
+                    | Effect::WriteMark
+                    | Effect::StoreLateLetters
+                    | Effect::RemoveSpool,
                 ) => continue,
                 // The Kafka sink has no timer, and keeps no copy of a table.
                 Step::Effect(Effect::Tick | Effect::Migrate) | Step::Ledger(_) => continue,

@@ -125,7 +125,7 @@ fn effect(step: Effect) -> &'static [Passed] {
         Effect::WriteState => &[(Scenario::Window, &[1, 3, 6]), (Scenario::Chain, &[2, 17])],
         Effect::RemoveFile => &[(Scenario::Window, &[1, 3])],
         // Only the pipeline of `crate::deferred` passes these.
-        Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool => &[],
+        Effect::Send | Effect::WriteMark | Effect::StoreLateLetters | Effect::RemoveSpool => &[],
         // Only a copy of a database table passes it.
         Effect::Migrate => &[],
     }

@@ -6,7 +6,7 @@ use weir_tests::host::{Host, eventually};
 use weir_tests::soak::size;
 use weir_tests::webhook::Reply;
 
-use super::fixture::{Keys, PARTS, Pipeline, USUAL};
+use super::fixture::{Keys, PARTS, Pipeline, USUAL, WITH_LETTERS};
 
 /// If the pauses grew from one lost answer to the next, a hundred parts would take ten minutes.
 #[tokio::test(flavor = "multi_thread")]
@@ -67,10 +67,7 @@ async fn no_repeat_comes_before_retry_after() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_passing_failure_of_any_kind_drops_nothing_and_a_redirect_is_not_followed() {
-    let pipeline = Pipeline::with_files(Keys {
-        sink: "set_aside: { folder: ./refused, at_most: 9 }",
-        ..USUAL
-    });
+    let pipeline = Pipeline::with_files(WITH_LETTERS);
     let mut failures = vec![
         Reply::status(403, ""),
         Reply::status(422, "Idempotency-Key is already used"),

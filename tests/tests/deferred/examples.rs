@@ -29,7 +29,7 @@ fn copy(example: &str, variable: &str, address: &str) -> Project {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_webhook_gets_wrapped_arrays_and_a_rejected_part_is_set_aside() {
+async fn the_webhook_gets_wrapped_arrays_and_a_rejected_part_becomes_dead_letters() {
     let webhook = Webhook::start();
     webhook.reply(|_, request| {
         if request.text().contains("saw") {
@@ -67,11 +67,11 @@ async fn the_webhook_gets_wrapped_arrays_and_a_rejected_part_is_set_aside() {
         ),
         (Some("Bearer a-token"), Some("application/json"))
     );
-    let aside: Vec<Value> = letters::visible_in_folder(&refused)
+    let rejected: Vec<Value> = letters::visible_in_folder(&refused)
         .iter()
         .map(|letter| serde_json::from_slice(&letter.value()).unwrap())
         .collect();
-    assert_eq!(aside, orders[2..4]);
+    assert_eq!(rejected, orders[2..4]);
 }
 
 mod on_clickhouse {

@@ -44,6 +44,12 @@ pub(super) const USUAL: Keys<'static> = Keys {
     more: "",
 };
 
+/// The same, with dead letters in the folder `refused`.
+pub(super) const WITH_LETTERS: Keys<'static> = Keys {
+    more: "  dead_letter: { plugin: file, config: { directory: ./refused, prefix: dead } }\n",
+    ..USUAL
+};
+
 pub(super) struct Pipeline {
     pub(super) project: Project,
     pub(super) webhook: Webhook,

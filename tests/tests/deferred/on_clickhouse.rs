@@ -24,14 +24,15 @@ fn configure(project: &Project, server: &ClickHouse, format: &str, epoch: u64, k
     let pipeline = format!(
         "orders:\n  source: {{ file: {{ path: in/*, format: {format} }} }}\n  checkpoint: {{ records: {epoch} }}\n  sinks:\n    out:\n      \
          plugin: clickhouse\n      config: {{ url: 'http://{address}', table: t, user: weir, password: {PASSWORD}, {keys} }}\n      \
-         grant: {{ http: ['{address}'] }}\n      set_aside: {{ folder: ./refused }}\n"
+         grant: {{ http: ['{address}'] }}\n  {}\n",
+        letters::TO_FOLDER
     );
     project.folder("in");
     project.folder("refused");
     project.config_with("ledger: sqlite://weir.db\n", &paths::plugins(), &pipeline);
 }
 
-fn aside(project: &Project) -> Vec<Letter> {
+fn dead_letters(project: &Project) -> Vec<Letter> {
     letters::visible_in_folder(&project.join("refused"))
 }
 
@@ -94,7 +95,7 @@ async fn the_printed_statements_mend_a_table_and_its_views() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_early_bad_cell_in_a_large_insert_is_set_aside_alone() {
+async fn an_early_bad_cell_in_a_large_insert_is_refused_alone() {
     let (server, project) = (ClickHouse::start(), Project::default());
     server.sql(&format!(
         "CREATE TABLE t (id Int64, speed Nullable(Float64), note String) {ENGINE}"
@@ -110,7 +111,7 @@ async fn an_early_bad_cell_in_a_large_insert_is_set_aside_alone() {
     assert_eq!(
         (
             server.sql("SELECT count(), uniqExact(id) FROM t").concat(),
-            aside(&project).len()
+            dead_letters(&project).len()
         ),
         ("9999\t9999".to_owned(), 1)
     );
@@ -162,7 +163,7 @@ async fn no_value_changes_in_silence() {
         ]
         .join("\n"),
     );
-    says(&project.run(0).await, &["13 set aside"]);
+    says(&project.run(0).await, &["13 of them dead letters"]);
     assert_eq!(
         server.sql("SELECT * FROM t ORDER BY id"),
         [
@@ -172,7 +173,7 @@ async fn no_value_changes_in_silence() {
     );
     for (record, reason) in bad {
         says(
-            aside(&project)
+            dead_letters(&project)
                 .iter()
                 .find(|letter| letter.value() == record.as_bytes())
                 .expect(record)
@@ -193,7 +194,7 @@ async fn no_value_changes_in_silence() {
     assert_eq!(server.sql("SELECT price FROM t WHERE id = 0"), ["1"]);
 }
 
-/// One record in 10,000 is bad. Returns how many are set aside.
+/// One record in 10,000 is bad. Returns how many are dead letters.
 async fn load(records: u64, kills: u64) -> usize {
     let (server, project, mut moments) = (
         ClickHouse::start(),
@@ -251,9 +252,9 @@ async fn load(records: u64, kills: u64) -> usize {
     configure(&project, &server, "json", records, "");
     let mut host = Host::start(&project.join("weir.yaml"), &[]);
     while !host.has_ended() {
-        let before = aside(&project).len();
+        let before = dead_letters(&project).len();
         eventually("the run goes on", async || {
-            host.has_ended() || aside(&project).len() > before
+            host.has_ended() || dead_letters(&project).len() > before
         })
         .await;
     }
@@ -269,7 +270,7 @@ async fn load(records: u64, kills: u64) -> usize {
         ids.len(),
         in_view.len()
     );
-    let letters = aside(&project);
+    let letters = dead_letters(&project);
     for letter in &letters {
         let id = serde_json::from_slice::<Value>(&letter.value()).unwrap()["id"]
             .as_u64()
@@ -286,14 +287,14 @@ async fn load(records: u64, kills: u64) -> usize {
     }
     assert!(ids.into_iter().eq(0..records));
     println!(
-        "{kills} kills, {records} records: {} set aside, 0 lost, 0 doubled",
+        "{kills} kills, {records} records: {} dead letters, 0 lost, 0 doubled",
         letters.len()
     );
     letters.len()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_the_bad_records_are_set_aside() {
+async fn only_the_bad_records_are_refused() {
     assert_eq!(load(size(20_000, 300_000), 0).await, size(2, 30));
 }
 

@@ -62,3 +62,23 @@ async fn an_older_ledger_without_its_witness_loses_no_record() {
     assert!(found.missing == 0 && found.duplicated <= 60, "{found:?}");
     assert!(pipeline.webhook.keys_with_two_bodies().is_empty());
 }
+
+/// A webhook cannot say which records it holds, so only the witness file reveals an older ledger.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ledger_without_its_witness_sends_nothing_without_an_answer() {
+    let mut pipeline = Pipeline::new(USUAL);
+    pipeline.add_file(0..10);
+    pipeline.finish().await;
+    for first in [10, 20] {
+        let files = super::fixture::files_below(pipeline.project.path());
+        let is_witness = |path: &&std::path::PathBuf| path.to_string_lossy().contains("witness");
+        for witness in files.iter().filter(is_witness) {
+            std::fs::remove_file(witness).unwrap();
+        }
+        pipeline.add_file(first..first + 10);
+        says(&pipeline.project.run(5).await, &["ledger-may-be-older"]);
+        assert_eq!(pipeline.webhook.count(), first);
+        pipeline.project.answer("accept").await;
+        pipeline.finish().await;
+    }
+}

@@ -7,12 +7,7 @@ use weir_tests::host::{Host, says, weir};
 use weir_tests::letters;
 use weir_tests::webhook::Reply;
 
-use super::fixture::{Keys, Pipeline, RECORDS, USUAL, files_below, record};
-
-const SET_ASIDE: Keys<'static> = Keys {
-    sink: "set_aside: { folder: ./refused, at_most: 1 }",
-    ..USUAL
-};
+use super::fixture::{Keys, Pipeline, RECORDS, USUAL, WITH_LETTERS, record};
 
 /// The target refuses each part with one of these records.
 pub(super) fn refusing(keys: Keys<'_>, ids: &'static [u64]) -> Pipeline {
@@ -30,7 +25,12 @@ pub(super) fn refusing(keys: Keys<'_>, ids: &'static [u64]) -> Pipeline {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_part_waits_with_the_answer_in_the_status() {
-    let pipeline = refusing(USUAL, &[25]);
+    let keys = Keys {
+        source: "file: { path: in/*, format: json, follow: true }",
+        checkpoint: "interval: 1h, records: 60",
+        ..USUAL
+    };
+    let pipeline = refusing(keys, &[25]);
     let mut host = Host::start(&pipeline.config, &[]);
     host.runs_until("the part is repeated", async || pipeline.repeats() >= 2)
         .await;
@@ -46,71 +46,101 @@ async fn a_refused_part_waits_with_the_answer_in_the_status() {
     );
 
     pipeline.webhook.accept();
+    host.runs_until("all parts arrive", async || {
+        pipeline.webhook.count() == RECORDS
+    })
+    .await;
+    host.terminate();
     let end = host.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     pipeline.assert_done();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_crash_around_setting_a_part_aside_leaves_one_file() {
-    for point in ["spool.set-aside.before", "spool.set-aside.after"] {
-        let pipeline = refusing(SET_ASIDE, &[25]);
+async fn a_crash_leaves_each_record_at_the_target_or_as_one_dead_letter() {
+    // The second commit, and the second checkpoint, are those of the dead letters.
+    for (point, is_refused) in [
+        ("ledger.late-letters.before", false),
+        ("ledger.late-letters.after", true),
+        ("ledger.decide.before:2", true),
+        ("ledger.decide.after:2", true),
+        ("sink.commit.after:2", true),
+    ] {
+        let pipeline = refusing(WITH_LETTERS, &[25]);
         pipeline.project.crash_at(point).await;
+        pipeline.webhook.accept();
         pipeline.project.run(0).await;
+        let refused = if is_refused { 20..30 } else { 0..0 };
+        let missing = refused.end - refused.start;
+        let expected = Comparison {
+            found: RECORDS - missing,
+            missing,
+            duplicated: 0,
+        };
         assert_eq!(
             pipeline.webhook.compare(&pipeline.read),
-            Comparison {
-                found: RECORDS - 10,
-                missing: 10,
-                duplicated: 0
-            }
-        );
-
-        let (folder, key) = (
-            pipeline.project.join("refused"),
-            pipeline.webhook.requests()[2].key.clone().unwrap(),
-        );
-        assert_eq!(
-            files_below(&folder),
-            [folder.join(format!("{key}.jsonl"))],
+            expected,
             "{point}"
         );
-        let letters = letters::visible_in_folder(&folder);
-        let mut values: Vec<Vec<u8>> = letters.iter().map(|letter| letter.value()).collect();
+        let letters = letters::in_folder(&pipeline.project.join("refused"));
+        let mut values = Vec::from_iter(letters.iter().map(|letter| letter.value()));
         values.sort();
-        assert_eq!(
-            values,
-            (20..30)
-                .map(|id| record(id).into_bytes())
-                .collect::<Vec<_>>()
-        );
-        assert!(
-            letters
-                .iter()
-                .all(|letter| letter.reason().contains("an order lacks its price")),
-            "{letters:?}"
-        );
+        let records = refused.map(|id| record(id).into_bytes());
+        assert_eq!(values, Vec::from_iter(records), "{point}");
+        for letter in &letters {
+            says(letter.reason(), &["an order lacks its price"]);
+        }
+        assert_eq!(delivered(&pipeline).await, expected.found, "{point}");
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_part_waits_while_the_folder_has_its_most_files() {
-    let pipeline = refusing(SET_ASIDE, &[15, 35]);
-    let host = Host::start(&pipeline.config, &[]);
-    host.says("`at_most` is 1").await;
-    let files = files_below(&pipeline.project.join("refused"));
-    assert_eq!((files.len(), pipeline.webhook.count()), (1, 20));
+/// The number in the column DELIVERED of `weir status`.
+async fn delivered(pipeline: &Pipeline) -> u64 {
+    let status = pipeline.command(&["status", "orders"]).await.stdout;
+    let mut lines = status.lines();
+    let column = lines.next().unwrap().find("DELIVERED").unwrap();
+    let cells = &lines.next().unwrap()[column..];
+    cells.split_whitespace().next().unwrap().parse().unwrap()
+}
 
-    fs::remove_file(&files[0]).unwrap();
-    let end = host.wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
+#[tokio::test(flavor = "multi_thread")]
+async fn without_dead_letters_each_refused_part_is_a_question() {
+    let pipeline = refusing(USUAL, &[15, 35]);
+    for stored in [10, 20] {
+        says(
+            &pipeline.project.run(5).await,
+            &["no `dead_letter`", "--as skip"],
+        );
+        assert_eq!(pipeline.webhook.count(), stored);
+        pipeline.project.answer("skip").await;
+    }
+    pipeline.project.run(0).await;
+    let expected = Comparison {
+        found: RECORDS - 20,
+        missing: 20,
+        duplicated: 0,
+    };
+    assert_eq!(pipeline.webhook.compare(&pipeline.read), expected);
+    assert_eq!(delivered(&pipeline).await, RECORDS - 20);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_part_waits_until_the_limit_on_dead_letters_allows_it() {
+    let more = WITH_LETTERS
+        .more
+        .replace("plugin:", "stop_after: 15, plugin:");
+    let keys = Keys {
+        more: &more,
+        ..USUAL
+    };
+    let pipeline = refusing(keys, &[15, 35]);
+    says(&pipeline.project.run(5).await, &["`stop_after: 15`"]);
+    pipeline.configure(WITH_LETTERS);
+    pipeline.project.run(0).await;
+    let letters = letters::in_folder(&pipeline.project.join("refused"));
     assert_eq!(
-        pipeline.webhook.compare(&pipeline.read),
-        Comparison {
-            found: RECORDS - 20,
-            missing: 20,
-            duplicated: 0
-        }
+        (letters.len(), pipeline.webhook.count()),
+        (20, RECORDS - 20)
     );
 }
 
@@ -131,9 +161,7 @@ async fn after_413_a_lower_limit_applies_once_the_transaction_is_resolved_as_los
         config: "max_records: 4",
         ..USUAL
     });
-    let mut host = Host::start(&pipeline.config, &[]);
-    host.says("lower `max_bytes`").await;
-    assert!(host.kill().await);
+    says(&pipeline.project.run(5).await, &["lower `max_bytes`"]);
     assert_eq!(pipeline.webhook.count(), 0);
 
     let owed = weir(&pipeline.config, &["transactions", "orders", "--json"])
@@ -154,17 +182,17 @@ async fn after_413_a_lower_limit_applies_once_the_transaction_is_resolved_as_los
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_that_only_sets_parts_aside_fails() {
+async fn a_run_that_only_makes_dead_letters_fails() {
     let pipeline = refusing(
         Keys {
             config: "",
-            ..SET_ASIDE
+            ..WITH_LETTERS
         },
         &[25],
     );
     says(
         &pipeline.project.run(5).await,
-        &["60 set aside", "rejected every part"],
+        &["60 of them dead letters", "rejected every part"],
     );
 }
 

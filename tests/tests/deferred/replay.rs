@@ -1,15 +1,14 @@
-//! `weir replay` of parts that were set aside.
+//! `weir replay` of the records of refused parts.
 
 use weir_tests::host::{says, weir};
 use weir_tests::webhook::Reply;
 
-use super::fixture::{Keys, Pipeline, RECORDS, USUAL, record};
+use super::fixture::{Keys, Pipeline, RECORDS, WITH_LETTERS, record};
 
 fn refusing(config: &str) -> Pipeline {
     let pipeline = Pipeline::with_files(Keys {
         config,
-        sink: "set_aside: { folder: ./refused, at_most: 9 }",
-        ..USUAL
+        ..WITH_LETTERS
     });
     pipeline.webhook.reply(|_, request| {
         if request.text().contains(&record(27)) {
@@ -22,7 +21,7 @@ fn refusing(config: &str) -> Pipeline {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_part_that_is_set_aside_is_not_repeated_after_a_crash() {
+async fn a_part_with_dead_letters_is_not_repeated_after_a_crash() {
     let pipeline = refusing("max_records: 10, split: true");
     pipeline.project.crash_at("sink.commit.after").await;
     pipeline

@@ -7,7 +7,7 @@ use weir_tests::host::{Host, says, weir};
 use weir_tests::pipeline::edit;
 use weir_tests::webhook::{Reply, Request};
 
-use super::fixture::{Keys, Pipeline, USUAL, files_below};
+use super::fixture::{Keys, Pipeline, USUAL, WITH_LETTERS, files_below};
 
 /// No name in the configuration tells the host that these are secret.
 const IN_FILES: [(&str, &str); 3] = [
@@ -30,12 +30,10 @@ async fn no_secret_reaches_the_log_the_status_the_ledger_or_a_refused_part() {
     let config = format!(
         "max_records: 10, headers: {{ X-One: 'Key ${{file:private/header}}', X-Two: {IN_CONFIG} }}"
     );
-    let sink = "set_aside: { folder: ./refused, at_most: 1 }";
     let pipeline = Pipeline::with_files(Keys {
         head: "admin: 127.0.0.1:0",
         config: &config,
-        sink,
-        ..USUAL
+        ..WITH_LETTERS
     });
     let private = pipeline.project.folder("private");
     IN_FILES

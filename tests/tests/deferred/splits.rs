@@ -5,18 +5,17 @@ use weir_tests::host::says;
 use weir_tests::letters;
 use weir_tests::webhook::Reply;
 
-use super::fixture::{Keys, Pipeline, RECORDS, REPAIR, USUAL, record};
+use super::fixture::{Keys, Pipeline, RECORDS, REPAIR, WITH_LETTERS, record};
 use super::refused::refusing;
 
 const SPLIT: Keys<'static> = Keys {
     config: "max_records: 10, split: true",
-    sink: "set_aside: { folder: ./refused }",
-    ..USUAL
+    ..WITH_LETTERS
 };
 
-/// These records are set aside, and each other one has arrived once.
+/// These records are dead letters, and each other one has arrived once.
 #[track_caller]
-fn assert_aside(pipeline: &Pipeline, ids: impl IntoIterator<Item = u64>) {
+fn assert_refused(pipeline: &Pipeline, ids: impl IntoIterator<Item = u64>) {
     let mut values: Vec<_> = letters::visible_in_folder(&pipeline.project.join("refused"))
         .iter()
         .map(|letter| letter.value())
@@ -45,9 +44,9 @@ async fn one_bad_record_costs_one_record() {
     let pipeline = refusing(SPLIT, &[10, 24, 25, 59]);
     says(
         &pipeline.project.run(0).await,
-        &["60 records read, 4 set aside"],
+        &["60 records read, 4 of them dead letters"],
     );
-    assert_aside(&pipeline, [10, 24, 25, 59]);
+    assert_refused(&pipeline, [10, 24, 25, 59]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,14 +73,14 @@ async fn a_part_that_is_too_large_arrives_in_pieces_and_in_order() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_host_obeys_a_noted_split_and_makes_none_of_its_own() {
     // The first note says that the target was reached.
-    for (point, aside) in [
+    for (point, refused) in [
         ("ledger.note.before:2", 20..30),
         ("ledger.note.after:2", 25..30),
     ] {
         let pipeline = refusing(SPLIT, &[27]);
         pipeline.project.crash_at(point).await;
         pipeline.project.run(0).await;
-        assert_aside(&pipeline, aside);
+        assert_refused(&pipeline, refused);
     }
 }
 
@@ -107,13 +106,13 @@ async fn a_part_stays_whole_after_a_lost_answer() {
         &pipeline.finish().await,
         &[
             "the response to an earlier attempt was lost",
-            "10 set aside",
+            "10 of them dead letters",
         ],
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_success_with_failed_items_sets_the_whole_part_aside() {
+async fn a_success_with_failed_items_makes_dead_letters_of_the_whole_part() {
     for body in [
         r#"{"errors":true,"items":[{"index":{"status":201}},{"index":{"status":400}}]}"#,
         r#"{"took":1, "errors" : true}"#,
@@ -127,6 +126,6 @@ async fn a_success_with_failed_items_sets_the_whole_part_aside() {
             }
         });
         pipeline.project.run(0).await;
-        assert_aside(&pipeline, 20..30);
+        assert_refused(&pipeline, 20..30);
     }
 }

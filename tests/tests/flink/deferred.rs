@@ -9,7 +9,7 @@ use weir_tests::host::says;
 use weir_tests::letters;
 use weir_tests::webhook::{Reply, Webhook};
 
-use super::deferred_job::{DeferredJob, SET_ASIDE, ids_at, ids_of, until};
+use super::deferred_job::{DeferredJob, ids_at, ids_of, until};
 use super::deferred_targets::{DeferredTarget as _, DorisTable};
 use super::rig::{refused, shared_cluster};
 
@@ -78,7 +78,8 @@ async fn a_bad_record_is_set_aside_alone_although_the_job_ends_between_the_halve
         });
     };
     refuses_bad(Reply::Hold);
-    let job = DeferredJob::new(&format!("{}, {SET_ASIDE}", webhook.sink("split: true")), 1);
+    let sink = webhook.sink("split: true");
+    let job = DeferredJob::new(&sink, 1).with_dead_letters(&sink);
     job.feed(16);
     let first = job.submit(cluster, &[]).unwrap();
     until(cluster, "a half is sent", || {
@@ -138,7 +139,7 @@ async fn a_restore_sends_nothing_that_is_marked_and_stops_without_mark_and_spool
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_part_fails_the_job_and_set_aside_lets_it_continue() {
+async fn a_refused_part_fails_the_job_and_a_dead_letter_sink_lets_it_continue() {
     let shared = shared_cluster();
     let cluster = &shared.0;
     let webhook = Webhook::start();
@@ -151,9 +152,12 @@ async fn a_refused_part_fails_the_job_and_set_aside_lets_it_continue() {
     });
     job.feed(8);
     cluster.reaches(&first, "FAILED").unwrap();
-    says(&cluster.failures(&first), &["part-refused", "`set_aside`"]);
+    says(
+        &cluster.failures(&first),
+        &["part-refused", "dead-letter sink"],
+    );
 
-    job.configure(&format!("{sink}, {SET_ASIDE}"), "");
+    let job = job.with_dead_letters(&sink);
     let flags = ["--savepoint", &job.last_checkpoint()];
     let second = job.submit(cluster, &flags).unwrap();
     assert_eq!(job.duplicates(cluster, &[2], || ids_at(&webhook)), 0);

@@ -7,7 +7,7 @@ mod flink_long {
     use weir_tests::project::Project;
     use weir_tests::webhook::Webhook;
 
-    use crate::flink::deferred_job::{BAD_RECORD, DeferredJob, SET_ASIDE, until};
+    use crate::flink::deferred_job::{BAD_RECORD, DeferredJob, until};
     use crate::flink::deferred_targets::{ClickHouseTable, DeferredTarget, DorisTable};
 
     const RECORDS: u64 = 300_000;
@@ -129,7 +129,7 @@ mod flink_long {
         let folder = Project::default();
         let mut trial = Trial {
             cluster: Cluster::of(&folder, 2, 2).unwrap(),
-            job: DeferredJob::new(&format!("{}, {SET_ASIDE}", target.sink()), 6),
+            job: DeferredJob::new(&target.sink(), 6).with_dead_letters(&target.sink()),
             target,
             _folder: folder,
         };

@@ -10,8 +10,6 @@ use weir_tests::kafka::{Kafka, Record};
 use weir_tests::project::Project;
 use weir_tests::webhook::{Request, Webhook};
 
-/// The key of a sink that sets refused records aside, in the project's folder `refused`.
-pub(super) const SET_ASIDE: &str = "set_aside: { folder: ./refused }";
 pub(super) const BAD_RECORD: &str = r#"{"id":"no number"}"#;
 
 pub(super) struct DeferredJob {
@@ -20,6 +18,8 @@ pub(super) struct DeferredJob {
     pub(super) name: String,
     partitions: i32,
     fed: Cell<u64>,
+    /// Further keys of the pipeline.
+    keys: Cell<&'static str>,
 }
 
 impl DeferredJob {
@@ -30,10 +30,18 @@ impl DeferredJob {
             name: Kafka::shared().topic(partitions),
             partitions,
             fed: Cell::new(0),
+            keys: Cell::new(""),
         };
         job.project.folder("refused");
         job.configure(sink, "");
         job
+    }
+
+    /// Gives the pipeline dead letters in the project's folder `refused`.
+    pub(super) fn with_dead_letters(self, sink: &str) -> Self {
+        self.keys.set(weir_tests::letters::TO_FOLDER);
+        self.configure(sink, "");
+        self
     }
 
     /// Writes the configuration again. `of_source` has more keys of the source.
@@ -43,7 +51,8 @@ impl DeferredJob {
             Kafka::shared().source(&format!("topics: [{name}], format: json, {of_source}"));
         let pipeline = format!(
             "{name}: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, checkpoint: {{ \
-             interval: 500ms }}, restart: {{ backoff: 500ms, max_backoff: 1s }} }}"
+             interval: 500ms }}, restart: {{ backoff: 500ms, max_backoff: 1s }}, {} }}",
+            self.keys.get()
         );
         self.project
             .config(&self.project.folder("plugins"), &pipeline);

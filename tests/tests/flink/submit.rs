@@ -173,30 +173,6 @@ async fn one_pipeline_of_each_moves_with_its_own_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deferred_sink_has_set_aside_on_flink_only_with_exactly_once() {
-    let (pipe, webhook) = (Pipe::new(Kafka::shared()), Webhook::start());
-    let (project, source) = (&pipe.project, pipe.source("format: json"));
-    let configure = |more: &str, delivery: &str| {
-        let sink = webhook.sink("");
-        let pipeline = format!(
-            "orders: {{ source: {{ {source} }}, delivery: {delivery}, sinks: {{ out: {{ {sink}, \
-             {more} }} }} }}"
-        );
-        project.config(&paths::plugins(), &pipeline);
-    };
-    project.folder("refused");
-    let set_aside = "set_aside: { folder: ./refused }";
-    configure(set_aside, "at-least-once");
-    refused(project, &[], &["set `delivery` to `exactly-once`"]).await;
-    assert!(!project.join("weir.db").exists());
-    configure(set_aside, "exactly-once");
-    says(
-        &submitted(project, &[]).await,
-        &["set_aside", &webhook.address.replace(':', r"\u003a")],
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_running_or_killed_host_keeps_its_pipeline() {
     let pipe = Pipe::new(Kafka::shared());
     configure(&pipe, "format: lines");

@@ -17,7 +17,7 @@ async fn update_both(language: &str) -> Project {
     outside
 }
 
-/// Loads a JSON file with types. `keys` are further keys of the sink. Also returns the log.
+/// Loads a JSON file with types. `keys` are further keys of the pipeline. Also returns the log.
 async fn load(outside: &Project, language: &str, input: &str, keys: &str) -> (Project, String) {
     let project = Project::default();
     project.write("in.json", input);
@@ -25,13 +25,13 @@ async fn load(outside: &Project, language: &str, input: &str, keys: &str) -> (Pr
     project.folder("refused");
     let sink = format!(
         "plugin: in-{language}, config: {{ directory: /out }}, grant: {{ folders: {{ /out: ./out \
-         }} }}, {keys}"
+         }} }}"
     );
     let source = "source: { file: { path: in.json, format: json } }, types: { id: long key, \
                   price: 'decimal(12,2)' }";
     project.config(
         &outside.join(&format!("in-{language}/plugins")),
-        &format!("p: {{ {source}, sinks: {{ out: {{ {sink} }} }} }}"),
+        &format!("p: {{ {source}, sinks: {{ out: {{ {sink} }} }}, {keys} }}"),
     );
     let log = project.run(0).await;
     (project, log)
@@ -58,7 +58,7 @@ async fn a_sink_in_rust_builds_unchanged() {
     let outside = update_both("rust").await;
     // Its hint makes a record of each item, and its sign lets the host split the part.
     let list = r#"[{"id":1},{"id":2,"note":"refused"},{"id":3}]"#;
-    let (project, log) = load(&outside, "rust", list, "set_aside: { folder: ./refused }").await;
+    let (project, log) = load(&outside, "rust", list, letters::TO_FOLDER).await;
     let refused = Vec::from_iter(
         letters::in_folder(&project.join("refused"))
             .iter()

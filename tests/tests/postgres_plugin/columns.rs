@@ -203,8 +203,5 @@ async fn a_quoted_empty_csv_field_is_null_where_the_type_has_no_empty_value() {
         &[],
     )
     .await;
-    assert_eq!(
-        rig.rows(),
-        ["(1,,,,,,,,,,,)", r#"(2,"","",,,,,,,,,"\\x")"#]
-    );
+    assert_eq!(rig.rows(), ["(1,,,,,,,,,,,)", r#"(2,"","",,,,,,,,,"\\x")"#]);
 }

@@ -7,6 +7,9 @@ use weir_tests::project::Project;
 use weir_tests::sql::with;
 
 use super::cases::plain;
+use super::job::Job;
+use super::migrations::fields;
+use super::source::events;
 use super::target::{Kind, LETTERS, Target, dead_letters};
 
 /// A zone without summer time, which is five and a half hours ahead of UTC.
@@ -186,4 +189,75 @@ pub(super) async fn check_zones(kind: Kind) {
     configure(json!({ "time_zone": zone }));
     project.run(0).await;
     assert_eq!(column(&target, "at", "timestamp"), [stored; 2]);
+}
+
+/// The same configuration runs again with a new ledger, as after a move to another machine.
+pub(super) async fn check_new_ledger(kind: Kind) {
+    let load = Load::new(kind, &record(1, r#""n":1"#));
+    load.run("json", &json!({}), "").await;
+    let config = load.project.join("weir.yaml");
+    let elsewhere = load.project.folder("elsewhere").join("weir.db");
+    let text = std::fs::read_to_string(&config).unwrap();
+    let others = text.lines().filter(|line| !line.starts_with("ledger:"));
+    let others = Vec::from_iter(others).join("\n");
+    let moved = format!("ledger: sqlite://{}\n{others}", elsewhere.display());
+    load.project.write("weir.yaml", moved);
+    says(&load.project.run(5).await, &["earlier-run", "at sink out"]);
+    assert_eq!(column(&load.target, "id", "int"), ["1"]);
+    load.project.answer("load").await;
+    for _ in 0..2 {
+        load.project.run(0).await;
+        assert_eq!(column(&load.target, "id", "int"), ["1", "1"]);
+    }
+}
+
+/// Parquet files have no table, and so promise no key.
+pub(super) async fn check_declared_key(kind: Kind) {
+    let project = Project::default();
+    let target = kind.open(&project);
+    project.write("in", "{\"id\":1,\"n\":1}\n{\"id\":1,\"n\":2}\n");
+    let configure = |keys: Value| {
+        project.quick_config(
+            "file: { path: in, format: json }",
+            &target.sink(&keys),
+            "types: { id: int key, n: int }",
+        )
+    };
+    configure(json!({}));
+    says(&project.run(5).await, &["could get a key twice"]);
+    if matches!(kind, Kind::Postgres | Kind::MySql) {
+        configure(json!({ "mode": "upsert" }));
+        project.run(0).await;
+        assert_eq!(column(&target, "n", "int"), ["2"]);
+    }
+}
+
+/// A change stream with no option for deletes or versions, into a table that the sink creates.
+pub(super) async fn check_shortest_copy(kind: Kind) {
+    let mut job = Job::new(kind, &json!({}), 1);
+    let config = std::fs::read_to_string(job.config()).unwrap();
+    let options = [
+        "metadata: { version: __version }, ",
+        r#""deleted":"__deleted","#,
+        r#""mode":"upsert","#,
+        r#","version":"__version""#,
+    ];
+    let shortest = options
+        .iter()
+        .fold(config, |it, option| it.replace(option, ""));
+    assert!(!shortest.contains("__"), "{shortest}");
+    job.project.write("weir.yaml", shortest);
+    let schema = fields("n int");
+    for (op, id, n) in [("c", 1, 1), ("c", 2, 2), ("u", 1, 3), ("d", 2, 2)] {
+        job.send(events(op, &schema, &json!({ "id": id, "n": n })));
+    }
+    assert_eq!(job.run().await, None);
+    let rows = job.target.rows();
+    assert!(
+        rows.iter().all(|row| row.contains_key("__version")),
+        "{rows:?}"
+    );
+    if kind.applies_changes() {
+        assert_eq!(column(&job.target, "n", "int"), ["3"]);
+    }
 }

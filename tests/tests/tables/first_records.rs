@@ -12,7 +12,6 @@ async fn check(kind: Kind) {
     let project = Project::default();
     let target = kind.open(&project);
     let sink = target.sink(&json!({}));
-    let sink = sink.split(", set_aside").next().unwrap();
     let pipeline = format!(
         "p: {{ source: {{ file: {{ path: 'in/*', format: csv }} }}, types: {{ id: long, n: long \
          }}, sinks: {{ t: {{ {sink} }} }} }}"
@@ -97,10 +96,7 @@ async fn letters(kind: Kind) {
                 config: { directory: /rows, prefix: r }, grant: { folders: { /rows: rows } } } }";
     project.config(
         &paths::plugins(),
-        &format!(
-            "p: {{ {keys}, dead_letter: {{ {} }} }}",
-            sink.split(", set_aside").next().unwrap()
-        ),
+        &format!("p: {{ {keys}, dead_letter: {{ {} }} }}", sink),
     );
     project.write("in/a", "id,n\n1,1\nshort\n");
     project.run(0).await;

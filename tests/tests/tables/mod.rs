@@ -11,6 +11,7 @@ mod kills;
 mod lives;
 mod many;
 mod migrations;
+mod refused_rows;
 mod resync;
 mod source;
 mod target;
@@ -50,6 +51,11 @@ macro_rules! suite {
             }
 
             #[tokio::test(flavor = "multi_thread")]
+            async fn a_new_ledger_doubles_no_row_without_an_answer() {
+                defaults::check_new_ledger(Kind::$kind).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
             async fn each_change_has_its_outcome() {
                 changes::check(Kind::$kind).await;
             }
@@ -60,6 +66,16 @@ macro_rules! suite {
             }
 
             $(#[tokio::test(flavor = "multi_thread")]
+            async fn a_declared_key_gives_no_table_with_duplicate_keys() {
+                defaults::check_declared_key(Kind::$kind).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn a_copy_needs_no_option_for_deletes_or_versions() {
+                defaults::check_shortest_copy(Kind::$kind).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
             async fn $lives() {
                 lives::check(Kind::$kind).await;
             })?

@@ -136,11 +136,7 @@ impl Target {
             .unwrap()
             .retain(|key, _| key != "mode" && key != "widen");
         match self {
-            Self::Doris(table) => {
-                let set_aside = (table.plugin == doris::DECOUPLED)
-                    .then(|| format!(", set_aside: {{ folder: ./{LETTERS} }}"));
-                table.sink(&elsewhere) + &set_aside.unwrap_or_default()
-            }
+            Self::Doris(table) => table.sink(&elsewhere),
             Self::Postgres(db) => db.sink(&in_sql),
             Self::MySql(db) => db.sink(&in_sql),
             Self::ClickHouse(table) => {
@@ -149,10 +145,7 @@ impl Target {
                     &json!({ "url": format!("http://{address}"), "table": table, "user": "weir", "password": PASSWORD }),
                     &elsewhere,
                 );
-                format!(
-                    "plugin: clickhouse, config: {config}, grant: {{ http: ['{address}'] }}, \
-                     set_aside: {{ folder: ./{LETTERS} }}"
-                )
+                format!("plugin: clickhouse, config: {config}, grant: {{ http: ['{address}'] }}")
             }
             Self::Parquet(_) => format!(
                 "plugin: file, config: {}, grant: {{ folders: {{ /out: ./out }} }}",

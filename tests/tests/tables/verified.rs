@@ -30,7 +30,6 @@ async fn check(kind: Kind, types: &str, refusal: Option<&str>, is_whole: bool) {
         .trim_start_matches("plugin: ")
         .split_once(", ")
         .unwrap();
-    let entry = entry.split(", set_aside").next().unwrap();
     let refused = if refusal.is_some() { "-1" } else { "many" };
     let config = format!(
         "{{ {entry}, types: {types}, version: __version, refused: {{ quantity: {refused} }}, \

@@ -145,7 +145,8 @@ mod on_postgres {
             );
         }
         // These rows end with an empty cell, which is NULL unless 0.2.0 has written it.
-        let with_null = |row: String| match row.parse::<serde_json::Value>().unwrap()["id"].as_u64() {
+        let with_null = |row: String| match row.parse::<serde_json::Value>().unwrap()["id"].as_u64()
+        {
             Some(id) if id % 16 == 4 => row.replace(r#""note":"""#, r#""note":null"#),
             _ => row,
         };

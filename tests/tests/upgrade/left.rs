@@ -27,6 +27,14 @@ impl Left {
             "config: { url: \"http:",
             "config: { accept_duplicates: true, url: \"http:",
         );
+        // As it says for `set_aside`.
+        let config = config.replace("        set_aside: { folder: ./refused }\n", "");
+        let config = if config.contains("split: true") {
+            let letters = weir_tests::letters::TO_FOLDER;
+            config.replace("    sinks:\n", &format!("    {letters}\n    sinks:\n"))
+        } else {
+            config
+        };
         let before = fs::read_to_string(project.join("port")).unwrap_or_default();
         // By chance, the port can be the same. Weir refuses to rename a target to its own name.
         let before = if values.contains(&("PORT", &before)) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use wasmtime::component::{ComponentType, Linker, Lower};
 use weir_records::Batch;
-use weir_records::schema::{self, Schema, Touched, Wanted};
+use weir_records::schema::{self, Memo, Schema, Touched, Wanted};
 use weir_records::secrets::hide;
 use weir_records::text::clean;
 
@@ -20,6 +20,8 @@ pub(crate) struct Schemas {
     pub(crate) are_offered: bool,
     /// For the running call, or the next one.
     pub(crate) in_hand: Vec<Option<Arc<Schema>>>,
+    /// The schemas without a version field that the instance has not taken.
+    pub(crate) without_version: Memo,
     pub(crate) wanted: Wanted,
     pub(crate) statements: Vec<String>,
     pub(crate) touched: Option<Touched>,
@@ -93,23 +95,14 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
             .max(if keys { Wanted::Keys } else { Wanted::Columns });
         Ok((own.are_offered,))
     })?;
-    columns.func_wrap("ids", |store, (): ()| {
-        Ok((Vec::from_iter(
-            store
-                .data()
-                .schemas
-                .in_hand
-                .iter()
-                .map(|schema| schema.as_deref().map_or(0, Schema::id)),
-        ),))
+    columns.func_wrap("ids", |mut store, (): ()| {
+        let own = &mut store.data_mut().schemas;
+        let ids = (0..own.in_hand.len()).map(|index| own.visible(index).map_or(0, |it| it.id()));
+        Ok((Vec::from_iter(ids),))
     })?;
-    columns.func_wrap("get", |store, (index,): (u32,)| {
-        let schema = store
-            .data()
-            .schemas
-            .in_hand
-            .get(index as usize)
-            .and_then(Option::as_deref);
+    columns.func_wrap("get", |mut store, (index,): (u32,)| {
+        let schema = store.data_mut().schemas.visible(index as usize);
+        let schema = schema.as_deref();
         Ok((Vec::from_iter(
             schema
                 .into_iter()

@@ -5,11 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use wasmtime::component::{ComponentType, Linker, Lower};
+use weir_protocol::Label;
 use weir_records::schema::{Header, Schema, TableWishes, Wanted};
 use weir_records::secrets::{hide, hide_in_name};
 use weir_records::sink::MAX_REASON_BYTES;
+use weir_records::sink::findings::RefusedRowsInbox;
 use weir_records::text::clean_line;
 
+use super::findings::{self, EarlierRunSearch};
+use super::versions::{self, VersionField};
 use crate::limits::MAX_TARGET_BYTES;
 use crate::store::State;
 
@@ -30,6 +34,13 @@ pub struct TableFacts {
     pub first_records: Vec<Vec<u8>>,
     /// The separator in the source's CSV files.
     pub separator: Option<char>,
+    /// Takes the reports of rows that the target refuses at a commit. Without it, such rows stay at
+    /// the target.
+    pub refused_rows: Option<Arc<RefusedRowsInbox>>,
+    /// Present if the source gives changes a version, and the sink's config does not name it.
+    pub version: Option<VersionField>,
+    /// Present if the instance is opened to look for signs of an earlier run.
+    pub earlier_run: Option<Arc<EarlierRunSearch>>,
 }
 
 /// What an instance can ask, and what it has said.
@@ -43,6 +54,9 @@ pub(crate) struct Table {
     pub(crate) header: Option<Header>,
     /// See [`weir_records::SendCall::has_first_rules`].
     pub(crate) has_first_rules: bool,
+    /// The label of the last `commit`.
+    pub(crate) committing: Option<Label>,
+    pub(crate) takes_version: bool,
     pub(crate) shown_as: Option<String>,
     /// The reason for each of the first records that a writer would reject.
     pub(crate) rejected: BTreeMap<u32, String>,
@@ -57,6 +71,8 @@ struct Details {
 
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     add_facts(linker)?;
+    versions::add_to_linker(linker)?;
+    findings::add_to_linker(linker)?;
     let mut rules = linker.instance(RULES)?;
     rules.func_wrap("has-first-rules", |store, (): ()| {
         Ok((store.data().schemas.table.has_first_rules,))
@@ -130,7 +146,7 @@ fn add_facts(linker: &mut Linker<State>) -> wasmtime::Result<()> {
         Ok(())
     })?;
     facts.func_wrap("first-records", |store, (): ()| {
-        Ok((store.data().schemas.table.facts.first_records.clone(),))
+        Ok((store.data().schemas.visible_first_records(),))
     })?;
     facts.func_wrap(
         "would-reject",

@@ -1,17 +1,19 @@
 //! [`Letters`] in both databases.
 
 use std::collections::BTreeMap;
+use std::slice;
 
 use async_trait::async_trait;
 use serde_json::json;
-use weir_protocol::{Decision, Epoch, PipelineId, Position, SinkId};
+use weir_protocol::{Decision, Epoch, Generation, PipelineId, Position, SinkId};
 
 use super::{Book, Closed, Discard, Letters, Listed, Refused, State, Unlisted, name, short_reason};
-use super::{prune, rewind};
-use crate::LedgerError;
+use super::{LateLetters, prune, rewind};
 use crate::database::{Database, Work};
+use crate::queues::stored as queues;
 use crate::sql::{Columns, OverLabels, Sql, Value, over_rows, signed};
 use crate::step::Step;
+use crate::{LedgerError, write};
 
 /// Stands in the place of a value's hash.
 const DISCARDED: &str = "discarded";
@@ -43,17 +45,6 @@ impl<D: Database> Letters for D {
         let mut session = self.begin(Work::Read).await?;
         let counts = count_open(session.conn()).await;
         session.end_with(counts).await
-    }
-
-    async fn list_letters(
-        &self,
-        pipeline: &PipelineId,
-        epoch: Epoch,
-        refused: &[Refused],
-    ) -> Result<(), LedgerError> {
-        let mut session = self.begin(Work::Resolve(pipeline)).await?;
-        let listed = list(session.conn(), pipeline, epoch, refused).await;
-        session.finish(listed, Step::WriteNotes).await
     }
 
     async fn discard(&self, pipeline: &PipelineId, letters: &[Discard]) -> Result<(), LedgerError> {
@@ -97,6 +88,31 @@ pub(crate) async fn follow_decision(
         }
     }
     list(sql, &decision.pipeline, decision.epoch, &refused).await
+}
+
+/// Notes, lists and queues late dead letters, unless the ledger already has their note.
+pub(crate) async fn store_late(
+    sql: &mut impl Sql,
+    pipeline: &PipelineId,
+    generation: Generation,
+    late: &LateLetters,
+) -> Result<(), LedgerError> {
+    // The fence also makes a repeated call wait for the first one.
+    write::fenced(sql, pipeline, generation).await?;
+    let find = "SELECT 1 FROM note WHERE pipeline = $1 AND body = $2";
+    let body = late.note.to_stored();
+    let known = sql
+        .row(find, &[pipeline.into(), Value::Text(&body)])
+        .await?;
+    let is_new = known.is_none();
+    write::write_notes(sql, pipeline, generation, slice::from_ref(&late.note), &[]).await?;
+    if is_new {
+        let (refused, records): (Vec<_>, Vec<_>) = late.letters.iter().cloned().unzip();
+        list(sql, pipeline, late.epoch, &refused).await?;
+        let end = queues::lock(sql, &late.queue).await?;
+        queues::add_records(sql, &late.queue, end, &records).await?;
+    }
+    Ok(())
 }
 
 /// A Flink job writes letters without the ledger.

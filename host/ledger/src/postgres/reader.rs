@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use weir_protocol::notes::Note;
 use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 
 use super::open::{Contents, contents, refusal};
@@ -107,6 +108,12 @@ impl LedgerReader for PostgresReader {
         let mut session = self.slot.begin_reading().await?;
         let history = crate::schema_history::read_if_migrated(session.conn(), pipeline).await;
         session.end_with(history).await
+    }
+
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<Note>, LedgerError> {
+        let mut session = self.slot.begin_reading().await?;
+        let notes = rows::notes_if_migrated(session.conn(), pipeline).await;
+        session.end_with(notes).await
     }
 
     async fn questions(&self) -> Result<Questions, LedgerError> {

@@ -82,56 +82,53 @@ async fn append(
     queue: &Queue,
     entries: &[Entry],
 ) -> Result<Vec<Taken>, LedgerError> {
-    let [id, pipeline, sink, format] = [
+    let mut end = lock(sql, queue).await?;
+    let mut taken = Vec::new();
+    for entry in entries {
+        let names = (entry.letter.as_str(), entry.name.as_str());
+        let hash = entry.hash.to_string();
+        if close(sql, &queue.pipeline, &queue.sink, names, &hash).await? {
+            end = add_records(sql, queue, end, &entry.records).await?;
+            taken.push(Taken::Now);
+        } else {
+            taken.push(Taken::Before);
+        }
+    }
+    Ok(taken)
+}
+
+/// Creates or locks a queue's row, so that two writers take turns, and counts the call. Returns the
+/// number of the next record.
+pub(crate) async fn lock(sql: &mut impl Sql, queue: &Queue) -> Result<u64, LedgerError> {
+    let values = [
         queue.id.as_str(),
         queue.pipeline.as_str(),
         queue.sink.as_str(),
         &queue.format,
     ]
     .map(Value::Text);
-    // This locks the row, so two commands take turns.
     let call = "INSERT INTO replay_queue VALUES ($1, $2, $3, $4, 0, 0, 1)
         ON CONFLICT (queue) DO UPDATE SET calls = replay_queue.calls + 1 RETURNING records";
-    let mut end = sql
-        .row(call, &[id, pipeline, sink, format])
-        .await?
-        .map_or(Ok(0), |row| row.unsigned("records"))?;
-    let mut taken = Vec::new();
-    for Entry {
-        letter,
-        name,
-        hash,
-        records,
-    } in entries
-    {
-        if !close(
-            sql,
-            &queue.pipeline,
-            &queue.sink,
-            (letter, name),
-            &hash.to_string(),
-        )
-        .await?
-        {
-            taken.push(Taken::Before);
-            continue;
-        }
-        for body in records {
-            sql.run(
-                "INSERT INTO replay_record VALUES ($1, $2, $3)",
-                &[id, number(end)?, Value::Bytes(body)],
-            )
+    let row = sql.row(call, &values).await?;
+    row.map_or(Ok(0), |row| row.unsigned("records"))
+}
+
+/// Appends records to a [locked](lock) queue, from the number `end` on. Returns the new end.
+pub(crate) async fn add_records(
+    sql: &mut impl Sql,
+    queue: &Queue,
+    mut end: u64,
+    records: &[Vec<u8>],
+) -> Result<u64, LedgerError> {
+    let id = Value::Text(queue.id.as_str());
+    for body in records {
+        let insert = "INSERT INTO replay_record VALUES ($1, $2, $3)";
+        sql.run(insert, &[id, number(end)?, Value::Bytes(body)])
             .await?;
-            end += 1;
-        }
-        taken.push(Taken::Now);
+        end += 1;
     }
-    sql.run(
-        "UPDATE replay_queue SET records = $2 WHERE queue = $1",
-        &[id, number(end)?],
-    )
-    .await
-    .map(|_| taken)
+    let update = "UPDATE replay_queue SET records = $2 WHERE queue = $1";
+    sql.run(update, &[id, number(end)?]).await.map(|_| end)
 }
 
 fn queue(row: &impl Columns) -> Result<Queue, LedgerError> {

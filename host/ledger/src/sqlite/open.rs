@@ -351,11 +351,10 @@ pub(super) async fn take_copy(conn: &mut SqliteConnection, path: &Path) -> Resul
         .unwrap_or_default(),
     );
     conn.run("UPDATE ledger SET copied_at = NULL", &[]).await?;
-    tracing::warn!(
+    tracing::info!(
         ledger = %path.display(),
         copied_s_ago = age.as_secs(),
-        "this ledger is a copy that `weir backup` made. Records that were delivered after the backup will be written a second time, unless the targets \
-         were also restored to that time"
+        "this ledger is a copy that `weir backup` made"
     );
     Ok(())
 }

@@ -7,6 +7,7 @@ use std::time::SystemTime;
 use async_trait::async_trait;
 use sqlx::sqlite::SqliteConnection;
 use sqlx::{ConnectOptions, Connection, query};
+use weir_protocol::notes::Note;
 use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 
 use super::open::{Contents, NOT_A_DATABASE, cannot_open, check_path, contents, refusal};
@@ -105,6 +106,10 @@ impl LedgerReader for SqliteReader {
 
     async fn schema_history(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
         read(&self.path, &SchemaHistoryQuery(pipeline)).await
+    }
+
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<Note>, LedgerError> {
+        read(&self.path, &NotesQuery(pipeline)).await
     }
 
     async fn questions(&self) -> Result<Questions, LedgerError> {
@@ -206,6 +211,15 @@ impl ReadQuery for SchemaHistoryQuery<'_> {
     type Answer = Option<Vec<u8>>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Option<Vec<u8>>, LedgerError> {
         crate::schema_history::read_if_migrated(conn, self.0).await
+    }
+}
+
+struct NotesQuery<'a>(&'a PipelineId);
+
+impl ReadQuery for NotesQuery<'_> {
+    type Answer = Vec<Note>;
+    async fn ask(&self, conn: &mut SqliteConnection) -> Result<Vec<Note>, LedgerError> {
+        rows::notes_if_migrated(conn, self.0).await
     }
 }
 

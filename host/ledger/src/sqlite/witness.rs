@@ -83,7 +83,7 @@ impl Witness {
     }
 
     /// Keeps the marks of other pipelines, because other processes such as `weir resolve` also
-    /// write this file. Warns if a pipeline with decisions had no mark.
+    /// write this file.
     fn replace(&self, pipeline: PipelineId, mark: ProgressMark) -> io::Result<()> {
         let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         // Write in place, because a new file would cost more than the decision itself.
@@ -95,23 +95,12 @@ impl Witness {
             return Ok(());
         }
         let mut marks = self.read();
-        let was_missing = marks.insert(pipeline.clone(), mark).is_none();
+        marks.insert(pipeline, mark);
         let marks = serde_json::to_string(&marks)?;
         let text = format!("{marks}\n{}\n", Hash::of(marks.as_bytes()));
         // Leftovers of a longer text come after the hash, and are ignored.
         file.write_all_at(text.as_bytes(), 0)?;
         file.set_len(text.len() as u64)?;
-        if was_missing && mark.head.epoch > Epoch::GENESIS {
-            tracing::warn!(
-                %pipeline, path = %self.path.display(),
-                "the ledger's witness file, which records its newest epoch, was missing, so Weir \
-                 may not notice that the ledger is an older copy. If this ledger comes from a \
-                 backup, records after epoch {} may be written twice: stop this host, and restore \
-                 the newest ledger. If you have just upgraded Weir or moved the ledger, ignore \
-                 this warning",
-                mark.head.epoch
-            );
-        }
         Ok(())
     }
 }

@@ -28,6 +28,10 @@ weir_protocol::codes! {
     UNSETTLED_OBLIGATIONS = "unsettled-obligations", User, Never, "With this configuration, Weir cannot commit or abort the transactions of earlier runs.";
     SINK_GAP = "sink-gap", User, Never, "A sink would miss records that the pipeline has already read.",
         "Restore the earlier sinks in the configuration. Or, to accept the gap, answer the question with `weir resolve`. \"Add a sink, or bring one back\" in docs/reference/operations.md shows how to fill a gap.";
+    LEDGER_MAY_BE_OLDER = "ledger-may-be-older", User, Never, "The ledger may be a restored backup, and a target cannot show whether it has newer records.",
+        "If a newer ledger exists, restore it together with its witness file. If you have only moved the ledger, or accept duplicates, answer the question with `weir resolve`.";
+    FIELD_MISSING = "field-missing", User, Never, "A step reads a field that no record has.",
+        "Correct the field's name in the step. If the field is optional, answer the question with `weir resolve`.";
     EARLIER_RUN = "earlier-run", User, Never, "A pipeline is new to its ledger, but it may have delivered its records before.",
         "If the ledger was lost or the pipeline was renamed, restore the ledger or the name. If the pipeline is really new, or you have emptied its targets, answer the question with `weir resolve`.";
     PIPELINE_MOVED = "pipeline-moved", User, Never, "The pipeline has moved to a Flink cluster.";
@@ -51,7 +55,9 @@ weir_protocol::codes! {
     SPOOL_FOLDER = "spool-folder", User, Later, "Weir cannot read or write the spool folder of a deferred sink.",
         "Check the folder's permissions and free space. Weir retries. If one spool file stays unreadable, delete it, and Weir reads its records from the source again.";
     PART_REFUSED = "part-refused", User, Never, "The target of a deferred sink rejects a part (the records of one request).",
-        "Fix the target so that it accepts the part, or configure `set_aside` for the sink, with room for another file. Weir retries, but a run without `follow` ends if the sink itself rejects a record. A changed type in `types` does not apply to a waiting part: set the part aside, and then use `weir replay`. If the part is too large, lower the sink's size limit, reload the host, and run `weir resolve PIPELINE LABEL --as lost`.";
+        "Fix the target so that it accepts the part, or give the pipeline a `dead_letter` whose limits allow the part's records. You can also answer the question with `weir resolve`. Weir retries, but a run without `follow` ends. A changed type in `types` does not apply to a waiting part: let its records become dead letters, and then use `weir replay`. If the part is too large, lower the sink's size limit, reload the host, and run `weir resolve PIPELINE LABEL --as lost`.";
+    ROWS_REFUSED = "rows-refused", User, Never, "A table has rejected some rows after their checkpoint completed, and they cannot become dead letters.",
+        "Give the pipeline a `dead_letter` whose limits allow these rows, and run it again. Or answer the question with `weir resolve`, and insert the rows yourself. The other rows of the transaction are committed.";
     MIGRATION_UNCLEAR = "migration-unclear", User, Never, "The source's schema has changed, and Weir cannot tell what that means for the rows of the copy.",
         "Look at the migration that the source has run, and follow the advice in the error message that fits it. `weir resync PIPELINE` is right for every migration. To continue at such changes, and accept a copy that may differ, set the pipeline's `on_migration: continue`.";
     RESYNC_INCOMPLETE = "resync-incomplete", User, Never, "`weir resync` was interrupted before it had recorded the pipeline's new offsets.",

@@ -26,7 +26,8 @@ use crate::ports::folder::Folder;
 use crate::ports::state_name::{FileKind, FileName};
 use crate::ports::state_store::{StateStore, retry_while_unavailable};
 
-/// A call that changes something at a target, in the state store or in a spool folder.
+/// A call that changes something at a target, in the state store or in a spool folder, or
+/// that moves records into the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effect {
     /// An epoch's transaction begins.
@@ -59,8 +60,8 @@ pub enum Effect {
     Send,
     /// The number of a spool's accepted parts is written to its mark file.
     WriteMark,
-    /// A refused part is written to a file.
-    SetAside,
+    /// The ledger stores the dead letters of records that were refused after their checkpoint.
+    StoreLateLetters,
     /// A spool and its mark are removed.
     RemoveSpool,
 }
@@ -83,7 +84,7 @@ impl Effect {
         Effect::RemoveFile,
         Effect::Send,
         Effect::WriteMark,
-        Effect::SetAside,
+        Effect::StoreLateLetters,
         Effect::RemoveSpool,
     ];
 
@@ -109,7 +110,7 @@ impl Effect {
             Effect::RemoveFile => ["state.remove.before", "state.remove.after"],
             Effect::Send => ["sink.send.before", "sink.send.after"],
             Effect::WriteMark => ["spool.write-mark.before", "spool.write-mark.after"],
-            Effect::SetAside => ["spool.set-aside.before", "spool.set-aside.after"],
+            Effect::StoreLateLetters => ["ledger.late-letters.before", "ledger.late-letters.after"],
             Effect::RemoveSpool => ["spool.remove.before", "spool.remove.after"],
         }
     }
@@ -405,19 +406,18 @@ pub(crate) async fn send(
         .map_err(EffectError::Plugin)
 }
 
-/// Writes a refused part to a file. The outer error means that the write was not attempted.
+/// Runs the ledger's write of late dead letters between its fault points.
+pub(crate) async fn store_late_letters<T>(write: impl Future<Output = T>) -> T {
+    between_points(Effect::StoreLateLetters, write).await
+}
+
+/// Writes a part that a Flink job's target has refused to a file.
 #[expect(
     clippy::disallowed_methods,
     reason = "this is the place where the calls are made"
 )]
-pub(crate) async fn set_aside(
-    lease: Option<&Lease>,
-    folder: &dyn Folder,
-    name: &str,
-    lines: Bytes,
-) -> Result<io::Result<()>, Stop> {
-    await_lease(lease).await?;
-    Ok(between_points(Effect::SetAside, folder.publish(name, lines)).await)
+pub(crate) async fn set_aside(folder: &dyn Folder, name: &str, lines: Bytes) -> io::Result<()> {
+    folder.publish(name, lines).await
 }
 
 /// Waits until a host's lease allows a call. A Flink worker has no lease.

@@ -11,6 +11,7 @@ use weir_protocol::{
 };
 use weir_records::migration::{Applied, Outcome, Request};
 use weir_records::schema::Schema;
+use weir_records::sink::findings::{EarlierRunSign, RefusedRowsInbox};
 use weir_records::source::{Source, SourceError};
 use weir_records::{Committer, Input, OpenRequest, PluginError, Profile, Sender, Writer};
 use weir_steps::Inputs;
@@ -50,6 +51,11 @@ pub trait Endpoints: Send + Sync {
 
     /// Whether the source waits for new records, so that the pipeline never ends by itself.
     fn is_followed(&self) -> bool {
+        false
+    }
+
+    /// Whether each run has a new ledger on purpose, so that signs of an earlier run mean nothing.
+    fn is_trial(&self) -> bool {
         false
     }
 
@@ -172,16 +178,21 @@ pub trait Sink: Send + Sync {
         None
     }
 
-    /// Whether this is the adapter of a deferred sink without `set_aside`, so that a part that the
-    /// sink refuses must wait.
-    fn keeps_refused_parts(&self) -> bool {
-        false
+    /// The idempotency key and the number of records of the part at which the last commit of this
+    /// transaction has failed, if this is the adapter of a deferred sink.
+    fn waiting_part(&self, _transaction: &Label) -> Option<(String, u64)> {
+        None
     }
 
-    /// The idempotency key of the part at which the last commit of this transaction has failed, if
-    /// this is the adapter of a deferred sink.
-    fn waiting_part(&self, _transaction: &Label) -> Option<String> {
+    /// Where the sink's committers report the rows that the target refuses at a commit.
+    fn refused_rows(&self) -> Option<&RefusedRowsInbox> {
         None
+    }
+
+    /// Asks the target for a sign that it has records of an earlier run. `mark` is the text that all
+    /// labels of this pipeline and sink contain.
+    async fn find_earlier_run(&self, _mark: &str) -> Result<Option<EarlierRunSign>, PluginError> {
+        Ok(None)
     }
 
     /// The limits of a part, if this is the adapter of a deferred sink and a committer has opened.
@@ -238,21 +249,9 @@ pub trait DeferredSink: Sink {
     /// The setup that a writer of this lane would get.
     fn open_request(&self, lane: Lane) -> OpenRequest;
 
-    /// Where refused parts go, if the user allows that.
-    fn set_aside(&self) -> Option<SetAside>;
-
     /// Opens the plugin as a probe, to check that its target responds.
     async fn reach(&self) -> Result<(), PluginError>;
 
     /// Opens an instance that sends parts.
     async fn open_sender(&self) -> Result<Sender, PluginError>;
-}
-
-/// Where a sink's refused parts go.
-#[derive(Clone)]
-pub struct SetAside {
-    /// The folder that gets one file for each refused part, named after the part's key.
-    pub folder: Arc<dyn Folder>,
-    /// The most files in the folder. Once it has that many, a refused part waits.
-    pub at_most: u64,
 }

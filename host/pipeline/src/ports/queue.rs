@@ -1,6 +1,6 @@
-//! A queue holds the records that `weir replay` has put into the ledger. An ordinary pipeline
-//! delivers it, with its own name and decisions. docs/internals/design/dead-letters.md says why
-//! each record arrives once.
+//! A queue in the ledger holds records that `weir replay` has put there, or the dead letters of
+//! records that were refused after their checkpoint. An ordinary pipeline delivers it, with its own
+//! name and decisions. docs/internals/design/dead-letters.md says why each record arrives once.
 
 mod source;
 
@@ -8,6 +8,10 @@ use serde::{Deserialize, Serialize};
 use weir_ledger::queues::Queue;
 use weir_protocol::{Hash, PipelineId, ProtocolError, SinkId};
 use weir_records::Input;
+use weir_records::schema::Schema;
+use weir_steps::Steps;
+
+use crate::base::settings::DEAD_LETTER_SINK;
 
 pub use source::{QueueSource, encode, table_of};
 
@@ -56,9 +60,29 @@ pub fn new(
     })
 }
 
+/// Whether a queue holds the dead letters of records that were refused after their checkpoint,
+/// instead of replayed records.
+pub fn has_late_letters(queue: &Queue) -> bool {
+    queue.sink.as_str() == DEAD_LETTER_SINK
+}
+
+/// The types that the pipeline's `steps` declare for the records of a queue.
+pub fn declared_types(queue: &Queue, steps: &Steps) -> Schema {
+    if has_late_letters(queue) {
+        Schema::default()
+    } else {
+        steps.declared_for(&queue.sink)
+    }
+}
+
 /// The source identity that all replay queues of a pipeline share.
 pub fn identity(pipeline: &PipelineId) -> String {
     format!("dead letters of {pipeline}")
+}
+
+/// The id of a queue's only split.
+pub fn split_name(queue: &PipelineId) -> String {
+    format!("replay:{queue}")
 }
 
 /// Whether `name` has the form of the name of a replay queue of `pipeline`.

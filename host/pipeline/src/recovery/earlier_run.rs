@@ -3,11 +3,12 @@
 
 use weir_ledger::Ledger;
 use weir_protocol::question::Question;
-use weir_protocol::{Epoch, Manifest, PipelineFacts, PipelineId, PipelineState};
+use weir_protocol::{Epoch, Manifest, PipelineFacts, PipelineId, PipelineState, Retry};
 use weir_records::source::Source;
 
 use crate::base::codes;
 use crate::base::stop::{Stop, Then};
+use crate::ports::endpoints::Sink;
 
 /// A pipeline of which the ledger knows nothing.
 #[expect(missing_debug_implementations, reason = "a source has none")]
@@ -43,6 +44,37 @@ impl NewPipeline<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Fails if a sink finds a sign of an earlier run in its target. `mark` is the text that the
+    /// sink's labels contain.
+    pub(crate) async fn check_target(
+        &self,
+        ledger: &dyn Ledger,
+        sink: &dyn Sink,
+        mark: &str,
+        siblings: &[PipelineId],
+    ) -> Result<(), Stop> {
+        let id = sink.id();
+        let Some(own) = self.manifest.sink(id).filter(|it| !it.dead_letters) else {
+            return Ok(());
+        };
+        let sign = match sink.find_earlier_run(mark).await {
+            Ok(Some(sign)) => sign,
+            // A writer meets a permanent error too, and explains it better.
+            Err(error) if error.retry() == Retry::Later => {
+                return Err(Stop::from_plugin(id, error));
+            }
+            Ok(None) | Err(_) => return Ok(()),
+        };
+        for sibling in siblings.iter().filter(|_| !sign.is_own) {
+            let facts = ledger.peek(sibling).await.map_err(Stop::from_ledger)?;
+            let mut sinks = facts.iter().flat_map(|facts| &facts.manifest.sinks);
+            if sinks.any(|it| it.writes_where(own)) {
+                return Ok(());
+            }
+        }
+        Err(Stop::earlier_run(&format!("at sink {id}, {}", sign.text)))
     }
 
     /// Fails if this may be the pipeline of `old`, which the configuration lacks, under a new name.

@@ -1,4 +1,4 @@
-//! Warns if a ledger that was restored from a backup could go unnoticed.
+//! Asks or warns if a ledger that was restored from a backup could go unnoticed.
 //!
 //! Targets normally reveal such a ledger, because they know labels that it never used. That check
 //! fails once a target has forgotten those labels.
@@ -7,9 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use weir_ledger::{Ledger, LedgerError, Times, Written};
-use weir_protocol::{Epoch, Manifest, SinkManifest};
+use weir_protocol::question::{ACCEPT, AnsweredEvents, Question};
+use weir_protocol::{Epoch, Manifest, PipelineFacts, SinkManifest};
 
+use crate::base::codes;
 use crate::base::spooled::is_deferred;
+use crate::base::stop::{Stop, Then};
 
 /// The time since the ledger's last write, which bounds the age of a restored copy. Returns `None`
 /// if the time is usual or unknown. Call it before this process raises a generation.
@@ -53,31 +56,69 @@ pub(crate) fn unnoticed(
     sinks: &[SinkManifest],
     unused: Duration,
 ) -> Vec<String> {
+    let warning = |blindness| {
+        format!(
+            "nothing was written to this ledger for {}, and {blindness}. If this ledger was \
+             restored from a backup, Weir cannot notice it, and writes every record after epoch \
+             {decided} to that target a second time. In that case, stop this host now and restore \
+             the newest ledger. If it was not restored, ignore this warning",
+            text(unused),
+        )
+    };
+    blind_targets(decided, before, sinks, unused)
+        .map(warning)
+        .collect()
+}
+
+/// Fails with a question if a ledger whose witness file is missing could be an older copy that some
+/// target cannot reveal.
+pub(crate) fn check_without_witness(
+    facts: &PipelineFacts,
+    sinks: &[SinkManifest],
+    times: &Times,
+    answers: &AnsweredEvents,
+) -> Result<(), Stop> {
+    let epoch = facts.head.epoch;
+    let unused = times.decided.get(&epoch).map_or(Duration::MAX, |it| it.age);
+    let event = format!("no witness at epoch {epoch}");
+    let blindness = blind_targets(epoch, &facts.manifest, sinks, unused).next();
+    let Some(blindness) = blindness.filter(|_| !answers.covers(&event)) else {
+        return Ok(());
+    };
+    let message = format!(
+        "the ledger has no witness file, so it may be a backup or another older copy, and \
+         {blindness}. If a newer ledger exists, stop this host and restore that one"
+    );
+    let effect = format!(
+        "Weir continues after epoch {epoch}. If a newer ledger has delivered more records, they \
+         are duplicated."
+    );
+    let stop = Stop::new(codes::LEDGER_MAY_BE_OLDER, Then::EndPipeline, message);
+    Err(stop.asking(Question::about([event]).choice(ACCEPT, effect)))
+}
+
+/// Says for each sink why its target could not reveal a ledger that is `unused` old.
+fn blind_targets(
+    decided: Epoch,
+    before: &Manifest,
+    sinks: &[SinkManifest],
+    unused: Duration,
+) -> impl Iterator<Item = String> {
     let known = sinks
         .iter()
-        .filter(|sink| decided > Epoch::GENESIS && before.sink(&sink.sink).is_some());
-    let text = |time: Duration| humantime::format_duration(Duration::from_secs(time.as_secs()));
-    let blindness = |sink: &SinkManifest| match sink.labels_kept_s.map(Duration::from_secs) {
-        _ if is_deferred(sink) => Some("cannot report which records it holds".to_owned()),
-        kept => kept
-            .filter(|kept| unused >= *kept)
-            .map(|kept| format!("forgets its loads after {}", text(kept))),
-    };
-    known
-        .filter_map(|sink| Some((sink, blindness(sink)?)))
-        .map(|(sink, blindness)| {
-            format!(
-                "nothing was written to this ledger for {}, and the target of sink {} \
-                 {blindness}. If this ledger was restored from a backup, Weir cannot notice it, \
-                 and writes every record after epoch {} to that target a second time. In that \
-                 case, stop this host now and restore the newest ledger. If it was not restored, \
-                 ignore this warning",
-                text(unused),
-                sink.sink,
-                decided
-            )
-        })
-        .collect()
+        .filter(move |sink| decided > Epoch::GENESIS && before.sink(&sink.sink).is_some());
+    known.filter_map(move |sink| {
+        let blindness = match sink.labels_kept_s.map(Duration::from_secs) {
+            _ if is_deferred(sink) => "cannot report which records it holds".to_owned(),
+            Some(kept) if unused >= kept => format!("forgets its loads after {}", text(kept)),
+            _ => return None,
+        };
+        Some(format!("the target of sink {} {blindness}", sink.sink))
+    })
+}
+
+fn text(time: Duration) -> humantime::FormattedDuration {
+    humantime::format_duration(Duration::from_secs(time.as_secs()))
 }
 
 #[cfg(test)]

@@ -25,8 +25,8 @@ use crate::base::stop::Stop;
 use crate::base::{ask, codes, questions};
 use crate::effects::commit::{AttemptResult, CommitOutcome, CommitRetry, FIRST_PAUSE};
 use crate::effects::context::GenerationContext;
-use crate::recovery::transaction_reader;
 use crate::recovery::waiting::{self, CommitQuestion};
+use crate::recovery::{refused_rows, transaction_reader};
 
 /// How long a target may respond to a part with errors before an operator is asked.
 const ASK_AFTER: Duration = Duration::from_secs(5);
@@ -65,7 +65,7 @@ impl Settling {
             let mut question = None;
             let committed = self.commit(&mut retry, &mut question).await;
             let outcome = committed.map_err(|stop| match self.waiting_part() {
-                Some(key) if stop.code == plugin_codes::PART_UNKNOWN => {
+                Some((key, _)) if stop.code == plugin_codes::PART_UNKNOWN => {
                     stop.asking(questions::about_part(&key))
                 }
                 _ => stop,
@@ -97,6 +97,12 @@ impl Settling {
         let mut plan = CommitPlan::Retry;
         loop {
             let tried = retry.next().await?;
+            if matches!(tried, AttemptResult::Failed(_))
+                && Box::pin(refused_rows::settle(&self.context, &self.handle)).await?
+            {
+                retry.skip_pause();
+                continue;
+            }
             match (tried, std::mem::replace(&mut plan, CommitPlan::Retry)) {
                 (AttemptResult::Ended(outcome), _) => return Ok(Some(outcome)),
                 (AttemptResult::Unknown, _) => {
@@ -120,7 +126,8 @@ impl Settling {
                 (AttemptResult::Failed(error), CommitPlan::Retry | CommitPlan::Refused(_)) => {
                     plan = Box::pin(self.plan(&error)).await?;
                     let question = self.question(&error, &plan)?;
-                    let ends_run = self.is_unfit_in_bounded_run(&error)?;
+                    let ends_run =
+                        error.code() == codes::PART_REFUSED && self.context.has_bounded_source;
                     let (code, message) = self.explain(&error, &plan);
                     if !ends_run {
                         self.report(code, &message, question.as_ref());
@@ -148,18 +155,7 @@ impl Settling {
         }
     }
 
-    /// Whether a deferred sink without `set_aside` has itself rejected a record in a bounded run,
-    /// which then ends. An error without a code from the target is the sink's own. The commit stays
-    /// pending, and the next run tries it again.
-    fn is_unfit_in_bounded_run(&self, error: &PluginError) -> Result<bool, Stop> {
-        let id = &self.handle.transaction.sink;
-        let is_unfit = error.code() == codes::PART_REFUSED && error.target_code().is_none();
-        Ok(is_unfit
-            && self.context.has_bounded_source
-            && self.context.sink(id)?.keeps_refused_parts())
-    }
-
-    fn waiting_part(&self) -> Option<String> {
+    fn waiting_part(&self) -> Option<(String, u64)> {
         let Transaction { sink, label, .. } = &self.handle.transaction;
         self.context.sink(sink).ok()?.waiting_part(label)
     }
@@ -178,9 +174,9 @@ impl Settling {
         Ok(match plan {
             CommitPlan::Rewrite(_) => None,
             CommitPlan::Retry if !is_lasting => None,
-            CommitPlan::Retry if is_spooled(&self.handle) => {
-                self.waiting_part().map(|key| waiting::about_part(&key))
-            }
+            CommitPlan::Retry if is_spooled(&self.handle) => self
+                .waiting_part()
+                .map(|(key, _)| waiting::about_part(&key)),
             CommitPlan::Retry if self.candidate().check(sink).is_ok() => {
                 self.quiet_at.map(|_| waiting::about_rewrite(&self.handle))
             }

@@ -14,6 +14,7 @@ use weir_protocol::{Code, PreparedHandle, rewrite};
 use crate::base::stop::Stop;
 use crate::base::{clock, questions};
 use crate::effects::context::GenerationContext;
+use crate::writing::dead_letters::late::refusal_note;
 
 const REWRITE: &str = "rewrite";
 const NEW_KEY: &str = "new-key";
@@ -127,7 +128,14 @@ impl CommitQuestion {
         let records = self.handle.records();
         match answer.choice.as_str() {
             NEW_KEY => PartFact::Rekeyed.note(&question.id, transaction.epoch),
-            SKIP => PartFact::Found.note(&question.id, transaction.epoch),
+            SKIP => {
+                let sink = self.context.sink(&transaction.sink).ok();
+                let part = sink.and_then(|sink| sink.waiting_part(&transaction.label));
+                let skipped = part.map_or(0, |(_, records)| records);
+                let progress = &self.context.progress;
+                progress.update(|progress| progress.refused_in_commit(transaction, skipped));
+                refusal_note(transaction, &question.id, skipped)
+            }
             _ => {
                 let wanted = answer.records.unwrap_or(records.div_ceil(2));
                 rewrite::request(transaction, wanted.max(records.div_ceil(MAX_PIECES)).max(1))

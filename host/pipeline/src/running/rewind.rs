@@ -15,6 +15,7 @@ use crate::base::lease::Lease;
 use crate::base::schema_history::SchemaHistory;
 use crate::base::stop::Stop;
 use crate::base::{ask, clock};
+use crate::ports::queue;
 use crate::recovery::{filled, ids};
 
 /// How long to retry a decision whose answer was lost.
@@ -185,6 +186,7 @@ pub(super) async fn skip_replays(
         .await?
         .iter()
         .filter(|queue| queue.pipeline == *pipeline && !queue.waiting.is_empty())
+        .filter(|queue| !queue::has_late_letters(queue))
         .filter(|queue| only.is_none_or(|sinks| sinks.contains(&queue.sink)))
     {
         let state = ledger

@@ -93,8 +93,6 @@ impl Supervisor {
             true => Box::pin(self.generation(GenerationPurpose::SettleOnly)).await,
             false => self.restart_until_it_ends().await,
         };
-        self.publisher
-            .warn(self.pipeline.settings.steps.take_warnings(1));
         match &result {
             Ok(ending) => {
                 if *ending == GenerationEnd::EndOfInput {

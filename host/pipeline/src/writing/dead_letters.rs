@@ -3,10 +3,11 @@
 //!
 //! This file collects the dead letters of one lane and epoch. `lines` encodes them, `details` adds
 //! their stage and columns, and `again` repairs their transaction. `stops` has the errors.
-//! [`stream`] serves `weir worker`.
+//! `late` stores those that arise after a checkpoint, and [`stream`] serves `weir worker`.
 
 mod again;
 mod details;
+pub(crate) mod late;
 mod lines;
 mod stops;
 pub mod stream;
@@ -25,7 +26,7 @@ use crate::effects::context::GenerationContext;
 
 pub(crate) use details::LetterDetails;
 pub use details::stage_from_message;
-pub(crate) use lines::{LetterBatches, lines_of};
+pub(crate) use lines::LetterBatches;
 pub use weir_records::source::Stage;
 
 /// An epoch ends once a lane has this many dead letters, so that neither memory nor a decision

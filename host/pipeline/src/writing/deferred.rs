@@ -4,7 +4,7 @@
 //!
 //! In reading order: `adapter` is the sink that the pipeline sees, and `instance` its writer or
 //! committer. `spool` writes and reads the file, `parts` cuts its records, and `keys` names a part.
-//! `sending` makes a commit, with `verdict`, `mark` and `set_aside`. `committer` has what a commit
+//! `sending` makes a commit, with `verdict`, `mark` and `refused`. `committer` has what a commit
 //! needs, and `notes` and `ledger_notes` keep a host's notes about parts. A Flink worker uses
 //! `spool` and `committer` with notes of its own.
 
@@ -16,8 +16,8 @@ mod ledger_notes;
 mod mark;
 mod notes;
 mod parts;
+mod refused;
 mod sending;
-mod set_aside;
 mod spool;
 #[cfg(test)]
 mod tests;
@@ -25,7 +25,7 @@ mod verdict;
 
 pub use crate::base::spooled::is_deferred;
 pub use crate::effects::spools::spool_name;
-pub use crate::ports::endpoints::{DeferredSink, SetAside};
+pub use crate::ports::endpoints::DeferredSink;
 pub use crate::ports::folder::{Folder, NewFile, OpenFile};
 pub use crate::ports::part_limits::PartLimits;
 pub use adapter::presented;
@@ -34,4 +34,5 @@ pub use committer::{CommitterSetup, NoteError, PartNotes, SpoolCommitter, spool_
 pub use keys::Keys;
 pub(crate) use notes::NoteCache;
 pub use parts::{Cutter, Uncuttable};
+pub use refused::SetAside;
 pub use spool::{NewSpool, PartRules};

@@ -46,6 +46,9 @@ struct WindowSetup {
     input: Input,
     /// Whether the source comes to an end.
     bounded: bool,
+    /// Whether windows may close before the end of a bounded source, to free memory. That can make
+    /// records late, so it needs a sink for them, or an operator's answer.
+    may_close_early: bool,
     has_filter: bool,
     /// The pipeline's `types`, if a sink has asked for schemas.
     types: Option<weir_records::schema::Schema>,

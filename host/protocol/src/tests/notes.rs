@@ -44,6 +44,15 @@ fn stored_texts() -> Vec<(Note, &'static str)> {
         (PartFact::Waits.note("key", epoch), "waits key 7"),
         (PartFact::WentOn.note("key", epoch), "went-on key 7"),
         (PartFact::SetAside.note("key", epoch), "set-aside key 7"),
+        (
+            Note::Refused {
+                key: "key".to_owned(),
+                sink: "out".parse().unwrap(),
+                records: 3,
+                epoch,
+            },
+            "refused key/out/3 7",
+        ),
         (PartFact::Rekeyed.note("key", epoch), "rekeyed key 7"),
         (PartFact::Found.note("key", epoch), "found key 7"),
         (PartFact::Missing.note("key", epoch), "missing key 7"),

@@ -120,7 +120,7 @@ pub(super) enum Command {
                       weir reset orders"
     )]
     Reset(super::reset::ResetArgs),
-    /// Send dead letters and the records in `set_aside` to their sinks again, each once
+    /// Send the records of dead letters to their sinks again, each once
     #[command(after_help = "Example: weir replay orders")]
     Replay(super::replay::ReplayArgs),
     /// Removed: use `weir resolve`

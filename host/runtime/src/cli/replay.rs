@@ -24,14 +24,15 @@ mod plan;
 mod reread;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
 use serde::Serialize;
-use weir_config::{Config, Draft, PipelineConfig, ProcessVariables};
+use weir_config::{Config, Draft, ProcessVariables, SinkConfig};
 use weir_ledger::letters::Discard;
 use weir_ledger::queues::{Queue, Queues, Taken};
+use weir_pipeline::queue;
 use weir_pipeline::schema_history::SchemaHistory;
 use weir_protocol::{PipelineId, SinkId};
 use weir_service::endpoints::ConfiguredPipeline;
@@ -58,8 +59,7 @@ const LETTERS_PER_WRITE: usize = 100;
 pub(super) struct LettersArgs {
     /// The name of the pipeline
     pipeline: PipelineId,
-    /// The files and folders that contain the dead letters. Default: the folders of `dead_letter`
-    /// and `set_aside`
+    /// The files and folders that contain the dead letters. Default: the folder of `dead_letter`
     paths: Vec<PathBuf>,
     /// Select only the dead letters whose reason contains this text
     #[arg(long, value_name = "TEXT")]
@@ -156,7 +156,12 @@ impl ReplayContext {
             incomplete("this ledger does not support the queues that `weir replay` needs")
         })?;
         let paths = if args.paths.is_empty() {
-            configured_folders(pipeline)
+            Vec::from_iter(
+                pipeline
+                    .dead_letter
+                    .as_ref()
+                    .and_then(SinkConfig::output_folder),
+            )
         } else {
             args.paths.clone()
         };
@@ -250,37 +255,13 @@ async fn replay_with(
             .collect();
         before.extend(new_queues);
         deliver::drain_queues(access, &config, &endpoints.plugins, &*store, &endpoints.id).await?;
-        for queue in &before {
+        let book = store.book(&endpoints.id).await.map_err(ledger_failure)?;
+        for queue in before.iter().filter(|it| !queue::has_late_letters(it)) {
             counts.entry(queue.sink.clone()).or_default().refused_again +=
-                deliver::refused_again(&config, &endpoints.config, queue).await?;
+                deliver::refused_again(&book, queue);
         }
     }
     report(args, &endpoints, &counts, &letters, &left_out, output)
-}
-
-/// The folders to which the pipeline writes dead letters: the folder of its `dead_letter` sink, and
-/// the `set_aside` folder of each sink.
-fn configured_folders(pipeline: &PipelineConfig) -> Vec<PathBuf> {
-    let mut folders = Vec::new();
-    if let Some(sink) = &pipeline.dead_letter {
-        let config: serde_json::Value = sink.config_json.parse().unwrap_or_default();
-        let directory = config
-            .get("directory")
-            .and_then(serde_json::Value::as_str)
-            .unwrap_or_default();
-        // `directory` is a path in the plugin's sandbox. The folder grants map it to the host.
-        for folder in &sink.grants.folders {
-            if let Ok(relative) = Path::new(directory).strip_prefix(&folder.guest) {
-                folders.push(folder.host.join(relative));
-            }
-        }
-    }
-    for sink in pipeline.sinks.values() {
-        if let Some(set_aside) = &sink.set_aside {
-            folders.push(set_aside.folder.clone());
-        }
-    }
-    folders
 }
 
 /// Lists the ledger's replay queues for the dead letters of `pipeline`.

@@ -133,18 +133,16 @@ pub(super) async fn run(
     })
 }
 
-/// Turns a successful outcome into a stop if some deferred sink has only set parts aside, and sent
-/// none. A run whose target refused everything must not look like a success.
+/// Turns a successful outcome into a stop if some deferred sink has only made dead letters, and
+/// sent no part. A run whose target refused everything must not look like a success.
 pub(super) fn unless_all_refused(outcome: Outcome, last: &Progress) -> Outcome {
     let refused = last.pipelines.iter().filter_map(|(id, pipeline)| {
         let (sink, _) = pipeline.sinks.iter().find(|(_, sink)| {
-            sink.parts
-                .as_ref()
-                .is_some_and(|parts| parts.sent == 0 && parts.set_aside > 0)
+            sink.dead_letters > 0 && sink.parts.is_some_and(|parts| parts.sent == 0)
         })?;
         let message = format!(
-            "the target of sink {sink} rejected every part that this run sent. The records are in \
-             the sink's `set_aside` folder, with the reasons; check the sink's config"
+            "the target of sink {sink} rejected every part that this run sent. The records are \
+             dead letters, and `weir letters {id}` lists the reasons; check the sink's config"
         );
         Some((
             id.clone(),
@@ -222,16 +220,6 @@ fn print_counts(last: &Progress, output: Output) {
             0 => String::new(),
             letters => format!(", {} of them dead letters", grouped(letters)),
         };
-        let aside = match pipeline
-            .sinks
-            .values()
-            .filter_map(|sink| sink.parts.as_ref())
-            .map(|parts| parts.records_set_aside)
-            .sum()
-        {
-            0 => String::new(),
-            records => format!(", {} set aside", grouped(records)),
-        };
         let records = grouped(pipeline.records);
         let decided = pipeline.decided;
         let late = pipeline
@@ -239,11 +227,11 @@ fn print_counts(last: &Progress, output: Output) {
             .map(|late| format!(", {} dropped", counted(late, "late record")))
             .unwrap_or_default();
         output.tell(&format!(
-            "{id}: {}, {records} records read{letters}{aside}{late}, last checkpoint at epoch \
+            "{id}: {}, {records} records read{letters}{late}, last checkpoint at epoch \
              {decided}",
             pipeline.state
         ));
-        if !letters.is_empty() || !aside.is_empty() {
+        if !letters.is_empty() {
             let of = last
                 .pipelines
                 .keys()

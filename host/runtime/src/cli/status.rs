@@ -12,6 +12,7 @@ use weir_pipeline::owed::Owed;
 use weir_pipeline::questions;
 use weir_pipeline::schema_history::SchemaHistory;
 use weir_pipeline::window::WindowProgress;
+use weir_protocol::notes::Note;
 use weir_protocol::question::Question;
 use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId};
 use weir_service::units::{ago, counted, grouped, time};
@@ -178,16 +179,6 @@ async fn show_records(
             ));
         }
         limits.extend(one.about_letters(&kept));
-        if kept
-            .manifest
-            .sinks
-            .iter()
-            .any(weir_pipeline::deferred::is_deferred)
-        {
-            limits.push(format!(
-                "{id}: DELIVERED includes any records that were set aside"
-            ));
-        }
     }
     output.data(&table(
         &[
@@ -252,6 +243,10 @@ async fn pipelines(
             owed,
             configured,
             open_letters,
+            notes: reader
+                .notes(&summary.pipeline)
+                .await
+                .map_err(ledger_failure)?,
             schemas: SchemaHistory::read(reader, &summary.pipeline)
                 .await
                 .map_err(ledger_failure)?,
@@ -271,6 +266,7 @@ struct PipelineReport {
     /// Whether the configuration file still has this pipeline.
     configured: bool,
     open_letters: u64,
+    notes: Vec<Note>,
     schemas: SchemaHistory,
     pause: Option<Pause>,
     /// The progress of the pipeline's window, as of the newest decision.
@@ -325,7 +321,7 @@ impl PipelineReport {
                 sink.shown().to_owned(),
             ];
             let counts = [
-                grouped(delivered(kept, &sink.sink)),
+                grouped(delivered(kept, &self.notes, &sink.sink)),
                 letters.clone(),
                 grouped(owed().map(|owed| owed.records).sum()),
             ];
@@ -348,7 +344,7 @@ impl PipelineReport {
         let id = &kept.pipeline;
         let of_records = kept.manifest.sinks.iter().filter(|sink| !sink.dead_letters);
         let fewest = of_records
-            .map(|sink| delivered(kept, &sink.sink))
+            .map(|sink| delivered(kept, &self.notes, &sink.sink))
             .min()
             .unwrap_or(0);
         let refused = kept

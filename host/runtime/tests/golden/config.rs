@@ -228,9 +228,6 @@ fn accepted(config: &Config) -> String {
                 sink.plugin, sink.limits, sink.config_json, sink.grants
             )
             .unwrap();
-            if let Some(aside) = &sink.set_aside {
-                writeln!(text, "  {aside:?}, spools in {:?}", pipeline.spool).unwrap();
-            }
         }
         if let Some(step) = &settings.steps.window {
             writeln!(

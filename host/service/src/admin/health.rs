@@ -44,7 +44,7 @@ pub(super) enum ReasonKind {
     SourceUnreachable,
     /// A pipeline's next delivery has been overdue for at least `STUCK_AFTER`.
     StillStalled,
-    /// Most of the newest records have become dead letters, or were set aside.
+    /// Most of the newest records have become dead letters.
     MostlyRefused,
     /// A target has refused decided records for a short time, as while a password is rotated. The
     /// host counts as healthy.

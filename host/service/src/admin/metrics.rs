@@ -379,7 +379,7 @@ fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
     );
 }
 
-/// Registers the counters of sent and set-aside parts, which only deferred sinks have.
+/// Registers the counter of sent parts, which only deferred sinks have.
 fn parts(registry: &mut Registry, progress: &Progress) {
     let mut add = |name: &str, help: &str, value: fn(PartCounts) -> u64| {
         let family: Family<MetricLabels, Counter> = Family::default();
@@ -401,16 +401,6 @@ fn parts(registry: &mut Registry, progress: &Progress) {
         "Parts (requests) that the target of a deferred sink has accepted, including those sent \
          again",
         |counts| counts.sent,
-    );
-    add(
-        "parts_set_aside",
-        "Parts (requests) that the target rejected and that Weir wrote to the `set_aside` folder",
-        |counts| counts.set_aside,
-    );
-    add(
-        "records_set_aside",
-        "Records in the parts (requests) that Weir wrote to the `set_aside` folder",
-        |counts| counts.records_set_aside,
     );
 }
 
@@ -584,11 +574,7 @@ mod tests {
     #[test]
     fn only_a_deferred_sink_counts_parts() {
         let deferred = SinkProgress {
-            parts: Some(PartCounts {
-                sent: 3,
-                set_aside: 1,
-                records_set_aside: 20,
-            }),
+            parts: Some(PartCounts { sent: 3 }),
             ..SinkProgress::default()
         };
         let sinks = [
@@ -619,11 +605,7 @@ mod tests {
                 line.starts_with("weir_sink_parts") || line.starts_with("weir_sink_records_set")
             })
             .collect();
-        let expected = [
-            r#"weir_sink_parts_sent_total{pipeline="p",sink="hook"} 3"#,
-            r#"weir_sink_parts_set_aside_total{pipeline="p",sink="hook"} 1"#,
-            r#"weir_sink_records_set_aside_total{pipeline="p",sink="hook"} 20"#,
-        ];
+        let expected = [r#"weir_sink_parts_sent_total{pipeline="p",sink="hook"} 3"#];
         assert_eq!(lines, expected);
     }
 

@@ -2,33 +2,22 @@
 //! found by `weir-config`.
 
 use serde_json::Value;
-use weir_config::{PipelineConfig, has_key};
+use weir_config::PipelineConfig;
 use weir_sources::DELETED;
 
-use crate::endpoints::Plugins;
-
-pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<String> {
+pub(super) fn warnings(pipeline: &PipelineConfig) -> Vec<String> {
     let source = pipeline.source.kind();
     if !source.gives_changes() {
         return Vec::new();
     }
     let mut warnings = Vec::new();
     for (id, sink) in &pipeline.sinks {
-        let Some(plugin) = plugins.get(&sink.plugin) else {
-            continue;
-        };
         let config: Value = serde_json::from_str(&sink.config_json).unwrap_or_default();
         let applies_deletes = config.get("deleted").is_some_and(Value::is_string);
-        let ignores_version =
-            has_key(plugin, "version") && applies_deletes && config.get("version").is_none();
         if config.get("deleted").is_none() {
             warnings.push(format!(
                 "sink {id} deletes nothing: it gets every change as a record with the field \
                  `{DELETED}`"
-            ));
-        } else if ignores_version && let Some(field) = source.version_field() {
-            warnings.push(format!(
-                "sink {id} does not compare versions; add `version: {field}` to its config"
             ));
         } else if applies_deletes
             && let Some(field) = version_field(&config)
@@ -39,8 +28,8 @@ pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<Stri
             warnings.push(format!(
                 "sink {id} takes its version from the row's field `{field}`. A tombstone lacks \
                  that field, and in a delete event Debezium can fill it with a placeholder value, \
-                 so the target ignores the delete. Add `metadata: {{ version: __version }}` to \
-                 the source, and use that field"
+                 so the sink cannot apply the delete. Remove `version`, and give the table the \
+                 column `__version`"
             ));
         }
     }

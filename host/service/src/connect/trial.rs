@@ -120,16 +120,7 @@ impl RecordTrial {
              of {}: {why}",
             self.split_name
         );
-        let is_deferred = |config: &weir_config::SinkConfig| {
-            endpoints
-                .plugins
-                .get(&config.plugin)
-                .is_some_and(|plugin| plugin.is_deferred())
-        };
-        let continues = match endpoints.config.sinks.get(sink) {
-            Some(config) if is_deferred(config) => config.set_aside.is_some(),
-            _ => endpoints.config.dead_letter.is_some(),
-        };
+        let continues = endpoints.config.dead_letter.is_some();
         report(endpoints, continues, RECORD_REJECTED, message, findings);
     }
 
@@ -189,7 +180,7 @@ impl RecordTrial {
     }
 }
 
-/// Reports rejected records. If the pipeline would set them aside and continue, they are only a
+/// Reports rejected records. If the pipeline would make dead letters of them, they are only a
 /// note; otherwise they are a problem.
 fn report(
     endpoints: &ConfiguredPipeline,

@@ -9,14 +9,15 @@ use tokio::net::{TcpStream, lookup_host};
 use weir_config::SinkConfig;
 use weir_config::hints::Hint as _;
 use weir_config::reach::Reach;
-use weir_engine::{Grants, HostPort, Plugin, Probed, TableFacts};
-use weir_pipeline::deferred::{DeferredSink, SetAside};
+use weir_engine::{EarlierRunSearch, Grants, HostPort, Plugin, Probed, TableFacts};
+use weir_pipeline::deferred::DeferredSink;
 use weir_pipeline::server::{Connections, Server};
 use weir_pipeline::settings::DEAD_LETTER_SINK;
-use weir_pipeline::{Sink, dead_letters};
-use weir_protocol::{Lane, PipelineId, SinkId, SinkManifest};
+use weir_pipeline::{Sink, dead_letters, queue};
+use weir_protocol::{Delivery, Lane, PipelineId, SinkId, SinkManifest};
 use weir_records::migration::{CopyState, Outcome, Request};
 use weir_records::schema::Schema;
+use weir_records::sink::findings::{EarlierRunSign, RefusedRowsInbox};
 use weir_records::{
     Arrival, Call, Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender,
     Writer, codes,
@@ -25,7 +26,6 @@ use weir_steps::Inputs;
 
 use super::ConfiguredPipeline;
 use crate::servers;
-use crate::spool_folder::SpoolFolder;
 
 /// The timeout of the TCP connection that tests whether a target can be reached.
 const CONNECT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
@@ -46,6 +46,7 @@ pub struct PluginSink {
     has_warned: AtomicBool,
     /// Whether the target table has received records. The plugin's instances share this flag.
     has_filled: Arc<AtomicBool>,
+    refused_rows: Option<Arc<RefusedRowsInbox>>,
     /// The schema of dead letters, if this sink takes them and creates its own table.
     fixed_schema: Option<Arc<Schema>>,
     /// The database server whose connections this sink shares with other sinks.
@@ -74,6 +75,8 @@ impl ConfiguredPipeline {
     /// checked configuration rules out.
     pub fn sink(&self, id: SinkId, config: &SinkConfig, inputs: &Inputs) -> Option<PluginSink> {
         let takes_dead_letters = id.as_str() == DEAD_LETTER_SINK;
+        let queue = self.queue.as_ref().map(|source| &source.queue);
+        let gets_letters = takes_dead_letters || queue.is_some_and(queue::has_late_letters);
         let takes_late = self
             .config
             .settings
@@ -88,11 +91,14 @@ impl ConfiguredPipeline {
         };
         // Order does not matter for a window's rows, which one lane writes, or for dead letters,
         // which never replace each other.
-        let needs_order = !takes_dead_letters && self.config.settings.steps.window.is_none();
+        let needs_order = !gets_letters && self.config.settings.steps.window.is_none();
         let server = servers::address(config, &self.plugins).map(|address| servers::at(&address));
         let has_filled = Arc::<AtomicBool>::default();
-        let fixed_schema = (takes_dead_letters && config.creates_table())
-            .then(|| Arc::new(dead_letters::schema()));
+        // Under at-most-once, a commit is never repeated, so the sink would not get an answer.
+        let refused_rows = (self.config.settings.delivery != Delivery::AtMostOnce)
+            .then(Arc::<RefusedRowsInbox>::default);
+        let fixed_schema =
+            (gets_letters && config.creates_table()).then(|| Arc::new(dead_letters::schema()));
         let plugin = self.plugins.get(&config.plugin)?.with_table(TableFacts {
             declared: fixed_schema
                 .as_deref()
@@ -102,16 +108,22 @@ impl ConfiguredPipeline {
             separator: self.config.source.kind().separator(&self.source_state),
             has_filled: has_filled.clone(),
             wanted_connections: server.as_ref().map_or(0, |server| server.wanted()),
+            refused_rows: refused_rows.clone(),
+            earlier_run: None,
+            version: config
+                .version_offer(self.config.source.kind())
+                .filter(|_| !gets_letters),
         });
         let plugin = match &fixed_schema {
             Some(schema) => plugin.with_schemas(vec![schema.clone()]),
-            None if self.has_types() && !takes_dead_letters => plugin.with_schemas(Vec::new()),
+            None if self.has_types() && !gets_letters => plugin.with_schemas(Vec::new()),
             None => plugin,
         };
         Some(PluginSink {
             server,
             fixed_schema,
             has_filled,
+            refused_rows,
             epoch_locks: Default::default(),
             pipeline: self.id.clone(),
             id,
@@ -129,7 +141,7 @@ impl ConfiguredPipeline {
             } else {
                 None
             },
-            is_replay: self.queue.is_some() && !takes_dead_letters,
+            is_replay: self.queue.is_some() && !gets_letters,
             has_warned: AtomicBool::new(false),
         })
     }
@@ -201,6 +213,7 @@ impl PluginSink {
     async fn profile_with(&self, grants: &Grants) -> Result<Profile, PluginError> {
         let committer = self
             .plugin
+            .only_to_commit()
             .open_committer(&self.request(Lane(0)), grants, &self.config.limits)
             .await?;
         let profile = committer.profile().clone();
@@ -321,6 +334,32 @@ impl Sink for PluginSink {
         self.server.clone()
     }
 
+    fn refused_rows(&self) -> Option<&RefusedRowsInbox> {
+        self.refused_rows.as_deref()
+    }
+
+    async fn find_earlier_run(&self, mark: &str) -> Result<Option<EarlierRunSign>, PluginError> {
+        if !self.plugin.finds_earlier_runs() {
+            return Ok(None);
+        }
+        let _connection = self.admit_open().await;
+        let search = Arc::new(EarlierRunSearch {
+            label_mark: mark.to_owned(),
+            ..EarlierRunSearch::default()
+        });
+        let plugin = self.plugin.only_to_commit().searching(search.clone());
+        let request = self.request(Lane(0));
+        let SinkConfig { grants, limits, .. } = &self.config;
+        if plugin.is_deferred() {
+            let sender = plugin.open_sender(&request, grants, limits).await?;
+            sender.close().await?;
+        } else {
+            let committer = plugin.open_committer(&request, grants, limits).await?;
+            committer.close().await?;
+        }
+        Ok(search.sign.get().cloned())
+    }
+
     fn note_filled(&self) {
         self.has_filled.store(true, Ordering::Relaxed);
     }
@@ -380,6 +419,7 @@ impl Sink for PluginSink {
         let _connection = self.admit_open().await;
         let committer = self
             .plugin
+            .only_to_commit()
             .open_committer(
                 &self.request(Lane(0)),
                 &self.config.grants,
@@ -411,14 +451,6 @@ impl DeferredSink for PluginSink {
 
     async fn reach(&self) -> Result<(), PluginError> {
         self.probe().await.map(drop)
-    }
-
-    fn set_aside(&self) -> Option<SetAside> {
-        let config = self.config.set_aside.as_ref()?;
-        Some(SetAside {
-            folder: Arc::new(SpoolFolder::at(&config.folder)),
-            at_most: config.at_most,
-        })
     }
 
     async fn open_sender(&self) -> Result<Sender, PluginError> {

@@ -23,7 +23,6 @@ pub(super) struct SpoolSettings {
     pub(super) files: Option<CallerFiles>,
     pub(super) is_exactly_once: bool,
     pub(super) answers: Vec<PartAnswer>,
-    pub(super) has_steps: bool,
 }
 
 /// The committer of one deferred sink.
@@ -111,7 +110,6 @@ impl DeferredCommitter {
         let OpenRequest { pipeline, sink, .. } = &self.request;
         let answers = self.settings.answers.clone();
         let notes = Arc::new(FileNotes::new(files.clone(), label.clone(), answers));
-        let set_aside = self.config.set_aside.clone();
         let committer = SpoolCommitter::new(CommitterSetup {
             pipeline: pipeline.clone(),
             sink: sink.clone(),
@@ -121,13 +119,10 @@ impl DeferredCommitter {
             keys: Keys::new(label.as_str(), pipeline, sink),
             folder: Arc::new(files),
             notes: notes.clone(),
-            set_aside: Box::new(move || {
-                set_aside.as_ref().map(|config| SetAside {
-                    folder: Arc::new(SpoolFolder::at(&config.folder)),
-                    at_most: config.at_most,
-                })
+            set_aside: self.config.set_aside.as_ref().map(|config| SetAside {
+                folder: Arc::new(SpoolFolder::at(&config.folder)),
+                at_most: config.at_most,
             }),
-            has_steps: self.settings.has_steps,
         });
         (committer, notes)
     }

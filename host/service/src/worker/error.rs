@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use weir_config::Report;
 use weir_pipeline::stop::Stop;
+use weir_protocol::question::Question;
 use weir_protocol::{Code, SinkId};
 use weir_records::schema::Schema;
 use weir_records::source::SourceError;
@@ -22,8 +23,9 @@ const REFUSED_PART_REMEDY: &str = "Flink sends the same records again after each
                                    them before the sink, or lower the sink's size limits";
 
 /// The advice after a part of a completed checkpoint was refused, and could not be set aside.
-const WAITING_PART_REMEDY: &str = "Fix the target, or set the sink's `set_aside` to a folder with \
-                                   room. Then start the job from its last checkpoint";
+const WAITING_PART_REMEDY: &str = "Fix the target, or give the job a dead-letter sink that writes \
+                                   to a folder, or the option `set-aside.folder`. Then start the \
+                                   job from its last checkpoint";
 
 /// Why a request failed.
 #[derive(Clone, Debug)]
@@ -58,6 +60,16 @@ impl WorkerError {
             codes::WORKER_PROTOCOL,
             format!("{what}. {}", codes::WORKER_PROTOCOL.remedy),
         )
+    }
+
+    /// Adds the instructions for answering a question.
+    pub(super) fn asking(mut self, question: &Question) -> Self {
+        self.message += "\n  To continue, start the job from its last checkpoint, and add one of \
+                         these answers to the option `resolve`:";
+        for choice in &question.choices {
+            self.message += &format!("\n  * `{}:{}`: {}", question.id, choice.name, choice.effect);
+        }
+        self
     }
 
     pub(super) fn of_plugin(sink: &SinkId, error: PluginError) -> Self {
@@ -100,15 +112,11 @@ impl From<Stop> for WorkerError {
 
 impl From<SourceError> for WorkerError {
     fn from(error: SourceError) -> Self {
-        let mut message = error.message;
-        if let Some(question) = error.question {
-            message += "\n  To continue, start the job from its last checkpoint, and add one of \
-                        these answers to the option `resolve`:";
-            for choice in &question.choices {
-                message += &format!("\n  * `{}:{}`: {}", question.id, choice.name, choice.effect);
-            }
+        let converted = Self::new(error.code, error.message);
+        match error.question {
+            Some(question) => converted.asking(&question),
+            None => converted,
         }
-        Self::new(error.code, message)
     }
 }
 

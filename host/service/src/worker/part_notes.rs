@@ -10,7 +10,6 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use weir_config::worker::PartAnswer;
-use weir_ledger::letters::Refused;
 use weir_pipeline::codes::SPOOL_FOLDER;
 use weir_pipeline::deferred::{Folder as _, NoteError, PartNotes};
 use weir_protocol::notes::PartFact;
@@ -203,10 +202,8 @@ impl PartNotes for FileNotes {
         Ok(true)
     }
 
-    /// A job has no ledger, so the records are only counted for its metrics.
-    async fn list_letters(&self, _: Epoch, refused: &[Refused]) -> Result<(), NoteError> {
-        self.lock().records_set_aside += refused.len() as u64;
-        Ok(())
+    fn count_set_aside(&self, records: u64) {
+        self.lock().records_set_aside += records;
     }
 
     fn advice_for_unknown(&self, key: &str) -> String {

@@ -22,8 +22,13 @@ use super::deferred::{DeferredCommitter, SpoolSettings};
 use super::sending::DirectSender;
 use super::spool_writer::SpoolWriter;
 use crate::endpoints::Plugins;
+use std::sync::Arc;
 use weir_config::codes::CONFIG_GUARANTEE;
+use weir_engine::TableFacts;
+use weir_pipeline::codes::ROWS_REFUSED;
+use weir_protocol::question::AnsweredEvents;
 use weir_records::sink::PARTS_FORMAT;
+use weir_records::sink::findings::{RefusedRows, RefusedRowsInbox, RowsFate};
 
 /// One of a worker's sinks. Its committer is opened on first use.
 pub(super) struct WorkerSink {
@@ -33,6 +38,8 @@ pub(super) struct WorkerSink {
     committer: Option<Committer>,
     /// Takes the place of `committer` if the sink is deferred.
     deferred: Option<DeferredCommitter>,
+    refused_rows: Arc<RefusedRowsInbox>,
+    answers: AnsweredEvents,
 }
 
 impl WorkerSink {
@@ -40,13 +47,22 @@ impl WorkerSink {
         request: OpenRequest,
         config: &SinkConfig,
         plugins: &Plugins,
+        facts: TableFacts,
+        answers: AnsweredEvents,
     ) -> Result<Self, WorkerError> {
         let plugin = plugins
             .get(&config.plugin)
             .ok_or_else(|| Stop::internal(format!("plugin {} is not loaded", config.plugin)))?;
+        let refused_rows = Arc::<RefusedRowsInbox>::default();
+        let facts = TableFacts {
+            refused_rows: Some(refused_rows.clone()),
+            ..facts
+        };
         Ok(Self {
             request,
-            plugin: plugin.clone(),
+            plugin: plugin.with_table(facts),
+            refused_rows,
+            answers,
             config: config.clone(),
             committer: None,
             deferred: None,
@@ -158,6 +174,7 @@ impl WorkerSink {
                 let SinkConfig { grants, limits, .. } = &self.config;
                 let opened = self
                     .plugin
+                    .only_to_commit()
                     .open_committer(&self.request, grants, limits)
                     .await;
                 opened.map_err(|error| self.failed(error))?
@@ -180,7 +197,16 @@ impl WorkerSink {
             let (verdict, set_aside) = sent.map_err(|error| self.failed(error))?;
             return Ok(Answer::Committed(verdict, set_aside));
         }
+        let label = permit.transaction().label.clone();
+        if self.answers.covers(&RefusedRows::event(&label)) {
+            self.refused_rows.settle(&label, RowsFate::Skipped);
+        }
         let committed = self.committer().await?.commit(permit).await;
+        // A job cannot write dead letters after their checkpoint.
+        if let Some(rows) = self.refused_rows.unsettled(&label) {
+            let message = format!("sink {}: {}", self.request.sink, rows.describe(&label));
+            return Err(WorkerError::new(ROWS_REFUSED, message).asking(&rows.question(&label)));
+        }
         match committed.map_err(|failure| failure.problem) {
             Ok(verdict) => Ok(Answer::Committed(verdict, 0)),
             Err(CommitProblem::Unknown) => Ok(Answer::Committed(Verdict::Unknown, 0)),

@@ -6,12 +6,13 @@ use weir_pipeline::codes::RECORD_REJECTED;
 use weir_pipeline::dead_letters::stream::{Letter, LetterStream};
 use weir_pipeline::schemas::Declared;
 use weir_pipeline::stop::Stop;
+use weir_protocol::question::{AnsweredEvents, Question};
 use weir_protocol::{Code, Label, SplitId, Transaction};
 use weir_records::schema::Schema;
 use weir_records::{Batch, Profile, Rejection};
 use weir_sources::codes::RECORD_TOO_LONG;
 use weir_sources::kafka::BatchDecoder;
-use weir_steps::{RECORDS_BEFORE_WARNING, Steps};
+use weir_steps::{RECORDS_BEFORE_QUESTION, Steps};
 
 use super::WorkerError;
 use super::answers::Answer;
@@ -23,6 +24,7 @@ use super::sink::WorkerSink;
 /// The writers of a worker's sinks, and the state of their current epoch.
 pub(super) struct EpochWriter {
     steps: Steps,
+    answers: AnsweredEvents,
     prepare: BatchPreparer,
     sink: SinkOutput,
     /// The writer of the dead-letter sink, and the stream that batches and limits its dead letters.
@@ -58,6 +60,7 @@ impl EpochWriter {
     ) -> Result<Self, WorkerError> {
         let WorkerConfig {
             steps,
+            answers,
             inputs,
             source,
             dead_letter,
@@ -91,6 +94,7 @@ impl EpochWriter {
         Ok(Self {
             prepare: BatchPreparer::new(decoder, chain, declared, &sink.profile),
             steps,
+            answers,
             sink,
             letters,
             drops_unreadable,
@@ -152,8 +156,12 @@ impl EpochWriter {
     pub(super) async fn precommit(&mut self) -> Result<Answer, WorkerError> {
         let epoch = self.take_epoch()?;
         self.prepare.forget(&epoch.unnamed_split);
-        for warning in self.steps.take_warnings(RECORDS_BEFORE_WARNING) {
-            tracing::warn!("{warning}");
+        let missing = Vec::from_iter(self.steps.missing_fields(RECORDS_BEFORE_QUESTION));
+        if let Some(event) = missing.into_iter().find(|it| !self.answers.covers(it)) {
+            let question = Question::about_missing_fields(vec![event.clone()]);
+            let error =
+                WorkerError::new(weir_pipeline::codes::FIELD_MISSING, event).asking(&question);
+            return self.conclude(Err(error), EpochState::Idle).await;
         }
         let prepared = self.prepare().await;
         self.conclude(prepared, EpochState::Idle).await

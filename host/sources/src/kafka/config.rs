@@ -195,6 +195,9 @@ pub struct KafkaSourceConfig {
     /// test`, where nobody can answer.
     #[serde(skip)]
     pub answers: Option<AnsweredEvents>,
+    /// Whether `metadata.version` is set for a sink, and not by the user.
+    #[serde(skip)]
+    pub(super) has_automatic_version: bool,
     /// Whether a sink keeps the last record of each key, and has no version to tell which that is.
     #[serde(skip)]
     pub(crate) needs_order: bool,
@@ -266,6 +269,21 @@ fn weir() -> String {
 }
 
 impl KafkaSourceConfig {
+    /// Whether the values have schemas, by which a host notices the migrations of a table.
+    pub fn has_schemas_of_tables(&self) -> bool {
+        self.registry.is_some() || self.format == ValueFormat::ConnectJson
+    }
+
+    /// Adds the field `__version` to each change, unless `metadata` names a field for the version.
+    pub fn add_automatic_version(&mut self) {
+        const FIELD: &str = "__version";
+        let is_taken = self.metadata.parts().iter().any(|(name, _)| *name == FIELD);
+        if self.metadata.version.is_none() && !is_taken {
+            self.metadata.version = Some(FIELD.to_owned());
+            self.has_automatic_version = true;
+        }
+    }
+
     pub(super) fn brokers(&self) -> Result<Vec<Address>, Box<Contradiction>> {
         let all: Result<_, weir_kafka::Error> =
             self.brokers.iter().map(|broker| broker.parse()).collect();

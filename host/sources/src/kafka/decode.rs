@@ -91,7 +91,7 @@ impl Decoder {
 
     /// The version of the record at `place`, if the source counts versions.
     pub(super) fn version(&self, record: &Record<'_>, place: &KafkaPosition) -> Option<i64> {
-        self.has_versions
+        (self.has_versions && !place.omits_version)
             .then(|| next_version(place.previous_version(), record.timestamp))
     }
 

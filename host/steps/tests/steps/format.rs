@@ -125,18 +125,17 @@ async fn each_format_becomes_each_other() {
 }
 
 #[tokio::test]
-async fn a_field_that_no_instance_has_found_is_named_once_after_enough_records() {
+async fn a_field_that_no_instance_has_found_is_named_after_enough_records() {
     let step = step(Csv, &["a", "b", "c.d", "prize"]);
     // Null is a value. A rejected record and a null record do not count.
     for record in [r#"{"a":null}"#, "1", r#"{"b":1,"c.d":2}"#] {
-        assert_eq!(step.take_warnings(2), [""; 0]);
+        assert_eq!(step.missing_fields(2), [""; 0]);
         convert(&JSON, step.clone(), record).await;
     }
-    let warning = "format reads the field `prize`, but no record has it so far (2 read). Check \
-                   its spelling and its case";
-    assert_eq!(step.take_warnings(2), [warning]);
-    convert(&JSON, step.clone(), "{}").await;
-    assert_eq!(step.take_warnings(1), [""; 0]);
+    let sentence = "format reads the field `prize`, but no record has it";
+    assert_eq!(step.missing_fields(2), [sentence]);
+    convert(&JSON, step.clone(), r#"{"prize":1}"#).await;
+    assert_eq!(step.missing_fields(1), [""; 0]);
 }
 
 #[tokio::test]

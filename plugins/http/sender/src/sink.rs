@@ -17,7 +17,6 @@ const MAX_REDIRECTS: usize = 5;
 
 /// The sink.
 pub struct Http {
-    pipeline: String,
     config: Config,
     /// An instance gives each warning once.
     warned: BTreeSet<&'static str>,
@@ -90,7 +89,6 @@ impl Http {
     /// Creates a sender for a sink that checks its target itself.
     pub fn new(raw: Raw, setup: &Setup) -> Result<Self, Error> {
         Ok(Self {
-            pipeline: setup.pipeline.clone(),
             config: Config::check(raw, setup)?,
             warned: BTreeSet::new(),
             unanswered: None,
@@ -150,16 +148,11 @@ impl Http {
         let may_be_stored = (answer.status == 500
             || answer.header("idempotent-replayed").is_some())
             && clickhouse::exception(&answer).is_none();
-        let advice = || {
-            format!(
-                "if the target only repeats a stored error for this idempotency key, `weir rekey \
-                 {} {key}` gives the request a new key",
-                self.pipeline
-            )
-        };
+        let advice = "if the target only repeats a stored error for this idempotency key, the \
+                      request needs a new key";
         self.judge(&answer).map_err(|error| {
             if may_be_stored {
-                error.with_advice(&advice())
+                error.with_advice(advice)
             } else {
                 error
             }

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use weir_sdk::table::Fill;
 use weir_sdk::table::changes::{Deletes, Part};
+use weir_sdk::table::refused::ID_COLUMN;
 
 use super::{Names, refused};
 use crate::config::Config;
@@ -22,6 +23,7 @@ pub(super) const ORDER: &str = "weir_record_order";
 pub(super) const MISSING: &str = "weir_missing_columns";
 /// With a [`Guard`]: why the target refuses the row.
 pub(super) const REASON: &str = "weir_refusal";
+pub(super) const ID_TYPE: &str = "varchar(40) character set ascii";
 pub(super) const REASON_TYPE: &str = "text character set utf8mb4";
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -53,6 +55,9 @@ pub(crate) struct Guard {
     pub(crate) refused: String,
     /// Its rows refer to each other, so no delete may pass an earlier record.
     pub(super) is_tree: bool,
+    /// Rows have their record's id after [`ORDER`]. Those of Weir 0.6.0 do not.
+    #[serde(default)]
+    pub(super) has_ids: bool,
 }
 
 /// The text before and behind the rows of a statement.
@@ -85,6 +90,7 @@ impl Layout {
         let written = || mapping.columns().filter_map(|column| target.column(column));
         let guard = has_constraints.then(|| Guard {
             refused: refused::name(config, &list(written(), ", ", declaration)),
+            has_ids: true,
             is_tree: definition
                 .foreign_keys()
                 .any(|(_, rest)| rest.contains(&itself)),
@@ -214,7 +220,7 @@ impl Layout {
         changes.extend(
             self.guard
                 .iter()
-                .map(|_| format!("add {REASON} {REASON_TYPE}")),
+                .map(|_| format!("add {ID_COLUMN} {ID_TYPE}, add {REASON} {REASON_TYPE}")),
         );
         let mut sql = Vec::from_iter(
             (!changes.is_empty()).then(|| format!("alter table {rows} {}", changes.join(", "))),
@@ -233,7 +239,7 @@ impl Layout {
                 },
             );
             let guard = list(&self.guard, "", |_| {
-                format!("{REASON} {REASON_TYPE}, key ({ORDER}),")
+                format!("{ID_COLUMN} {ID_TYPE}, {REASON} {REASON_TYPE}, key ({ORDER}),")
             });
             sql.push(format!(
                 "create table {deletes} ({columns}, {ORDER} bigint not null, {guard} primary key \
@@ -278,15 +284,20 @@ impl Layout {
                 ..Insert::plain(table, columns)
             }
         };
-        let own = [(self.has_order(), ORDER), (self.keeps_all, MISSING)]
-            .into_iter()
-            .filter(|(has, _)| *has)
-            .map(|(_, column)| column.into());
+        let own = [
+            (self.has_order(), ORDER),
+            (self.guard.is_some(), ID_COLUMN),
+            (self.keeps_all, MISSING),
+        ]
+        .into_iter()
+        .filter(|(has, _)| *has)
+        .map(|(_, column)| column.into());
         let columns: Vec<_> = self.columns.iter().cloned().chain(own).collect();
         let of_delete: Vec<_> = self
             .columns_of_delete()
             .cloned()
             .chain([ORDER.into()])
+            .chain(self.guard.iter().map(|_| ID_COLUMN.into()))
             .collect();
         let insert = if self.key.is_empty() || self.keeps_all {
             Insert::plain(rows, &columns)

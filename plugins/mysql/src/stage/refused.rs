@@ -1,25 +1,29 @@
-//! The tables `weir_refused_…`, which keep the decided rows that a target has refused.
+//! The tables `weir_refused_…`, which hold the rows that a target has refused at a commit, until
+//! the host has stored their dead letters.
 
+use weir_sdk::Error;
 use weir_sdk::table::labels::hash;
-use weir_sdk::{Error, warn};
+use weir_sdk::table::refused::{self, ID_COLUMN, MAX_REPORTED};
 
 use super::Names;
-use super::layout::{Guard, Layout, MISSING, ORDER, REASON, REASON_TYPE};
+use super::layout::{Guard, ID_TYPE, Layout, MISSING, ORDER, REASON, REASON_TYPE};
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::error::NO_PRIVILEGE;
 use crate::sql::{list, names, text};
 use crate::table::catalogue::{self, Definition, declaration};
 
-const ADVICE: &str = "correct and apply these rows, and then delete them from that table";
-
 fn prefix(config: &Config) -> String {
     format!("weir_refused_{:.8}_", hash(&config.keys.table))
 }
 
-/// Other `columns` get another table.
+/// Other `columns` get another table. So do the rows of Weir 0.6.0, which have no ids.
 pub(super) fn name(config: &Config, columns: &str) -> String {
-    format!("{}{:.8}", prefix(config), hash(columns))
+    format!(
+        "{}{:.8}",
+        prefix(config),
+        hash(&format!("{columns}, {ID_COLUMN}"))
+    )
 }
 
 /// Runs outside a transaction, because DDL commits.
@@ -39,7 +43,7 @@ pub(super) fn create_if_missing(
     db.run(&format!(
         "create table if not exists {refused} ({}, weir_is_delete boolean not null, {MISSING} \
          blob, {REASON} {REASON_TYPE},
-         weir_label varchar(64) character set ascii, {ORDER} bigint, primary key (weir_label, \
+         {ID_COLUMN} {ID_TYPE}, weir_label varchar(64) character set ascii, {ORDER} bigint, primary key (weir_label, \
          {ORDER})) engine = InnoDB",
         list(
             columns.iter().filter(|column| layout.writes(&column.name)),
@@ -50,15 +54,16 @@ pub(super) fn create_if_missing(
     .map(drop)
 }
 
-/// Copies the rows with a [`REASON`], unless a later record has replaced all their values. Returns
-/// the warning.
-pub(super) fn set_aside(
+/// Copies the rows with a [`REASON`], unless a later record has replaced all their values.
+pub(super) fn keep(
     db: &mut Connection,
     layout: &Layout,
-    refused: &str,
+    Guard {
+        refused, has_ids, ..
+    }: &Guard,
     stage: &Names,
     label: &str,
-) -> Result<Option<String>, Error> {
+) -> Result<(), Error> {
     let quoted = text(label);
     for table in layout.tables(stage) {
         let is_delete = *table == stage.deletes;
@@ -68,22 +73,37 @@ pub(super) fn set_aside(
             names(&layout.columns)
         };
         columns.extend((layout.keeps_all && !is_delete).then(|| format!(", {MISSING}")));
+        columns.extend(has_ids.then(|| format!(", {ID_COLUMN}")));
         db.run(&format!(
             "insert into {refused} ({columns}, {REASON}, {ORDER}, weir_is_delete, weir_label)
              select {columns}, {REASON}, {ORDER}, {is_delete}, {quoted} from {}",
             latest(layout, stage, table, true)
         ))?;
     }
-    let found = db.rows(&format!(
-        "select count(*) over (), {REASON} from {refused} where weir_label = {quoted} order by \
-         {ORDER} limit 1"
+    Ok(())
+}
+
+/// Reports the refused rows of a committed transaction, if any are left, and deletes them once the
+/// host has their dead letters.
+pub(super) fn report(db: &mut Connection, guard: &Guard, label: &str) -> Result<(), Error> {
+    let table = &guard.refused;
+    let own = format!("{table} where weir_label = {}", text(label));
+    if !catalogue::exists(db, table)? || !db.exists(&own)? {
+        return Ok(());
+    }
+    if !guard.has_ids {
+        refused::warn_of_kept_rows(table);
+        return Ok(());
+    }
+    let count = db.value(&format!("select count(*) from {own}"))?;
+    let rows = db.rows(&format!(
+        "select {ID_COLUMN}, left({REASON}, 1000) from {own} limit {MAX_REPORTED}"
     ))?;
-    Ok(found.first().map(|[count, reason]| {
-        format!(
-            "rejected {count} rows of {label} after their checkpoint completed. They are in \
-             {refused}: {ADVICE}. The first reason is: {reason}"
-        )
-    }))
+    let rows = Vec::from_iter(rows.into_iter().map(|[id, reason]| (id, reason)));
+    if refused::report(count, table, rows)? {
+        db.run(&format!("delete from {own}"))?;
+    }
+    Ok(())
 }
 
 /// The refused records of a staging table whose key has no later record that was applied. With
@@ -112,18 +132,15 @@ pub(super) fn latest(layout: &Layout, stage: &Names, table: &str, needs_whole: b
     format!("{table} weir_own where {REASON} is not null {conditions}")
 }
 
-/// The rows outlast a warning that a crash swallows.
-pub(crate) fn warn_of_waiting_rows(db: &mut Connection, config: &Config) -> Result<(), Error> {
+/// Warns of each table that holds refused rows of the target.
+pub(crate) fn warn_of_kept_rows(db: &mut Connection, config: &Config) -> Result<(), Error> {
     for table in catalogue::tables(db, &prefix(config))? {
         let found = db.run_unless(
             &[NO_PRIVILEGE],
             &format!("select 1 from {} limit 1", crate::sql::name(&table)),
         )?;
         if found.is_some_and(|found| !found.rows.is_empty()) {
-            warn!(
-                "{table} holds rows that {} has rejected: {ADVICE}",
-                config.relation()
-            );
+            refused::warn_of_kept_rows(&table);
         }
     }
     Ok(())

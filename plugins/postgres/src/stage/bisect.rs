@@ -1,6 +1,5 @@
 //! Completes a commit whose target refuses rows that the staging table accepted. It finds those
-//! rows by bisection, and moves the other rows into the target. The same transaction sets the
-//! refused rows aside in a table `weir.refused_…`.
+//! rows by bisection, and moves the other rows into the target.
 
 use std::ops::Range;
 use std::time::Instant;
@@ -8,6 +7,7 @@ use std::time::Instant;
 use weir_sdk::Error;
 use weir_sdk::error::unavailable;
 use weir_sdk::table::Mode;
+use weir_sdk::table::refused::ID_COLUMN;
 use weir_sdk::table::search::{Refusal, search};
 
 use super::fit::Fit;
@@ -17,21 +17,22 @@ use crate::config::Config;
 use crate::connection::Connection;
 use crate::error::{GENERATED_ALWAYS, NO_SUCH_KEY};
 use crate::handle::Handle;
-use crate::sql::{hash, name, names, text};
+use crate::sql::{name, names, text};
 use crate::{labels, table};
 
 /// The most bytes of reasons that one call collects.
 const MAX_REASON_BYTES: usize = 8 << 20;
 const MARKS_PER_STATEMENT: usize = 1000;
 
-/// Moves the rows that the target takes. If it refuses any, this returns the warning for the log.
+/// Moves the rows that the target takes. Returns whether it has searched for refused rows, which
+/// then have a [`REASON`].
 pub(super) fn move_fitting(
     db: &mut Connection,
     config: &Config,
     handle: &Handle,
     fit: &Fit,
     deadline: Instant,
-) -> Result<Option<String>, Error> {
+) -> Result<bool, Error> {
     // While the config names the missing key, no later epoch can be written either, so the rows
     // wait.
     let names_other_key = match config.keys.mode {
@@ -47,7 +48,7 @@ pub(super) fn move_fitting(
     if !fit.is_numbered {
         db.run("savepoint whole")?;
         match Mover::new(db, config, handle, fit).and_then(|mover| mover.run(db, None)) {
-            Ok(Ok(())) => return Ok(None),
+            Ok(Ok(())) => return Ok(false),
             Err(error) if !is_lasting(&error) => return Err(error),
             Ok(Err(_)) | Err(_) => db.run(&format!(
                 "rollback to whole; {}",
@@ -73,7 +74,7 @@ pub(super) fn move_fitting(
         ))?),
         Err(error) => return Err(error),
     }
-    set_aside(db, config, handle, fit)
+    Ok(true)
 }
 
 /// Replaces the staging table by a copy whose rows count from 0, and can take a [`REASON`]. The
@@ -83,13 +84,15 @@ fn numbering(stage: &str, handle: &Handle, fit: &Fit) -> String {
         handle.deletes.is_some().then(|| MARK.to_owned()),
         fit.lists_missing.then(|| MISSING.to_owned()),
     );
+    let id = fit.has_ids.then(|| ID_COLUMN.to_owned());
     let columns = names(
         fit.pairs
             .iter()
             .map(|pair| &pair.from)
             .chain(&fit.dropped)
             .chain(&mark)
-            .chain(&missing),
+            .chain(&missing)
+            .chain(&id),
     );
     let (order, note) = (
         if handle.key.is_empty() { "ctid" } else { ORDER },
@@ -185,70 +188,4 @@ fn reason(Error { message, code, .. }: &Error) -> String {
     } else {
         format!("{message} ({code})")
     }
-}
-
-/// In an upsert, a refused record is not kept if a later one has replaced all its values.
-fn set_aside(
-    db: &mut Connection,
-    config: &Config,
-    handle: &Handle,
-    fit: &Fit,
-) -> Result<Option<String>, Error> {
-    let (stage, kept, label) = (
-        relation(&handle.label),
-        format!("weir.refused_{}", hash(&handle.label)),
-        &handle.label,
-    );
-    let mut rows = format!("from {stage} refused where {REASON} is not null");
-    if !handle.key.is_empty() {
-        let same: String = handle
-            .key
-            .iter()
-            .map(|column| format!(" and later.{0} = refused.{0}", name(column)))
-            .collect();
-        let is_full = if fit.lists_missing {
-            format!(" and later.{MISSING} = '{{}}'")
-        } else {
-            String::new()
-        };
-        rows += &format!(
-            " and not exists (select from {stage} later where later.{REASON} is null and \
-             later.{ORDER} > refused.{ORDER}{same}{is_full})"
-        );
-    }
-    let Some(first) =
-        db.value::<Option<String>>(&format!("select {REASON} {rows} order by {ORDER} limit 1"))?
-    else {
-        return Ok(None);
-    };
-    let count = db
-        .run(&format!(
-            "create table {kept} as select * {rows} order by {ORDER}"
-        ))?
-        .count()?;
-    db.run(&format!(
-        "comment on table {kept} is {}; alter table {kept} replica identity full",
-        text(&(caption(config) + label))
-    ))?;
-    Ok(Some(format!(
-        "{} rejected {count} of the {} rows of {label} after their checkpoint completed. They are \
-         in {kept}: correct and insert them, and drop that table. The first reason is: {first}",
-        config.relation(),
-        handle.rows,
-    )))
-}
-
-/// How the comment of a table with refused rows begins.
-fn caption(config: &Config) -> String {
-    format!("rows that {} refused in ", config.relation())
-}
-
-/// The tables that hold refused rows of the target. They outlast a warning that a crash swallows.
-pub(crate) fn tables(db: &mut Connection, config: &Config) -> Result<Vec<String>, Error> {
-    db.list(&format!(
-        "'weir.' || relname from pg_class c join pg_namespace n on n.oid = relnamespace
-         where nspname = 'weir' and relname like 'refused%' and starts_with(obj_description(c.oid, \
-         'pg_class'), {}) order by c.oid",
-        text(&caption(config))
-    ))
 }

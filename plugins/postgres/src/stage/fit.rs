@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
 use weir_sdk::error::refused;
+use weir_sdk::table::refused::ID_COLUMN;
 
 use super::{MARK, MISSING, ORDER, REASON};
 use crate::connection::Connection;
@@ -29,6 +30,8 @@ pub(super) struct Fit {
     pub(super) added: Vec<(String, String)>,
     /// Whether the staging table has [`MISSING`].
     pub(super) lists_missing: bool,
+    /// Whether the staging table has [`ID_COLUMN`]. One of Weir 0.6.0 lacks it.
+    pub(super) has_ids: bool,
     /// Whether the staging table has [`REASON`], because an earlier attempt has begun to bisect its
     /// rows.
     pub(super) is_numbered: bool,
@@ -76,12 +79,13 @@ impl Fit {
         let has = |name: &str| staged.iter().any(|column| column.name == name);
         let mut fit = Self {
             lists_missing: has(MISSING),
+            has_ids: has(ID_COLUMN),
             is_numbered: has(REASON),
             note: comment,
             ..Self::default()
         };
         for old in staged.iter().filter(|column| {
-            !column.is_made && ![MARK, MISSING, ORDER, REASON].contains(&&*column.name)
+            !column.is_made && ![ID_COLUMN, MARK, MISSING, ORDER, REASON].contains(&&*column.name)
         }) {
             let namesake =
                 |new: &&Column| new.name == old.name && !staged.iter().any(|other| was(other, new));

@@ -8,6 +8,8 @@ pub(super) use bindings::weir::table::facts;
 pub(super) use input_bindings::weir::input::files;
 #[cfg(all(feature = "table", feature = "tls"))]
 pub(crate) use rules_bindings::weir::table::encryption;
+#[cfg(feature = "table")]
+pub(crate) use rules_bindings::weir::table::refused_rows;
 
 use super::Schema;
 use crate::{Batch, Error, Rejection};
@@ -88,6 +90,40 @@ pub fn has_filled() -> bool {
 /// that was added since must let them pass.
 pub fn has_first_rules() -> bool {
     crate::context::is_repair() || ask(rules_bindings::weir::table::rules::has_first_rules)
+}
+
+/// Returns the field with the version of each change, if the host offers one and `is_wanted` accepts
+/// its name. Call this in `open`, before anything reads a schema. A table sink wants the field if
+/// its table has that column, or if the sink will create the table.
+pub fn take_version<E>(
+    is_wanted: impl FnOnce(&str) -> Result<bool, E>,
+) -> Result<Option<String>, E> {
+    use rules_bindings::weir::table::versions;
+    match ask(versions::offered) {
+        Some(field) if is_wanted(&field)? => {
+            ask(versions::take);
+            Ok(Some(field))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// Looks for a sign that the target already has the records of a pipeline that is new to its ledger,
+/// if the host asks for that. A sink that appends records calls this in `open`.
+///
+/// `look` gets a text that occurs in all labels of this pipeline and sink. It returns what it has
+/// found as a clause, such as "table t has rows". The host then asks an operator. If the clause does
+/// not quote such a label, the host first checks whether another pipeline fills the same target.
+pub fn look_for_earlier_run<E>(
+    look: impl FnOnce(&str) -> Result<Option<String>, E>,
+) -> Result<(), E> {
+    use rules_bindings::weir::table::earlier_runs;
+    if let Some(mark) = ask(earlier_runs::label_mark)
+        && let Some(sign) = look(&mark)?
+    {
+        ask(|| earlier_runs::report(&sign, sign.contains(&mark)));
+    }
+    Ok(())
 }
 
 /// Returns the names of the fields that the pipeline's `types` declare.

@@ -108,19 +108,18 @@ pub fn is_delete(field: &str, written: Option<&[u8]>) -> Result<bool, String> {
     })
 }
 
-/// Warns, once for each instance, if the version of a delete is the zero value of its type.
-/// Debezium invents such values, and the delete then loses against the stored row. `written` is the
-/// version's raw JSON or CSV text.
-pub fn check_version_of_delete(column: &str, written: &[u8]) {
-    thread_local!(static HAS_WARNED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
-    if weir_formats::changes::looks_invented(written) && !HAS_WARNED.replace(true) {
-        crate::warn!(
-            "a delete has a zero in its `version` {column:?}, which is Debezium's placeholder for \
-             an unknown old value, so the row is not deleted. In PostgreSQL, run `ALTER TABLE … \
-             REPLICA IDENTITY FULL` at the source, or take the version from the source's \
-             `metadata`"
-        );
+/// Rejects a delete whose version is the zero value of its type. Debezium invents such values, and
+/// the delete would then lose against the stored row. `written` is the version's raw JSON or CSV
+/// text.
+pub fn check_version_of_delete(column: &str, written: &[u8]) -> Result<(), String> {
+    if !weir_formats::changes::looks_invented(written) || crate::schema::table::has_first_rules() {
+        return Ok(());
     }
+    Err(format!(
+        "the delete has a zero in its `version` {column:?}, which is Debezium's placeholder for an \
+         unknown old value, so it would not delete its row. In PostgreSQL, run `ALTER TABLE … \
+         REPLICA IDENTITY FULL` at the source, or take the version from the source's `metadata`"
+    ))
 }
 
 /// Refuses to replay dead letters into a table where a late change could undo a newer one. Call

@@ -129,6 +129,12 @@ pub fn with_suffix(name: &str, suffix: &str, max_bytes: usize) -> String {
 }
 
 impl Table {
+    /// Whether a sink should take the version `field` that the host offers: the table has such a
+    /// column, or the table is missing and the sink `creates` it.
+    pub fn wants_version(&self, field: &str, creates: bool) -> bool {
+        self.column(field).is_some() || (creates && self.columns.is_empty())
+    }
+
     /// Returns the column with exactly this name.
     fn column(&self, name: &str) -> Option<&Column> {
         self.columns.iter().find(|column| column.name == name)

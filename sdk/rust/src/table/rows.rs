@@ -226,7 +226,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
                 .zip(&self.fields)
                 .find(|(to, _)| to.part == Part::Version)
         {
-            check_version_of_delete(&to.column, written.as_bytes());
+            check_version_of_delete(&to.column, written.as_bytes())?;
         }
         let mut faults = RecordFaults::default();
         for (to, field) in mapping.written.iter().zip(&self.fields) {

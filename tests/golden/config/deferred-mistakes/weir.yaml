@@ -9,4 +9,4 @@ pipelines:
     delivery: at-most-once
     sinks:
       out: { plugin: webhook, set_aside: { folder: ./refused } }
-      table: { plugin: count, set_aside: { folder: ./out } }
+      table: { plugin: count }

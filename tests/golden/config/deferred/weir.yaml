@@ -4,7 +4,7 @@ pipelines:
     source: { generate: {} }
     delivery: at-least-once
     spool: { folder: ./out }
-    sinks: { out: { plugin: webhook, set_aside: { folder: ./out, at_most: 3 } } }
+    sinks: { out: { plugin: webhook } }
   orders:
     source: { generate: {} }
-    sinks: { out: { plugin: webhook, set_aside: { folder: ./out } } }
+    sinks: { out: { plugin: webhook } }

@@ -13,9 +13,6 @@ use crate::Sabotage;
 use crate::host::Host;
 use crate::kinds::Kind;
 
-/// The folder of refused parts, which all machines share.
-pub(crate) const REFUSED: &str = "refused";
-
 /// One host's way to a folder.
 #[derive(Clone)]
 pub(crate) struct HostDisk {
@@ -33,13 +30,6 @@ impl HostDisk {
             } else {
                 format!("spools of {}", host.holder.machine)
             },
-        }
-    }
-
-    pub(crate) fn of_refused_parts(host: &Arc<Host>) -> Self {
-        Self {
-            host: host.clone(),
-            folder: REFUSED.to_owned(),
         }
     }
 
@@ -135,21 +125,7 @@ impl Folder for HostDisk {
     }
 
     async fn publish(&self, name: &str, contents: Bytes) -> io::Result<()> {
-        self.wait("publish", name).await?;
-        let world = &self.host.world;
-        if !world.sabotages(Sabotage::SetsNothingAside) {
-            let key = name.trim_end_matches(".jsonl");
-            self.with_files(|files| files.insert(name.to_owned(), contents.to_vec()));
-            let mut deferred = world.deferred.borrow_mut();
-            assert_eq!(
-                String::from_utf8_lossy(&contents).lines().count(),
-                deferred.bodies[key].len(),
-                "the lines of {name}"
-            );
-            deferred.take(world, key);
-            world.count(Kind::PartSetAside);
-        }
-        Ok(())
+        self.overwrite(name, contents).await
     }
 
     async fn list(&self) -> io::Result<Vec<String>> {

@@ -11,7 +11,7 @@ use weir_records::source::SplitOrder;
 
 use super::rig::{Rig, play};
 use super::source::GAP;
-use crate::deferred::{Deferred, HOOK, REFUSED};
+use crate::deferred::{Deferred, HOOK};
 use crate::kinds::Kind;
 use crate::plan::name;
 use crate::step::TextStep;
@@ -255,51 +255,29 @@ fn a_replaced_host_starts_no_further_send() {
 }
 
 #[test]
-fn a_refused_part_waits_until_there_is_room_to_set_it_aside() {
+fn a_refused_part_becomes_dead_letters_or_waits_for_an_answer() {
     play(async |rig| {
         add_hook(rig, 1);
-        let waits = |rig: &Rig, stored: usize, words: &str| {
-            let notes: String = rig.progress().failing_sends.into_values().collect();
-            assert!(
-                hook(rig).stored.len() == stored
-                    && notes.contains("BadData")
-                    && notes.contains(words),
-                "{notes}"
-            );
-        };
+        rig.settings.dead_letters.as_mut().unwrap().stop_after = 1;
+        rig.settings.dead_letters.as_mut().unwrap().window = Duration::from_secs(3_600);
         rig.start().await;
         rig.add("A", "a 0:10, bad 0:11, c 0:12, bad 0:13, e 0:14");
         rig.wait(60).await;
-        waits(rig, 1, "no `set_aside` [part-refused]");
-        hook(rig).set_aside_at_most = Some(1);
-        rig.wait(60).await;
-        waits(rig, 2, "`at_most` is 1");
-
-        let file = hook(rig)
-            .folders
-            .remove(REFUSED)
-            .unwrap()
-            .into_values()
-            .next()
-            .unwrap();
-        let letter: serde_json::Value = serde_json::from_slice(&file).unwrap();
+        let notes: String = rig.progress().failing_sends.into_values().collect();
+        assert!(notes.contains("`stop_after: 1` [part-refused]"), "{notes}");
+        assert_eq!(hook(rig).stored.len(), 2);
+        let letters = hook(rig).letters.clone();
         assert!(
-            letter["record"] == 1
-                && letter["refusals"][0]["sink"] == HOOK
-                && letter["value"].as_str().unwrap().contains("bad 0:11")
+            letters.len() == 1 && letters[0].contains("bad 0:11"),
+            "{letters:?}"
         );
+
+        assert!(rig.world.answer("skip", None));
         rig.wait(60).await;
         let progress = rig.progress();
-        let parts = progress.sinks[&name(HOOK)].parts.unwrap();
-        assert_eq!(
-            (
-                parts.sent,
-                parts.set_aside,
-                parts.records_set_aside,
-                progress.failing_sends.len()
-            ),
-            (3, 2, 2, 0)
-        );
+        let sink = progress.sinks[&name(HOOK)];
+        assert_eq!((sink.committed, sink.dead_letters), (3, 1));
+        assert!(progress.failing_sends.is_empty());
         ends_with(rig, 3).await;
     });
 }

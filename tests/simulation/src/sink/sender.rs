@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use weir_pipeline::deferred::{DeferredSink, SetAside};
+use weir_pipeline::deferred::DeferredSink;
 use weir_protocol::Lane;
 use weir_records::{
     Batch, Call, Cause, OpenRequest, PluginError, Profile, SendCall, Sender, SenderInstance,
 };
 
 use super::{HostSink, failed};
-use crate::deferred::{Body, HostDisk};
+use crate::deferred::Body;
 use crate::host::Host;
 use crate::kinds::Kind;
 use crate::target::Trouble;
@@ -24,14 +24,6 @@ impl DeferredSink for HostSink {
 
     fn open_request(&self, lane: Lane) -> OpenRequest {
         self.request(lane)
-    }
-
-    fn set_aside(&self) -> Option<SetAside> {
-        let at_most = self.host.world.deferred.borrow().set_aside_at_most?;
-        Some(SetAside {
-            folder: Arc::new(HostDisk::of_refused_parts(&self.host)),
-            at_most,
-        })
     }
 
     async fn reach(&self) -> Result<(), PluginError> {

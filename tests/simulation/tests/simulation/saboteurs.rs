@@ -86,7 +86,7 @@ faults! {
     eo_2_an_abort_without_a_withdrawal: NotesNoWithdrawal, [("EO-2", By::Monitor)];
     eo_1_a_rewrite_of_what_is_committed: RewritesWhatIsCommitted, [("EO-1", By::Monitor)];
     eo_7_a_replacement_without_its_last_piece: ForgetsAPiece, [("EO-7", By::Monitor), ("EO-9", By::Host)];
-    eo_6_a_refused_part_without_its_file: SetsNothingAside, [("EO-6", By::Contents)];
+    eo_6_a_refused_part_without_its_dead_letters: QueuesNoLateLetters, [("EO-6", By::Contents)];
 }
 
 /// What was not decided is decided again by the host's own reckoning: the next decision does not

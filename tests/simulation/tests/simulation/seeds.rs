@@ -20,7 +20,7 @@ fn every_seed_keeps_every_promise_and_comes_to_its_end() {
     assert!(
         [
             Kind::PartRepeated,
-            Kind::PartSetAside,
+            Kind::PartRefused,
             Kind::SpoolHarmed,
             Kind::JointCommit,
             Kind::Rewritten,

@@ -5,7 +5,7 @@ use weir_tests::clickhouse::{ClickHouse, PASSWORD};
 use weir_tests::host::Host;
 use weir_tests::project::Project;
 
-use super::{ENGINE, aside};
+use super::{ENGINE, dead_letters};
 
 const BINARY: &str = "RowBinaryWithNamesAndTypes";
 const JSON: &str = "JSONEachRow";
@@ -78,20 +78,20 @@ fn record(random: &mut Rng, id: usize, odd: Option<(usize, &str)>) -> String {
 fn configure(project: &Project, server: &ClickHouse, query: &str, keys: &str, follows: bool) {
     let address = &server.address;
     let sink = format!(
-        "plugin: clickhouse, set_aside: {{ folder: ./refused, at_most: 1000 }}, config: {{ url: \
+        "plugin: clickhouse, config: {{ url: \
          'http://{address}/{query}', table: t, user: weir, password: {PASSWORD}, {keys} }}, grant: {{ \
          http: ['{address}'] }}"
     );
     project.folder("in");
     project.folder("refused");
     let source = format!("file: {{ path: in/*, format: json, follow: {follows} }}");
-    project.quick_config(&source, &sink, "");
+    project.quick_config(&source, &sink, weir_tests::letters::TO_FOLDER);
 }
 
 /// What a load has left behind.
 struct Loaded {
     rows: Vec<String>,
-    /// The numbers of the records that are set aside.
+    /// The numbers of the records that are dead letters.
     refused: Vec<u64>,
     /// The format of each successful insert.
     formats: Vec<String>,
@@ -110,7 +110,10 @@ async fn load(server: &ClickHouse, records: &[String], query: &str, keys: &str) 
     project.run(0).await;
     Loaded {
         rows: server.sql("SELECT * FROM t ORDER BY id"),
-        refused: aside(&project).iter().map(|it| it.record()).collect(),
+        refused: dead_letters(&project)
+            .iter()
+            .map(|it| it.record())
+            .collect(),
         formats: server.take_formats(),
     }
 }
@@ -229,5 +232,5 @@ async fn a_table_that_changes_under_a_running_sink_gets_the_right_values() {
     }
     let formats = server.take_formats();
     assert_eq!(formats, [BINARY, JSON, BINARY, BINARY, JSON, JSON]);
-    assert!(aside(&project).is_empty());
+    assert!(dead_letters(&project).is_empty());
 }

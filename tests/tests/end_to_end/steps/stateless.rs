@@ -146,27 +146,27 @@ async fn a_rejected_record_stops_the_pipeline_until_it_has_dead_letters() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_column_of_format_that_no_record_has_is_named_once() {
-    const WARNING: &str = "step 1 (format) reads the field `prize`, but no record has it so far";
+async fn a_column_of_format_that_no_record_has_is_a_question() {
+    const MESSAGE: &str = "step 1 (format) reads the field `prize`, but no record has it";
     let pipeline = Pipeline::new(JSON, "steps: [format: { to: csv, columns: [id, prize] }]");
     pipeline.append("a", "{\"id\":1,\"price\":2}\n");
-    for command in [&["check", "--connect"][..], &["run"]] {
-        let log = pipeline.ends(command, 0, &[WARNING]).await.stderr;
-        assert_eq!(log.matches("reads the field").count(), 1, "{log}");
-    }
+    pipeline.ends(&["check", "--connect"], 0, &[MESSAGE]).await;
+    pipeline
+        .ends(&["run"], 5, &[MESSAGE, "field-missing"])
+        .await;
+    assert_eq!(pipeline.lines("out"), [""; 0]);
+    pipeline.project.answer("accept").await;
+    pipeline.ends(&["run"], 0, &[]).await;
+    assert_eq!(pipeline.lines("out").len(), 1);
 
-    pipeline.edit("follow: false", "follow: true");
-    pipeline.append("b", "{\"id\":2}\n".repeat(1000));
-    let host = Host::start(&pipeline.config, &[]);
-    host.says(&format!("{WARNING} (1000 read)")).await;
-    host.terminate();
-    let end = host.wait().await;
-    assert_eq!(
-        (end.code, end.log.matches(WARNING).count()),
-        (Some(0), 1),
-        "{}",
-        end.log
-    );
+    pipeline.edit("prize]", "prize, Price]");
+    pipeline.append("b", "{\"id\":2,\"price\":3}\n");
+    pipeline
+        .ends(&["run"], 5, &["`Price`", "field-missing"])
+        .await;
+    pipeline.edit("Price", "price");
+    pipeline.ends(&["run"], 0, &[]).await;
+    assert_eq!(pipeline.lines("out").len(), 2);
 }
 
 mod with_all_plugins {

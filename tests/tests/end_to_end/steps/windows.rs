@@ -233,7 +233,7 @@ async fn an_edit_of_a_step_warns_only_while_windows_are_open() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_field_that_no_record_has_is_named_once() {
+async fn only_the_fields_that_no_record_has_are_named() {
     let window = "window: { every: 1m, by: [Shop, note], rows: { total: sum prize, tips: sum tip \
                   }, wait: 1h, late: drop }";
     let pipeline = Pipeline::new(JSON, &format!("lanes: 2\ntime: created\nsteps: [{window}]"));
@@ -247,18 +247,14 @@ async fn a_field_that_no_record_has_is_named_once() {
         "b",
         "{\"created\":\"2024-01-01 12:00:20\",\"shop\":\"west\",\"price\":2}\n",
     );
-    for (command, read) in [
-        (&["check", "--connect"][..], "(1 read)"),
-        (&["run"], "(2 read)"),
-    ] {
-        let log = pipeline.succeeds(command).await.stderr;
-        let named: Vec<_> = log
+    for (command, code) in [(&["check", "--connect"][..], 0), (&["run"], 5)] {
+        let log = pipeline.ends(command, code, &[]).await.stderr;
+        let named: std::collections::BTreeSet<_> = log
             .split("the window reads the field `")
             .skip(1)
             .filter_map(|rest| rest.split('`').next())
             .collect();
-        assert_eq!(named, ["Shop", "prize"], "{log}");
-        assert!(log.contains(read), "{log}");
+        assert_eq!(Vec::from_iter(named), ["Shop", "prize"], "{log}");
     }
 }
 
@@ -270,8 +266,7 @@ async fn a_misspelt_field_is_named_before_a_long_window_closes() {
     );
     pipeline.append("a", orders_at(&["12:00:10"; 1000]));
     let host = Host::start(&pipeline.config, &[]);
-    host.says("`prize`, but no record has it so far (1000 read)")
-        .await;
+    host.says("`prize`, but no record has it").await;
     stop(host).await;
     assert_eq!(pipeline.lines("out"), [""; 0]);
 }
@@ -283,15 +278,9 @@ async fn a_format_behind_a_window_names_a_column_that_no_row_has() {
         &format!("{COUNT}\n  - format: {{ to: csv, columns: [orders, total] }}"),
     );
     pipeline.append("a", orders_at(&["12:00:10", "12:00:20", "12:01:10"]));
-    for command in [&["check", "--connect"][..], &["run"]] {
-        let log = pipeline
-            .ends(
-                command,
-                0,
-                &["step 2 (format) reads the field `total`, but no record has it so far (2 read)"],
-            )
-            .await
-            .stderr;
-        assert_eq!(log.matches("reads the field").count(), 1, "{log}");
+    let message = "step 2 (format) reads the field `total`, but no record has it";
+    for (command, code) in [(&["check", "--connect"][..], 0), (&["run"], 5)] {
+        pipeline.ends(command, code, &[message]).await;
     }
+    assert_eq!(pipeline.lines("out"), [""; 0]);
 }

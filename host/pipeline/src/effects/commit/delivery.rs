@@ -1,11 +1,10 @@
-//! The commits of at-least-once and at-most-once delivery.
+//! The commit of at-most-once delivery.
 
-use weir_protocol::{OncePermit, RightToCommit as _, Transaction, UndecidedPermit, Verdict};
-use weir_records::{Cause, CommitProblem, Committer};
+use weir_protocol::{OncePermit, RightToCommit as _, Verdict};
+use weir_records::{CommitProblem, Committer};
 
 use super::{
-    AbortOutcome, AttemptResult, CommitOutcome, CommitRetry, Committers, FIRST_PAUSE,
-    LONGEST_COMMIT_PAUSE, SinkCommitters, to_retry,
+    AbortOutcome, Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, SinkCommitters, to_retry,
 };
 use crate::base::clock::{self, Backoff};
 use crate::base::stop::Stop;
@@ -23,41 +22,6 @@ pub(crate) enum OnceOutcome {
 }
 
 impl Committers {
-    /// Commits an undecided transaction, retrying without limit. Its epoch is decided only when
-    /// fully visible.
-    pub(crate) async fn commit_undecided(
-        &self,
-        permit: UndecidedPermit,
-    ) -> Result<CommitOutcome, Stop> {
-        let Transaction { sink, label, .. } = permit.transaction().clone();
-        let mut retry = CommitRetry::new(self, permit, false)?;
-        loop {
-            match retry.next().await? {
-                AttemptResult::Ended(outcome) => return Ok(outcome),
-                AttemptResult::Unknown => {}
-                // No decision names the transaction yet, so a restart with shorter epochs can
-                // replace it.
-                AttemptResult::Failed(error)
-                    if error.known_cause() == Some(Cause::EpochTooLarge) =>
-                {
-                    return Err(Stop {
-                        cause: Some(Cause::EpochTooLarge),
-                        ..Stop::from_plugin(&sink, error)
-                    });
-                }
-                AttemptResult::Failed(error) => {
-                    tracing::warn!(
-                        %sink,
-                        %label,
-                        %error,
-                        "commit failed; retrying, because the checkpoint completes only after \
-                         this commit"
-                    );
-                }
-            }
-        }
-    }
-
     /// Calls `commit` once. If that fails, an abort finds the outcome and cleans up the target.
     /// Only opening the committer and the abort are retried.
     pub(crate) async fn commit_once(&self, permit: OncePermit) -> Result<OnceOutcome, Stop> {

@@ -86,7 +86,7 @@ impl Source for QueueSource {
 
     async fn discover(&mut self, _: &Positions) -> Result<Vec<SplitId>, SourceError> {
         Ok(vec![
-            format!("replay:{}", self.queue.id)
+            super::split_name(&self.queue.id)
                 .try_into()
                 .map_err(|_| self.damaged())?,
         ])

@@ -8,12 +8,16 @@ use tokio::time::Instant;
 use weir_ledger::{Decided, LedgerError};
 use weir_protocol::decide::{EpochDraft, LaneEpoch};
 use weir_protocol::invariants::Event;
-use weir_protocol::{Confirmation, Decision, Durable, Label, PipelineState, Replacement, SinkId};
+use weir_protocol::question::Question;
+use weir_protocol::{
+    Confirmation, Decision, Durable, Epoch, Label, PipelineState, Replacement, SinkId,
+};
+use weir_steps::RECORDS_BEFORE_QUESTION;
 
 use crate::base::letter_limits::LetterCount;
 use crate::base::spooled::is_spooled;
-use crate::base::stop::Stop;
-use crate::base::{ask, clock};
+use crate::base::stop::{Stop, Then};
+use crate::base::{ask, clock, codes};
 use crate::effects::context::GenerationContext;
 use crate::writing::dead_letters;
 use crate::writing::window::RunningWindow;
@@ -41,6 +45,7 @@ impl Driver<'_> {
             return Ok(());
         };
         self.snapshots.note_rows(&context).await;
+        refuse_missing_fields(&context, epoch)?;
         migrate::save(&context).await?;
         let counted = LetterCount::of(&sealed);
         let shown = || {
@@ -348,4 +353,28 @@ impl Decisions {
         }
         Ok(())
     }
+}
+
+/// Fails with a question if a step reads a field that no record has had, because a misspelt name
+/// gives null everywhere. This runs before the checkpoint of `epoch` completes.
+fn refuse_missing_fields(context: &GenerationContext, epoch: Epoch) -> Result<(), Stop> {
+    let steps = &context.settings.steps;
+    let asks_at_once = epoch == Epoch::GENESIS.next() || context.has_bounded_source;
+    let min_records = if asks_at_once {
+        1
+    } else {
+        RECORDS_BEFORE_QUESTION
+    };
+    let of_window = steps
+        .window
+        .iter()
+        .flat_map(|it| it.missing_fields(min_records));
+    let all = steps.missing_fields(min_records).chain(of_window);
+    let missing = Vec::from_iter(all.filter(|event| !context.answers.covers(event)));
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let message = format!("{}. Check the spelling and the case", missing.join("; "));
+    let question = Question::about_missing_fields(missing);
+    Err(Stop::new(codes::FIELD_MISSING, Then::EndPipeline, message).asking(question))
 }

@@ -16,13 +16,14 @@ use weir_protocol::{
     PipelineId, PipelineState, PreparedHandle, Replacement, RightToCommit as _, Rights,
     Transaction, UndecidedPermit, Verdict, Withheld,
 };
-use weir_records::source;
+use weir_records::{Cause, source};
 
 use super::decide::Decisions;
 use super::{CLOSE_WAIT, next_ended};
 use crate::base::stop::Stop;
-use crate::effects::commit::{CommitOutcome, OnceOutcome};
+use crate::effects::commit::{AttemptResult, CommitOutcome, CommitRetry, OnceOutcome};
 use crate::effects::context::GenerationContext;
+use crate::recovery::refused_rows;
 use crate::recovery::repair::{self, RepairCause, RepairCounts};
 
 /// The result of a task of [`Deliveries`].
@@ -92,9 +93,10 @@ impl Deliveries {
         match &self.rights {
             Rights::ExactlyOnce => return decisions.write(&sealed, &[]).await.map(Some),
             Rights::AtLeastOnce(right) => {
+                let handles = sealed.handles.clone();
                 let (permits, undecided) = right.commit_first(sealed)?;
-                for permit in permits {
-                    self.commit_undecided(permit);
+                for (permit, handle) in permits.into_iter().zip(handles) {
+                    self.commit_undecided(permit, handle);
                 }
                 self.undecided = Some(undecided);
                 self.decide_if_visible(decisions).await?;
@@ -107,12 +109,11 @@ impl Deliveries {
         Ok(None)
     }
 
-    fn commit_undecided(&mut self, permit: UndecidedPermit) {
+    fn commit_undecided(&mut self, permit: UndecidedPermit, handle: PreparedHandle) {
         let context = self.context.clone();
         self.tasks.spawn(async move {
-            Ok(Delivered::Answered(
-                context.committers.commit_undecided(permit).await?,
-            ))
+            let outcome = commit_until_answered(&context, permit, &handle).await?;
+            Ok(Delivered::Answered(outcome))
         });
     }
 
@@ -237,8 +238,9 @@ impl Deliveries {
                 self.repair_undecided(&transaction, "no longer remembers")?
             }
             Delivered::Replaced(replacement) => {
+                let handle = replacement.handle.clone();
                 let permit = self.committed_first()?.replace(*replacement)?;
-                self.commit_undecided(permit);
+                self.commit_undecided(permit, handle);
             }
             Delivered::Once(label, OnceOutcome::Visible) => {
                 self.context
@@ -363,6 +365,41 @@ pub(super) fn log_change(pipeline: &PipelineId, facts: &PipelineFacts, manifest:
             %to,
             labels,
             "the delivery guarantee has changed; Weir first finishes all pending commits"
+        );
+    }
+}
+
+/// Commits an undecided transaction, retrying without limit. Its epoch is decided only when fully
+/// visible.
+async fn commit_until_answered(
+    context: &GenerationContext,
+    permit: UndecidedPermit,
+    handle: &PreparedHandle,
+) -> Result<CommitOutcome, Stop> {
+    let Transaction { sink, label, .. } = &handle.transaction;
+    let mut retry = CommitRetry::new(&context.committers, permit, false)?;
+    loop {
+        let error = match retry.next().await? {
+            AttemptResult::Ended(outcome) => return Ok(outcome),
+            AttemptResult::Unknown => continue,
+            AttemptResult::Failed(error) => error,
+        };
+        // No decision names the transaction yet, so a restart with shorter epochs can replace it.
+        if error.known_cause() == Some(Cause::EpochTooLarge) {
+            return Err(Stop {
+                cause: Some(Cause::EpochTooLarge),
+                ..Stop::from_plugin(sink, error)
+            });
+        }
+        if Box::pin(refused_rows::settle(context, handle)).await? {
+            retry.skip_pause();
+            continue;
+        }
+        tracing::warn!(
+            %sink,
+            %label,
+            %error,
+            "commit failed; retrying, because the checkpoint completes only after this commit"
         );
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use weir_protocol::{Epoch, PipelineState};
 use weir_records::source::Source;
-use weir_steps::{Intake, RECORDS_BEFORE_WARNING};
+use weir_steps::Intake;
 
 use crate::base::clock;
 use crate::effects::context::GenerationContext;
@@ -27,7 +27,6 @@ impl Driver<'_> {
             manifest,
             committers,
             replay,
-            settings,
             progress,
             ..
         } = &*self.context;
@@ -88,7 +87,6 @@ impl Driver<'_> {
             progress.open_since = open_since;
             progress.waiting = waiting.collect();
         });
-        progress.warn(settings.steps.take_warnings(RECORDS_BEFORE_WARNING));
         progress.warn(
             self.ages
                 .expired_keys(state, manifest)

@@ -27,6 +27,7 @@ use crate::recovery::filled::UnfilledTables;
 use crate::recovery::sweep::Sweeper;
 use crate::recovery::{reconfigured, routed};
 use crate::status::budget::{self, Ages};
+use crate::writing::dead_letters::late::LateLetterStore;
 use crate::writing::deferred::{self, AdapterSetup, NoteCache};
 
 use super::delivery::Deliveries;
@@ -269,7 +270,6 @@ fn adapt_sinks(
         .spool_folder(ledger)
         .map(|folder| Arc::new(Spools::new(folder, progress.clone())));
     let keeps_order = setup.settings.keeps_order(setup.source.order());
-    let has_steps = !setup.settings.steps.is_empty();
     let adapter_setup = AdapterSetup {
         ledger,
         lease: setup.lease.clone(),
@@ -278,7 +278,18 @@ fn adapt_sinks(
         notes,
         decided: Arc::default(),
         keeps_order,
-        has_steps,
+        letters: LateLetterStore {
+            ledger: setup.ledger.clone(),
+            lease: setup.lease.clone(),
+            progress: setup.progress.clone(),
+            owner: setup
+                .endpoints
+                .replayed_pipeline()
+                .unwrap_or(setup.pipeline)
+                .clone(),
+            limits: setup.settings.dead_letters.clone(),
+            has_steps: !setup.settings.steps.is_empty(),
+        },
     };
     deferred::adapt(&mut setup.sinks, &adapter_setup)?;
     Ok(adapter_setup)

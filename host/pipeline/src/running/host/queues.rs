@@ -1,4 +1,4 @@
-//! Finds the queues of `weir replay` that have waiting records, and makes their pipelines.
+//! Finds the ledger's queues that have waiting records, and makes their pipelines.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::base::clock;
 use crate::base::letter_limits::{Limits, Recent};
 use crate::base::settings::{CheckpointConfig, RecordIds, Settings};
 use crate::ports::endpoints::Pipeline;
-use crate::ports::queue::QueueSource;
+use crate::ports::queue::{self, QueueSource};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The most records in an epoch of a replay. It is low because every record may become a dead
@@ -52,12 +52,24 @@ impl QueueWatcher {
         }
     }
 
+    /// Like [`Self::due`], but asks the ledger at once.
+    pub(super) async fn due_now(&self) -> Vec<QueueSource> {
+        let Some(store) = &self.store else {
+            return Vec::new();
+        };
+        self.due_among(&store.list().await.unwrap_or_default(), store)
+    }
+
     /// Waits for the next poll. Returns the queues that have waiting records, and that were not
     /// started since `weir replay` last ran for them. Cancel-safe.
     pub(super) async fn due(&mut self) -> Vec<QueueSource> {
         let (Ok(()), Some(store)) = (self.listed.changed().await, &self.store) else {
             return std::future::pending().await;
         };
+        self.due_among(&self.listed.borrow(), store)
+    }
+
+    fn due_among(&self, queues: &[Queue], store: &Arc<dyn Queues>) -> Vec<QueueSource> {
         let is_due = |queue: &&Queue| {
             !queue.waiting.is_empty()
                 && self
@@ -65,8 +77,7 @@ impl QueueWatcher {
                     .get(&queue.id)
                     .is_none_or(|last| last.calls != queue.calls)
         };
-        self.listed
-            .borrow()
+        queues
             .iter()
             .filter(is_due)
             .map(|queue| QueueSource {
@@ -99,7 +110,7 @@ pub(super) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
         lanes: 1,
         route: None,
         steps: Steps {
-            types: all.steps.declared_for(&source.queue.sink),
+            types: queue::declared_types(&source.queue, &all.steps),
             ..Steps::default()
         },
         checkpoint: CheckpointConfig {
@@ -111,7 +122,10 @@ pub(super) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
             ),
             ..all.checkpoint
         },
-        dead_letters: all.dead_letters.map(unlimited),
+        dead_letters: all
+            .dead_letters
+            .filter(|_| !queue::has_late_letters(&source.queue))
+            .map(unlimited),
         // Each queue has a split of its own, so the ids need no pipeline name.
         record_ids: RecordIds::Source,
         ..all

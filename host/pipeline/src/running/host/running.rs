@@ -217,7 +217,17 @@ impl<'a> RunningPipelines<'a> {
                 }
                 // A pattern of topics may have no pipeline until its first topic appears.
                 ended = self.tasks.join_next(), if finishing || !(stays_up || self.host.pipelines.borrow().is_empty()) => {
-                    let Some(ended) = ended else { return Ok(()) };
+                    let Some(ended) = ended else {
+                        // The last commits may have left dead letters in the ledger.
+                        let due = if finishing { Vec::new() } else { queues.due_now().await };
+                        for source in due {
+                            self.replay(source, &mut queues);
+                        }
+                        if self.tasks.is_empty() {
+                            return Ok(());
+                        }
+                        continue;
+                    };
                     let (id, quiet_times, result) = ended.map_err(|error| Stop::internal(format!("a pipeline's task failed: {error}")))?;
                     self.quiet_times.insert(id.clone(), quiet_times);
                     // A mistake in a reload must not end the other pipelines.
@@ -489,7 +499,7 @@ impl<'a> RunningPipelines<'a> {
         let Some(pipeline) = super::queues::pipeline(&of, source) else {
             tracing::warn!(
                 pipeline = %queue.pipeline,
-                "replayed dead letters are waiting for sink {}; add that sink to the \
+                "records in the ledger are waiting for sink {}; add that sink to the \
                  configuration again",
                 queue.sink
             );

@@ -24,7 +24,7 @@ impl RefusedShare {
         };
     }
 
-    /// Counts decided records as refused, because a deferred sink has set them aside.
+    /// Counts decided records as refused, because their target has refused them at the commit.
     pub(crate) fn add_refused(&mut self, records: u64) {
         self.0.letters += records;
         self.0.records = self.0.records.max(self.0.letters);

@@ -16,10 +16,13 @@ use crate::status::budget::Prepared;
 /// The counters of one sink, since this process began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct SinkProgress {
-    /// Records whose commit the target has confirmed.
+    /// Records that the target has accepted in a commit.
     pub committed: u64,
     /// Records that became dead letters because this sink refused them.
     pub dead_letters: u64,
+    /// Records that the target has refused during a commit which is not counted yet.
+    #[serde(skip)]
+    pub refused_in_commit: u64,
     /// The counters of parts, if the sink is deferred.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parts: Option<PartCounts>,
@@ -30,11 +33,6 @@ pub struct SinkProgress {
 pub struct PartCounts {
     /// Parts that the target has accepted, including retries.
     pub sent: u64,
-    /// Parts that the target has refused, and that were set aside in files.
-    pub set_aside: u64,
-    /// The records in the parts that were set aside. They also count as committed once their
-    /// transaction is.
-    pub records_set_aside: u64,
 }
 
 /// A decided transaction whose commit the target has not confirmed yet.
@@ -108,27 +106,33 @@ impl PipelineProgress {
 
     pub(crate) fn part_sent(&mut self, transaction: &Transaction) {
         self.last_delivery = Some(clock::now());
-        self.part_done(transaction, |parts| parts.sent += 1);
+        self.part_done(transaction);
+        let sink = self.sinks.get_mut(&transaction.sink);
+        if let Some(parts) = sink.and_then(|sink| sink.parts.as_mut()) {
+            parts.sent += 1;
+        }
     }
 
-    pub(crate) fn part_set_aside(&mut self, transaction: &Transaction, records: u64) {
-        self.refused_share.add_refused(records);
-        self.part_done(transaction, |parts| {
-            parts.set_aside += 1;
-            parts.records_set_aside += records;
-        });
-    }
-
-    fn part_done(&mut self, transaction: &Transaction, count: impl FnOnce(&mut PartCounts)) {
-        // Each part is progress, because a large transaction can take hours to send.
+    /// Each part is progress, because a large transaction can take hours to send.
+    pub(crate) fn part_done(&mut self, transaction: &Transaction) {
         self.work.delivered();
         self.sending_ended(transaction, None);
-        if let Some(parts) = self
-            .sinks
-            .get_mut(&transaction.sink)
-            .and_then(|sink| sink.parts.as_mut())
-        {
-            count(parts);
+    }
+
+    /// Counts records of a transaction that its target has refused after their checkpoint.
+    pub(crate) fn refused_in_commit(&mut self, transaction: &Transaction, records: u64) {
+        if let Some(sink) = self.sinks.get_mut(&transaction.sink) {
+            sink.refused_in_commit += records;
+        }
+    }
+
+    /// Like [`Self::refused_in_commit`], for records that have become dead letters.
+    pub(crate) fn became_late_letters(&mut self, transaction: &Transaction, records: u64) {
+        self.refused_in_commit(transaction, records);
+        self.refused_share.add_refused(records);
+        self.dead_letters += records;
+        if let Some(sink) = self.sinks.get_mut(&transaction.sink) {
+            sink.dead_letters += records;
         }
     }
 
@@ -184,7 +188,9 @@ impl PipelineProgress {
         if counted.add(transaction)
             && let Some(sink) = self.sinks.get_mut(&transaction.sink)
         {
-            sink.committed += handle.records();
+            let refused = sink.refused_in_commit.min(handle.records());
+            sink.refused_in_commit -= refused;
+            sink.committed += handle.records() - refused;
             self.last_delivery = Some(clock::now());
         }
     }

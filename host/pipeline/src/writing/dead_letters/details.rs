@@ -2,7 +2,7 @@
 //! it.
 
 use serde::Serialize;
-use weir_protocol::Refusal;
+use weir_protocol::{Refusal, SinkId};
 use weir_records::source::Stage;
 use weir_steps::codes::STEP_REJECTED;
 
@@ -37,13 +37,22 @@ pub(crate) struct LetterDetails<'a> {
     pub(crate) stage: Option<Stage>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     pub(crate) columns: &'a [String],
-    /// Whether the record is from a part that was set aside, and of which the target has stored
-    /// nothing.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    /// Whether the record is from a refused part of which the target has stored nothing. The line
+    /// shows this in its refusal, because a table of dead letters has no column for it.
+    #[serde(skip)]
     pub(crate) stored_nothing: bool,
 }
 
 impl<'a> LetterDetails<'a> {
+    /// The details of a record that this sink has refused.
+    pub(crate) fn of_sink(context: &'a GenerationContext, sink: &SinkId) -> Self {
+        let refusal = Refusal {
+            sink: Some(sink.clone()),
+            reason: String::new(),
+        };
+        Self::of(context, Stage::AfterSteps, &[refusal])
+    }
+
     pub(super) fn of(
         GenerationContext {
             settings, inputs, ..

@@ -5,10 +5,10 @@ use std::borrow::Cow;
 
 use data_encoding::BASE64;
 use serde::Serialize;
-use weir_protocol::{DeadLetter, PipelineId, Refusal, SinkId, SplitId};
+use weir_protocol::{DeadLetter, PipelineId, SinkId, SplitId};
 use weir_records::{Batch, Framing, Profile};
 
-use super::{LetterDetails, RefusedRecord, cut};
+use super::{LetterDetails, RefusedRecord};
 use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 
@@ -76,6 +76,8 @@ struct LineRefusal<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     sink: Option<&'a SinkId>,
     reason: &'a str,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    stored_nothing: bool,
 }
 
 /// One dead letter as a JSON line, with its line feed. The output is deterministic, so a lost
@@ -119,6 +121,7 @@ pub(crate) fn line(
             .map(|refusal| LineRefusal {
                 sink: refusal.sink.as_ref(),
                 reason: &refusal.reason,
+                stored_nothing: details.stored_nothing,
             })
             .collect(),
     };
@@ -126,46 +129,6 @@ pub(crate) fn line(
     let mut bytes = serde_json::to_vec(&line).unwrap_or_default();
     bytes.push(b'\n');
     bytes
-}
-
-/// Encodes a dead letter for each record in batches that a sink has refused together. The batches
-/// must have `ends`.
-pub(crate) fn lines_of(
-    pipeline: &PipelineId,
-    sink: &SinkId,
-    batches: &[Batch],
-    reason: &str,
-    details: LetterDetails<'_>,
-) -> Result<Vec<u8>, Stop> {
-    let mut lines = Vec::new();
-    for batch in batches {
-        let refusals = vec![Refusal {
-            sink: Some(sink.clone()),
-            reason: cut(reason).to_owned(),
-        }];
-        let mut letter = DeadLetter {
-            has_details: false,
-            split: batch.split.clone(),
-            record: batch.first,
-            refusals,
-            source_record: None,
-            has_envelope: true,
-        };
-        for index in 0..batch.count {
-            let value = RefusedRecord::of(batch, index).ok_or_else(|| {
-                Stop::internal(format!("a batch of {} cannot be cut", batch.split))
-            })?;
-            letter.record = batch.first + u64::from(index);
-            lines.extend(line(
-                pipeline,
-                batch.split.as_str(),
-                &letter,
-                &value,
-                details,
-            ));
-        }
-    }
-    Ok(lines)
 }
 
 /// Batches dead letters. A batch holds consecutive records of one split, so that an idempotent sink

@@ -10,6 +10,7 @@ use weir_protocol::{Code, Epoch, Label, Lane, LedgerId, PreparedHandle, SinkId, 
 use weir_records::migration::{Outcome, Request};
 use weir_records::schema::{Schema, TableWishes, Wanted};
 use weir_records::sink::PARTS_FORMAT;
+use weir_records::sink::findings::EarlierRunSign;
 use weir_records::{Call, Cause, Committer, PluginError, Profile, Sender, Writer};
 
 use super::committer::HostServices;
@@ -27,6 +28,7 @@ use crate::base::stop::Stop;
 use crate::effects::spools::Spools;
 use crate::ports::endpoints::Sink;
 use crate::status::progress::Publisher;
+use crate::writing::dead_letters::late::LateLetterStore;
 
 /// The resources of a generation that the adapters of its deferred sinks need.
 pub(crate) struct AdapterSetup {
@@ -40,7 +42,7 @@ pub(crate) struct AdapterSetup {
     pub(crate) spools: Option<Arc<Spools>>,
     /// Whether a lane's records reach the sinks in the order of their splits.
     pub(crate) keeps_order: bool,
-    pub(crate) has_steps: bool,
+    pub(crate) letters: LateLetterStore,
 }
 
 /// Replaces each deferred sink in `sinks` with an adapter.
@@ -62,7 +64,6 @@ pub(crate) fn adapt(
             decided: adapter_setup.decided.clone(),
             begun: Mutex::default(),
         };
-        let configured = Arc::clone(&sink);
         let mut committer = SpoolCommitter::new(CommitterSetup {
             pipeline: pipeline.clone(),
             sink: id.clone(),
@@ -70,13 +71,14 @@ pub(crate) fn adapt(
             keys: Keys::new(&adapter_setup.ledger.to_string(), pipeline, id),
             folder: spools.folder.clone(),
             notes: Arc::new(notes),
-            set_aside: Box::new(move || configured.set_aside()),
-            has_steps: adapter_setup.has_steps,
+            set_aside: None,
         });
         committer.host = Some(HostServices {
             lease: adapter_setup.lease.clone(),
             progress: adapter_setup.progress.clone(),
             spools: spools.clone(),
+            notes: adapter_setup.notes.clone(),
+            letters: adapter_setup.letters.clone(),
         });
         *place = Arc::new(Adapter(Arc::new(AdapterState {
             committer,
@@ -204,11 +206,11 @@ impl Sink for Adapter {
         false
     }
 
-    fn keeps_refused_parts(&self) -> bool {
-        self.0.sink.set_aside().is_none()
+    async fn find_earlier_run(&self, mark: &str) -> Result<Option<EarlierRunSign>, PluginError> {
+        self.0.sink.find_earlier_run(mark).await
     }
 
-    fn waiting_part(&self, transaction: &Label) -> Option<String> {
+    fn waiting_part(&self, transaction: &Label) -> Option<(String, u64)> {
         self.0.committer.waiting_part(transaction)
     }
 

@@ -7,17 +7,17 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use weir_ledger::letters::Refused;
 use weir_protocol::notes::PartFact;
 use weir_protocol::{Code, Epoch, Label, PipelineId, SinkId, Transaction};
 use weir_records::{Call, Cause, PluginError};
 
 use super::sending::SpoolCommit;
-use super::{Folder, Keys, SetAside};
+use super::{Folder, Keys, NoteCache, SetAside};
 use crate::base::codes;
 use crate::base::lease::Lease;
 use crate::effects::spools::Spools;
 use crate::status::progress::{PipelineProgress, Publisher};
+use crate::writing::dead_letters::late::LateLetterStore;
 
 /// The durable facts about parts, such as "this part is split". A host keeps them in its ledger,
 /// and a Flink worker in files next to the spool.
@@ -44,8 +44,8 @@ pub trait PartNotes: Send + Sync {
     /// that nobody has sent this half before.
     async fn is_first_request(&self, key: &str) -> Result<bool, NoteError>;
 
-    /// Reports the records of a part that is set aside. A crash can repeat the call.
-    async fn list_letters(&self, epoch: Epoch, refused: &[Refused]) -> Result<(), NoteError>;
+    /// Counts the records of a part that a Flink worker has written to a file.
+    fn count_set_aside(&self, _records: u64) {}
 
     /// Tells the operator how to say whether the target has the part with this key. The text
     /// continues "Look for the records in the target, and".
@@ -75,10 +75,8 @@ pub struct CommitterSetup {
     pub folder: Arc<dyn Folder>,
     /// The durable facts about parts.
     pub notes: Arc<dyn PartNotes>,
-    /// Returns where refused parts go, if the user allows that. It is called for each refusal.
-    pub set_aside: Box<dyn Fn() -> Option<SetAside> + Send + Sync>,
-    /// Whether steps have made the records.
-    pub has_steps: bool,
+    /// Where a Flink worker puts refused parts, if the user allows that.
+    pub set_aside: Option<SetAside>,
 }
 
 /// What a host has, and a Flink worker lacks.
@@ -86,6 +84,8 @@ pub(super) struct HostServices {
     pub(super) lease: Lease,
     pub(super) progress: Publisher,
     pub(super) spools: Arc<Spools>,
+    pub(super) notes: Arc<NoteCache>,
+    pub(super) letters: LateLetterStore,
 }
 
 /// Sends the parts of one deferred sink's spools.
@@ -94,8 +94,6 @@ pub struct SpoolCommitter {
     pub(super) host: Option<HostServices>,
     /// Commits whose last `send` failed. Their retry continues with the failed part.
     pub(super) interrupted: Mutex<BTreeMap<Label, SpoolCommit>>,
-    /// A lock that is held while a part is set aside, so that all lanes together respect `at_most`.
-    pub(super) setting_aside: tokio::sync::Mutex<()>,
 }
 
 impl SpoolCommitter {
@@ -105,7 +103,6 @@ impl SpoolCommitter {
             setup,
             host: None,
             interrupted: Mutex::default(),
-            setting_aside: tokio::sync::Mutex::default(),
         }
     }
 

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use weir_ledger::LedgerError;
-use weir_ledger::letters::Refused;
 use weir_protocol::notes::{EPOCHS_KEPT, PartFact};
 use weir_protocol::{Epoch, Lane, Transaction};
 
@@ -65,14 +64,6 @@ impl PartNotes for LedgerNotes {
     /// The ledger does not note single requests.
     async fn is_first_request(&self, _key: &str) -> Result<bool, NoteError> {
         Ok(false)
-    }
-
-    async fn list_letters(&self, epoch: Epoch, refused: &[Refused]) -> Result<(), NoteError> {
-        let listed = self.cache.list_letters(epoch, refused).await;
-        listed.map_err(|error| NoteError {
-            code: weir_ledger::codes::LEDGER_UNAVAILABLE,
-            message: format!("the ledger cannot list its records: {error}"),
-        })
     }
 
     fn advice_for_unknown(&self, _key: &str) -> String {

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use weir_ledger::letters::Refused;
 use weir_ledger::{Ledger, LedgerError};
 use weir_protocol::notes::{Note, PartFact};
 use weir_protocol::{Epoch, Generation, PipelineId};
@@ -25,6 +24,8 @@ pub(crate) struct NoteCache {
 struct CachedNotes {
     /// The notes that the ledger had at the start, with this generation's changes.
     notes: BTreeSet<Note>,
+    /// The keys of the [`Note::Refused`] notes among them.
+    refused: BTreeSet<String>,
     /// New notes that the ledger may not have yet.
     added: Vec<Note>,
     /// Expired notes that the ledger may still have.
@@ -38,6 +39,18 @@ impl CachedNotes {
     fn matching(&self, fact: PartFact, key: &str) -> impl Iterator<Item = &Note> + use<'_> {
         self.notes
             .range(fact.note(key, Epoch::GENESIS)..=fact.note(key, Epoch(u64::MAX)))
+    }
+
+    /// Drops the notes that have expired by `epoch`.
+    fn prune(&mut self, epoch: Epoch) {
+        if epoch.0 <= self.pruned_in {
+            return;
+        }
+        self.pruned_in = epoch.0;
+        for note in self.notes.extract_if(.., |note| note.is_expired(epoch)) {
+            self.refused.remove(note.refused_key().unwrap_or_default());
+            self.removed.push(note);
+        }
     }
 
     fn insert(&mut self, note: Note) {
@@ -64,7 +77,10 @@ impl NoteCache {
         decided: Epoch,
     ) -> Result<(), LedgerError> {
         let notes = self.ledger.notes(&self.pipeline).await?;
-        self.lock().notes.extend(notes);
+        let known = &mut *self.lock();
+        let refused = notes.iter().filter_map(Note::refused_key);
+        known.refused.extend(refused.map(str::to_owned));
+        known.notes.extend(notes);
         self.start.get_or_init(|| (generation, decided));
         Ok(())
     }
@@ -86,11 +102,7 @@ impl NoteCache {
     /// Notes a fact about a part of `epoch`, and drops all notes that have expired by that epoch.
     pub(super) fn add(&self, fact: PartFact, key: &str, epoch: Epoch) {
         let known = &mut *self.lock();
-        if epoch.0 > known.pruned_in {
-            known.pruned_in = epoch.0;
-            let expired = known.notes.extract_if(.., |note| note.is_expired(epoch));
-            known.removed.extend(expired);
-        }
+        known.prune(epoch);
         if known.matching(fact, key).next().is_none() {
             known.insert(fact.note(key, epoch));
         }
@@ -116,7 +128,7 @@ impl NoteCache {
             let known = &mut *self.lock();
             (known.added.clone(), std::mem::take(&mut known.removed))
         };
-        if !added.is_empty() {
+        if !added.is_empty() || !removed.is_empty() {
             self.ledger
                 .write_notes(&self.pipeline, self.generation(), &added, &removed)
                 .await?;
@@ -141,19 +153,22 @@ impl NoteCache {
         Ok(true)
     }
 
-    /// Adds the records of a part that is set aside to the ledger's list of dead letters.
-    pub(super) async fn list_letters(
-        &self,
-        epoch: Epoch,
-        refused: &[Refused],
-    ) -> Result<(), LedgerError> {
-        match self.ledger.clone().queues() {
-            Some(letters) => letters.list_letters(&self.pipeline, epoch, refused).await,
-            None => Ok(()),
-        }
+    /// Whether the records of the part with this key have become dead letters, or were skipped.
+    pub(super) fn is_refused(&self, key: &str) -> bool {
+        self.lock().refused.contains(key)
     }
 
-    fn generation(&self) -> Generation {
+    /// Takes a [`Note::Refused`] that the ledger already has.
+    pub(super) fn add_stored(&self, note: Note) {
+        let known = &mut *self.lock();
+        if let Note::Refused { key, epoch, .. } = &note {
+            known.prune(*epoch);
+            known.refused.insert(key.clone());
+        }
+        known.notes.insert(note);
+    }
+
+    pub(super) fn generation(&self) -> Generation {
         self.start
             .get()
             .map_or(Generation(0), |(generation, _)| *generation)

@@ -24,7 +24,7 @@ pub(super) struct SpoolCommit {
     spool: Spool,
     epoch: Epoch,
     checksum: u64,
-    /// How many parts the target has accepted, or Weir has set aside.
+    /// How many parts the target has accepted, or has refused for good.
     done: u64,
     /// The unsent pieces of the current part, as a stack: the last piece is sent first.
     pieces: Vec<Vec<Batch>>,
@@ -81,12 +81,14 @@ impl SpoolCommitter {
         answer
     }
 
-    /// The idempotency key of the part at which a commit was interrupted.
-    pub(super) fn waiting_part(&self, label: &Label) -> Option<String> {
+    /// The idempotency key and the number of records of the part at which a commit was interrupted.
+    pub(super) fn waiting_part(&self, label: &Label) -> Option<(String, u64)> {
         let interrupted = self.interrupted();
         let sending = interrupted.get(label)?;
-        let key = self.setup.keys.of(sending.epoch.0, sending.pieces.last()?);
-        Some(self.current_key(&key))
+        let part = sending.pieces.last()?;
+        let key = self.setup.keys.of(sending.epoch.0, part);
+        let records = part.iter().map(|run| u64::from(run.count)).sum();
+        Some((self.current_key(&key), records))
     }
 
     /// Drops the state of an interrupted commit, because its transaction is aborted.
@@ -176,7 +178,7 @@ impl SpoolCommitter {
         }))
     }
 
-    /// Succeeds if the piece is at the target, set aside, or replaced by its halves.
+    /// Succeeds if the piece is at the target, has dead letters, or is replaced by its halves.
     async fn settle_piece(
         &self,
         sender: &mut Sender,
@@ -213,8 +215,8 @@ impl SpoolCommitter {
         Ok(())
     }
 
-    /// Sends a piece, sets it aside, or notes that it is split. The note of a split is not yet
-    /// durable on return.
+    /// Sends a piece, makes dead letters of it, or notes that it is split. The note of a split is
+    /// not yet durable on return.
     async fn deliver(
         &self,
         sender: &mut Sender,
@@ -231,6 +233,13 @@ impl SpoolCommitter {
     ) -> Result<(), PluginError> {
         let sent_key = self.current_key(key);
         let notes = self.setup.notes.as_ref();
+        if self
+            .host
+            .iter()
+            .any(|host| host.notes.is_refused(&sent_key))
+        {
+            return Ok(());
+        }
         let noted = PieceNote::of(|fact, key| notes.has(fact, key), key, &sent_key);
         let answer = match stored.begin(noted) {
             PieceAction::Halve | PieceAction::Skip => return Ok(()),
@@ -299,7 +308,7 @@ impl SpoolCommitter {
                 is_doubtful,
                 may_note_wait,
             } => {
-                let set_aside = self
+                let refused = self
                     .refused(
                         transaction,
                         &sent_key,
@@ -308,13 +317,13 @@ impl SpoolCommitter {
                         is_doubtful,
                     )
                     .await;
-                if set_aside.is_err() && may_note_wait {
+                if refused.is_err() && may_note_wait {
                     self.setup
                         .notes
                         .add(PartFact::Waits, key, transaction.epoch);
                     self.sync_notes().await?;
                 }
-                set_aside
+                refused
             }
         }
     }

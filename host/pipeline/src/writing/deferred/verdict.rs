@@ -41,10 +41,10 @@ impl PieceNote {
     pub(super) fn of(has: impl Fn(PartFact, &str) -> bool, key: &str, sent_key: &str) -> Self {
         if has(PartFact::Split, key) {
             Self::Split
-        } else if has(PartFact::SetAside, sent_key) {
-            Self::SetAside
         } else if has(PartFact::Found, sent_key) {
             Self::Found
+        } else if has(PartFact::SetAside, sent_key) {
+            Self::SetAside
         } else {
             Self::Nothing
         }
@@ -59,7 +59,7 @@ pub(super) enum PieceAction {
     Skip,
     /// Send the two halves of the piece in its place.
     Halve,
-    /// The piece was set aside before. Its file may be missing, so write the file again.
+    /// The piece was set aside before. Its file may be missing, so make its dead letters again.
     SetAside,
     /// Do not send the piece, and continue as if the target had given this answer again.
     Recall(PluginError),
@@ -72,7 +72,7 @@ pub(super) enum AfterError {
     Retry,
     /// Note that the piece is split. A half may be sent only once that note is durable.
     Split,
-    /// Set the piece aside if the sink allows that, and otherwise let it wait.
+    /// Make dead letters of the piece if the pipeline allows that, and otherwise let it wait.
     Refuse {
         /// Whether the target may hold some of the piece's records.
         is_doubtful: bool,

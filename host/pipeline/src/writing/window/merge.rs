@@ -13,7 +13,7 @@ use weir_records::Column;
 use weir_records::schema::Schema;
 use weir_steps::output::Entry;
 use weir_steps::window::{Groups, format_time};
-use weir_steps::{AtEnd, Chain, RECORDS_BEFORE_WARNING};
+use weir_steps::{AtEnd, Chain};
 
 use super::aggregator::LaneAggregates;
 use super::chain::{LatestState, StateChain, StateContents};
@@ -177,19 +177,11 @@ impl WindowMerger {
         compute(|| self.groups.merge(&step.window, added));
         setup.watermark.set_full(self.groups.memory() > step.memory);
         self.state.time_ms = cut.time.max(closed_ms);
+        if cut.closes == Closes::ForMemory && closed.records > 0 && !setup.may_close_early {
+            return Err(Stop::closes_early(step.memory));
+        }
         warnings::of_records(&setup, late_time.map(|time| (late, time)), progress);
-        warnings::of_closing(
-            &setup,
-            cut.closes,
-            if closed.records > 0 { closed_ms } else { None },
-            &self.groups,
-            progress,
-        );
-        progress.warn(step.take_warnings(if closed.records > 0 {
-            1
-        } else {
-            RECORDS_BEFORE_WARNING
-        }));
+        warnings::of_closing(&setup, cut.closes, &self.groups, progress);
         let Some(change) = change else {
             return Ok(Merged::default());
         };

@@ -181,6 +181,7 @@ async fn setup(context: &GenerationContext, step: WindowStep) -> WindowSetup {
     let steps = &context.settings.steps;
     let wall_clock = context.endpoints.wall_clock();
     WindowSetup {
+        may_close_early: step.late.is_some() || context.answers.covers(super::stops::CLOSES_EARLY),
         step,
         input: context.inputs.window.clone(),
         bounded: source.bounded(),

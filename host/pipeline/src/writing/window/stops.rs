@@ -1,6 +1,6 @@
 //! The errors of a window. Each tells the operator how to continue.
 
-use weir_protocol::question::{AnsweredEvents, Question};
+use weir_protocol::question::{ACCEPT, AnsweredEvents, Question};
 use weir_protocol::window::WindowState;
 use weir_protocol::{Epoch, PipelineId, Transaction};
 
@@ -11,7 +11,22 @@ use crate::base::stop::{Stop, Then};
 /// The choice that gives up the records in open windows.
 pub(super) const DISCARD: &str = "discard";
 
+/// The event that windows close before the end of the input, to free memory.
+pub(super) const CLOSES_EARLY: &str = "windows close early";
+
 impl Stop {
+    pub(super) fn closes_early(memory: u64) -> Self {
+        let message = format!(
+            "the open windows need more than `state.memory` ({memory} bytes), so some would have \
+             to close before the end of the input. Raise `state.memory`, or set `before_end: \
+             close` if the input is sorted by time"
+        );
+        let effect = "Weir closes the oldest windows early. If the input is not sorted by time, \
+                      their further records are late, and are missing from the results.";
+        let question = Question::about([CLOSES_EARLY.to_owned()]).choice(ACCEPT, effect);
+        Self::new(codes::STATE_TOO_LARGE, Then::EndPipeline, message).asking(question)
+    }
+
     pub(super) fn state_gone(
         store: &dyn StateStore,
         pipeline: &PipelineId,

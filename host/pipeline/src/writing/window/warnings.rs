@@ -74,30 +74,10 @@ fn advice_on_late(setup: &WindowSetup, time: i64) -> String {
     advice
 }
 
-/// Warns of windows that close early or stay open. `closed` is the time up to which the barrier has
-/// closed windows, if it closed any.
-pub(super) fn of_closing(
-    setup: &WindowSetup,
-    closes: Closes,
-    closed: Option<i64>,
-    open: &Groups,
-    progress: &Publisher,
-) {
+/// Warns of windows that stay open at the end of the input.
+pub(super) fn of_closing(setup: &WindowSetup, closes: Closes, open: &Groups, progress: &Publisher) {
     let step = &setup.step;
     let pipeline = progress.pipeline();
-    if let Some(until) = closed
-        && closes == Closes::ForMemory
-        && progress.is_new_warning("closed early")
-    {
-        tracing::warn!(
-            %pipeline,
-            "the open windows need more than `state.memory` ({} bytes), so those before {} close \
-             before the end of the input. If the input is not sorted by time, records will be \
-             late: raise `state.memory`. If it is sorted, set `before_end: close`",
-            step.memory,
-            format_time(until)
-        );
-    }
     if closes != Closes::All {
         return;
     }

@@ -90,6 +90,7 @@ impl ScratchFolder {
             path: self.join("run/ledger.db"),
         };
         for pipeline in config.pipelines.values_mut() {
+            pipeline.is_trial = true;
             if let Some(place) = &mut pipeline.state {
                 *place = StateLocation::Folder(self.join("run/state"));
             }
@@ -110,7 +111,7 @@ impl ScratchFolder {
             .iter_mut()
             .filter(|folder| folder.write)
             .map(|folder| &mut folder.host);
-        for folder in granted.chain(sink.set_aside.as_mut().map(|aside| &mut aside.folder)) {
+        for folder in granted {
             // Drop `/` and `..` from the path, so that it cannot lead out of the scratch folder.
             let below = folder
                 .strip_prefix(&self.project)

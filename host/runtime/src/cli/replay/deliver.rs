@@ -6,21 +6,23 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
-use weir_config::{Config, PipelineConfig};
+use weir_config::Config;
 use weir_ledger::Holder;
+use weir_ledger::letters::Book;
 use weir_ledger::queues::{Queue, Queues};
 use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::codes::LEASE_HELD;
 use weir_pipeline::host_status::HostStatus;
 use weir_pipeline::lease::Wait;
 use weir_pipeline::progress::{PipelineState, Progress};
+use weir_pipeline::queue;
 use weir_pipeline::shutdown::{self, Shutdown};
 use weir_protocol::PipelineId;
 use weir_service::clock;
 use weir_service::endpoints::{Plugins, pipelines};
 use weir_service::supervisor::{Outcome, RunOptions};
 
-use super::{Failure, LeftOut, incomplete, letters, queues_of};
+use super::{Failure, incomplete, queues_of};
 use crate::cli::access::PipelineAccess;
 use crate::cli::ledger::{ledger_failure, open_read_only};
 use crate::cli::run::no_signals;
@@ -205,36 +207,13 @@ async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Counts the records of a queue that the sink has refused again, as dead letters in the ledger's
-/// decisions or in the `set_aside` folder. `before` is the queue before this replay; records that
-/// were already delivered then do not count.
-pub(super) async fn refused_again(
-    config: &Config,
-    pipeline: &PipelineConfig,
-    before: &Queue,
-) -> Result<u64, Failure> {
-    let facts = open_read_only(&config.ledger)
-        .await?
-        .history(&before.id)
-        .await
-        .map_err(ledger_failure)?;
-    let decided = facts
-        .iter()
-        .flat_map(|facts| &facts.decisions)
-        .flat_map(|decision| decision.prepared())
-        .flat_map(|handle| &handle.dead_letters);
-    let folder = pipeline
-        .sinks
-        .get(&before.sink)
-        .and_then(|sink| Some(sink.set_aside.as_ref()?.folder.clone()));
-    let aside = letters::read(folder.as_slice(), &mut LeftOut::default()).await?;
-    let aside = aside
-        .iter()
-        .filter(|letter| letter.pipeline == before.id.as_str())
-        .filter_map(|letter| letter.record);
-    Ok(decided
-        .map(|letter| letter.record)
-        .chain(aside)
-        .filter(|record| *record >= before.waiting.start)
-        .count() as u64)
+/// Counts the records of a queue that have become dead letters again. `before` is the queue before
+/// this replay; records that were already delivered then do not count.
+pub(super) fn refused_again(book: &Book, before: &Queue) -> u64 {
+    let split = format!("{} ", queue::split_name(&before.id));
+    let numbers = book.listed.keys().filter_map(|(name, _)| {
+        let number: u64 = name.strip_prefix(&split)?.parse().ok()?;
+        Some(number).filter(|number| *number >= before.waiting.start)
+    });
+    numbers.count() as u64
 }

@@ -8,8 +8,8 @@ use data_encoding::BASE64;
 use serde::{Deserialize, Deserializer};
 use serde_json::json;
 use serde_json::value::RawValue;
-use weir_pipeline::dead_letters::Stage;
-use weir_protocol::{Hash, Label, Positions, Refusal};
+use weir_pipeline::dead_letters::{Stage, stage_from_message};
+use weir_protocol::{Hash, Label, Positions, Refusal, SinkId};
 use weir_records::batch::{Metadata, UNKNOWN_TIMESTAMP};
 use weir_records::source::SourceError;
 use weir_service::sample::Sample;
@@ -31,12 +31,13 @@ pub(super) struct StoredLetter {
     /// The source's description of where the record came from, such as the path of a file.
     pub(super) place: Option<String>,
     pub(super) record: Option<u64>,
-    pub(super) refusals: Vec<Refusal>,
+    pub(super) refusals: Vec<StoredRefusal>,
     pub(super) stage: Option<Stage>,
     pub(super) columns: Option<Vec<String>>,
     pub(super) value_is_cut: Option<bool>,
-    /// Whether a deferred sink's target is known to have stored no record of the refused part.
-    pub(super) stored_nothing: Option<bool>,
+    /// The files of `set_aside`, which releases up to 0.6.0 have written, have
+    /// [`StoredRefusal::stored_nothing`] here.
+    stored_nothing: Option<bool>,
     /// The record's value as text. `None` if the key is missing, and `Some(None)` if the value is
     /// null.
     #[serde(default, deserialize_with = "deserialize_value")]
@@ -45,6 +46,15 @@ pub(super) struct StoredLetter {
     key: Option<String>,
     key_base64: Option<Base64Bytes>,
     headers: Option<Vec<LetterHeader>>,
+}
+
+/// One refusal in a dead letter's line.
+#[derive(Clone, Deserialize)]
+pub(super) struct StoredRefusal {
+    pub(super) sink: Option<SinkId>,
+    pub(super) reason: String,
+    /// Whether a deferred sink's target is known to have stored no record of the refused part.
+    stored_nothing: Option<bool>,
 }
 
 /// A header of a dead letter's record, such as a Kafka header.
@@ -87,6 +97,25 @@ fn text_or_base64<'a>(text: Option<&'a str>, encoded: Option<&'a Base64Bytes>) -
 }
 
 impl StoredLetter {
+    /// Whether the target of a deferred sink is known to lack the record.
+    pub(super) fn is_certainly_missing(&self) -> bool {
+        let marks = self.refusals.iter().map(|it| it.stored_nothing);
+        marks
+            .chain([self.stored_nothing])
+            .any(|it| it == Some(true))
+    }
+
+    /// How far the record had come when it was refused.
+    pub(super) fn stage(&self) -> Stage {
+        self.stage.unwrap_or_else(|| {
+            let refusals = self.refusals.iter().map(|it| Refusal {
+                sink: it.sink.clone(),
+                reason: it.reason.clone(),
+            });
+            stage_from_message(&Vec::from_iter(refusals))
+        })
+    }
+
     pub(super) fn value(&self) -> Option<&[u8]> {
         text_or_base64(
             self.value.as_ref().and_then(Option::as_deref),

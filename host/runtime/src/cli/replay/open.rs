@@ -310,7 +310,7 @@ fn group_by_refusal(
             .iter()
             .find(|refusal| refusal.sink.is_none());
         let refusals = without_sink.map_or(&letter.refusals[..], std::slice::from_ref);
-        for Refusal { sink, reason } in refusals {
+        for StoredRefusal { sink, reason, .. } in refusals {
             let key = RefusalKey {
                 split: split.clone(),
                 record,

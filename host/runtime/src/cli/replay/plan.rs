@@ -226,7 +226,7 @@ impl ReplayPlanner<'_> {
             .get(&config.plugin)
             .is_some_and(|plugin| plugin.is_deferred())
             && letter.refusals.iter().any(|by| by.sink.is_some());
-        if was_sent && letter.stored_nothing != Some(true) {
+        if was_sent && !letter.is_certainly_missing() {
             self.require_accepted(ReplayRisk::MaybeStored)?;
         }
         let queue = queue::new(&self.endpoints.id, sink, format).map_err(LeftOutReason::NoQueue)?;
@@ -276,9 +276,7 @@ impl ReplayPlanner<'_> {
     ) -> Result<(Records, Vec<Vec<u8>>), LeftOutReason> {
         let steps = &self.endpoints.config.settings.steps;
         let source = self.endpoints.config.source.kind();
-        let mut stage = letter
-            .stage
-            .unwrap_or_else(|| stage_from_message(&letter.refusals));
+        let mut stage = letter.stage();
         let before_steps = stage != Stage::AfterSteps || self.has_passed_no_step(open, letter);
         if self.args.reprocess && stage == Stage::AfterSteps {
             if !before_steps {

@@ -158,15 +158,11 @@ impl StatusPage<'_> {
                             th .number { "Delivered" } th .number { "Waiting" } th .number { "Rejected" }
                         } }
                         @for (id, sink) in &pipeline.sinks {
-                            @let set_aside = sink.parts.map_or(0, |parts| parts.records_set_aside);
                             tbody { tr {
                                 td { b { (id) } " " code { (pipeline.targets.get(id).map_or(UNKNOWN, String::as_str)) } }
-                                td .number { (number(text::delivered_to(sink))) }
+                                td .number { (number(sink.committed)) }
                                 td .number { (number(pipeline.lag_of(id))) }
-                                td .number {
-                                    (number(sink.dead_letters))
-                                    @if set_aside > 0 { br; (number(set_aside)) " set aside" }
-                                }
+                                td .number { (number(sink.dead_letters)) }
                             } }
                         }
                     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use maud::{Markup, html};
 use tokio::time::Instant;
 use weir_config::DEAD_LETTER_SINK;
-use weir_pipeline::progress::{NOTICE_AFTER, PipelineProgress, Progress, SinkProgress};
+use weir_pipeline::progress::{NOTICE_AFTER, PipelineProgress, Progress};
 use weir_records::secrets::hide;
 
 use crate::units::{ago, grouped, size, time};
@@ -44,12 +44,6 @@ pub(super) fn with_code(text: &str) -> Markup {
     }
 }
 
-/// The records that reached a sink's target: the committed ones, minus those that were set aside.
-pub(super) fn delivered_to(sink: &SinkProgress) -> u64 {
-    sink.committed
-        .saturating_sub(sink.parts.map_or(0, |parts| parts.records_set_aside))
-}
-
 /// The records that have reached all sinks of a pipeline.
 pub(super) fn delivered(pipeline: &PipelineProgress) -> String {
     let record_sinks = pipeline
@@ -58,7 +52,7 @@ pub(super) fn delivered(pipeline: &PipelineProgress) -> String {
         .filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
     number(
         record_sinks
-            .map(|(_, sink)| delivered_to(sink))
+            .map(|(_, sink)| sink.committed)
             .min()
             .unwrap_or(0),
     )

@@ -352,6 +352,7 @@ impl EventContext<'_> {
         source: &[u8],
     ) -> Refusal {
         let config = self.config;
+        let version = version.filter(|_| !config.has_automatic_version);
         let version = config.metadata.version.as_deref().zip(version);
         let table = SourceTable::of(source).name;
         let is_skipped = config.routing.iter().any(|it| it.skipped.contains(&table));

@@ -80,11 +80,18 @@ impl Fields {
         traps: &Traps,
         out: &mut Vec<u8>,
     ) -> Result<(), String> {
+        let is_added =
+            |it: &&Field| origin.version.is_some() || !matches!(it.part, MetadataValue::Version);
+        let fields = || self.0.iter().filter(is_added);
+        if fields().next().is_none() {
+            out.extend_from_slice(value);
+            return Ok(());
+        }
         let members = json::members(value)
             .map_err(|why| format!("`metadata` cannot add fields to the value: {why}"))?;
         out.push(b'{');
         for (name, written) in members {
-            if let Some(Field { clash, .. }) = self.0.iter().find(|field| field.name == name) {
+            if let Some(Field { clash, .. }) = fields().find(|field| field.name == name) {
                 let topic = &origin.partition.topic;
                 clash.call_once(|| {
                     let message = format!(
@@ -98,7 +105,7 @@ impl Fields {
             json::write_name(&name, out);
             out.extend_from_slice(written.as_bytes());
         }
-        for Field { name, part, .. } in &self.0 {
+        for Field { name, part, .. } in fields() {
             json::write_name(name, out);
             match part.of(origin)? {
                 Value::Json(written) => out.extend_from_slice(written),

@@ -52,6 +52,8 @@ impl Decoder {
                 done.records
                     .extend((!self.skips_tombstones).then_some(None));
             } else {
+                // A test compares the record with what the user expects.
+                place.omits_version = config.has_automatic_version;
                 place.version = self.version(&record, &place);
                 match converter.convert(&record, &place, place.version, &mut out) {
                     Ok(last_version) => {

@@ -58,12 +58,14 @@ impl DeferredSink for Decoupled {
         let mut config = DorisConfig::check(keys).map_err(refused)?;
         // A load whose sender has died blocks its label until it times out, so keep that short.
         config.load_timeout_s = config.load_timeout_s.min(SHORTEST_LOAD_TIMEOUT);
-        let mut writer = TableWriter::new(&config, setup)?;
+        let mut client = DorisClient::new(WasiHttp, config, setup.call_limit_ms, setup.lane);
+        client.take_version()?;
+        let mut writer = TableWriter::new(&client.config, setup)?;
         if let Some(keeper) = &mut writer.keeper {
             keeper.options.is_deferred = true;
         }
-        let mut marker_loads = MarkerLoads::new(&config);
-        let mut client = DorisClient::new(WasiHttp, config, setup.call_limit_ms, setup.lane);
+        let mut marker_loads = MarkerLoads::new(&client.config);
+        client.look_for_earlier_run()?;
         let deadline = client.start_call();
         if setup.role == Role::Probe {
             writer.set_input(&setup.input, &client.config)?;
@@ -190,7 +192,7 @@ impl Decoupled {
             _ => {}
         }
         let (client, marker_loads) = (&mut self.client, &self.marker_loads);
-        let is_empty = client.is_table_empty(deadline);
+        let is_empty = client.has_rows(deadline).map(|it| it == Some(false));
         if is_empty == Ok(true) {
             return Ok(EarlierAttempt::TableIsEmpty);
         }

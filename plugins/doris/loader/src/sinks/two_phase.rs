@@ -62,10 +62,12 @@ impl<T: Transport> TwoPhase<T> {
     /// it can use the target, and a committer sends no request.
     fn new(keys: Keys, setup: &Setup, transport: T) -> Result<(Self, Profile), Error> {
         let config = DorisConfig::check(keys).map_err(refused)?;
-        let writer = TableWriter::new(&config, setup);
-        let profile = profile(&config);
+        let mut client = DorisClient::new(transport, config, setup.call_limit_ms, setup.lane);
+        client.take_version()?;
+        let writer = TableWriter::new(&client.config, setup);
+        let profile = profile(&client.config);
         let mut sink = Self {
-            client: DorisClient::new(transport, config, setup.call_limit_ms, setup.lane),
+            client,
             writer: None,
             is_integrated: false,
         };
@@ -73,6 +75,7 @@ impl<T: Transport> TwoPhase<T> {
         // is, so it ignores an error of the writer.
         if setup.role == Role::Committer {
             sink.writer = writer.ok();
+            sink.client.look_for_earlier_run()?;
         } else {
             sink.check(writer?, setup)?;
         }

@@ -18,7 +18,7 @@ use crate::client::statement::{
 use crate::client::statement_answer::{StatementAnswer, statement_answer};
 use crate::client::verdict::refusal;
 use crate::config::endpoint::encode_segment;
-use crate::table::definition::DorisTable;
+use crate::table::definition::{DorisTable, KeyModel};
 
 /// Asks for the cluster's time zone. Unlike `SELECT @@time_zone`, it needs no back end.
 const SHOW_ZONE: &str = "SHOW VARIABLES LIKE 'time_zone'";
@@ -194,19 +194,55 @@ impl<T: Transport> DorisClient<T> {
             .map(drop)
     }
 
-    /// Whether Doris confirms that the table has no row.
-    pub(crate) fn is_table_empty(&mut self, deadline: CallDeadline) -> Result<bool, Error> {
+    /// Whether the table has a row. Returns `None` if Doris does not say, as for a missing table or
+    /// a user who may only load.
+    pub(crate) fn has_rows(&mut self, deadline: CallDeadline) -> Result<Option<bool>, Error> {
         let sql = format!("SELECT 1 FROM {} LIMIT 1", quote_name(&self.config.table));
         let reply = self.send_statement(&self.config.database.clone(), &sql, deadline)?;
         Ok(match reply {
             DorisReply::Entity { code: 0, data, .. } => data
                 .get("data")
                 .and_then(Value::as_array)
-                .is_some_and(Vec::is_empty),
+                .map(|rows| !rows.is_empty()),
             _ if statement_answer(&reply) == StatementAnswer::Transient => {
                 return Err(failure(&reply));
             }
-            _ => false,
+            _ => None,
+        })
+    }
+
+    fn read_table(&mut self, deadline: CallDeadline) -> Result<TableCatalogue, Error> {
+        let mut catalogue = TableCatalogue::default();
+        let reply = self.get_any(&self.schema_path(), deadline)?;
+        catalogue.update_from_schema(self, reply, deadline)?;
+        Ok(catalogue)
+    }
+
+    /// Sets `version` to the field that the host offers, if the sink applies deletes, and the table
+    /// has that column or is to be created.
+    pub(crate) fn take_version(&mut self) -> Result<(), Error> {
+        if self.config.deleted.is_none() || self.config.version.is_some() {
+            return Ok(());
+        }
+        self.config.version = weir_sdk::schema::table::take_version(|field| {
+            let deadline = self.start_call();
+            let table = self.read_table(deadline)?.table.to_model();
+            Ok::<_, Error>(table.wants_version(field, self.config.ddl.create))
+        })?;
+        Ok(())
+    }
+
+    /// If the host asks for signs of an earlier run, reports rows in a table that would keep a
+    /// second copy of them.
+    pub(crate) fn look_for_earlier_run(&mut self) -> Result<(), Error> {
+        weir_sdk::schema::table::look_for_earlier_run(|_| {
+            let deadline = self.start_call();
+            if self.has_rows(deadline)? != Some(true) {
+                return Ok(None);
+            }
+            let appends = self.read_table(deadline)?.table.model != KeyModel::Unique;
+            let table = &self.config.table;
+            Ok(appends.then(|| format!("the table {table} already has rows")))
         })
     }
 

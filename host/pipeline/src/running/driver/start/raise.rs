@@ -2,7 +2,9 @@
 
 use weir_ledger::{LedgerError, Times};
 use weir_protocol::decide::Owed;
-use weir_protocol::{Answer, Durable, Generation, Manifest, PipelineFacts, Resolution};
+use weir_protocol::{
+    Answer, Durable, Generation, Labels, Manifest, PipelineFacts, Resolution, SinkId,
+};
 
 use crate::base::stop::Stop;
 use crate::base::target_names;
@@ -22,8 +24,14 @@ pub(super) async fn raise(
         remove_passwords(setup, facts, &manifest).await?;
     }
     let changes = compare(setup, known.as_ref(), &mut manifest).await?;
-    if known.is_none() {
-        refuse_earlier_run(setup, &manifest).await?;
+    refuse_earlier_run(setup, known.as_ref(), &manifest).await?;
+    if let Some(facts) = known
+        .as_ref()
+        .filter(|_| setup.ledger.lacks_witness(setup.pipeline))
+    {
+        let times = setup.ledger.times(setup.pipeline).await;
+        let times = times.map_err(Stop::from_ledger)?;
+        restored::check_without_witness(facts, &manifest.sinks, &times, &setup.answers)?;
     }
     give_up(setup, &changes).await?;
     if let Some(facts) = &known {
@@ -150,18 +158,40 @@ async fn compare(
     )?)
 }
 
-/// Fails if a pipeline that is new to its ledger may have run before, unless an operator has
-/// allowed it to start.
-async fn refuse_earlier_run(setup: &GenerationSetup<'_>, manifest: &Manifest) -> Result<(), Stop> {
-    if setup.answers.allows_new_start() || setup.endpoints.replayed_pipeline().is_some() {
+/// Fails if a pipeline or a routed table that is new to the ledger may have run before, unless an
+/// operator has allowed it to start.
+async fn refuse_earlier_run(
+    setup: &GenerationSetup<'_>,
+    known: Option<&PipelineFacts>,
+    manifest: &Manifest,
+) -> Result<(), Stop> {
+    let endpoints = &setup.endpoints;
+    if setup.answers.allows_new_start()
+        || endpoints.is_trial()
+        || endpoints.replayed_pipeline().is_some()
+    {
         return Ok(());
     }
     let new = NewPipeline {
         manifest,
         source: &*setup.source,
     };
-    new.check(&*setup.ledger, setup.pipeline, setup.endpoints.siblings())
-        .await
+    let siblings = setup.endpoints.siblings();
+    if known.is_none() {
+        new.check(&*setup.ledger, setup.pipeline, siblings).await?;
+    }
+    let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
+    let is_new = |id: &SinkId| match known {
+        None => true,
+        Some(facts) => {
+            manifest.past.tables.contains_key(id) && !facts.manifest.past.tables.contains_key(id)
+        }
+    };
+    for (id, sink) in setup.sinks.iter().filter(|(id, _)| is_new(id)) {
+        new.check_target(&*setup.ledger, &**sink, &labels.mark(id), siblings)
+            .await?;
+    }
+    Ok(())
 }
 
 /// Records the commits that an operator has given up as resolved. The sweep skips such aborts

@@ -38,6 +38,19 @@ impl<'a> SchemaComparer<'a> {
                  under `types`"
             ));
         }
+        // A log of changes holds each key many times on purpose.
+        let appends = !rules.is_keyed && self.schema.get(DELETED).is_none();
+        let is_declared_key = |pair: &&FieldMatch<'_>| {
+            pair.field.key && self.options.declared.contains(&pair.field.name)
+        };
+        if let Some(pair) = pairs.iter().find(is_declared_key).filter(|_| appends) {
+            return Err(format!(
+                "`types` marks {:?} as a key, but the sink appends records, so the new table {} \
+                 could get a key twice; give the sink `mode: upsert` if it has that option, or \
+                 else `key`, or remove the word `key` from `types`",
+                pair.name, rules.relation
+            ));
+        }
         let key = match &rules.key {
             _ if !rules.is_keyed && !sorts_by_key => Vec::new(),
             given if given.is_empty() => self

@@ -35,6 +35,7 @@ final class Options implements Serializable {
             "folder",
             "drop-unreadable",
             "resolve",
+            "on-migration",
             "yaml");
     private static final List<String> GROUPS =
             List.of("config.", "grant.", "limits.", "dead-letter.", "set-aside.", "kafka.", "types.");

@@ -1,0 +1,78 @@
+//! `weir:table/versions`. The source adds a version to each change if any sink may want it. An
+//! instance that does not take the field gets its records and schemas without it.
+
+use std::sync::Arc;
+
+use wasmtime::component::Linker;
+use weir_records::Batch;
+use weir_records::migration::{NewNames, record_with_new_names, with_new_names};
+use weir_records::schema::Schema;
+
+use super::schema::Schemas;
+use crate::store::State;
+
+pub(crate) const INTERFACE: &str = "weir:table/versions@0.2.0";
+
+/// The field in which the source gives each change its version.
+#[derive(Clone, Debug)]
+pub struct VersionField {
+    /// The field's name.
+    pub name: String,
+    /// Whether no option has asked for the field, so that only an instance that takes it gets it.
+    pub is_automatic: bool,
+    /// Whether instances may take it. Some are opened only to commit, and must not depend on the
+    /// state of their table.
+    pub is_offered: bool,
+}
+
+pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+    let mut versions = linker.instance(INTERFACE)?;
+    versions.func_wrap("offered", |store, (): ()| {
+        let field = store.data().schemas.table.facts.version.as_ref();
+        Ok((field.filter(|it| it.is_offered).map(|it| it.name.clone()),))
+    })?;
+    versions.func_wrap("take", |mut store, (): ()| {
+        store.data_mut().schemas.table.takes_version = true;
+        Ok(())
+    })
+}
+
+impl Schemas {
+    /// The field that this instance must not see.
+    fn hidden_field(&self) -> Option<&str> {
+        let field = self.table.facts.version.as_ref()?;
+        (field.is_automatic && !self.table.takes_version).then_some(&field.name)
+    }
+
+    fn names_without_hidden(&self) -> Option<Arc<NewNames>> {
+        Some(NewNames::from([(self.hidden_field()?.to_owned(), None)]).into())
+    }
+
+    /// The schema at a place in the running call, as this instance sees it.
+    pub(crate) fn visible(&mut self, index: usize) -> Option<Arc<Schema>> {
+        let schema = self.in_hand.get(index)?.clone()?;
+        let Some(hidden) = self.hidden_field().map(str::to_owned) else {
+            return Some(schema);
+        };
+        let filter = |schema: &Schema| Some(schema.filtered(|name| name != hidden));
+        self.without_version.get(&schema, filter)
+    }
+
+    /// The batches as this instance gets them, or `None` if it gets them as they are.
+    pub(crate) fn visible_batches(&self, batches: &[Batch]) -> Option<Vec<Batch>> {
+        let names = self.names_without_hidden()?;
+        let strip = |batch| with_new_names(batch, |_| Some(names.clone()));
+        batches.iter().map(strip).collect()
+    }
+
+    /// The records that a probe may try, as this instance gets them.
+    pub(crate) fn visible_first_records(&self) -> Vec<Vec<u8>> {
+        let names = self.names_without_hidden();
+        let records = self.table.facts.first_records.iter();
+        Vec::from_iter(records.map(|record| {
+            let mut out = Vec::new();
+            record_with_new_names(record, names.as_deref(), &mut out);
+            out
+        }))
+    }
+}
