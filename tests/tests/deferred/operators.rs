@@ -76,7 +76,7 @@ async fn a_ledger_without_its_witness_sends_nothing_without_an_answer() {
             std::fs::remove_file(witness).unwrap();
         }
         pipeline.add_file(first..first + 10);
-        says(&pipeline.project.run(5).await, &["ledger-may-be-older"]);
+        weir_tests::host::says(&pipeline.project.run(5).await, &["ledger-may-be-older"]);
         assert_eq!(pipeline.webhook.count(), first);
         pipeline.project.answer("accept").await;
         pipeline.finish().await;

@@ -7,7 +7,7 @@ use weir_tests::host::{Host, says, weir};
 use weir_tests::pipeline::edit;
 use weir_tests::webhook::{Reply, Request};
 
-use super::fixture::{Keys, Pipeline, USUAL, WITH_LETTERS, files_below};
+use super::fixture::{Keys, Pipeline, WITH_LETTERS, files_below};
 
 /// No name in the configuration tells the host that these are secret.
 const IN_FILES: [(&str, &str); 3] = [

@@ -22,11 +22,3 @@ async fn stops_with(job: &Job, code: &str) -> String {
     );
     log
 }
-
-/// The text between two others.
-fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
-    text.rsplit_once(before)
-        .and_then(|(_, rest)| rest.split_once(after))
-        .unwrap_or_else(|| panic!("no {before:?} in {text}"))
-        .0
-}

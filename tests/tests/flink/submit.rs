@@ -6,7 +6,6 @@ use weir_tests::host::{CommandEnd, Host, says, weir};
 use weir_tests::kafka::{Kafka, Pipe, Record};
 use weir_tests::paths;
 use weir_tests::project::Project;
-use weir_tests::webhook::Webhook;
 
 const FLINK: &str = r#"#!/bin/bash
 cd "$(dirname "$0")/.." || exit

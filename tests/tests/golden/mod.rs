@@ -8,4 +8,5 @@ mod manual;
 mod objects;
 mod stamps;
 mod suites;
+mod warnings;
 mod wit;

@@ -3,11 +3,15 @@
 use std::sync::Arc;
 
 use tempfile::TempDir;
+use weir_ledger::QuestionChange;
+use weir_ledger::letters::{LateLetters, Refused};
+use weir_ledger::queues::Queue;
 use weir_ledger::{
     Decided, Holder, LeaseAnswer, Ledger, LedgerError, MemoryLedger, PostgresLedger, PostgresUrl,
     SqliteLedger,
 };
-use weir_protocol::notes::PartFact;
+use weir_protocol::notes::{Note, PartFact};
+use weir_protocol::question::{AskedQuestion, GivenAnswer, Question};
 use weir_protocol::{
     Answer, Confirmation, Epoch, Generation, Head, LedgerId, PipelineState, ProtocolError,
     Resolution, Verdict,
@@ -377,6 +381,42 @@ suite! {
         let large = vec![7; 9 << 20];
         new.ledger.save_scan_state(&pipeline(), Generation(2), &large, false).await.unwrap();
         assert!(new.ledger.scan_state(&pipeline()).await.unwrap() == Some(large));
+    }
+
+    async fn late_dead_letters_are_stored_once_and_only_by_the_running_generation(case: Case) {
+        let host = case.start().await;
+        let note = Note::Refused { key: "key".to_owned(), sink: "out".parse().unwrap(), records: 1, epoch: Epoch(1) };
+        let queue = Queue { id: "queue".parse().unwrap(), pipeline: pipeline(), sink: "dead_letter".parse().unwrap(), format: String::new(), waiting: 0..0, calls: 0 };
+        let refused = Refused { split: "a".to_owned().try_into().unwrap(), record: 7, source_record: None, sink: Some("out".parse().unwrap()), reason: "no".to_owned(), is_behind_steps: false };
+        let late = LateLetters { note: note.clone(), epoch: Epoch(1), queue, letters: vec![(refused, b"line".to_vec())] };
+        is_fenced(host.ledger.store_late_letters(&pipeline(), Generation(0), &late).await, 0, 1);
+        for _ in 0..2 {
+            host.ledger.store_late_letters(&pipeline(), Generation(1), &late).await.unwrap();
+        }
+        assert_eq!(host.ledger.notes(&pipeline()).await.unwrap(), [note]);
+        if let Some(queues) = case.open().await.queues() {
+            assert_eq!(queues.read(&late.queue.id, 0..9).await.unwrap(), [b"line"]);
+            assert_eq!(queues.open_letters().await.unwrap()[&pipeline()], 1);
+        }
+    }
+
+    async fn a_question_takes_one_answer_and_closes_together_with_its_effect(case: Case) {
+        let ledger = case.start().await.ledger;
+        let asked = AskedQuestion { question: Question::named("q"), code: String::new(), message: String::new(), answer: None };
+        let answer = |choice: &str| QuestionChange::Answer("q".to_owned(), GivenAnswer { choice: choice.to_owned(), records: None });
+        let write = async |change| ledger.write_question(&pipeline(), &change).await;
+        assert!(!write(answer("skip")).await.unwrap());
+        assert!(write(QuestionChange::Ask(asked)).await.unwrap());
+        assert!(write(answer("skip")).await.unwrap());
+        assert!(!write(answer("load")).await.unwrap());
+        assert!(!write(QuestionChange::Withdraw("q".to_owned())).await.unwrap());
+        let note = PartFact::Rekeyed.note("q", Epoch(1));
+        let close = |generation| QuestionChange::Close { id: "q".to_owned(), generation, added: vec![note.clone()], removed: Vec::new() };
+        is_fenced(write(close(Generation(0))).await, 0, 1);
+        assert_eq!(ledger.questions(None).await.unwrap()[&pipeline()].len(), 1);
+        assert!(write(close(Generation(1))).await.unwrap());
+        assert!(ledger.questions(None).await.unwrap().is_empty());
+        assert_eq!(ledger.notes(&pipeline()).await.unwrap(), [note]);
     }
 
     async fn confirmations_come_with_a_decision_or_alone_and_a_repeat_changes_nothing(case: Case) {

@@ -185,14 +185,13 @@ async fn columns_must_fit_the_input() {
 }
 
 #[test]
-fn records_are_counted_only_while_a_warning_is_possible() {
+fn records_are_counted_only_while_a_field_is_missing() {
     let (missing, prize) = (
         weir_steps::MissingFields::default(),
         ["prize".to_owned()].into(),
     );
     missing.add(&prize, || 2);
-    assert_eq!(missing.take("format", 2).count(), 1);
-    missing.add(&prize, || panic!("counted after the warning"));
+    assert_eq!(missing.describe("format", 2).len(), 1);
     weir_steps::MissingFields::default()
         .add(&[].into(), || panic!("counted, and nothing is missing"));
 }

@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use weir_ledger::letters::{Book, Closed, Listed, State, Unlisted, name, short_reason};
 use weir_ledger::queues::{Queue, Queues};
 use weir_pipeline::schema_history::SchemaHistory;
-use weir_protocol::{Epoch, Hash, PipelineFacts, Refusal, SinkId};
+use weir_protocol::{Epoch, Hash, PipelineFacts, SinkId};
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::units::counted;
 
-use super::letters::StoredLetter;
+use super::letters::{StoredLetter, StoredRefusal};
 use super::reread::{Reread, RereadCheck};
 use super::{Failure, LettersArgs, ReplayRisk, queues_of};
 use crate::cli::ledger::ledger_failure;

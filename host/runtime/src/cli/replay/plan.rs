@@ -9,7 +9,7 @@ use serde::Deserialize;
 use weir_config::hints::Hint;
 use weir_ledger::queues::{Entry, Queue, Queues};
 use weir_pipeline::Endpoints as _;
-use weir_pipeline::dead_letters::{Stage, stage_from_message};
+use weir_pipeline::dead_letters::Stage;
 use weir_pipeline::queue::{self, QueueSource, Records};
 use weir_pipeline::schema_history::SchemaHistory;
 use weir_protocol::{PipelineId, SinkId};
