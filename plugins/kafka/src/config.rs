@@ -38,9 +38,11 @@ pub(crate) struct Config {
     /// The JSON field or CSV column to hash instead of the key when choosing the partition.
     pub(crate) partition_field: Option<String>,
     /// The record timestamp. source: the timestamp from the source, or the time of writing if there
-    /// is none. now: the time of writing.
-    #[serde(default)]
-    pub(crate) timestamp: Timestamp,
+    /// is none. now: the time of writing. The default is like source, but stops at records that are
+    /// older than the topic's retention time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Timestamp")]
+    pub(crate) timestamp: Option<Timestamp>,
     /// Headers to add to each record, after its headers from the source.
     #[serde(default)]
     #[schemars(extend("default" = null))]
@@ -82,10 +84,9 @@ pub(crate) enum PartitionBy {
     Source,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Timestamp {
-    #[default]
     Source,
     Now,
 }

@@ -17,6 +17,7 @@ mod network;
 mod probe;
 mod produce;
 mod records;
+mod retention;
 mod route;
 mod settle;
 mod sink;

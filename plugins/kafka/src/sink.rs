@@ -13,6 +13,7 @@ use crate::handle::Handle;
 use crate::network::Sockets;
 use crate::produce::{Open, REQUEST_BYTES};
 use crate::records::Records;
+use crate::retention::Retention;
 use crate::route::Router;
 use crate::{Client, probe, settle};
 
@@ -31,6 +32,7 @@ pub(crate) struct Sink {
     /// How long a call may retry.
     patience: Duration,
     fields: Option<Fields>,
+    retention: Retention,
 }
 
 impl Sink {
@@ -68,7 +70,7 @@ impl Sink {
             ),
             ends: true,
             keys: config.key_field.is_none(),
-            timestamps: config.timestamp == Timestamp::Source,
+            timestamps: config.timestamp != Some(Timestamp::Now),
             headers: true,
             max_batch_bytes: REQUEST_BYTES as u32,
             max_batch_records: 0,
@@ -83,6 +85,7 @@ impl Sink {
                 client,
                 patience,
                 fields,
+                retention: Retention::default(),
             },
             profile,
         ))
@@ -126,6 +129,9 @@ impl weir_sdk::Sink for Sink {
             self.fields.as_mut(),
             &mut records,
         )?;
+        if self.config.timestamp.is_none() && !weir_sdk::context::is_repair() {
+            self.retention.check(&mut self.client, &records, &routes)?;
+        }
         open.write(&mut self.client, &self.config, &mut records, routes)?;
         Ok(((open, router), records.rejections))
     }

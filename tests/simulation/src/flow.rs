@@ -236,6 +236,7 @@ pub(crate) fn window(every: Duration) -> WindowStep {
         field: "at".parse().unwrap(),
         zone: Default::default(),
         unit: Some("ms".parse().unwrap()),
+        takes_first_occurrence: false,
     };
     let rows = [
         ("count", "count"),

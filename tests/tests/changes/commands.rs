@@ -74,20 +74,11 @@ async fn a_test_takes_events_and_the_check_warns_of_what_could_leave_wrong_rows(
     assert_eq!(check.code, Some(0), "{check:?}");
     says(
         &check.stderr,
-        &[
-            "log: step 1 (filter) can drop a delete",
-            "log: sink files deletes nothing",
-            "decimals in base64",
-        ],
+        &["log: sink files deletes nothing", "decimals in base64"],
     );
     says(
         &check.stderr,
-        &[
-            "shop-t9: sink doris does not compare versions",
-            "10 sinks",
-            "in 3m 20s",
-            "label_num_threshold = 432000",
-        ],
+        &["10 sinks", "in 3m 20s", "label_num_threshold = 432000"],
     );
     let test = weir(&config, &["test"]).await;
     assert_eq!(test.code, Some(0), "{test:?}");

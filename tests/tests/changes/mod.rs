@@ -3,6 +3,7 @@
 mod attacks;
 mod commands;
 mod examples;
+mod filters;
 mod new_tables;
 mod one_topic;
 mod parquet;

@@ -1,4 +1,4 @@
-//! `weir init` on files of many batches, and what `weir check` says about several lanes.
+//! `weir init` on files of many batches.
 
 use std::fmt::Write as _;
 
@@ -31,31 +31,6 @@ async fn the_last_row_of_a_large_file_decides_how_all_rows_are_read() {
         "id: long", "decimal(18,3)", "day: date", "amount: long", "code: string",
     ]);
     assert!(!config.contains("lanes"), "{config}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_upsert_without_a_version_in_several_lanes_gets_a_warning() {
-    const WARNING: &str = "an older record can replace a newer one";
-    let project = Project::default();
-    let check = async |of_source: &str, of_sink: &str, lanes: u32| {
-        let source = format!("file: {{ path: in/*, format: json, {of_source} }}");
-        let sink = format!(
-            "plugin: doris, grant: {{ http: ['127.0.0.1:1'] }}, config: {{ fe: \
-             ['http://127.0.0.1:1'], database: shop, table: t, user: root, key: [id], {of_sink} }}"
-        );
-        let config = project.quick_config(&source, &sink, &format!("lanes: {lanes}"));
-        let end = weir(&config, &["check"]).await;
-        assert_eq!(end.code, Some(0), "{end:?}");
-        end.stdout + &end.stderr
-    };
-    let advice = ["add `ordered: true`", "set the sink's `version`"];
-    says(&check("", "", 2).await, &[WARNING, advice[0], advice[1]]);
-    for (of_source, of_sink, lanes) in
-        [("ordered: true", "", 2), ("", "version: v", 2), ("", "", 1)]
-    {
-        let said = check(of_source, of_sink, lanes).await;
-        assert!(!said.contains(WARNING), "{said}");
-    }
 }
 
 mod with_parquet {

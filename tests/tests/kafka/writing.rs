@@ -52,6 +52,21 @@ async fn keys_timestamps_headers_tombstones_and_partitions_arrive_as_they_were()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn records_that_would_expire_at_once_stop_the_pipeline_until_their_timestamp_is_chosen() {
+    let kafka = Kafka::shared();
+    let mut pipe = Pipe::new(kafka);
+    let name = weir_tests::kafka::unique_name();
+    pipe.output = kafka.create(&name, 1, &[("retention.ms", "86400000")]);
+    kafka.write(&pipe.input, (0..3).map(Record::of));
+    let log = pipe.run("", 5).await;
+    says(&log, &["could delete them at once", "`timestamp: now`"]);
+    let sink = pipe.sink("timestamp: now");
+    pipe.config_of(&pipe.source("follow: false"), &sink, "");
+    pipe.run_as_configured(0).await;
+    assert_eq!(pipe.numbers(), [0, 1, 2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn fields_name_topic_key_and_partition() {
     let kafka = Kafka::shared();
     let (mut rig, other) = (

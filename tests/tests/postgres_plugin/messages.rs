@@ -110,19 +110,27 @@ async fn publications_are_named_before_they_stop_a_commit_or_a_subscriber() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upsert_warns_where_its_records_have_no_order() {
-    let (db, project) = (Database::default(), Project::default());
-    let keys = db.table("orders", NOTES, "upsert");
-    project.write("input", RECORDS[0].to_owned() + "\n");
-    project.quick_config(
-        "file: { path: 'input*', format: json }",
-        &db.sink(&keys),
-        "lanes: 2",
-    );
-    says(
-        &project.run(0).await,
-        &["\"public\".\"orders\"", "`ordered: true`"],
-    );
+async fn an_upsert_gets_its_files_in_order_and_warns_only_if_that_is_turned_off() {
+    for source in ["", "ordered: false"] {
+        let (db, project) = (Database::default(), Project::default());
+        db.sql("create table days (id int primary key, day int)");
+        for day in 1..=12 {
+            project.write(
+                &format!("day-{day}"),
+                format!("{{\"id\":1,\"day\":{day}}}\n"),
+            );
+        }
+        project.quick_config(
+            &format!("file: {{ path: 'day-*', format: json, {source} }}"),
+            &db.sink(&json!({ "table": "days", "mode": "upsert" })),
+            "lanes: 2",
+        );
+        let log = project.run(0).await;
+        assert_eq!(log.contains("no fixed order"), !source.is_empty(), "{log}");
+        if source.is_empty() {
+            assert_eq!(db.admin("select day from days"), ["12"]);
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

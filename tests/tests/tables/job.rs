@@ -14,6 +14,8 @@ use super::target::{Kind, Target};
 /// The value of a new key column in the rows that are older.
 pub(super) const OLD_VALUE: &str = "0";
 pub(super) const RESYNC: &str = "weir resync copy --yes";
+/// The exit code of a run that has delivered all records to a copy with a mark.
+pub(super) const MAY_DIFFER: i32 = 10;
 /// A deferred sink does not end the run. It tries again.
 const STALLED: &str = "commit failed";
 
@@ -90,7 +92,8 @@ impl Job {
             host.kill().await;
             return lines.rfind(is_stall).map(str::to_owned);
         }
-        (host.wait().await.code != Some(0)).then(|| {
+        let has_stopped = !matches!(host.wait().await.code, Some(0 | MAY_DIFFER));
+        has_stopped.then(|| {
             lines
                 .rfind(|line| line.starts_with("error"))
                 .expect(&self.log)

@@ -5,7 +5,7 @@ use weir_tests::host::{Host, says};
 use weir_tests::kafka::Record;
 
 use super::cases::plain;
-use super::job::{Job, statement};
+use super::job::{Job, MAY_DIFFER, statement};
 use super::source::{Field, events};
 use super::target::Kind;
 
@@ -230,6 +230,21 @@ mod on_postgres {
         job.send(inserts("n string", &[json!({ "id": 3, "n": "b" })]));
         assert_eq!(job.run().await, None);
         assert_eq!(column(&job, "n"), ["a", "1", "b"]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_bounded_run_has_its_own_exit_code_while_a_copy_may_differ() {
+        let job = Job::new(Kind::Postgres, &json!({}), 1);
+        job.edit("lanes: 1", "lanes: 1, on_migration: continue");
+        job.send(inserts("n int", &[json!({ "id": 0, "n": 1 })]));
+        job.project.run(0).await;
+        job.send(inserts("m int", &[json!({ "id": 2, "m": 2 })]));
+        for _ in 0..2 {
+            job.project.run(MAY_DIFFER).await;
+        }
+        assert_eq!(column(&job, "m"), ["-", "2"]);
+        job.succeed("weir migration copy --clear").await.unwrap();
+        job.project.run(0).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]

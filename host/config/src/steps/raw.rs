@@ -184,7 +184,19 @@ pub(crate) enum EventTime {
         /// The unit of timestamps that are numbers: `s`, `ms`, `us` or `ns`.
         #[serde(default, skip_serializing)]
         unit: String,
+        /// With `first`, a local time that occurs twice, because the clocks go back, means its first
+        /// occurrence. By default, Weir rejects its record if the two lie in different windows.
+        #[serde(default, skip_serializing)]
+        #[schemars(with = "Occurrence")]
+        repeated_hour: Option<Occurrence>,
     },
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(inline)]
+pub(crate) enum Occurrence {
+    First,
 }
 
 /// Where a pipeline stores the state of its open windows, and how much memory they may use.

@@ -158,10 +158,13 @@ impl StepsReader<'_> {
             &under(&at, "unit"),
             "write the unit of the field's numbers, such as `s` or `ms`",
         );
+        let occurrence: Option<raw::Occurrence> =
+            self.draft.value_or(&at, "repeated_hour", None)?;
         Some(EventTime {
             field: field?,
             zone,
             unit,
+            takes_first_occurrence: occurrence.is_some(),
         })
     }
 

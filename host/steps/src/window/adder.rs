@@ -19,6 +19,8 @@ use crate::fields::{self, refuse};
 
 const TOMBSTONE: &str =
     "the record is null (a tombstone). The Kafka source drops those with `tombstones: skip`";
+const REPEATED_HOUR: &str = "which the clocks of its zone show twice, in two windows. Give the time \
+                             an offset, or set `repeated_hour: first` under `time`";
 
 /// A record's time before the first filter, as [`TimeReader::read`] gives it.
 type EarlierTime = Result<(i64, u32), String>;
@@ -206,6 +208,14 @@ impl Adder {
                 return Err("the record has no event time after the earlier steps".to_owned());
             }
         };
+        if let Some(slot) = own
+            && self.window.time.zone.has_changes()
+            && let Ok(value) = record.get(slot)
+            && let Some(other) = self.window.time.other_reading(&value, time)
+            && !self.window.bounds(time.ms).contains(&other)
+        {
+            return Err(refuse(slot, &value, REPEATED_HOUR));
+        }
         self.key.clear();
         for slot in &self.by {
             let value = record.get(slot)?;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use chrono::DateTime;
-use weir_formats::time::{self, Problem, TimeZone, Timestamp, Unit, YEARS, Zone};
+use weir_formats::time::{self, Parts, Problem, TimeZone, Timestamp, Unit, YEARS, Zone};
 use weir_formats::{Field, Value};
 
 /// Where a record has its time.
@@ -21,9 +21,22 @@ pub struct EventTime {
     pub zone: TimeZone,
     /// The unit of numbers.
     pub unit: Option<Unit>,
+    /// Whether a local time that occurs twice means its first occurrence. Otherwise its record is
+    /// rejected if the two occurrences lie in different windows.
+    pub takes_first_occurrence: bool,
 }
 
 impl EventTime {
+    /// The other time that `value` can mean besides `time`, in the hour that clocks show twice.
+    pub(super) fn other_reading(&self, value: &Value<'_>, time: Timestamp) -> Option<i64> {
+        let (Value::Text(text), false) = (value, self.takes_first_occurrence) else {
+            return None;
+        };
+        let repeat = self.zone.repeat_of(time.ms)?;
+        let parts = Parts::parse(text.as_bytes().trim_ascii())?;
+        (parts.clock.is_some() && parts.zone.is_none()).then_some(repeat)
+    }
+
     /// The error continues "the field is VALUE, ".
     pub(super) fn read(&self, value: &Value<'_>) -> Result<Timestamp, &'static str> {
         const UNREADABLE: &str = "but it must be a time such as 2024-01-31T12:00:00Z";

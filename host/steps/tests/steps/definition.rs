@@ -139,6 +139,7 @@ fn read(value: &str, unit: &str) -> Result<i64, String> {
         field: "t".parse().unwrap(),
         zone: "+01:00".parse().unwrap(),
         unit: unit.parse().ok(),
+        takes_first_occurrence: false,
     };
     TimeReader::new(&time, &JSON)
         .unwrap()

@@ -29,6 +29,7 @@ pub(crate) fn window(by: &[&str], rows: &[&str]) -> Window {
             field: "t".parse().unwrap(),
             zone: Default::default(),
             unit: "s".parse().ok(),
+            takes_first_occurrence: false,
         },
         every: Every::Fixed(Duration::from_secs(60)),
         zone: Default::default(),
@@ -78,6 +79,30 @@ pub(crate) fn results(window: &Window, input: &Input, records: &[impl AsRef<[u8]
     });
     rows.chain(added.rejected.into_iter().map(|rejection| rejection.reason))
         .collect()
+}
+
+#[test]
+fn a_local_time_that_could_lie_in_two_windows_is_rejected_unless_the_first_is_chosen() {
+    let times = [
+        "01:59:59",
+        "02:00:00",
+        "02:59:59",
+        "02:30:00+02:00",
+        "03:00:00",
+    ];
+    let records = times.map(|time| format!(r#"{{"t":"2026-10-25 {time}"}}"#));
+    for (hours, takes_first, rejected) in
+        [(1, false, &[1, 2][..]), (1, true, &[]), (24, false, &[])]
+    {
+        let mut window = window(&[], &["count"]);
+        window.every = Every::Fixed(Duration::from_hours(hours));
+        window.zone = "Europe/Berlin".parse().unwrap();
+        window.time.zone = window.zone.clone();
+        window.time.takes_first_occurrence = takes_first;
+        let (_, added) = add(&window, &JSON, &records);
+        let indexes = Vec::from_iter(added.rejected.iter().map(|it| it.index));
+        assert_eq!(indexes, rejected, "{hours} {takes_first}");
+    }
 }
 
 fn over(window: &Window, values: &[&str]) -> Vec<String> {

@@ -98,7 +98,7 @@ async fn any_sink_that_dates_its_files_by_the_clock_gets_the_warning() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_says_when_its_windows_cannot_wait_for_the_end() {
+async fn a_run_asks_when_its_windows_cannot_wait_for_the_end() {
     let pipeline = Pipeline::new(JSON, &format!("{COUNT}\nstate: {{ memory: 16KiB }}"));
     pipeline.edit("interval: 50ms", "records: 10");
     (0..120).for_each(|minute| {
@@ -107,13 +107,11 @@ async fn a_run_says_when_its_windows_cannot_wait_for_the_end() {
             orders_at(&[&format!("{}:{:02}:00", 12 + minute / 60, minute % 60)]),
         )
     });
-    pipeline
-        .ends(
-            &["run"],
-            0,
-            &["close before the end of the input", "raise `state.memory`"],
-        )
-        .await;
+    let advice = ["close before the end of the input", "Raise `state.memory`"];
+    pipeline.ends(&["run"], 5, &advice).await;
+    assert!(pipeline.counts().is_empty());
+    pipeline.project.answer("accept").await;
+    pipeline.succeeds(&["run"]).await;
     assert_eq!(pipeline.counts().len(), 120);
 }
 

@@ -59,6 +59,19 @@ impl TimeZone {
             }
     }
 
+    /// Whether its offset can change, as that of a named zone can.
+    #[inline]
+    pub fn has_changes(&self) -> bool {
+        !matches!(self.0, Rules::Fixed(_))
+    }
+
+    /// The later time at which its clocks show the same as at `utc`, if they go back in between.
+    pub fn repeat_of(&self, utc: i64) -> Option<i64> {
+        let after = self.offset_ms(utc + REACH_MS);
+        let repeat = utc + self.offset_ms(utc) - after;
+        (repeat > utc && self.offset_ms(repeat) == after).then_some(repeat)
+    }
+
     /// The first time at which its clocks show `local` or a later time.
     pub fn first_at(&self, local: i64) -> i64 {
         let utc = self.to_utc(local);

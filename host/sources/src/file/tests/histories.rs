@@ -155,6 +155,8 @@ impl History {
                 self.rotated.push(name);
             }
             Step::Truncate => {
+                // Only a file that has grown counts as a log. Any other would have come again.
+                self.settle().await;
                 self.settle().await;
                 fs::OpenOptions::new()
                     .write(true)
