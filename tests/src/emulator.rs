@@ -7,8 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use doris_emulator::{
-    Addresses, Client, ColumnType, CountsQuery, Fault, FaultName, TableSpec, Traffic, Transaction,
-    TransactionQuery, TransactionState,
+    Addresses, Client, ColumnType, CountsQuery, Fault, FaultName, Partition, TableSpec, Traffic,
+    Transaction, TransactionQuery, TransactionState,
 };
 use tokio::task::block_in_place;
 
@@ -122,11 +122,20 @@ impl Emulator {
 
     /// Creates one that filters rows in which such a column is missing or is something else.
     pub async fn create_strict_table(&self, db: &str, table: &str, columns: &[(&str, ColumnType)]) {
-        let spec = columns
+        let mut spec = columns
             .iter()
             .fold(TableSpec::any(db, table), |spec, (name, kind)| {
                 spec.column(*name, *kind)
             });
+        // Only Doris knows the partitions, so only it refuses the year 9999, or the id 999.
+        let (column, end) = match columns {
+            [("id", _)] => ("id", "999"),
+            _ => ("created", "9999"),
+        };
+        spec.range_end = columns.iter().any(|it| it.0 == column).then(|| Partition {
+            column: column.to_owned(),
+            value: end.to_owned(),
+        });
         block_in_place(|| self.client.create_table(&spec)).unwrap();
     }
 

@@ -54,8 +54,8 @@ pub fn in_folder(folder: &Path) -> Vec<Letter> {
 }
 
 /// The key of a pipeline whose dead letters go to the project's folder `refused`.
-pub const TO_FOLDER: &str =
-    "dead_letter: { plugin: file, config: { directory: ./refused, prefix: dead } }";
+pub const TO_FOLDER: &str = "dead_letter: { plugin: file, config: { directory: /to, prefix: dead }, grant: { \
+     folders: { /to: ./refused } } }";
 
 /// Those that readers of a folder see, whatever else is there.
 pub fn visible_in_folder(folder: &Path) -> Vec<Letter> {
@@ -104,12 +104,11 @@ fn sorted(mut letters: Vec<Letter>) -> Vec<Letter> {
     letters
 }
 
-/// An order that only a table of orders rejects.
+/// An order that passes the sink's checks, and for which a strict table of orders has no partition.
 pub fn poisoned(number: u64) -> Vec<u8> {
     format!(
-        "{{\"id\":\"poison \
-         {number}\",\"customer\":\"c\",\"product\":\"p\",\"quantity\":1,\"price\":1.0,\"created\":\
-         \"2024-01-01 00:00:00\"}}"
+        "{{\"customer\":\"poison {number}\",\"id\":{number},\"product\":\"p\",\"quantity\":1,\
+         \"price\":1.0,\"created\":\"9999-01-01 00:00:00\"}}"
     )
     .into_bytes()
 }

@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_repeated_part_leaves_one_file_and_a_missing_folder_is_not_made() {
+    async fn a_repeated_part_leaves_one_file_in_a_new_or_an_existing_folder() {
         let root = tempfile::tempdir().unwrap();
         let folder = SpoolFolder::at(root.path());
         fs::write(root.path().join(".k.jsonl.tmp"), "what a crash has left").unwrap();
@@ -180,9 +180,8 @@ mod tests {
         }
         assert_eq!(folder.list().await.unwrap(), ["k.jsonl"]);
         assert_eq!(fs::read(root.path().join("k.jsonl")).unwrap(), b"line");
-        SpoolFolder::at(&root.path().join("gone"))
-            .publish("k.jsonl", "line".into())
-            .await
-            .unwrap_err();
+        let new = SpoolFolder::at(&root.path().join("refused-parts"));
+        new.publish("k.jsonl", "line".into()).await.unwrap();
+        assert_eq!(new.list().await.unwrap(), ["k.jsonl"]);
     }
 }

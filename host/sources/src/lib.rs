@@ -33,6 +33,7 @@
 //! | | `marks`, `checksum`, `blocks`, `buffer` | read and hash bytes |
 //! | | `contents`, `archive` | decompress a file or an object |
 //! | `common` | `selection`, `pattern` | list the paths that `path` and `exclude` select |
+//! | | `questions` | word the questions about lost and replaced files |
 //! | | `losses`, `position`, `identity` | define the id and the position of a file's split |
 //! | | `contradictions`, `config` | check and hold the keys that files and buckets share |
 //! | | `errors`, `disk` | build I/O errors, and reach a file by its path |

@@ -81,6 +81,9 @@ pub(crate) fn help(world: &World, code: Code) {
     if code == codes::DEAD_LETTER_THRESHOLD || code == codes::NARROW_LIMIT {
         world.any_letters.set(true);
     }
+    if code == codes::SINK_GAP {
+        world.answer("skip", None);
+    }
     if code == codes::TRANSACTION_UNKNOWN {
         let Some(Ok(Some(facts))) = world.ledger.peek(&world.pipeline).now_or_never() else {
             return;

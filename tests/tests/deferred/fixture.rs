@@ -46,7 +46,8 @@ pub(super) const USUAL: Keys<'static> = Keys {
 
 /// The same, with dead letters in the folder `refused`.
 pub(super) const WITH_LETTERS: Keys<'static> = Keys {
-    more: "  dead_letter: { plugin: file, config: { directory: ./refused, prefix: dead } }\n",
+    more: "  dead_letter: { plugin: file, config: { directory: /to, prefix: dead }, grant: { \
+           folders: { /to: ./refused } } }\n",
     ..USUAL
 };
 

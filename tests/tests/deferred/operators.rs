@@ -57,6 +57,8 @@ async fn an_older_ledger_without_its_witness_loses_no_record() {
         checkpoint: "interval: 1h, records: 15",
         ..USUAL
     });
+    pipeline.project.run(5).await;
+    pipeline.project.answer("accept").await;
     pipeline.project.run(0).await;
     let found = pipeline.webhook.compare(&pipeline.read);
     assert!(found.missing == 0 && found.duplicated <= 60, "{found:?}");

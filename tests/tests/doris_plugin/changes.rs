@@ -128,7 +128,7 @@ async fn a_csv_file_deletes_with_the_sign_of_doris_itself() {
         .retain(|key, _| key != "deleted" && key != "version");
     rig.input = csv(&["id", "note", "version", "__DORIS_DELETE_SIGN__"]);
     rig.write(&["1,a,1,0", "2,b,1,0", "2,,2,1"], &[]).await;
-    assert_eq!(rig.visible(), ["1,a,1"]);
+    assert_eq!(rig.visible(), [r#"{"id":"1","note":"a","version":"1"}"#]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -151,7 +151,11 @@ async fn instants_become_utc_and_a_new_field_is_rejected() {
         .collect();
     rig.write(
         &records,
-        &[(1, "no column for the field `colour`"), (2, "`time_unit`")],
+        &[
+            (1, "no column for the field `colour`"),
+            (2, "`time_unit`"),
+            (3, "`round: [at]`"),
+        ],
     )
     .await;
     let times: Vec<_> = rig
@@ -159,7 +163,7 @@ async fn instants_become_utc_and_a_new_field_is_rejected() {
         .iter()
         .map(|row| serde_json::from_str::<Value>(row).unwrap()["at"].clone())
         .collect();
-    assert_eq!(times, ["2024-02-29 23:30:00.5", "9999-12-31 23:59:59"]);
+    assert_eq!(times, ["2024-02-29 23:30:00.5"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

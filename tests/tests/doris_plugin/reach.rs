@@ -206,10 +206,11 @@ async fn credentials_are_checked_before_anything_is_sent() {
         })
         .unwrap();
     for (user, password) in [("root", "wrong"), ("reader", "geheim")] {
-        let writer = rig
-            .writer_with(json!({ "user": user, "password": password }))
-            .await;
-        let error = writer.begin(rig.transaction()).await.err().unwrap();
+        let login = json!({ "user": user, "password": password });
+        let error = match rig.try_writer(json_lines(), login).await {
+            Ok(writer) => writer.begin(rig.transaction()).await.err().unwrap(),
+            Err(error) => error,
+        };
         assert_eq!(error.code(), codes::PLUGIN_REFUSED, "{error}");
         assert!(error.message().contains("Access denied"), "{error}");
         assert!(
@@ -266,7 +267,7 @@ async fn a_probe_finds_out_without_writing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_user_who_may_only_load_is_enough() {
+async fn a_user_who_may_only_load_must_accept_unchecked_loads() {
     let mut rig = Rig::new(Doris::new()).await;
     rig.doris
         .add_user(&User {
@@ -276,7 +277,11 @@ async fn a_user_who_may_only_load_is_enough() {
             may_select: false,
         })
         .unwrap();
-    let loader = json!({ "user": "loader", "password": "geheim" });
+    let mut loader = json!({ "user": "loader", "password": "geheim" });
+    let error = rig.probe(csv(&["id", "note"]), loader.clone()).await;
+    let error = error.err().unwrap();
+    assert!(error.message().contains("`unchecked: true`"), "{error}");
+    loader["unchecked"] = json!(true);
     rig.probe(csv(&["id", "note"]), loader.clone())
         .await
         .unwrap();
@@ -336,15 +341,10 @@ async fn storage_that_is_a_service_of_its_own_is_refused_at_open() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_table_that_is_not_there_stops_the_first_load() {
+async fn a_table_that_is_not_there_stops_the_writer() {
     let rig = Rig::new(Doris::new()).await;
-    let error = rig
-        .writer_with(json!({ "table": "nosuch" }))
-        .await
-        .begin(rig.transaction())
-        .await
-        .err()
-        .unwrap();
+    let writer = rig.try_writer(json_lines(), json!({ "table": "nosuch" }));
+    let error = writer.await.err().unwrap();
     assert_eq!(error.code(), codes::PLUGIN_REFUSED, "{error}");
     assert!(
         error

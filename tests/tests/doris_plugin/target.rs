@@ -143,12 +143,7 @@ impl States for Doris {
 
 /// Lines as a batch.
 pub(crate) fn lines(records: &[String]) -> Batch {
-    batches::lines(
-        &records
-            .iter()
-            .flat_map(|record| [record.as_str(), "\n"])
-            .collect::<String>(),
-    )
+    batches::rows(&Vec::from_iter(records.iter().map(String::as_str)))
 }
 
 /// Orders with the ids of a range.

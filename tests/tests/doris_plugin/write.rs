@@ -1,7 +1,7 @@
 //! Begin, invoke and precommit.
 
-use doris_emulator::{ColumnType, Fault, FaultName, TableSpec, TransactionState};
-use serde_json::json;
+use doris_emulator::{ColumnType, Fault, FaultName, TableSpec, TransactionState, User};
+use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use weir_protocol::Fault as AtFault;
 use weir_protocol::Verdict;
@@ -90,6 +90,26 @@ fn resident_bytes() -> u64 {
         * 1024
 }
 
+fn notes(rig: &Rig<Doris>) -> Vec<Value> {
+    let note = |row: &String| row.parse::<Value>().unwrap()["note"].take();
+    rig.visible().iter().map(note).collect()
+}
+
+/// A rig whose user may only load, so that Doris gets the records unchecked.
+async fn unchecked() -> Rig<Doris> {
+    let mut rig = Rig::new(Doris::new()).await;
+    let user = User {
+        name: "loader".into(),
+        password: String::new(),
+        may_load: true,
+        may_select: false,
+    };
+    rig.doris.add_user(&user).unwrap();
+    rig.config["user"] = json!(user.name);
+    rig.config["unchecked"] = json!(true);
+    rig
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn csv_fields_go_to_the_columns_of_the_header() {
     let mut rig = Rig::new(Doris::new()).await;
@@ -104,12 +124,15 @@ async fn csv_fields_go_to_the_columns_of_the_header() {
     .await
     .unwrap();
     rig.commit().await;
-    assert_eq!(rig.visible(), ["plain,1", "\\N,2", "\"two\nlines\",3"]);
+    assert_eq!(
+        notes(&rig),
+        [json!("plain"), json!(null), json!("two\nlines")]
+    );
     rig.assert_clean();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn csv_values_are_the_same_in_all_versions() {
+async fn unchecked_csv_values_are_the_same_in_all_versions() {
     let records = [
         r#""in, quotes",1"#,
         r#""say ""hi"", he said",2"#,
@@ -130,7 +153,7 @@ async fn csv_values_are_the_same_in_all_versions() {
         ",7",
     ];
     for dialect in DIALECTS {
-        let mut rig = Rig::new(Doris::new()).await;
+        let mut rig = unchecked().await;
         rig.doris
             .change_settings(&json!({ "dialect": dialect }))
             .unwrap();
@@ -145,8 +168,8 @@ async fn csv_values_are_the_same_in_all_versions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn csv_values_that_would_arrive_changed_are_rejected() {
-    let mut rig = Rig::new(Doris::new()).await;
+async fn unchecked_csv_values_that_would_arrive_changed_are_rejected() {
+    let mut rig = unchecked().await;
     let mut open = rig
         .try_writer(csv(&["note", "id"]), json!({}))
         .await
@@ -194,7 +217,7 @@ async fn csv_of_ones_own_is_taken_apart_by_doris_as_the_config_says() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bare_json_becomes_lines_and_what_cannot_be_a_row_is_rejected() {
-    let mut rig = Rig::new(Doris::new()).await;
+    let mut rig = unchecked().await;
     let mut open = rig.begin().await.unwrap();
     let rejections = open
         .invoke(&bare(&["{\"id\":\n1}", "", "{\"id\":2}"]))
@@ -215,7 +238,7 @@ async fn bare_json_becomes_lines_and_what_cannot_be_a_row_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_that_do_not_fit_are_bad_data_in_doriss_words() {
-    let mut rig = Rig::new(Doris::new()).await;
+    let mut rig = unchecked().await;
     let records = [r#"{"id":1}"#.to_owned(), r#"{"id":"seventeen"}"#.to_owned()];
     let error = rig.send(&[lines(&records)]).await.err().unwrap();
     assert_eq!(
@@ -237,7 +260,7 @@ async fn many_rows_that_do_not_fit_are_bad_data_too() {
     // Doris stops reading at the 52nd and says so when the body is over, in words that do not
     // always tell why.
     for dialect in DIALECTS {
-        let rig = Rig::new(Doris::new()).await;
+        let rig = unchecked().await;
         rig.doris
             .change_settings(&json!({ "dialect": dialect }))
             .unwrap();
@@ -259,7 +282,7 @@ async fn many_rows_that_do_not_fit_are_bad_data_too() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_row_that_does_not_fit_is_bad_data_however_long_it_is() {
     // The newest versions put the whole row into their reply.
-    let mut rig = Rig::new(Doris::new()).await;
+    let mut rig = unchecked().await;
     let record = format!(
         r#"{{"id":"seventeen","note":"{}"}}"#,
         r#"\"x"#.repeat(100_000)

@@ -79,7 +79,11 @@ async fn a_table_arrives_whatever_program_saved_it() {
         ),
     ] {
         let (rows, written) = read(source, &data).await;
-        assert_eq!(rows, [r"1,a;b,\N", "2,\"Zoë, x\",2.5"], "{source}");
+        let expected = [
+            r#"{"id":"1","name":"a;b","price":null}"#,
+            r#"{"id":"2","name":"Zoë, x","price":"2.5"}"#,
+        ];
+        assert_eq!(rows, expected, "{source}");
         assert_eq!(
             written.replace("\"a;b\"", "a;b"),
             "id,name,price\n1,a;b,\n2,\"Zoë, x\",2.5\n",
@@ -118,7 +122,8 @@ async fn the_key_null_names_the_unquoted_text_that_means_null() {
     for text in ["NULL", ""] {
         let data = format!("id,name,price\n1,{text},2.5\n2,\"{text}\",2.5\n");
         let (rows, _) = read(&format!("format: csv, null: \"{text}\""), data.as_bytes()).await;
-        assert_eq!(rows, [r"1,\N,2.5".to_owned(), format!("2,{text},2.5")]);
+        let row = |id, name: &str| format!(r#"{{"id":"{id}","name":{name},"price":"2.5"}}"#);
+        assert_eq!(rows, [row(1, "null"), row(2, &format!("{text:?}"))]);
     }
 }
 
@@ -156,7 +161,7 @@ async fn a_check_and_a_run_refuse_a_key_in_another_case_among_the_first_records(
     for command in [&["check", "--connect"][..], &["run"]] {
         let end = weir(&config, command).await;
         assert!(
-            end.code != Some(0) && end.stderr.contains("the field `Name` differs"),
+            end.code != Some(0) && end.stderr.contains("`renamed: { Name: name }`"),
             "{end:?}"
         );
     }

@@ -67,14 +67,12 @@ async fn a_row_that_doris_refuses_stops_the_pipeline_with_the_words_of_doris_and
  {
     let project = Project::default();
     let emulator = Emulator::start(&project.folder("doris")).await;
-    let strict = ORDERS_COLUMNS.iter().fold(
-        doris_emulator::TableSpec::any("shop", "orders"),
-        |spec, (name, kind)| spec.column(*name, *kind),
-    );
-    tokio::task::block_in_place(|| emulator.client.create_table(&strict)).unwrap();
+    emulator
+        .create_strict_table("shop", "orders", ORDERS_COLUMNS)
+        .await;
     project.folder("in");
     let mut lines = weir_tests::orders::lines(100).await;
-    lines.extend_from_slice(b"{\"id\": \"not a number\"}\n");
+    lines.extend(weir_tests::letters::poisoned(100));
     project.write("in/a.jsonl", &lines);
     let config = orders_config(
         &project,

@@ -295,7 +295,7 @@ async fn another_front_end_of_the_same_cluster_makes_no_other_target() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ledger_that_was_quiet_for_longer_than_a_target_remembers_labels_is_named_unless_its_witness_is_there()
+async fn a_ledger_that_was_quiet_for_longer_than_a_target_remembers_labels_asks_unless_its_witness_is_there()
  {
     quiet(true).await;
     quiet(false).await;
@@ -313,11 +313,7 @@ async fn quiet(witness: bool) {
         &format!(", labels_kept: {}", kept.as_secs()),
     )]);
     let end = run(&config, &[]).await;
-    assert!(
-        end.code == Some(0) && !end.log.contains("nothing was written to this ledger"),
-        "{}",
-        end.log
-    );
+    assert!(end.code == Some(0), "{}", end.log);
     // As on another machine: nothing but the ledger is there.
     for file in std::fs::read_dir(shop.project.path())
         .unwrap()
@@ -333,13 +329,8 @@ async fn quiet(witness: bool) {
     tokio::time::sleep(kept + Duration::from_secs(1)).await;
     let end = run(&config, &[]).await;
     assert_eq!(
-        (
-            end.code,
-            end.log
-                .matches("nothing was written to this ledger for")
-                .count()
-        ),
-        (Some(0), usize::from(!witness)),
+        (end.code, end.log.contains("ledger-may-be-older")),
+        (Some(if witness { 0 } else { 5 }), !witness),
         "{}",
         end.log
     );

@@ -63,7 +63,7 @@ async fn more_refused_rows_than_are_looked_for_stop_the_pipeline_and_show_nothin
             &[
                 "`narrow_at_most: 5`",
                 "sink doris: ",
-                "src value is poison 0",
+                "no partition for this tuple",
                 "check the target's schema",
             ],
         )
@@ -403,7 +403,7 @@ mod on_release_build {
             );
             let words = letter.reason();
             assert!(
-                words.contains(&format!("src value is poison {number}")),
+                words.contains(&format!("poison {number}")),
                 "these are not the words of Doris about this row: {words}"
             );
         }

@@ -124,7 +124,7 @@ impl Running {
 
 /// How the lines begin that become dead letters.
 const CUT_OFF: &str = "{\"cut off\"";
-const POISON: &str = "{\"id\":\"poison";
+const POISON: &str = "{\"customer\":\"poison";
 
 /// The lines that a decision names as one sink's: a list of handles, as `weir epochs` shows it.
 fn lines_of(handles: &Value, sink: &str) -> Range<u64> {

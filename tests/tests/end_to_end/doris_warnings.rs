@@ -8,7 +8,7 @@ use weir_tests::pipeline::{doris, letters_into_files};
 use weir_tests::project::Project;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_key_a_second_object_a_zone_and_a_missing_order_are_named_without_a_flood() {
+async fn a_late_key_and_a_second_object_are_rejected_and_a_missing_order_is_named_once() {
     let project = Project::default();
     let emulator = Emulator::start(&project.folder("doris")).await;
     let table = TableSpec::any("shop", "orders")
@@ -32,16 +32,9 @@ async fn a_late_key_a_second_object_a_zone_and_a_missing_order_are_named_without
     project.config(&paths::plugins(), &pipeline);
     let log = project.run(0).await;
     // One lane reads the file, with two writers in turn. Only the first is told about the order.
-    for (warning, most) in [
-        ("has no column colour", 2),
-        ("the times for the column at have a time zone", 2),
-        ("an older value can win", 1),
-    ] {
-        assert!(
-            (1..=most).contains(&log.matches(warning).count()),
-            "{warning}: {log}"
-        );
-    }
-    says(&log, &["text after its first JSON object"]);
-    assert_eq!(emulator.visible_rows("shop", "orders").await, 999);
+    assert_eq!(log.matches("an older value can win").count(), 1, "{log}");
+    let letters = weir_tests::letters::visible_in_folder(&project.join("dead"));
+    says(letters[0].reason(), &["no column for the field `colour`"]);
+    assert_eq!(letters.len(), 500);
+    assert_eq!(emulator.visible_rows("shop", "orders").await, 500);
 }

@@ -169,14 +169,13 @@ async fn kills_while_a_corrected_export_is_read_again_deliver_it_once() {
     job.run(0).await;
     let corrected = orders(1..=300).replace(":150}", ":999}");
     job.write("in/a", &corrected);
+    says(&job.run(STOPPED).await, &["source-replaced"]);
+    job.project.answer("read").await;
     crash_repeatedly(&job, 600).await;
     let both = orders(1..=300) + &corrected;
     job.delivers(&both).await;
     job.write("in/a", orders(1..=3));
-    says(
-        &job.delivers(&(both + &orders(1..=3))).await,
-        &["WARN", "`replaced: stop`"],
-    );
+    says(&job.run(STOPPED).await, &["source-replaced"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -216,7 +216,11 @@ async fn a_record_that_is_read_again_is_not_replayed_too() {
         match way {
             "rewind" => drop(job.weir(&["rewind", "p", "--to", "0", "--yes"], 0).await),
             "reset" => drop(job.weir(&["reset", "p", "--yes"], 0).await),
-            _ => job.edit("weir.yaml", "weir.db", "new.db"),
+            _ => {
+                job.edit("weir.yaml", "weir.db", "new.db");
+                says(&job.run(5).await, &["earlier-run"]);
+                job.project.answer("load").await;
+            }
         }
         fs::remove_dir_all(job.project.join("out")).unwrap();
         job.project.folder("out");

@@ -100,8 +100,8 @@ async fn a_check_refuses_max_record_bytes_above_the_limit() {
 async fn missing_and_unreadable_followed_files_warn_once_and_are_read_later() {
     let warnings @ [missing, unreadable, half_line, _] = [
         "nothing matches",
-        "it cannot be read",
-        "no line feed yet",
+        "a.jsonl cannot be read",
+        "has no line feed",
         "this path is skipped: it is",
     ];
     let project = Project::default();
@@ -155,11 +155,9 @@ async fn each_start_reports_a_file_that_was_removed_before_it_was_delivered() {
         .unwrap();
     assert_eq!(host.wait().await.code, Some(5));
     std::fs::rename(project.write("new", "{\"id\":2}\n"), &log).unwrap();
-    for _ in 0..2 {
-        let end = weir(&config, &["run"]).await;
-        assert!(
-            end.code == Some(5) && end.stderr.contains("source-lost-file"),
-            "{end:?}"
-        );
+    for name in ["second", "third"] {
+        let mut host = Host::start_as(name, &config, &[], &[]);
+        host.says("source-lost-file").await;
+        assert!(host.kill().await, "the host waits for an answer");
     }
 }

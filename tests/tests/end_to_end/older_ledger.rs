@@ -83,14 +83,6 @@ impl<'a> Copy<'a> {
                 "{}",
                 end.log
             );
-            assert_eq!(
-                end.log
-                    .matches("witness file, which records its newest epoch, was missing")
-                    .count(),
-                usize::from(name == "asks"),
-                "{}",
-                end.log
-            );
             for entry in std::fs::read_dir(project.path()).unwrap() {
                 let path = entry.unwrap().path();
                 if path

@@ -9,7 +9,7 @@ use super::job::{JSON, Job, OUT};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_ledger_its_backup_and_a_windows_state_are_private() {
-    let window = "time: at, steps: [window: { every: 1m, rows: { n: count } }]";
+    let window = "time: at, steps: [window: { every: 1m, rows: { n: count }, late: drop }]";
     let job = Job::new(JSON, OUT, window);
     job.write("in/a", "{\"at\":\"2999-01-01T00:00:00Z\"}\n");
     job.run(0).await;
@@ -38,7 +38,7 @@ async fn a_remote_admin_server_quotes_no_record_unless_that_is_asked_for() {
         let job = Job::new(
             JSON,
             OUT,
-            "time: at, steps: [window: { every: 1m, rows: { n: count } }]",
+            "time: at, steps: [window: { every: 1m, rows: { n: count }, late: drop }]",
         );
         job.write("in/a", "{\"at\":\"top secret\"}\n");
         // The second pipeline keeps the host running.

@@ -151,6 +151,7 @@ async fn dead_letters_that_doris_lost_while_the_host_was_down_are_rebuilt_word_f
             std::fs::rename(&out, project.join("aside")).unwrap();
         }
         project.folder("out");
+        project.folder(database);
         let dead_letter = letters_into_doris(&emulator, database, "letters");
         let orders = Orders {
             database,
@@ -158,7 +159,7 @@ async fn dead_letters_that_doris_lost_while_the_host_was_down_are_rebuilt_word_f
             ..Orders::new(FILES, "interval: 1h")
         };
         project.config_with(
-            &format!("ledger: sqlite://{database}.db"),
+            &format!("ledger: sqlite://{database}/weir.db"),
             &paths::plugins(),
             &orders.yaml(&emulator),
         )

@@ -59,6 +59,8 @@ async fn a_plain_folder_serves_and_a_copy_of_the_config_needs_its_own_ledger() {
         &["belongs to", "weir.yaml"],
     );
     edit(&copy, "pipelines:", "ledger: sqlite://copy.db\npipelines:");
+    says(&expect(&copy, &["run"], 5).await, &["earlier-run"]);
+    weir_tests::host::answer(&copy, "load").await;
     expect(&copy, &["run"], 0).await;
     for folder in ["out", "other"] {
         let mut shown = Records::default();
@@ -70,7 +72,7 @@ async fn a_plain_folder_serves_and_a_copy_of_the_config_needs_its_own_ledger() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_written_grant_or_a_plugin_from_a_file_gets_nothing_by_itself() {
     let (project, config) = init("http").await;
-    says(&expect(&config, &["check"], 3).await, &["keys_kept"]);
+    says(&expect(&config, &["check"], 8).await, &["keys_kept"]);
     edit(&config, "config:\n", "config:\n          keys_kept: 24h\n");
     let line = r#"grant: { http: ["api.example.com:443"] }"#;
     for (grant, code) in [("{}", 3), ("{ http: ['api.example.com:80'] }", 8)] {
@@ -111,6 +113,7 @@ async fn a_redirect_leads_to_no_second_server() {
     named.reply(move |_, _| Reply::Answer(307, vec![("location", place.clone())], String::new()));
     edit(&config, "localhost:8030", &named.address);
     edit(&config, BACK_END, "");
+    edit(&config, "config:\n", "config:\n          unchecked: true\n");
     Host::start(&project.join("weir.yaml"), &[])
         .says(&format!(
             r#"add `grant: {{ http: ["{}", "{}"] }}`"#,

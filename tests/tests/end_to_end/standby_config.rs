@@ -40,6 +40,7 @@ async fn add_second_sink(job: &Job, active: &mut Host) {
     job.edit("weir.yaml", SINKS, WITH_SECOND);
     signal(active.pid(), "HUP");
     active.says("sink second is new").await;
+    job.project.answer("skip").await;
     delivers(job, active, 2, "second").await;
 }
 
@@ -81,6 +82,7 @@ async fn a_standby_with_old_files_waits_for_the_new_ones_even_after_a_crash_in_t
     assert!(!standby.read_log().contains("generation raised"));
 
     fs::copy(&job.config, &copy).unwrap();
+    job.project.answer("skip").await;
     delivers(&job, &mut standby, 3, "second").await;
     assert_eq!(job.lines("second"), sorted(&orders(2..=3)));
 }

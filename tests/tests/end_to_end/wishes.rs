@@ -120,6 +120,11 @@ impl Job {
     async fn gets_stuck(&self) -> String {
         let mut host = Host::start(&self.config, &[]);
         host.says("Answer the question").await;
+        host.runs_until("the ledger has the question", async || {
+            let status = weir(&self.config, &["status"]).await;
+            status.stderr.contains("--as rewrite")
+        })
+        .await;
         host.kill().await;
         host.read_log()
     }

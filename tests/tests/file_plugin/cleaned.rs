@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use weir_tests::host::{Host, eventually, weir};
+use weir_tests::host::{Host, eventually};
 use weir_tests::paths;
 use weir_tests::project::Project;
 
@@ -88,32 +88,12 @@ async fn what_was_deleted_before_its_commit_is_told_and_written_again_when_a_per
     let [prepared] = files(&out, ".open").try_into().unwrap();
     fs::remove_file(prepared).unwrap();
 
-    let end = Host::start(&config, &[]).wait().await;
-    assert!(
-        end.code == Some(5) && end.log.contains("error[transaction-unknown]"),
-        "{:?} {}",
-        end.code,
-        end.log
-    );
-    assert!(
-        end.log
-            .contains("does a job delete old or hidden files in /out?"),
-        "{}",
-        end.log
-    );
-    assert_eq!(lines(&out), 0);
-
-    let epochs = weir(&config, &["epochs", "orders", "--json"]).await.json();
-    let label = epochs["decisions"][0]["handles"][0]["label"]
-        .as_str()
-        .unwrap();
-    let resolved = weir(
-        &config,
-        &["resolve", "orders", label, "--as", "lost", "--yes"],
-    )
-    .await;
-    assert_eq!(resolved.code, Some(0), "{resolved:?}");
     let host = Host::start(&config, &[]);
+    host.says("transaction-unknown").await;
+    host.says("does a job delete old or hidden files in /out?")
+        .await;
+    assert_eq!(lines(&out), 0);
+    project.answer("lost").await;
     eventually("its records are there", async || lines(&out) > 0).await;
     host.terminate();
     let end = host.wait().await;

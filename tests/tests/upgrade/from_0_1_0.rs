@@ -77,6 +77,10 @@ impl Left {
             }
         }
         let host = Host::start(&self.config, &[]);
+        if self.project.join("weir.db").exists() {
+            // The stored data has the ledger without its witness file.
+            self.project.answer("accept").await;
+        }
         let visible = || {
             block_in_place(|| self.doris.client().table_counts("shop", "orders"))
                 .unwrap()

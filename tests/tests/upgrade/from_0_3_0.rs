@@ -2,6 +2,7 @@
 //! transactions that no target had committed. `expected/` holds what version 0.3.0 itself made of
 //! the rest.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use serde_json::{Value, json};
@@ -62,17 +63,14 @@ async fn finish_spool(harm: impl Fn(&Left)) {
     for (key, body) in sent {
         assert_eq!(*stored.entry(key).or_insert_with(|| body.clone()), body);
     }
-    let [set_aside, dead] =
-        ["refused", "rejected"].map(|folder| letters::in_folder(&left.project.join(folder)));
+    let letters = ["refused", "rejected"].map(|it| letters::in_folder(&left.project.join(it)));
+    // A part that was set aside before its spool was lost is refused again, as dead letters.
+    let refused = letters.iter().flatten().map(Letter::value);
+    let refused = BTreeSet::from_iter(refused.map(|value| String::from_utf8(value).unwrap()));
     assert_eq!(
-        set_aside.len() + dead.len(),
+        refused.len(),
         left.expected("refused").len() + left.expected("rejected").len()
     );
-    let refused = set_aside
-        .iter()
-        .chain(&dead)
-        .map(Letter::value)
-        .map(|value| String::from_utf8(value).unwrap());
     let mut all: Vec<_> = stored
         .values()
         .flat_map(|body| body.lines())

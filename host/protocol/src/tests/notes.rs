@@ -157,7 +157,8 @@ fn a_note_expires_after_sixteen_epochs_unless_its_kind_stays() {
             .any(|kind| text.starts_with(kind));
         let expired = [0, 7 + EPOCHS_KEPT, 8 + EPOCHS_KEPT, u64::MAX]
             .map(|current| note.is_expired(Epoch(current)));
-        assert_eq!(expired, [false, false, !stays, !stays], "{text}");
+        let stays_longer = stays || text.starts_with("refused ");
+        assert_eq!(expired, [false, false, !stays_longer, !stays], "{text}");
     }
 }
 

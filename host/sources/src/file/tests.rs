@@ -45,6 +45,7 @@ use weir_records::Batch;
 use super::scan::timeouts::ScanTimeouts;
 use super::{FileFormat, FileSource, FileSourceConfig, FileState, Identity};
 use crate::codes;
+use crate::common::config::Replaced;
 use weir_protocol::Code;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
 

@@ -51,8 +51,8 @@ impl Load {
 
 fn with_bad_rows() -> String {
     orders(21..=50)
-        .replace(":35}", ":\"x\"}")
-        .replace(":36}", ":\"y\"}")
+        .replace(":35}", ":9990}")
+        .replace(":36}", ":9991}")
 }
 
 #[tokio::test(flavor = "multi_thread")]

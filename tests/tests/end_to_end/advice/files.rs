@@ -304,6 +304,8 @@ async fn the_source_is_of_another_kind() {
     job.edit("weir.yaml", "generate: { records: 5 }", JSON);
     stops_with(&job, "source-bad-position").await;
     job.edit("weir.yaml", "  p:", "  q:");
+    stops_with(&job, "earlier-run").await;
+    job.project.answer("load").await;
     job.delivers(&format!("{generated}\n{}", orders(1..=5)))
         .await;
 }

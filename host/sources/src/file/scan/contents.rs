@@ -105,7 +105,7 @@ impl FileContents {
     }
 
     /// Returns `bytes` bytes before `end`, or `None` if they are not available.
-    fn before(&self, end: u64, bytes: usize) -> io::Result<Option<Vec<u8>>> {
+    pub(super) fn before(&self, end: u64, bytes: usize) -> io::Result<Option<Vec<u8>>> {
         if end > self.length {
             return Ok(None);
         }

@@ -22,6 +22,9 @@ use crate::common::errors::unreadable;
 use crate::common::identity::FileStamp;
 use crate::common::questions::{READ, about_loss};
 
+/// A compressed file without contents has only a header, which may hold a file name.
+const MAX_EMPTY_ARCHIVE_BYTES: u64 = 512;
+
 impl Reconciler<'_> {
     /// Handles all files that belong to no known split.
     pub(super) fn new_files(&mut self) -> Result<(), SourceError> {
@@ -174,6 +177,16 @@ impl Reconciler<'_> {
             "{} is compressed, and older than the files that Weir follows",
             found.path.display()
         );
+        // Rotation also compresses an empty log, which has never had a split.
+        if size <= MAX_EMPTY_ARCHIVE_BYTES && self.open(found_index)? {
+            let found = self.scan.found.get(found_index);
+            if found
+                .and_then(|it| it.contents.as_ref())
+                .is_some_and(|it| it.length == 0)
+            {
+                return Ok(FileTreatment::Old);
+            }
+        }
         let question = Question::about([event])
             .choice(
                 READ,
@@ -238,7 +251,7 @@ impl Reconciler<'_> {
 
     /// Opens a file unless the matching already did. Returns false if it is gone or currently
     /// unreadable.
-    fn open(&mut self, found_index: usize) -> Result<bool, SourceError> {
+    pub(super) fn open(&mut self, found_index: usize) -> Result<bool, SourceError> {
         let scanner = self.scan.scanner;
         let Some(found) = self
             .scan
@@ -333,7 +346,12 @@ impl Reconciler<'_> {
                 found.is_compressed() && family(&found.path) == family(Path::new(path))
             })
         };
-        for partial in lost.into_iter().filter(|it| !was_compressed(&it.path)) {
+        // An editor saves a completed or corrected file as a new one.
+        let was_saved_again = |partial: &PartialFile| {
+            found().any(|it| it.path == Path::new(&partial.path) && it.stamp.size >= partial.size)
+        };
+        lost.retain(|it| !was_compressed(&it.path) && !was_saved_again(it));
+        for partial in lost {
             let PartialFile { inode, size, path } = &partial;
             let event = format!("loss of {path} with inode {inode} and size {size}");
             if scanner.config.may_vanish(path) || scanner.config.answers.covers(&event) {

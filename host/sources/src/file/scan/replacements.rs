@@ -10,13 +10,18 @@ use weir_records::source::SourceError;
 use super::finished::has_delivered_bytes;
 use super::found::FoundFile;
 use super::known::KnownFile;
+use super::lookup::FileLookup;
 use super::names::{is_derived, same_end};
 use super::rank::{Ambiguity, FileLocation, MatchRank};
 use super::reconciler::Reconciler;
 use crate::codes;
 use crate::common::config::{FileSourceConfig, Identity, Replaced};
 use crate::common::errors::{failed, stop};
+use crate::common::identity::short_hash;
 use crate::common::questions::{READ, about_replacement};
+
+/// So many bytes at its end tell whether a file has only grown since its question.
+const SAMPLE_BYTES: u64 = 64 * 1024;
 
 impl Reconciler<'_> {
     /// Examines each file that belongs to no split, but has the name of a known file or resembles
@@ -29,17 +34,20 @@ impl Reconciler<'_> {
                 continue;
             }
             // The earlier file may be forgotten by now, but the answer still holds.
-            let event = event_before_size(&scanner.config, found, None);
-            found.is_ignored = answer(&scanner.config, &event).is_some_and(|(reads, _)| !reads);
+            let event = event_start(&scanner.config, found, None);
+            found.is_ignored =
+                answer(&scanner.config, &event, found).is_some_and(|(reads, _)| !reads);
             pairs.extend(found.ambiguity.map(|(_, known)| (found_index, known)));
         }
+        // Under another name, a similar beginning points only to a log. Exports share their header.
         pairs.retain(|_, known| {
-            self.scan
-                .known
-                .get(*known)
-                .is_some_and(|it| it.matched.is_none())
+            let known_file = self.scan.known.get(*known);
+            known_file.is_some_and(|it| it.matched.is_none() && self.has_grown(it))
         });
         pairs.extend(self.namesakes());
+        if !pairs.is_empty() {
+            self.lookup = FileLookup::of(&self.scan);
+        }
         for (found_index, known_index) in pairs {
             let (Some(known_file), Some(found)) = (
                 self.scan.known.get(known_index),
@@ -66,8 +74,14 @@ impl Reconciler<'_> {
                 && self.has_unread(known_index)
                 && !scanner.holds(&known_file.id);
             let is_log = scanner.config.replaced.is_none() && self.is_next_log(known_file, found);
-            let event = event_before_size(&scanner.config, found, Some(known_file));
-            if records > 0 && !is_lost && !is_log && !self.continues(known_index, found_index)? {
+            let event = event_start(&scanner.config, found, Some(known_file));
+            if records > 0
+                && !is_lost
+                && !is_log
+                && !self.continues(known_index, found_index)?
+                && self.open(found_index)?
+                && !self.awaits_restore(found_index)?
+            {
                 self.apply_replaced(found_index, records, &event);
             }
             self.scan.limit_open_files(found_index);
@@ -78,14 +92,23 @@ impl Reconciler<'_> {
     /// Whether a found file follows a known one as the next file of a log: the known file was
     /// rotated, or it has grown in the past and the found one does not resemble it.
     fn is_next_log(&self, known_file: &KnownFile, found: &FoundFile) -> bool {
-        let own = known_file
-            .matched
-            .and_then(|(own, _)| self.scan.found.get(own));
-        let has_grown = known_file
-            .last()
-            .is_some_and(|it| it.position.evidence.has_grown);
+        let own = self.found_as(known_file);
         own.is_some_and(|own| is_derived(&own.path) && own.path != found.path)
-            || (has_grown && found.ambiguity.is_none())
+            || (self.has_grown(known_file) && found.ambiguity.is_none())
+    }
+
+    /// Whether this scan or an earlier one has seen a known file grow.
+    fn has_grown(&self, known_file: &KnownFile) -> bool {
+        let size = self.found_as(known_file).map_or(0, |own| own.stamp.size);
+        known_file.last().is_some_and(|last| {
+            let evidence = &last.position.evidence;
+            evidence.has_grown || size > evidence.largest_size
+        })
+    }
+
+    fn found_as(&self, known_file: &KnownFile) -> Option<&FoundFile> {
+        let (found_index, _) = known_file.matched?;
+        self.scan.found.get(found_index)
     }
 
     /// Pairs each selected file without a split with the known file that had its name last.
@@ -126,10 +149,7 @@ impl Reconciler<'_> {
                 })
                 // Two patterns may select files with one name in different folders.
                 .filter(|(_, known_file)| {
-                    let own = known_file
-                        .matched
-                        .and_then(|(own_index, _)| self.scan.found.get(own_index));
-                    !own.is_some_and(|own| {
+                    !self.found_as(known_file).is_some_and(|own| {
                         own.location == FileLocation::Named
                             && same_end(&own.path, &found.path, found.names)
                     })
@@ -153,9 +173,8 @@ impl Reconciler<'_> {
         };
         // A namesake that was renamed within the pattern keeps its split, or it would be read
         // again.
-        let is_still_selected = known_file
-            .matched
-            .and_then(|(own_index, _)| self.scan.found.get(own_index))
+        let is_still_selected = self
+            .found_as(known_file)
             .is_some_and(|own| own.location == FileLocation::Named);
         let config = &self.scan.scanner.config;
         let may_continue = config
@@ -207,7 +226,7 @@ impl Reconciler<'_> {
             found.path.display()
         );
         let is_older_state = matches!(found.ambiguity, Some((Ambiguity::OlderState, _)));
-        if let Some((reads, size)) = answer(config, event) {
+        if let Some((reads, size)) = answer(config, event, found) {
             if !reads {
                 found.skip(size, config.follow);
             }
@@ -229,7 +248,7 @@ impl Reconciler<'_> {
             // The next scan may find the earlier file under its new name.
             _ if saw_rotation => found.is_ignored = true,
             (Some(Replaced::Stop) | None, _) => {
-                let event = format!("{event}{}", found.stamp.size);
+                let event = format!("{event}{}", found.state());
                 let error = stop(codes::REPLACED, what).asking(about_replacement(event));
                 self.unanswered.push(error);
             }
@@ -237,9 +256,9 @@ impl Reconciler<'_> {
     }
 }
 
-/// The event that a file has come again, without the size at its end. A followed file may grow
-/// while its question is open, so the `earlier` file identifies the event, and not a time.
-fn event_before_size(
+/// The event that a file has come again, up to the file's [state](FoundFile::state). A followed
+/// file may grow while its question is open, so the `earlier` file identifies the event.
+fn event_start(
     config: &FileSourceConfig,
     found: &FoundFile,
     earlier: Option<&KnownFile>,
@@ -253,22 +272,47 @@ fn event_before_size(
             "replacement of {name} after split {} with size ",
             last.split
         ),
-        None => format!(
-            "replacement of {name} at {} with size ",
-            found.stamp.modified_nanos
-        ),
+        None => format!("replacement of {name} with size "),
     }
 }
 
 /// Whether an operator has answered to read a file that has come again, and the size that the file
-/// had then. `start` is the [beginning of the event](event_before_size).
-fn answer(config: &FileSourceConfig, start: &str) -> Option<(bool, u64)> {
-    let size = config.answers.endings_after(start).next()?;
-    let choice = config.answers.choice(&format!("{start}{size}"))?;
-    Some((choice == READ, size.parse().ok()?))
+/// had then. An answer holds while the file is unchanged. With `follow`, it also holds once the file
+/// has grown.
+fn answer(config: &FileSourceConfig, start: &str, found: &FoundFile) -> Option<(bool, u64)> {
+    config.answers.endings_after(start).find_map(|state| {
+        let size = state.split(',').next()?.parse().ok()?;
+        let has_grown = config.follow && found.stamp.size > size;
+        let holds = match found.sample_before(size) {
+            Some(sample) if has_grown => state.ends_with(&sample),
+            _ => state.starts_with(&found.size_and_time()),
+        };
+        let choice = config.answers.choice(&format!("{start}{state}"))?;
+        holds.then_some((choice == READ, size))
+    })
 }
 
 impl FoundFile {
+    /// The end of the event of a replacement: the file's size, modification time and last bytes.
+    fn state(&self) -> String {
+        let sample = self.sample_before(self.stamp.size).unwrap_or_default();
+        format!("{}{sample}", self.size_and_time())
+    }
+
+    fn size_and_time(&self) -> String {
+        let stamp = &self.stamp;
+        format!("{}, changed at {}, ", stamp.size, stamp.modified_nanos)
+    }
+
+    /// A hash of the bytes before `end`, if the file is open and not compressed.
+    fn sample_before(&self, end: u64) -> Option<String> {
+        let contents = self.contents.as_ref().filter(|_| !self.is_compressed())?;
+        let bytes = contents
+            .before(end, end.min(SAMPLE_BYTES) as usize)
+            .ok()??;
+        Some(format!("hash {}", short_hash(&bytes)))
+    }
+
     /// Leaves out the file's first `size` bytes if it `may_grow`, and otherwise the whole file.
     fn skip(&mut self, size: u64, may_grow: bool) {
         if may_grow && !self.is_compressed() {

@@ -156,6 +156,7 @@ async fn a_file_that_grew_and_holds_something_else_is_another() {
     folder.write("in.gz", [stored(&first), stored(b"2\n")].concat());
     folder.read().await.unwrap();
     folder.write("in.gz", [stored(&first), stored(b"3\n4\n")].concat());
+    folder.answer("read").await;
     assert_eq!(
         folder.read().await.unwrap().len(),
         1002,

@@ -257,7 +257,10 @@ async fn a_half_read_file_that_is_gone_is_a_coded_stop_until_it_is_given_up_by_n
 
 #[tokio::test]
 async fn copy_and_truncate_after_everything_was_decided_begins_a_new_incarnation() {
-    let (mut folder, mut run) = following(FileFormat::Lines, "1\n2\n").await;
+    let (mut folder, mut run) = following(FileFormat::Lines, "1\n").await;
+    folder.append("in", "2\n");
+    run.read(&folder.known).await.unwrap();
+    folder.decide(&run);
     fs::copy(folder.path("in"), folder.path("copy")).unwrap();
     folder.write("in", "3\n");
     let records = run.read(&folder.known).await.unwrap();
@@ -372,7 +375,8 @@ async fn an_open_reader_ends_when_its_file_was_cut_short_or_overwritten_and_the_
         ("9\n", true),
         ("7\n8\n9\n", true),
     ] {
-        let folder = Folder::followed(FileFormat::Lines);
+        let mut folder = Folder::followed(FileFormat::Lines);
+        folder.config.replaced = Some(Replaced::Read);
         folder.write("in", if unread { "1\n2\n3" } else { "1\n2\n" });
         let mut run = folder.start().await.unwrap();
         run.read(&folder.known).await.unwrap();

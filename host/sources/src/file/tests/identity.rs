@@ -136,10 +136,10 @@ async fn a_project_that_is_copied_elsewhere_goes_on_there() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_written_again_with_the_same_words_is_read_again_unless_the_contents_decide()
+async fn a_file_that_is_written_again_with_the_same_words_is_read_again_only_if_its_inode_decides()
 {
     for (identity, expected) in [
-        (Identity::Auto, 1),
+        (Identity::Auto, 0),
         (Identity::File, 1),
         (Identity::Content, 0),
     ] {
@@ -239,6 +239,8 @@ async fn a_log_that_is_moved_out_of_sight_is_read_while_its_program_writes_to_it
         .open(folder.path("app.log"))
         .unwrap();
     let mut run = folder.start().await.unwrap();
+    run.read(&folder.known).await.unwrap();
+    program.write_all(b"1 more\n").unwrap();
     run.read(&folder.known).await.unwrap();
     run.readers.clear();
     fs::rename(folder.path("app.log"), far.path().join("app.log")).unwrap();

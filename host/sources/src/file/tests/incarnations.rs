@@ -47,6 +47,7 @@ async fn a_followed_file_is_no_split_before_it_has_a_line() {
 #[tokio::test]
 async fn a_file_that_grew_goes_on_and_one_that_was_overwritten_begins_anew() {
     let mut folder = Folder::new(FileFormat::Csv);
+    folder.config.replaced = Some(Replaced::Read);
     folder.write("in", "a\n1\n2\n");
     assert_eq!(folder.read().await.unwrap(), ["1", "2"]);
     let first = ids(&folder);
@@ -74,6 +75,7 @@ async fn an_incarnation_has_the_same_id_after_a_restart_before_it_is_decided() {
     folder.write("in", "same\n1\n2\n");
     folder.read().await.unwrap();
     folder.write("in", "same\n3\n");
+    folder.answer("read").await;
     let one = folder
         .start()
         .await

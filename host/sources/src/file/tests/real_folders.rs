@@ -30,7 +30,10 @@ async fn folders_sockets_and_pipes_are_left_out_of_what_is_followed() {
 async fn old_compressed_files_are_left_out_of_what_is_followed_and_new_ones_are_read() {
     let mut folder = Folder::followed(FileFormat::Lines);
     folder.write("in.1.gz", compressed::compress(".gz", b"old\n"));
+    folder.write("in.2.gz", compressed::compress(".gz", b""));
     folder.write("in", "1\n");
+    let question = folder.answer("skip").await.message;
+    assert!(question.contains("in.1.gz") && !question.contains("in.2.gz"));
     let mut run = folder.start().await.unwrap();
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["1"]);
     tokio::time::sleep(Duration::from_millis(20)).await;
@@ -118,8 +121,10 @@ async fn other_last_lines_wait_for_their_line_feed_unless_the_configuration_says
     folder.state.timeouts.advance(Duration::from_secs(11));
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["half a "]);
     folder.append("in", "line\n");
+    folder.decide(&run);
+    folder.answer("read").await;
     assert_eq!(
-        texts(&run.read(&folder.known).await.unwrap()),
+        folder.read().await.unwrap(),
         ["line"],
         "what comes later is a line of its own"
     );

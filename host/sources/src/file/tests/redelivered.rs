@@ -79,11 +79,15 @@ async fn other_contents_stop_until_the_earlier_ones_are_back() {
 }
 
 #[tokio::test]
-async fn other_contents_are_read_exactly_once_by_default_and_with_read() {
+async fn other_contents_are_read_exactly_once_after_an_answer_and_with_read() {
     for keys in [json!({}), json!({ "replaced": "read" })] {
+        let asks = keys == json!({});
         for (text, in_place) in changes() {
             let mut folder = finished(keys.clone()).await;
             deliver(&folder, &text, in_place);
+            if asks {
+                folder.answer("read").await;
+            }
             folder.limits.records = 150;
             assert!(
                 folder.read_with_restarts().await.unwrap() == Vec::from_iter(text.lines()),
@@ -91,6 +95,9 @@ async fn other_contents_are_read_exactly_once_by_default_and_with_read() {
             );
             assert_eq!(run(&mut folder).await.unwrap(), 0);
             deliver(&folder, &export(400, "9.50"), in_place);
+            if asks {
+                folder.answer("read").await;
+            }
             assert_eq!(
                 run(&mut folder).await.unwrap(),
                 400,

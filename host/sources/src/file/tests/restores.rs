@@ -23,7 +23,18 @@ struct Removed {
 
 impl Removed {
     async fn new(name: &str, bytes: &[u8]) -> Self {
+        Self::with(name, bytes, None).await
+    }
+
+    /// The file `in` began with a banner, and its name is expected to be used again.
+    async fn with_banner() -> Self {
+        let text = format!("banner\n{}", lines("old", 1000));
+        Self::with("in", text.as_bytes(), Some(Replaced::Read)).await
+    }
+
+    async fn with(name: &str, bytes: &[u8], replaced: Option<Replaced>) -> Self {
         let mut folder = Folder::patient(FileFormat::Lines);
+        folder.config.replaced = replaced;
         folder.config.path = if name.ends_with(".gz") {
             "in*.gz"
         } else {
@@ -117,8 +128,7 @@ async fn a_long_restore_is_waited_for() {
 
 #[tokio::test]
 async fn a_new_file_with_the_same_banner_waits_only_once() {
-    let mut removed =
-        Removed::new("in", format!("banner\n{}", lines("old", 1000)).as_bytes()).await;
+    let mut removed = Removed::with_banner().await;
     removed.folder.write("in", "banner\none\n");
     assert!(removed.look().await.is_empty());
     removed.folder.append("in", "two\n");
@@ -133,8 +143,7 @@ async fn a_file_with_another_name_or_other_contents_does_not_wait() {
         ("in", short.replace("banner", "other")),
         ("in", short + &lines("new", 900)),
     ] {
-        let mut removed =
-            Removed::new("in", format!("banner\n{}", lines("old", 1000)).as_bytes()).await;
+        let mut removed = Removed::with_banner().await;
         removed.folder.write(name, &text);
         assert_eq!(removed.look().await.len(), text.lines().count(), "{name}");
     }

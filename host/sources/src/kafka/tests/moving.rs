@@ -15,22 +15,23 @@ fn commit(cluster: &Cluster, index: i32, offset: i64) {
 #[tokio::test]
 async fn a_start_at_a_group_waits_for_its_members_and_a_rewind_uses_the_same_offsets() {
     let cluster = cluster_with(&[&["a", "b", "c"], &["d"]]);
-    let keys = json!({ "start": { "group": "old" }, "group": "old", "timeout": "500ms" });
-    let fails = async || {
+    let mut keys = json!({ "start": { "group": "old" }, "group": "old", "timeout": "500ms" });
+    let fails = async |keys: &Value| {
         Run::to_end(&cluster, keys.clone(), &Ledger::default())
             .await
             .err()
             .unwrap()
     };
-    assert_eq!(fails().await.code, codes::BAD_START);
+    assert_eq!(fails(&keys).await.code, codes::BAD_START);
     commit(&cluster, 0, 2);
     cluster.state().members = 1;
-    let error = fails().await;
+    let error = fails(&keys).await;
     assert!(
         error.retry && error.message.contains("still has members"),
         "{error}"
     );
     cluster.state().members = 0;
+    keys["answered"] = json!(fails(&keys).await.question.unwrap().events);
     let first = Run::to_end(&cluster, keys.clone(), &Ledger::default())
         .await
         .unwrap();
@@ -103,10 +104,10 @@ async fn a_start_at_offsets_must_fit_the_topic() {
         )
         .await
     };
-    assert_eq!(
-        run(json!({ "0": 1, "1": 1 })).await.unwrap().values(),
-        ["b", "d"]
-    );
+    let all = run(json!({ "0": 1, "1": 1, "2": 0 })).await.unwrap();
+    assert_eq!(all.values(), ["b", "d"]);
+    let lacking = run(json!({ "0": 1, "1": 1 })).await.err().unwrap();
+    assert!(lacking.question.unwrap().offers("load"));
     for wrong in [json!({ "0": 3 }), json!({ "3": 0 })] {
         assert_eq!(run(wrong).await.err().unwrap().code, codes::BAD_START);
     }
@@ -223,7 +224,7 @@ async fn a_sink_that_writes_to_the_sources_topic_is_found_by_any_address_of_its_
 }
 
 #[tokio::test]
-async fn a_new_pipeline_stops_at_weirs_own_offsets_until_the_user_says_where_to_begin() {
+async fn a_new_pipeline_stops_at_weirs_own_offsets_until_the_user_answers() {
     let cluster = cluster_with(&[&["a", "b"]]);
     let keys = json!({ "group": "g", "follow": false });
     let new = |keys: &Value, was_reset: bool, ledger: &Ledger| {
@@ -249,7 +250,9 @@ async fn a_new_pipeline_stops_at_weirs_own_offsets_until_the_user_says_where_to_
     );
     assert_eq!(refused.read().await.unwrap_err().code, codes::EARLIER_RUN);
 
-    let explicit = json!({ "group": "g", "follow": false, "start": "earliest" });
+    let mut explicit = json!({ "group": "g", "follow": false, "start": "earliest" });
+    let error = new(&explicit, false, &empty).read().await.unwrap_err();
+    explicit["answered"] = json!(error.question.unwrap().events);
     // The first generation after a reset has failed before its first checkpoint.
     let after_reset = Ledger {
         scan_state: new(&keys, true, &empty).source.scan_state(),

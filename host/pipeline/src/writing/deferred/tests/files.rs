@@ -310,7 +310,11 @@ async fn a_torn_mark_and_that_of_another_spool_count_as_zero() {
 fn the_handle_has_the_limits_and_the_checksum() {
     let stored = r#"{"cut":{"limits":{"records":5,"bytes":1048576},"keeps_order":false},"index":{"offset":1,"bytes":2,"checksum":3}}"#;
     let handle = SpoolHandle::read(stored.as_bytes()).unwrap();
-    assert_eq!((handle.cut, handle.checksum()), (sorted(5), 3));
+    let rules = PartRules {
+        has_first_rules: true,
+        ..sorted(5)
+    };
+    assert_eq!((handle.cut, handle.checksum()), (rules, 3));
     assert_eq!(serde_json::to_string(&handle).unwrap(), stored);
 }
 
