@@ -3,8 +3,8 @@ ledger: sqlite://weir.db
 pipelines:
   orders:
     source:
-      # `ordered` reads the files one after another, so the last record for each order wins.
-      file: { path: "*.jsonl", format: json, ordered: true }
+      # An upsert gets the files in the order of their names, so the last record for each order wins.
+      file: { path: "*.jsonl", format: json }
     sinks:
       db:
         plugin: mysql
@@ -18,6 +18,8 @@ pipelines:
           trust_server_key: true
           table: orders
           mode: upsert
+          # The column `created` has no zone, so this says which local time it stores.
+          time_zone: UTC
         grant: { tcp: ["127.0.0.1:3306"] }
     # The dead-letter queue receives the rows that the table rejects, such as order 3.
     dead_letter:

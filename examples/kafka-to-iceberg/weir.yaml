@@ -16,4 +16,5 @@ pipelines:
           # Leave this out if the catalog provides the credentials for S3 (credential vending).
           credentials: { file: aws/credentials }
           columns: { id: long, customer: string, product: string, quantity: int, price: "decimal(12,2)", created: timestamp }
+          time_zone: UTC
           partition_by: ["day(created)"]

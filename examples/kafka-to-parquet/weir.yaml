@@ -20,6 +20,7 @@ pipelines:
           time_field: created
           format: parquet
           columns: { id: long, customer: string, product: string, quantity: int, price: "decimal(12,2)", created: timestamp }
+          time_zone: UTC
         grant:
           http: ["${S3}"]
           folders: { /aws: { path: ./aws, write: false } }

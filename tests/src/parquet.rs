@@ -8,7 +8,7 @@ use crate::script::script;
 /// The readers that every file must suit.
 pub const READERS: [&str; 2] = ["duckdb", "pyarrow"];
 /// The `columns` for the orders of the source `generate`.
-pub const ORDERS: &str = r#"{ id: long, customer: string, product: string, quantity: int, price: "decimal(12,2)", created: timestamp }"#;
+pub const ORDERS: &str = r#"{ id: long, customer: string, product: string, quantity: int, price: "decimal(12,2)", created: local_timestamp }"#;
 
 /// A column's name, its type, that type in Arrow, and its values: each as JSON, and as Python
 /// prints it.
@@ -256,7 +256,7 @@ pub fn every_type_keys() -> String {
         .map(|(name, kind, ..)| format!("{name:?}: {kind:?}"))
         .collect();
     format!(
-        "prefix: \"part={{part}}/values\", format: parquet, columns: {{ {} }}",
+        "prefix: \"part={{part}}/values\", format: parquet, time_zone: UTC, columns: {{ {} }}",
         columns.join(", ")
     )
 }

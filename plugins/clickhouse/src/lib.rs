@@ -167,8 +167,21 @@ impl DeferredSink for ClickHouse {
             config.version = schema::table::take_version(|_| Ok::<_, Error>(true))?;
         }
         changes::check_config(&config, setup)?;
+        let mut catalogue = Catalogue(config.reader(setup)?);
+        if config.deleted.field().is_none() {
+            // A table keeps no order of rows, so a log of changes needs a column for it.
+            schema::table::take_version(|field| {
+                let table = catalogue.look_up(config.database.as_deref(), &config.table)?;
+                let columns = table.map(|it| catalogue.columns(&it)).transpose()?;
+                let table = Table {
+                    columns: columns.unwrap_or_default(),
+                    ..Table::default()
+                };
+                Ok::<_, Error>(table.wants_version(field, config.ddl.create))
+            })?;
+        }
         let mut sink = Self {
-            catalogue: Catalogue(config.reader(setup)?),
+            catalogue,
             keeper: ddl::keeper(&config, setup),
             config,
             setup: setup.clone(),

@@ -267,7 +267,7 @@ async fn a_probe_finds_out_without_writing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_user_who_may_only_load_must_accept_unchecked_loads() {
+async fn a_user_who_may_only_load_is_enough() {
     let mut rig = Rig::new(Doris::new()).await;
     rig.doris
         .add_user(&User {
@@ -277,11 +277,7 @@ async fn a_user_who_may_only_load_must_accept_unchecked_loads() {
             may_select: false,
         })
         .unwrap();
-    let mut loader = json!({ "user": "loader", "password": "geheim" });
-    let error = rig.probe(csv(&["id", "note"]), loader.clone()).await;
-    let error = error.err().unwrap();
-    assert!(error.message().contains("`unchecked: true`"), "{error}");
-    loader["unchecked"] = json!(true);
+    let loader = json!({ "user": "loader", "password": "geheim" });
     rig.probe(csv(&["id", "note"]), loader.clone())
         .await
         .unwrap();

@@ -105,6 +105,8 @@ async fn unchecked() -> Rig<Doris> {
         may_select: false,
     };
     rig.doris.add_user(&user).unwrap();
+    let settings = json!({ "enable_all_http_auth": true });
+    rig.doris.change_settings(&settings).unwrap();
     rig.config["user"] = json!(user.name);
     rig.config["unchecked"] = json!(true);
     rig
@@ -358,7 +360,7 @@ async fn rows_that_get_lost_on_the_way_are_noticed() {
     );
 
     // The same for a blank line, which is not checked for before sending.
-    let mut rig = Rig::new(Doris::new()).await;
+    let mut rig = unchecked().await;
     let error = rig
         .send(&[lines(&[r#"{"id":1}"#.to_owned(), String::new()])])
         .await

@@ -175,7 +175,7 @@ async fn the_guessed_columns_are_those_after_the_steps_and_take_the_records() {
     configure(
         &project,
         CSV_FILE,
-        &format!("prefix: orders, format: parquet, columns: {columns}"),
+        &format!("prefix: orders, format: parquet, time_zone: UTC, columns: {columns}"),
         steps,
     );
     project.run(0).await;

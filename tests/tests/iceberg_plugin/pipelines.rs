@@ -157,7 +157,7 @@ async fn an_unsorted_backfill_makes_few_files_for_each_partition() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_setting_that_is_not_obeyed_and_a_log_without_an_order_are_named_until_they_are_mended() {
+async fn a_setting_that_is_not_obeyed_is_named_until_it_is_removed() {
     const FILTER: &str = "write.parquet.bloom-filter-enabled.column.id";
     let kafka = Kafka::shared();
     let project = Project::default();
@@ -181,11 +181,7 @@ async fn a_setting_that_is_not_obeyed_and_a_log_without_an_order_are_named_until
         );
         project.quick_config(&source, &table.sink(""), "types: { id: long key }");
         let log = project.run(0).await;
-        assert_eq!(
-            [FILTER, "metadata: { version"].map(|words| log.matches(words).count()),
-            [1, 1],
-            "{log}"
-        );
+        assert_eq!(log.matches(FILTER).count(), 1, "{log}");
         table.java(&format!("unset/{FILTER}"));
     }
     assert_eq!(table.agreed_ids(1), [1, 2]);

@@ -82,6 +82,7 @@ async fn round_trip(version: &str, partition_by: &[impl AsRef<str>]) {
     };
     let rows: Vec<Value> = (0..4).map(row).collect();
     let keys = json!({ "columns": types, "partition_by": terms, "properties": { "format-version": version } });
+    let keys = weir_tests::sql::with(&keys, &json!({ "time_zone": "UTC" }));
     let mut rig = Rig::new(Catalog::shared().table(&keys)).await;
     rig.write(&Vec::from_iter(rows.iter().map(Value::to_string)), &[])
         .await;

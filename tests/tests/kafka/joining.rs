@@ -242,6 +242,10 @@ async fn a_keyed_sink_that_asks_for_gaps_gets_whole_batches_and_the_same_ids() {
         );
         pipe.project
             .config(&weir_tests::paths::test_guests(), &keys);
+        if name == "cut" {
+            pipe.project.run(5).await;
+            pipe.project.answer("load").await;
+        }
         let log = pipe.project.run(0).await;
         assert!(
             batches.contains(&log.matches("a batch of").count()),

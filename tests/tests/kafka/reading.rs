@@ -261,11 +261,13 @@ async fn lag_and_the_open_transaction_show_and_the_group_gets_offsets_that_are_n
         &[&format!("{} 0 42 42 0", pipe.input)],
     );
     pipe.project = weir_tests::project::Project::default();
-    pipe.run(&format!("group: {group}, start: earliest"), 0)
-        .await;
+    let keys = format!("group: {group}, start: earliest");
+    says(&pipe.run(&keys, 5).await, &["kafka-earlier-run"]);
+    pipe.project.answer("load").await;
+    pipe.run(&keys, 0).await;
     assert_eq!(
         pipe.numbers().len(),
         84,
-        "a new ledger reads from its `start`, whatever the group says"
+        "after the answer, a new ledger reads from its `start`"
     );
 }

@@ -105,6 +105,7 @@ async fn passwords_and_certificates_work_and_each_mistake_is_named(flavor: Flavo
         rig.probe(json_lines(), with(&older, &tls)).await.unwrap();
     } else {
         db.admin("install soname 'auth_ed25519'");
+        let own = rig.grants.ca_file.take();
         let signed = login(
             "ed",
             &format!("identified via ed25519 using password('{long}')"),
@@ -116,6 +117,7 @@ async fn passwords_and_certificates_work_and_each_mistake_is_named(flavor: Flavo
         )
         .await;
         rig.probe(json_lines(), signed).await.unwrap();
+        rig.grants.ca_file = own;
     }
     mistake(&rig, &certified, "`grant.cert_file`").await;
     // MySQL 9 has no native passwords. Before, they need a switch from its default method.
@@ -127,12 +129,10 @@ async fn passwords_and_certificates_work_and_each_mistake_is_named(flavor: Flavo
                 by_password,
             ),
         );
-        rig.probe(
-            json_lines(),
-            with(&native, &json!({ "trust_server_key": false })),
-        )
-        .await
-        .unwrap();
+        let own = rig.grants.ca_file.take();
+        let keys = with(&native, &json!({ "trust_server_key": false, "tls": false }));
+        rig.probe(json_lines(), keys).await.unwrap();
+        rig.grants.ca_file = own;
     }
     let by_default = with(
         &plain,

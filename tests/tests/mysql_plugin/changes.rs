@@ -20,7 +20,10 @@ on_both!(
 );
 
 fn keys(more: Value) -> Value {
-    with(&json!({ "mode": "upsert", "deleted": "__deleted" }), &more)
+    with(
+        &json!({ "mode": "upsert", "deleted": "__deleted", "time_zone": "UTC" }),
+        &more,
+    )
 }
 
 async fn it_follows_the_rules_of_changes(flavor: Flavor) {

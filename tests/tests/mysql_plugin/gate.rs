@@ -48,6 +48,8 @@ impl Gate {
             let mut greeting = packet(&mut server)?;
             let id = 5 + greeting[4..].iter().position(|byte| *byte == 0).unwrap();
             greeting[id + 2] ^= u8::from(changes_id);
+            // It must read the queries, so it clears the capability `CLIENT_SSL`.
+            greeting[id + 14] &= !0x08;
             client.write_all(&greeting)?;
             let (mut from, mut to) = (server.try_clone()?, client.try_clone()?);
             std::thread::spawn(move || {

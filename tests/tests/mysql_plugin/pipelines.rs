@@ -114,7 +114,7 @@ async fn lanes_upsert_and_delete_the_same_keys(flavor: Flavor) {
                 },
                 number / 500,
             );
-            json!({ "id": id, "version": round * 4 + file, "gone": round < 5 && (id + file) % 2 == 0 }).to_string() + "\n"
+            json!({ "id": id, "version": 1 + round * 4 + file, "gone": round < 5 && (id + file) % 2 == 0 }).to_string() + "\n"
         };
         project.write(
             &format!("in/{file}.jsonl"),
@@ -130,7 +130,7 @@ async fn lanes_upsert_and_delete_the_same_keys(flavor: Flavor) {
     assert_eq!(
         (
             db.count("orders"),
-            db.count("orders where version = 23"),
+            db.count("orders where version = 24"),
             db.unfinished()
         ),
         (500, 500, 0)

@@ -162,7 +162,7 @@ async fn each_type_keeps_its_values_in_each_mode(flavor: Flavor) {
             ("", json!({}))
         };
         let keys = with(
-            &json!({ "mode": mode, "missing_fields": "set_null" }),
+            &json!({ "mode": mode, "missing_fields": "set_null", "time_zone": "UTC" }),
             &version,
         );
         let mut kept = rig(
@@ -228,7 +228,7 @@ async fn keys_allow_other_spellings(flavor: Flavor) {
     let db = flavor.database();
     let keys = json!({
         "round": ["order", "price", "at"], "decimal_mark": "comma", "date_order": "dmy", "binary": "base64", "columns": { "id": "id" },
-        "missing_fields": "default",
+        "missing_fields": "default", "time_zone": "UTC",
     });
     let kinds = "id int auto_increment primary key, `order` int, price decimal(7,1), at datetime, \
                  raw blob, note text, made timestamp not null default '2024-01-01'";

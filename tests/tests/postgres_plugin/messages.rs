@@ -134,6 +134,24 @@ async fn an_upsert_gets_its_files_in_order_and_warns_only_if_that_is_turned_off(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_delete_with_the_version_zero_counts_only_with_the_values_of_its_row() {
+    let db = Database::default();
+    db.sql("create table t (id int primary key, note text, version int)");
+    let keys = json!({ "table": "t", "mode": "upsert", "version": "version", "deleted": "gone" });
+    let records = [
+        (1, "a", false),
+        (2, "b", false),
+        (1, "a", true),
+        (2, "", true),
+    ]
+    .map(|(id, note, gone)| json!({ "id": id, "note": note, "version": 0, "gone": gone }))
+    .map(|record| record.to_string());
+    let mut rig = Rig::new(Table::of(&db, &keys)).await;
+    rig.write(&records, &[(3, "REPLICA IDENTITY FULL")]).await;
+    assert_eq!(db.admin("select id from t"), ["2"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_schema_of_the_labels_hides_no_table_from_the_triggers_of_a_role_named_weir() {
     let db = Database::default();
     let mut keys = db.table("orders", NOTES, "prepared");

@@ -21,7 +21,7 @@ const CASES: &[(&str, &str, Result<&str, &str>)] = &[
     ("varchar(3)", r#""abc ""#, Err("too long")),
     ("bigint", "9223372036854775807", Ok("9223372036854775807")),
     ("bigint", "9223372036854775808", Err("out of range")),
-    ("int", "1.5", Err("invalid input syntax")),
+    ("int", "1.5", Err("rounded")),
     ("int", r#""""#, Err("invalid input syntax")),
     (
         "numeric",
@@ -55,7 +55,7 @@ const CASES: &[(&str, &str, Result<&str, &str>)] = &[
     (
         "timestamp",
         r#""2024-02-03T12:00:00+01:00""#,
-        Err("time zone"),
+        Ok("2024-02-03 11:00:00"),
     ),
     ("timestamp(0)", r#""2024-02-03 12:00:00.5""#, Err("rounded")),
     (

@@ -1,7 +1,7 @@
 //! What each sink does with its shortest configuration, and a table that the user has created.
 
 use serde_json::{Value, json};
-use weir_tests::host::says;
+use weir_tests::host::{Host, says};
 use weir_tests::letters::{self, Letter};
 use weir_tests::project::Project;
 use weir_tests::sql::with;
@@ -224,7 +224,14 @@ pub(super) async fn check_declared_key(kind: Kind) {
         )
     };
     configure(json!({}));
-    says(&project.run(5).await, &["could get a key twice"]);
+    let mut host = Host::start(&project.join("weir.yaml"), &[]);
+    host.says("could get a key twice").await;
+    // A deferred sink tries again, and any other ends the run.
+    if kind.is_deferred() {
+        host.kill().await;
+    } else {
+        assert_eq!(host.wait().await.code, Some(5));
+    }
     if matches!(kind, Kind::Postgres | Kind::MySql) {
         configure(json!({ "mode": "upsert" }));
         project.run(0).await;

@@ -1,5 +1,6 @@
 //! Reads the fields of records, and passes them to the dialect in the order of the columns.
 
+use weir_formats::changes::looks_invented;
 use weir_formats::{csv, json};
 
 use super::changes::{Part, check_version_of_delete, is_delete};
@@ -219,12 +220,14 @@ impl<'a, D: Dialect> Converter<'a, D> {
                 None => mapping.allow_unknown(&name)?,
             }
         }
+        let fields = || mapping.written.iter().zip(&self.fields);
+        // A delete with the old row's values has its real version, which may be zero.
+        let is_real = |written: &str| {
+            !looks_invented(written.as_bytes()) && !matches!(written, "null" | "false")
+        };
         if self.is_delete
-            && let Some((to, Some(written))) = mapping
-                .written
-                .iter()
-                .zip(&self.fields)
-                .find(|(to, _)| to.part == Part::Version)
+            && let Some((to, Some(written))) = fields().find(|(to, _)| to.part == Part::Version)
+            && !fields().any(|(to, it)| to.part == Part::Value && it.is_some_and(is_real))
         {
             check_version_of_delete(&to.column, written.as_bytes())?;
         }

@@ -18,10 +18,10 @@ pipelines:
     source: { kafka: { brokers: ["k:9092"], topics: [t], sasl: { mechanism: scram-sha-512, user: u } } }
     sinks: { out: { plugin: count } }
   password-in-clear:
-    source: { kafka: { brokers: ["k:9092"], topics: [t], sasl: { mechanism: plain, user: u, password: hunter22 } } }
+    source: { kafka: { brokers: ["k:9092"], topics: [t], sasl: { mechanism: PLAIN, user: u, password: hunter22 } } }
     sinks: { out: { plugin: count } }
   trusted-network:
-    source: { kafka: { brokers: ["k:9092"], topics: [t], tls: false, sasl: { mechanism: plain, user: u, password: hunter22 } } }
+    source: { kafka: { brokers: ["k:9092"], topics: [t], tls: false, sasl: { mechanism: PLAIN, user: u, password: hunter22 } } }
     sinks: { out: { plugin: count } }
   grant:
     source: { kafka: { brokers: ["k:9092"], topics: [t] } }

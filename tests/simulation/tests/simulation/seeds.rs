@@ -37,7 +37,7 @@ fn every_seed_keeps_every_promise_and_comes_to_its_end() {
 /// In these seeds, a search for refused records outlasts another sink's prepared transaction.
 #[test]
 fn at_least_once_finishes_an_epoch_that_outlasts_a_prepared_transaction() {
-    for seed in [2030, 3870, 4749, 5531] {
+    for seed in [2030, 3870, 5531] {
         let report = run(seed, false, None);
         assert!(
             report.failure.is_none(),

@@ -142,7 +142,7 @@ async fn the_job_of_weir_init_runs_on_one_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_without_statements_learns_why_and_what_is_not_checked() {
+async fn a_login_without_statements_learns_why_and_loads_with_its_types() {
     for (setting, why) in [
         (
             "enable_all_http_auth",
@@ -160,7 +160,7 @@ async fn a_login_without_statements_learns_why_and_what_is_not_checked() {
             &[why],
         );
         job.obey(&job.run(keys(), TYPES, 5).await);
-        says(&job.run(keys(), TYPES, 0).await, &["cannot check lengths"]);
+        job.run(keys(), TYPES, 0).await;
         assert_eq!(job.column("item"), ["a"]);
     }
 }

@@ -65,6 +65,12 @@ mod on_kafka {
                 std::fs::remove_file(file.path()).unwrap();
             }
         }
+        // The names of the sink's files would be a sign of the earlier run, too.
+        for file in job.files("out") {
+            if file.extension().is_some_and(|it| it == "jsonl") {
+                std::fs::rename(&file, file.with_file_name(unique_name())).unwrap();
+            }
+        }
     }
 
     #[tokio::test(flavor = "multi_thread")]

@@ -276,7 +276,7 @@ async fn only_the_committed_files_of_a_spark_job_are_read() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_missing_slash_a_skipped_name_and_a_moved_url_are_named() {
+async fn a_missing_slash_a_skipped_name_and_a_moved_url_stop_the_run() {
     let bucket = Store::MinIo.bucket();
     let from = source(bucket.config("old"), &json!({ "format": "json" }));
     let job = Job::new(&from, OUT, "");
@@ -284,10 +284,14 @@ async fn a_missing_slash_a_skipped_name_and_a_moved_url_are_named() {
     bucket.put("old/_b", orders(6..=9));
     says(&job.run(STOPPED).await, &["source-no-files", "/old/`"]);
     job.edit("weir.yaml", "/old", "/old/");
-    says(&job.delivers(&orders(1..=5)).await, &["WARN", "old/_b"]);
+    says(&job.run(STOPPED).await, &["old/_b", "`exclude`"]);
+    job.edit("weir.yaml", "\"format\":", "\"exclude\":\"_*\",\"format\":");
+    job.delivers(&orders(1..=5)).await;
     bucket.put("new/a", orders(10..=12));
     job.edit("weir.yaml", "/old/", "/new/");
-    says(&job.run(0).await, &["WARN", "from another place"]);
+    says(&job.run(STOPPED).await, &["from another place"]);
+    job.project.answer("read").await;
+    job.delivers(&(orders(1..=5) + &orders(10..=12))).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

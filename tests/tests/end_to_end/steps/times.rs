@@ -38,7 +38,7 @@ async fn a_local_day_is_one_row_in_its_own_folder() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_says_that_it_closes_the_present_and_its_last_line_counts_dropped_records() {
+async fn a_run_keeps_the_present_open_unless_told_and_its_last_line_counts_dropped_records() {
     // Of two lengths, the one whose present window lasts longer.
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let days = (365..=366)
@@ -49,7 +49,12 @@ async fn a_run_says_that_it_closes_the_present_and_its_last_line_counts_dropped_
         format!("{{\"created\":{now}}}\n"),
     );
     pipeline.append("a", &record);
-    pipeline.ends(&["run"], 0, &["set `at_end: keep`"]).await;
+    pipeline.succeeds(&["run"]).await;
+    assert!(pipeline.counts().is_empty());
+    pipeline.edit("late: drop", "late: drop, at_end: close");
+    pipeline.append("a", &record);
+    pipeline.succeeds(&["run"]).await;
+    assert_eq!(pipeline.counts(), ["00:00 2"]);
     pipeline.append("a", record.repeat(2));
     let log = pipeline
         .ends(&["run"], 0, &["An earlier run has closed their windows"])
@@ -139,7 +144,8 @@ async fn a_program_that_misses_a_nested_key_is_named() {
     let keys = COUNT.replace("every: 1m", "every: 1m, by: [customer.country]")
         + "\n  - filter: .customer.country == 1";
     let pipeline = Pipeline::with_vrl(JSON, &keys).await;
-    pipeline.append("a", orders_at(&["12:00:10"]));
+    let order = orders_at(&["12:00:10"]);
+    pipeline.append("a", order.replace('}', r#","customer":{"country":1}}"#));
     for command in ["check", "run"] {
         pipeline
             .ends(

@@ -209,27 +209,25 @@ async fn a_window_counts_each_line_of_a_rotated_log_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_edit_of_a_step_warns_only_while_windows_are_open() {
-    const WARNING: &str = "will mix old and new values";
+async fn an_edit_of_a_step_asks_only_while_windows_are_open() {
     let pipeline = Pipeline::with_vrl(
         JSON,
         &COUNT.replace("steps:", "steps:\n  - map: .unit = 100"),
     )
     .await;
-    let warns = async |command: &[&str]| pipeline.succeeds(command).await.stderr.contains(WARNING);
     pipeline.append("a", orders_at(&["12:00:10", "12:01:10"]));
     stop(pipeline.follow_until(1).await).await;
-    assert!(!warns(&["check", "--connect"]).await);
+    pipeline.succeeds(&["check", "--connect"]).await;
     pipeline.edit(".unit = 100", ".unit = 1");
-    assert!(warns(&["check", "--connect"]).await);
-    pipeline
-        .ends(&["run"], 0, &["open windows (1)", WARNING])
-        .await;
+    let cause = ["while windows are open (1)"];
+    pipeline.ends(&["check", "--connect"], 8, &cause).await;
+    pipeline.ends(&["run"], 5, &cause).await;
+    pipeline.project.answer("accept").await;
+    pipeline.succeeds(&["run"]).await;
+    assert_eq!(pipeline.counts(), ["12:00 1", "12:01 1"]);
+    // The end of the input has closed the windows.
     pipeline.edit(".unit = 1", ".unit = 2");
-    assert!(
-        !warns(&["run"]).await,
-        "the end of the input closed the windows"
-    );
+    pipeline.succeeds(&["run"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -267,7 +265,8 @@ async fn a_misspelt_field_is_named_before_a_long_window_closes() {
     pipeline.append("a", orders_at(&["12:00:10"; 1000]));
     let host = Host::start(&pipeline.config, &[]);
     host.says("`prize`, but no record has it").await;
-    stop(host).await;
+    host.terminate();
+    assert_eq!(host.wait().await.code, Some(5));
     assert_eq!(pipeline.lines("out"), [""; 0]);
 }
 

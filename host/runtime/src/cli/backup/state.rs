@@ -1,5 +1,6 @@
 //! Copies the window files that a copy of the ledger needs.
 
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::{fs, io};
 
@@ -81,7 +82,8 @@ pub(super) async fn copy(
     }
     let count = files.len() as u64;
     if count > 0 {
-        fs::create_dir(&root).map_err(cannot_create)?;
+        let created = fs::DirBuilder::new().mode(0o700).create(&root);
+        created.map_err(cannot_create)?;
     }
     for (to, name, contents) in files {
         if let Err(error) = to.create(&name, contents.into()).await {

@@ -96,6 +96,11 @@ impl FoundFile {
             .or(self.closed_length)
     }
 
+    /// Whether the file is open, and has no bytes after any decompression.
+    pub(super) fn is_empty(&self) -> bool {
+        self.contents.as_ref().is_some_and(|it| it.length == 0)
+    }
+
     /// Opens the file by its path. Fails with `NotFound` if the file has moved, even if another
     /// file now has its name.
     pub(super) fn reopen(&self) -> io::Result<(File, FileStamp)> {

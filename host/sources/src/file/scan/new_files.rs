@@ -9,7 +9,7 @@ use weir_protocol::question::{Question, SKIP};
 use weir_records::source::{BlockCause, SourceError};
 
 use super::contents::leading_nuls;
-use super::found::warn_unreadable;
+use super::found::{FoundFile, warn_unreadable};
 use super::lookup::FileLookup;
 use super::names::{family, is_derived};
 use super::rank::FileLocation;
@@ -155,6 +155,9 @@ impl Reconciler<'_> {
     /// Handles a compressed file that is older than the followed files. It may be the history of a
     /// log, or new input, so an operator decides.
     fn classify_older(&mut self, found_index: usize) -> Result<FileTreatment, SourceError> {
+        if self.is_empty_archive(found_index)? {
+            return Ok(FileTreatment::Old);
+        }
         let found = self.scan.found.get(found_index);
         let Some(found) = found.filter(|it| {
             it.location == FileLocation::Named && !it.has_plain_twin && !self.scan.saw_rotation
@@ -177,16 +180,6 @@ impl Reconciler<'_> {
             "{} is compressed, and older than the files that Weir follows",
             found.path.display()
         );
-        // Rotation also compresses an empty log, which has never had a split.
-        if size <= MAX_EMPTY_ARCHIVE_BYTES && self.open(found_index)? {
-            let found = self.scan.found.get(found_index);
-            if found
-                .and_then(|it| it.contents.as_ref())
-                .is_some_and(|it| it.length == 0)
-            {
-                return Ok(FileTreatment::Old);
-            }
-        }
         let question = Question::about([event])
             .choice(
                 READ,
@@ -200,6 +193,20 @@ impl Reconciler<'_> {
         let error = SourceError::stop(codes::SKIPPED_FILE, message);
         self.unanswered.push(error.asking(question));
         Ok(FileTreatment::Old)
+    }
+
+    /// Whether a compressed file has no contents. Rotation also compresses an empty log, which has
+    /// never had a split.
+    fn is_empty_archive(&mut self, found_index: usize) -> Result<bool, SourceError> {
+        let found = self.scan.found.get(found_index);
+        let is_small = found.is_some_and(|it| it.stamp.size <= MAX_EMPTY_ARCHIVE_BYTES);
+        Ok(is_small
+            && self.open(found_index)?
+            && self
+                .scan
+                .found
+                .get(found_index)
+                .is_some_and(FoundFile::is_empty))
     }
 
     /// Decides how to handle a new uncompressed file that the source is meant to read.
@@ -328,7 +335,12 @@ impl Reconciler<'_> {
         }
         let found = || self.scan.found.iter();
         let there: HashMap<u64, bool> = found()
-            .map(|found| (found.stamp.inode, found.owner.is_none()))
+            .map(|it| {
+                (
+                    it.stamp.inode,
+                    it.owner.is_none() && !(it.is_compressed() && it.is_empty()),
+                )
+            })
             .collect();
         let mut lost = Vec::new();
         scanner.history().partial.retain(|inode, partial| {
@@ -339,16 +351,16 @@ impl Reconciler<'_> {
             if found.is_none() && partial.size > 0 {
                 lost.push(partial.clone());
             }
-            found.is_some_and(|has_no_split| *has_no_split)
+            found.is_some_and(|is_waiting| *is_waiting)
         });
         let was_compressed = |path: &str| {
             found().any(|found| {
                 found.is_compressed() && family(&found.path) == family(Path::new(path))
             })
         };
-        // An editor saves a completed or corrected file as a new one.
+        // An editor saves a corrected file as a new one. A followed name may be a rotated log's.
         let was_saved_again = |partial: &PartialFile| {
-            found().any(|it| it.path == Path::new(&partial.path) && it.stamp.size >= partial.size)
+            !scanner.config.follow && found().any(|it| it.path == Path::new(&partial.path))
         };
         lost.retain(|it| !was_compressed(&it.path) && !was_saved_again(it));
         for partial in lost {

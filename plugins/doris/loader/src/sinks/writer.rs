@@ -97,8 +97,7 @@ impl TableWriter {
             .collect()
     }
 
-    /// Fetches the table's schema, unless the last one is recent. With `unchecked`, the load can
-    /// begin without it.
+    /// Fetches the table's schema, unless the last one is recent.
     pub(crate) fn refresh<T: Transport>(
         &mut self,
         client: &mut DorisClient<T>,
@@ -117,11 +116,8 @@ impl TableWriter {
             .catalogue
             .fetched_ms
             .is_none_or(|fetched_ms| client.transport.now_ms() >= fetched_ms + lifetime_ms);
-        if is_stale
-            && let Err(error) = self.fetch_table(client, deadline)
-            && (!client.config.unchecked || client.config.needs_definition())
-        {
-            return Err(error);
+        if is_stale {
+            self.fetch_table(client, deadline)?;
         }
         Ok(())
     }

@@ -173,6 +173,10 @@ impl TableCatalogue {
             StatementAnswer::NoTable if client.config.ddl.create => MissingObject::Table,
             StatementAnswer::NoDatabase if client.config.create_database => MissingObject::Database,
             StatementAnswer::NoDatabase => return Err(failure(reply)),
+            // A proxy may pass only loads. If the table is missing, the load says so.
+            _ if client.config.unchecked && !client.config.needs_definition() => {
+                return Ok(DorisTable::default());
+            }
             _ => return Err(refusal(reply).while_doing("Doris does not return the table's schema")),
         });
         Ok(DorisTable::default())

@@ -169,7 +169,6 @@ impl<'a> SchemaComparer<'a> {
     fn answer(&mut self) -> Result<Answer, String> {
         if self.table.columns.is_empty() {
             return if self.options.ddl.create {
-                self.warn_of_unused_key();
                 self.new_table().map(Answer::Create)
             } else {
                 Ok(Answer::Fits)

@@ -70,23 +70,6 @@ impl<'a> SchemaComparer<'a> {
         Ok(())
     }
 
-    /// Warns if `types` marks a key, but the new table will keep every record.
-    pub(super) fn warn_of_unused_key(&mut self) {
-        let options = self.options;
-        let key = self.schema.key();
-        if !options.rules.is_keyed
-            && !options.sorts_by_key
-            && key.iter().any(|name| options.is_declared(name))
-        {
-            self.differences.push(format!(
-                "`types` marks {key:?} as the key, but the sink appends every record to {}. For \
-                 upserts, give a Doris sink the option `key`, and a PostgreSQL or MySQL sink \
-                 `mode: upsert`",
-                options.rules.relation
-            ));
-        }
-    }
-
     /// Returns the advice with the statement that gives the table the records' key. Returns `None`
     /// if no statement can do that.
     pub(super) fn rekey(&self) -> Option<String> {
