@@ -7,8 +7,8 @@ use crate::script::script;
 
 /// The readers that every file must suit.
 pub const READERS: [&str; 2] = ["duckdb", "pyarrow"];
-/// The `columns` for the orders of the source `generate`.
-pub const ORDERS: &str = r#"{ id: long, customer: string, product: string, quantity: int, price: "decimal(12,2)", created: local_timestamp }"#;
+/// The `columns` for the orders of the source `generate`, followed by the zone of their times.
+pub const ORDERS: &str = r#"{ id: long, customer: string, product: string, quantity: int, price: "decimal(12,2)", created: timestamp }, time_zone: UTC"#;
 
 /// A column's name, its type, that type in Arrow, and its values: each as JSON, and as Python
 /// prints it.

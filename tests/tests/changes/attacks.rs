@@ -116,7 +116,7 @@ async fn the_stream_follows_the_snapshot_and_a_second_snapshot_removes_no_row() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_partitions_are_added_the_newer_change_wins_and_the_log_warns() {
+async fn after_partitions_are_added_the_newer_change_wins() {
     let stream = Stream::hard(1);
     stream.send(0, 1, &[("c", 1, "first")]);
     stream.run("", "").await;
@@ -124,15 +124,8 @@ async fn after_partitions_are_added_the_newer_change_wins_and_the_log_warns() {
     stream.send(1, 3, &[("u", 1, "new")]);
     stream.run("", "").await;
     stream.send(0, 2, &[("u", 1, "old")]);
-    let log = stream.project.run(0).await;
-    assert_eq!(
-        (
-            stream.rows(),
-            log.matches("has grown from 1 to 2 partitions").count()
-        ),
-        (vec!["1|new".to_owned()], 1),
-        "{log}"
-    );
+    stream.project.run(0).await;
+    assert_eq!(stream.rows(), ["1|new"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

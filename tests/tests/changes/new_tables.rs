@@ -132,7 +132,8 @@ async fn old_records_leave_a_newer_column<P: Product>(db: Database<P>) {
         if is_lost {
             db.roll_back_by_hand().await;
         }
-        assert_eq!(typed.run(0).await.contains("repairing a lost"), is_lost);
+        // The copy has the mark that it may differ.
+        assert_eq!(typed.run(10).await.contains("repairing a lost"), is_lost);
     }
     let mut found = rows(&db, "n, first, t.second, third");
     found.sort();
@@ -308,8 +309,8 @@ async fn in_doris() {
     typed.send(0, "a0", Value::Null);
     for (sink, why) in [
         (
-            doris.sink(keys(json!({ "deleted": "__deleted" }))),
-            "needs a sequence column",
+            doris.sink(keys(json!({}))),
+            r#"sequence_col" = "__version""#,
         ),
         (doris.sink(of_changes(json!({}))), "replication_num"),
         (

@@ -289,7 +289,8 @@ async fn a_resync_of_one_table_skips_only_that_tables_records() {
     let done = weir(&config, &resync).await;
     says(&done.stderr, &["weir migration shop --table=a --clear"]);
     mixed.send([insert("a", 7, "again")]);
-    mixed.project.run(0).await;
+    // Canal does not mark the end of a snapshot, so the copy may still differ.
+    mixed.project.run(10).await;
     assert_eq!(mixed.rows("a"), ["7|again"]);
     assert_eq!(mixed.rows("b"), ["1|first", "2|unread"]);
     says(

@@ -18,14 +18,15 @@ fn write(stream: &Stream, key: &Value, event: Value) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_trap_gives_its_warning() {
+async fn each_trap_is_a_question_of_its_own() {
     let (stream, key) = (
         Stream::new(1, "tags int[], raw bytea, primary key (id, v)"),
         json!({ "id": 1, "shard": "a" }),
     );
     let list = json!({ "field": "tags", "type": "array", "items": { "type": "int16" } });
     let schema = json!({ "type": "struct", "fields": [{ "field": "after", "type": "struct", "fields": [list] }] });
-    let update = json!({ "op": "u", "after": { "id": 1, "v": "real", "version": 7, "tags": null, "raw": "3q2+7w==" } });
+    let update =
+        json!({ "op": "u", "after": { "id": 1, "v": "real", "tags": null, "raw": "3q2+7w==" } });
     for payload in [update, json!({ "op": "d", "before": { "id": 1, "v": "" } })] {
         write(
             &stream,
@@ -34,22 +35,19 @@ async fn each_trap_gives_its_warning() {
         );
     }
     stream.configure("format: connect-json, tombstones: skip", "");
-    let warnings: String = stream
-        .project
-        .run(0)
-        .await
-        .lines()
-        .filter(|line| !line.contains("INFO"))
-        .collect();
+    let mut log = String::new();
+    for _ in 0..3 {
+        log = stream.project.run(5).await;
+        assert!(stream.rows().is_empty());
+        stream.project.answer("accept").await;
+    }
     says(
-        &warnings,
-        &[
-            "can miss a row",
-            "replaces the field `version`",
-            "`whole_key: true`",
-            "sets the list",
-            "1 of 1 deletes found no row",
-        ],
+        &log,
+        &["`whole_key: true`", "sets the list", "can miss a row"],
+    );
+    says(
+        &stream.project.run(0).await,
+        &["1 of 1 deletes found no row"],
     );
 }
 

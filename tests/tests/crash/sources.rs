@@ -17,6 +17,7 @@ const READS: &[(&str, &str)] = &[
     ("peek", "reads"),
     ("queues", "is crashed by the tests of `weir replay`"),
     ("is_vouched_for", "is known since it was opened"),
+    ("lacks_witness", "is known since it was opened"),
     ("times", "reads, for people"),
     ("pipelines", "reads"),
     ("scan_state", "reads"),
@@ -32,6 +33,10 @@ const READS: &[(&str, &str)] = &[
     (
         "withdraw",
         "has the points of `write_notes`, and is crashed by the tests of rewrites",
+    ),
+    (
+        "store_late_letters",
+        "has the points `ledger.late-letters`, which the deferred scenario crashes",
     ),
     (
         "replace_names",

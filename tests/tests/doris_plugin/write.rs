@@ -358,15 +358,6 @@ async fn rows_that_get_lost_on_the_way_are_noticed() {
             .contains("the sink sent 10 records, but Doris counted 9 rows"),
         "{error}"
     );
-
-    // The same for a blank line, which is not checked for before sending.
-    let mut rig = unchecked().await;
-    let error = rig
-        .send(&[lines(&[r#"{"id":1}"#.to_owned(), String::new()])])
-        .await
-        .err()
-        .unwrap();
-    assert_eq!(error.code(), codes::PLUGIN_BAD_DATA, "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

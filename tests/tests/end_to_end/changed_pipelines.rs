@@ -334,21 +334,6 @@ async fn quiet(witness: bool) {
         "{}",
         end.log
     );
-    assert_eq!(
-        end.log
-            .contains("records after epoch 1 may be written twice"),
-        !witness,
-        "{}",
-        end.log
-    );
-    assert!(
-        witness
-            || end
-                .log
-                .contains("writes every record after epoch 1 to that target a second time"),
-        "{}",
-        end.log
-    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -113,7 +113,8 @@ async fn a_redirect_leads_to_no_second_server() {
     named.reply(move |_, _| Reply::Answer(307, vec![("location", place.clone())], String::new()));
     edit(&config, "localhost:8030", &named.address);
     edit(&config, BACK_END, "");
-    edit(&config, "config:\n", "config:\n          unchecked: true\n");
+    // The server describes no table.
+    edit(&config, "create: true", "unchecked: true");
     Host::start(&project.join("weir.yaml"), &[])
         .says(&format!(
             r#"add `grant: {{ http: ["{}", "{}"] }}`"#,

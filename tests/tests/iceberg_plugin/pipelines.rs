@@ -38,12 +38,12 @@ async fn assert_each_order_once(table: &Table, count: u64) {
 async fn a_host_repairs_a_decided_transaction_whose_files_were_removed() {
     let (project, table) = (
         Project::default(),
-        Catalog::shared().table(&json!({ "create": true })),
+        Catalog::shared().table(&json!({ "create": true, "time_zone": "UTC" })),
     );
     project.quick_config(
         "generate: { records: 2000 }",
         &table.sink(""),
-        &format!("types: {ORDERS}"),
+        &format!("types: {}", ORDERS.replace(", time_zone: UTC", "")),
     );
     project.crash_at("sink.commit.before").await;
     table

@@ -233,7 +233,8 @@ async fn a_keyed_sink_that_asks_for_gaps_gets_whole_batches_and_the_same_ids() {
         (
             "cut",
             "log: { plugin: released-sdk, config: { prefix: a } }",
-            300..310,
+            // The host drops the lines of a plugin beyond 200 in one second.
+            200..310,
         ),
     ] {
         let keys = format!(

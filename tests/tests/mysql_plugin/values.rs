@@ -255,7 +255,7 @@ async fn keys_allow_other_spellings(flavor: Flavor) {
     assert_eq!(
         rig.rows(),
         [
-            "0|3|1234.3|2024-01-31 23:59:59|AB||2024-02-02 00:00:00",
+            "0|3|1234.3|2024-01-31 23:59:59|AB|NULL|2024-02-02 00:00:00",
             "1|NULL|NULL|NULL|NULL|new|2024-01-01 00:00:00"
         ]
     );

@@ -249,10 +249,11 @@ pub(super) async fn check_shortest_copy(kind: Kind) {
         r#""mode":"upsert","#,
         r#","version":"__version""#,
     ];
-    let shortest = options
-        .iter()
-        .fold(config, |it, option| it.replace(option, ""));
-    assert!(!shortest.contains("__"), "{shortest}");
+    // Without `deleted`, ClickHouse keeps a log of the changes.
+    let is_needed = |option: &str| matches!(kind, Kind::ClickHouse) && option.contains("deleted");
+    let needless = options.iter().filter(|option| !is_needed(option));
+    let shortest = needless.fold(config, |it, option| it.replace(option, ""));
+    assert!(!shortest.contains("version"), "{shortest}");
     job.project.write("weir.yaml", shortest);
     let schema = fields("n int");
     for (op, id, n) in [("c", 1, 1), ("c", 2, 2), ("u", 1, 3), ("d", 2, 2)] {

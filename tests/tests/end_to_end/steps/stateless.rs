@@ -157,7 +157,7 @@ async fn a_column_of_format_that_no_record_has_is_a_question() {
     assert_eq!(pipeline.lines("out"), [""; 0]);
     pipeline.project.answer("accept").await;
     pipeline.ends(&["run"], 0, &[]).await;
-    assert_eq!(pipeline.lines("out"), ["1,", "id,prize"]);
+    assert_eq!(pipeline.lines("out"), [r"1,\N", "id,prize"]);
 
     pipeline.edit("prize]", "prize, Price]");
     pipeline.append("b", "{\"id\":2,\"price\":3}\n");
@@ -166,7 +166,7 @@ async fn a_column_of_format_that_no_record_has_is_a_question() {
         .await;
     pipeline.edit("Price", "price");
     pipeline.ends(&["run"], 0, &[]).await;
-    assert!(pipeline.lines("out").contains(&"2,,3".to_owned()));
+    assert!(pipeline.lines("out").contains(&r"2,\N,3".to_owned()));
 }
 
 mod with_all_plugins {

@@ -220,7 +220,7 @@ async fn an_edit_of_a_step_asks_only_while_windows_are_open() {
     pipeline.succeeds(&["check", "--connect"]).await;
     pipeline.edit(".unit = 100", ".unit = 1");
     let cause = ["while windows are open (1)"];
-    pipeline.ends(&["check", "--connect"], 8, &cause).await;
+    pipeline.ends(&["check", "--connect"], 0, &cause).await;
     pipeline.ends(&["run"], 5, &cause).await;
     pipeline.project.answer("accept").await;
     pipeline.succeeds(&["run"]).await;

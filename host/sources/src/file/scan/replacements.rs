@@ -75,7 +75,11 @@ impl Reconciler<'_> {
                 && !scanner.holds(&known_file.id);
             let is_log = scanner.config.replaced.is_none() && self.is_next_log(known_file, found);
             let event = event_start(&scanner.config, found, Some(known_file));
-            if records > 0
+            // An operator may have skipped all of the earlier file, as a repeat of a delivered one.
+            let was_skipped = known_file
+                .last()
+                .is_some_and(|it| it.position.range.already_read_to > 0);
+            if (records > 0 || was_skipped)
                 && !is_lost
                 && !is_log
                 && !self.continues(known_index, found_index)?

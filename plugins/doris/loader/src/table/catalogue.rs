@@ -173,11 +173,15 @@ impl TableCatalogue {
             StatementAnswer::NoTable if client.config.ddl.create => MissingObject::Table,
             StatementAnswer::NoDatabase if client.config.create_database => MissingObject::Database,
             StatementAnswer::NoDatabase => return Err(failure(reply)),
-            // A proxy may pass only loads. If the table is missing, the load says so.
-            _ if client.config.unchecked && !client.config.needs_definition() => {
-                return Ok(DorisTable::default());
+            _ => {
+                let error = refusal(reply).while_doing("Doris does not return the table's schema");
+                // A proxy may pass only loads. A wrong password would fail those too.
+                let can_load = error.target_code() != "401" && !client.config.needs_definition();
+                if client.config.unchecked && can_load {
+                    return Ok(DorisTable::default());
+                }
+                return Err(error);
             }
-            _ => return Err(refusal(reply).while_doing("Doris does not return the table's schema")),
         });
         Ok(DorisTable::default())
     }
