@@ -166,7 +166,8 @@ fn configure(project: &Project, keys: &str, sinks: &str) {
         "weir.yaml",
         format!(
             "pipelines: {{ shop: {{ source: {{ {source} }}, checkpoint: {{ interval: 1s }}, \
-             restart: {{ backoff: 200ms, max_backoff: 1s }}, sinks: {{ files: {{ plugin: file, \
+             on_migration: continue, restart: {{ backoff: 200ms, max_backoff: 1s }}, \
+             sinks: {{ files: {{ plugin: file, \
              config: {{ directory: out, prefix: items }} }}, {sinks} }} }} }}"
         ),
     );

@@ -219,26 +219,6 @@ async fn all_that_cannot_run_on_flink_is_refused_by_name_before_a_ledger_exists(
     assert!(!project.join("weir.db").exists());
 }
 
-#[tokio::test]
-async fn a_copy_that_could_miss_a_migration_is_refused_until_that_is_accepted() {
-    let project = Project::default();
-    let source =
-        "kafka: { brokers: ['127.0.0.1:1'], topics: [a], format: connect-json, changes: debezium }";
-    let sink = "plugin: doris, grant: { http: ['127.0.0.1:1'] }, config: { fe: \
-                ['http://127.0.0.1:1'], database: shop, table: t, user: root }";
-    let configure = |keys: &str| {
-        let pipeline =
-            format!("copy: {{ source: {{ {source} }}, sinks: {{ db: {{ {sink} }} }}, {keys} }}");
-        project.config(&paths::plugins(), &pipeline);
-    };
-    configure("");
-    let advice = "`on_migration: continue`";
-    refused(&project, &[], &["config-not-on-flink", advice]).await;
-    configure(advice.trim_matches('`'));
-    // The command now gets as far as asking the brokers.
-    refused(&project, &[], &["127.0.0.1:1"]).await;
-}
-
 mod servers_long {
     use super::*;
 

@@ -19,9 +19,13 @@ fn open(project: &Project, is_committer: bool, options: &[(&str, &str)]) -> Resu
     for name in ["out", "letters", "plugins"] {
         project.folder(name);
     }
-    for (folder, name) in [(paths::plugins(), "file"), (paths::steps(), "vrl")]
-        .into_iter()
-        .chain(["unruly", "append", "faithless-keyed"].map(|name| (paths::test_guests(), name)))
+    for (folder, name) in [
+        (paths::plugins(), "file"),
+        (paths::plugins(), "doris"),
+        (paths::steps(), "vrl"),
+    ]
+    .into_iter()
+    .chain(["unruly", "append", "faithless-keyed"].map(|name| (paths::test_guests(), name)))
     {
         drop(std::os::unix::fs::symlink(
             folder.join(format!("{name}.wasm")),
@@ -38,6 +42,8 @@ fn open(project: &Project, is_committer: bool, options: &[(&str, &str)]) -> Resu
     let mut all: std::collections::BTreeMap<_, _> = base.iter().chain(options).copied().collect();
     if all["plugin"] == "file" {
         all.insert("config.prefix", "orders");
+    } else if all["plugin"] == "doris" {
+        all.retain(|key, _| !key.contains("directory") && !key.contains("folders"));
     }
     let mut worker = Worker::start(project.path());
     worker
@@ -376,6 +382,22 @@ fn a_wrong_option_gives_one_error_that_names_it_and_no_secret() {
             "{error}"
         );
     }
+}
+
+#[test]
+fn a_copy_that_could_miss_a_migration_is_refused_until_that_is_accepted() {
+    let yaml = "{ kafka: { brokers: ['k:1'], format: connect-json, changes: debezium }, config: { \
+                fe: ['http://127.0.0.1:1'], database: shop, table: t, user: root }, grant: { \
+                http: ['127.0.0.1:1'] } }";
+    let options = [
+        ("plugin", "doris"),
+        ("yaml", yaml),
+        ("on-migration", "continue"),
+    ];
+    let error = open(&Project::default(), true, &options[..2]).unwrap_err();
+    says(&error, &["config-not-on-flink", "`on_migration: continue`"]);
+    let error = open(&Project::default(), true, &options).err();
+    assert!(!format!("{error:?}").contains("config-"), "{error:?}");
 }
 
 #[test]
