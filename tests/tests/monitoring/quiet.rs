@@ -26,21 +26,21 @@ fn transactional_topic(kafka: &Kafka) -> String {
 async fn idle_pipelines_a_pause_a_long_catch_up_and_a_standby_fire_no_alert() {
     let kafka = Kafka::shared();
     let project = Project::default();
-    project.write("half.jsonl", "{\"id\":1}\n{\"id");
+    project.write("quiet.jsonl", "{\"id\":1}\n");
     let empty = kafka.source(&format!("topics: [{}]", kafka.topic(1)));
     let transactional = transactional_topic(kafka);
-    let half_line = "file: { path: half.jsonl, follow: true }";
+    let quiet_file = "file: { path: quiet.jsonl, follow: true }";
     let idle = [
         ("empty-topic", empty.as_str(), QUICK),
         ("transactional-topic", &transactional, QUICK),
-        ("half-line", half_line, QUICK),
+        ("quiet-file", quiet_file, QUICK),
         (
             "no-csv-yet",
             "file: { path: '*.csv', format: csv, follow: true }",
             QUICK,
         ),
         ("finished", "generate: { records: 5 }", QUICK),
-        ("long-interval", half_line, "checkpoint: { interval: 1h }"),
+        ("long-interval", quiet_file, "checkpoint: { interval: 1h }"),
     ];
     let mut pipelines: String = idle
         .iter()

@@ -15,7 +15,7 @@ use crate::kafka::position::json;
 const STARTED: &str = "kafka:started";
 /// Followed by a stand-in. It holds the id that the brokers gave the topic later.
 const REAL_ID: &str = "kafka:id:";
-/// Followed by the id of a deleted topic that `abandon` has covered.
+/// Followed by the id of a deleted topic whose loss an operator has accepted.
 const GONE: &str = "kafka:gone:";
 
 #[derive(Default)]
