@@ -7,8 +7,8 @@ use weir_sdk::http::Answer;
 use weir_sdk::{Error, Format, config};
 
 use super::{open, setup};
+use crate::clickhouse;
 use crate::config::Config;
-use crate::{answer, clickhouse};
 
 fn answer(status: u16, headers: &[(&str, &str)], body: &str) -> Answer {
     let headers = headers

@@ -34,10 +34,14 @@ public final class WebhookTarget implements Target, AutoCloseable {
     public Map<String, String> options() {
         String address = "127.0.0.1:" + server.getAddress().getPort();
         return Map.of(
-                "plugin", "http",
-                "config.url", "http://" + address + "/orders",
-                "config.accept_duplicates", "true",
-                "grant.http", address);
+                "plugin",
+                "http",
+                "config.url",
+                "http://" + address + "/orders",
+                "config.accept_duplicates",
+                "true",
+                "grant.http",
+                address);
     }
 
     @Override
