@@ -144,6 +144,16 @@ impl Host {
         .await;
     }
 
+    /// Waits until the ledger has a question with this choice. The log can show it a moment earlier.
+    pub async fn asks(&mut self, config: &Path, choice: &str) {
+        let words = format!("--as {choice}");
+        self.says(&words).await;
+        self.runs_until("the ledger has the question", async || {
+            weir(config, &["status"]).await.stderr.contains(&words)
+        })
+        .await;
+    }
+
     /// Waits until something holds. Panics with the log if the host ends first.
     pub async fn runs_until(&mut self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
         eventually(what, async || {

@@ -212,7 +212,7 @@ async fn an_operator_gives_a_new_key_to_a_part_whose_error_the_target_remembers(
         .await;
     let key = pipeline.webhook.requests()[0].key.clone().unwrap();
     host.says(&key).await;
-    host.says("--as new-key").await;
+    host.asks(&pipeline.config, "new-key").await;
     assert!(host.kill().await);
     pipeline.project.answer("new-key").await;
     pipeline.project.crash_at("ledger.question.after").await;

@@ -119,12 +119,7 @@ impl Job {
     /// Returns the log of a host whose commit is too large.
     async fn gets_stuck(&self) -> String {
         let mut host = Host::start(&self.config, &[]);
-        host.says("Answer the question").await;
-        host.runs_until("the ledger has the question", async || {
-            let status = weir(&self.config, &["status"]).await;
-            status.stderr.contains("--as rewrite")
-        })
-        .await;
+        host.asks(&self.config, "rewrite").await;
         host.kill().await;
         host.read_log()
     }
@@ -201,8 +196,8 @@ async fn a_running_host_rewrites_on_the_advised_command() {
         "commit_limit: 150",
         &format!("lanes: 1, {ONE_EPOCH}"),
     );
-    let host = Host::start(&job.config, &[]);
-    host.says("--as rewrite").await;
+    let mut host = Host::start(&job.config, &[]);
+    host.asks(&job.config, "rewrite").await;
     assert_eq!(
         job.follow(&host.read_log(), "weir resolve", &["--as", "rewrite"])
             .await
