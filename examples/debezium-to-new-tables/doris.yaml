@@ -19,7 +19,7 @@ pipelines:
           database: shop
           user: root
           table: ${each}
-          deleted: __deleted
           version: __version
           create: true
           add_columns: true
+          time_zone: UTC

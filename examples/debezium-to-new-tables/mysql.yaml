@@ -15,9 +15,8 @@ pipelines:
         plugin: mysql
         config:
           url: mysql://loader:${DB_PASSWORD}@localhost/replica
-          mode: upsert
           table: ${each}
-          deleted: __deleted
           version: __version
           create: true
           add_columns: true
+          time_zone: UTC

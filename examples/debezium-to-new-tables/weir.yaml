@@ -15,9 +15,7 @@ pipelines:
         plugin: postgres
         config:
           url: postgres://loader:${DB_PASSWORD}@localhost/replica
-          mode: upsert
           table: ${each}
-          deleted: __deleted
           version: __version
           create: true
           add_columns: true

@@ -258,7 +258,7 @@ impl Targets {
     }
 
     async fn catch_up_with(&self, source: &Database, tables: &[Table]) {
-        let [first, second, third] = self.projects.each_ref().map(|project| project.run(0));
+        let [first, second, third] = self.projects.each_ref().map(run_to_the_end);
         for log in <[String; 3]>::from(tokio::join!(first, second, third)) {
             if tables
                 .iter()
@@ -308,4 +308,18 @@ fn login<P: Product>(db: &sql::Database<P>) -> String {
         .iter()
         .filter(|(key, _)| !["table", "mode"].contains(&key.as_str()));
     Vec::from_iter(lines.map(|(key, value)| format!("{key}: {value}"))).join("\n          ")
+}
+
+/// Returns the log. The source really sets lists to null, so this accepts the question about that.
+/// A new column whose default Debezium does not report gives the mark "may differ".
+async fn run_to_the_end(project: &Project) -> String {
+    for _ in 0..5 {
+        let end = Host::start(&project.join("weir.yaml"), &[]).wait().await;
+        if matches!(end.code, Some(0 | 10)) {
+            return end.log;
+        }
+        crate::host::says(&end.log, &["kafka-suspect-records", "sets the list"]);
+        project.answer("accept").await;
+    }
+    panic!("the questions do not end");
 }

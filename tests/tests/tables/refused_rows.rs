@@ -70,12 +70,14 @@ impl Load {
 
     /// The number of rows in the tables of refused rows.
     fn kept(&self) -> usize {
-        let (tables, admin): (_, &dyn Fn(&str) -> Vec<String>) = match &self.target {
-            Target::Postgres(db) => (db.staged(), &|sql| db.admin(sql)),
-            Target::MySql(db) => (db.admin("show tables like 'weir_refused%'"), &|sql| {
-                db.admin(sql)
-            }),
+        let admin = |sql: &str| match &self.target {
+            Target::Postgres(db) => db.admin(sql),
+            Target::MySql(db) => db.admin(sql),
             _ => panic!("this target refuses no row at the commit"),
+        };
+        let tables = match &self.target {
+            Target::Postgres(db) => db.staged(),
+            _ => admin("show tables like 'weir_refused%'"),
         };
         let rows = |table| admin(&format!("select id from {table}")).len();
         tables.iter().map(rows).sum()
