@@ -188,7 +188,18 @@ async fn compare(
     emulator: &Emulator,
 ) -> [Comparison; 2] {
     let mut doris = read.same_hashes();
-    emulator.add_visible("demo", pipeline, &mut doris).await;
+    if let Some(header) = header {
+        // The sink sends a CSV row as a JSON object. No value of this input needs quotes.
+        let names = Vec::from_iter(str::from_utf8(header).unwrap().split(','));
+        let rows = tokio::task::block_in_place(|| emulator.client.rows("demo", pipeline));
+        for row in rows.unwrap() {
+            let row: serde_json::Value = row.parse().unwrap();
+            let values = names.iter().map(|name| row[name].as_str().unwrap());
+            doris.add(Vec::from_iter(values).join(",").as_bytes());
+        }
+    } else {
+        emulator.add_visible("demo", pipeline, &mut doris).await;
+    }
     let mut files = read.same_hashes();
     files.add_folder(&project.join(pipeline), header);
     [read.compare(&doris), read.compare(&files)]
