@@ -62,7 +62,7 @@ pub struct LateLetters {
     pub epoch: Epoch,
     /// The queue from which a later checkpoint writes the dead letters to their sink.
     pub queue: Queue,
-    /// Each refusal, with its dead letter as a record of that queue.
+    /// Each refused record, and the bytes of its dead letter as the queue stores them.
     pub letters: Vec<(Refused, Vec<u8>)>,
 }
 

@@ -313,7 +313,8 @@ impl Labels {
         Self { ledger, pipeline }
     }
 
-    /// The text that all labels of this pipeline and a sink contain, in every ledger.
+    /// The part of a label that depends only on the names of the pipeline and the sink. It is the
+    /// same in every ledger, so finding it in a target shows an earlier run.
     pub fn mark(&self, sink: &SinkId) -> String {
         // Names cannot contain a line feed, so the pair is unambiguous.
         let pair = format!("{}\n{}", self.pipeline, sink);

@@ -25,9 +25,9 @@ pub struct RefusedRows {
 /// What the host has done with refused rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RowsFate {
-    /// The ledger has their dead letters, so the target may drop its copy.
+    /// The ledger has the rows' dead letters, so the target may drop its copy of the rows.
     Stored,
-    /// They get no dead letters, so the target keeps its copy.
+    /// The rows get no dead letters, so the target keeps its copy of them.
     Skipped,
 }
 
@@ -84,7 +84,8 @@ impl RefusedRows {
 }
 
 impl RefusedRowsInbox {
-    /// Takes a sink's report. Returns the host's answer to an earlier report, if there is one.
+    /// Records the rows that a target has refused in the transaction `label`. If the host has
+    /// already handled an earlier report of that transaction, returns what it did with the rows.
     pub fn report(&self, label: &Label, rows: RefusedRows) -> Option<RowsFate> {
         let mut entries = self.lock();
         if let Some(InboxEntry::Settled(fate)) = entries.remove(label) {

@@ -65,7 +65,8 @@ impl TimeZone {
         !matches!(self.0, Rules::Fixed(_))
     }
 
-    /// The later time at which its clocks show the same as at `utc`, if they go back in between.
+    /// If the local time at `utc` occurs a second time, because the zone's clocks go back, returns
+    /// that second instant.
     pub fn repeat_of(&self, utc: i64) -> Option<i64> {
         let after = self.offset_ms(utc + REACH_MS);
         let repeat = utc + self.offset_ms(utc) - after;

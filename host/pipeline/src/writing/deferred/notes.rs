@@ -24,7 +24,7 @@ pub(crate) struct NoteCache {
 struct CachedNotes {
     /// The notes that the ledger had at the start, with this generation's changes.
     notes: BTreeSet<Note>,
-    /// The keys of the [`Note::Refused`] notes among them.
+    /// The idempotency keys of the parts that have a [`Note::Refused`].
     refused: BTreeSet<String>,
     /// New notes that the ledger may not have yet.
     added: Vec<Note>,
