@@ -1,10 +1,13 @@
 # Runs every suite on a tag. Then it drafts a release, with the packages that `make test-install` has tested on x86-64 and
 # on arm64, and an image that contains their files.
+#
+# A run that is started by hand is a trial. It makes the same files, and publishes nothing.
 name: release
 
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -39,7 +42,10 @@ jobs:
           merge-multiple: true
           path: build/package
       - run: sudo apt-get update && sudo apt-get install -y buildah qemu-user-static
-      - run: make draft-release
+      - if: github.event_name == 'workflow_dispatch'
+        run: make downloads
+      - if: github.event_name == 'push'
+        run: make draft-release
         env:
           GH_TOKEN: ${{ github.token }}
           TAG: ${{ github.ref_name }}

@@ -13,9 +13,11 @@ test_container() {
   read -ra command <<< "$({ instruction ENTRYPOINT; instruction CMD; } | tr -d '[],' | xargs)"
 
   feed "$image$volume" 0 999
-  setpriv --reuid "${user%:*}" --regid "${user#*:}" --clear-groups env -i PATH=/usr/bin "$variable" \
-    bwrap --unshare-all --as-pid-1 --die-with-parent --ro-bind "$image" / --proc /proc --dev /dev \
-    --bind "$image$volume" "$volume" --chdir "$(instruction WORKDIR)" "${command[@]}" &
+  # Root creates the namespaces, because Ubuntu's kernel does not let other users do that.
+  env -i PATH=/usr/bin "$variable" \
+    bwrap --unshare-{pid,net,ipc,uts} --as-pid-1 --die-with-parent --ro-bind "$image" / --proc /proc --dev /dev \
+    --bind "$image$volume" "$volume" --chdir "$(instruction WORKDIR)" \
+    setpriv --reuid "${user%:*}" --regid "${user#*:}" --clear-groups --pdeathsig keep "${command[@]}" &
   sandbox=$!
   eventually holds "$image$volume/out" 999
   pid=$(pgrep -P $sandbox -x weir)
