@@ -3,11 +3,11 @@
 //! batch boundary.
 //!
 //! In reading order: `queue` chooses the next split, and `counts` and `bounded` detect when an
-//! epoch is full. `gate` asks the sinks about a new schema, `output` takes each batch, `part` holds
+//! epoch is full. `gate` holds back new schemas and tables, `output` takes each batch, `part` holds
 //! the lane's share of an epoch, and `write` calls the sinks. `ending` and `letters` prepare at the
 //! barrier, and `read_log` tracks the records read. `narrow` and `bisect` find records that a
-//! target refuses without naming them. In a pipeline with `route`, `route_gate` takes the place of
-//! `gate`, and `routed` keeps the records until the barrier.
+//! target refuses without naming them. In a pipeline with `route`, `routed` keeps the records
+//! until the barrier.
 
 mod bisect;
 mod bounded;
@@ -20,7 +20,6 @@ mod output;
 mod part;
 mod queue;
 mod read_log;
-mod route_gate;
 mod routed;
 mod write;
 
@@ -43,15 +42,14 @@ use crate::effects::context::GenerationContext;
 use crate::effects::reread::SliceReplayer;
 use crate::effects::router::table_reader;
 
-use bounded::{BoundedReader, EpochBudget, Gate};
+use bounded::{BoundedReader, EpochBudget};
 pub(crate) use counts::{EpochCounters, ReadTotals};
 use ending::{PrepareResult, Preparer};
-use gate::SchemaGate;
+use gate::Gate;
 pub(crate) use output::{Collector, LaneOutput};
 use part::EpochPart;
 use queue::SplitQueue;
 use read_log::TurnStart;
-use route_gate::RouteGate;
 use write::WriterState;
 pub(crate) use write::close;
 
@@ -199,9 +197,9 @@ impl LaneWorker {
         let gate = match &context.router {
             Some(router) => {
                 let reader = table_reader(&router.route.field, &context.inputs.sinks)?;
-                Some(Gate::Routes(Box::new(RouteGate::new(reader))))
+                Some(Gate::new(Some(reader)))
             }
-            None => looks.then(|| Gate::Schemas(SchemaGate::default())),
+            None => looks.then(|| Gate::new(None)),
         };
         self.budget = (self.setup.fills_epoch && (gate.is_some() || !bounds.is_unbounded()))
             .then(|| Arc::new(EpochBudget::new(bounds, gate)));
@@ -348,14 +346,9 @@ impl LaneWorker {
     /// Parks a split if its reader has held records back that cannot pass now. Returns whether it
     /// has.
     async fn park_if_held(&mut self, split: &SplitId) -> Result<bool, Stop> {
-        let gate = self.budget.as_ref().and_then(|budget| budget.gate.as_ref());
-        match (gate, &self.setup.context.router) {
-            (Some(Gate::Routes(gate)), Some(router)) => gate.park(&self.setup, router, split),
-            (Some(Gate::Schemas(gate)), _) => match gate.take_new().zip(self.output.writers()) {
-                Some((shape, writers)) => Ok(!gate.ask(&self.setup, writers, split, shape).await?),
-                None => Ok(false),
-            },
-            (Some(Gate::Routes(_)) | None, _) => Ok(false),
+        match self.budget.as_ref().and_then(|budget| budget.gate.as_ref()) {
+            Some(gate) => gate.park(&self.setup, self.output.writers(), split).await,
+            None => Ok(false),
         }
     }
 
@@ -406,7 +399,7 @@ impl LaneWorker {
             shares += if is_fragment { 1 } else { FRAGMENTS_PER_BATCH };
             match read {
                 Read::Batch(batch) => {
-                    let gate = self.budget.as_ref().and_then(|budget| budget.route_gate());
+                    let gate = self.budget.as_ref().and_then(|budget| budget.gate.as_ref());
                     self.output
                         .take(&self.setup, part, (&batch, gate), start, times)
                         .await?

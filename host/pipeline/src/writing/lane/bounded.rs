@@ -13,16 +13,8 @@ use weir_records::source::{BatchLimits, Read, SourceError, SplitReader, Stage};
 use weir_records::{Bounds, Size};
 
 use super::LaneSetup;
-use super::gate::SchemaGate;
+use super::gate::{Admission, Gate};
 use super::read_log::TurnStart;
-use super::route_gate::{Admission, RouteGate};
-
-/// Holds back the records that the sinks cannot take yet, because they have a new schema or name a
-/// new table.
-pub(super) enum Gate {
-    Schemas(SchemaGate),
-    Routes(Box<RouteGate>),
-}
 
 /// Tracks how much of its sinks' transaction bounds a lane's open epoch has used.
 pub(super) struct EpochBudget {
@@ -39,13 +31,6 @@ impl EpochBudget {
             bounds,
             used: Mutex::default(),
             gate,
-        }
-    }
-
-    pub(super) fn route_gate(&self) -> Option<&RouteGate> {
-        match &self.gate {
-            Some(Gate::Routes(gate)) => Some(gate),
-            Some(Gate::Schemas(_)) | None => None,
         }
     }
 
@@ -192,14 +177,9 @@ impl BoundedReader {
     }
 
     fn admission(&self, reads: &VecDeque<Read>) -> Admission {
-        let context = &self.setup.context;
-        let copies = context.effects.schemas.copies.as_ref();
-        match (&self.budget.gate, &context.router) {
-            (Some(Gate::Routes(gate)), Some(router)) => {
-                gate.check(context, router, reads, self.asked > 1)
-            }
-            (Some(Gate::Schemas(gate)), _) if !gate.is_open_for(reads, copies) => Admission::Hold,
-            _ => Admission::Take,
+        match &self.budget.gate {
+            Some(gate) => gate.check(&self.setup.context, reads, self.asked > 1),
+            None => Admission::Take,
         }
     }
 }

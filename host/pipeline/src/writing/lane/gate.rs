@@ -1,103 +1,173 @@
-//! Asks a lane's writers about each new schema, before any of them gets its batch. It also holds
-//! back a batch whose schema begins a migration of the pipeline's copies.
+//! Holds back the records that a lane's sinks cannot take yet, and parks their split.
+//!
+//! A record must wait if its schema begins a migration of its table's copies. In a pipeline with
+//! `route`, it must also wait if it names a new table. Any other pipeline has one table, whose
+//! writers are asked about each new schema before they get its batch.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::{SinkId, SplitId};
+use weir_records::Batch;
 use weir_records::schema::Fit;
 use weir_records::source::Read;
+use weir_steps::route::TableReader;
 
 use super::LaneSetup;
 use super::write::{self, WriterState};
 use crate::base::schema_history::NewSchema;
 use crate::base::stop::Stop;
-use crate::effects::copies::CopyTrackers;
+use crate::effects::context::GenerationContext;
+use crate::effects::copies::CopyTracker;
 use crate::effects::parked::ParkedSplit;
+use crate::effects::router::{Destination, Router};
 use crate::effects::schemas::BatchShape;
 
 /// The number of accepted schemas that a lane remembers. If an older one returns, the lane asks its
 /// writers again.
 const SHAPES_KEPT: usize = 256;
 
-#[derive(Default)]
-pub(super) struct SchemaGate(Mutex<KnownShapes>);
+pub(super) struct Gate(Mutex<GateState>);
 
 #[derive(Default)]
-struct KnownShapes {
-    /// The schemas that the writers have accepted, newest first.
-    passed: VecDeque<BatchShape>,
-    /// The unknown schema of the batch that a reader has just held back.
-    new: Option<HeldShape>,
+struct GateState {
+    /// Reads the name of a record's table. Only a routed pipeline has it.
+    table_reader: Option<TableReader>,
+    /// The destinations of the records of each routed batch that has passed, until the lane takes it.
+    destinations: VecDeque<Vec<Destination>>,
+    /// The schemas that the writers of an unrouted pipeline have accepted, newest first.
+    accepted: VecDeque<BatchShape>,
+    /// Why a reader has just held its records back.
+    held: Option<HeldRecords>,
 }
 
-/// The schema of a batch that a reader has held back.
-pub(super) struct HeldShape {
-    shape: BatchShape,
-    /// Present if the pipeline's copies have not followed the migration to this schema yet.
-    migration: Option<NewSchema>,
+#[derive(Default)]
+struct HeldRecords {
+    new_tables: BTreeSet<String>,
+    /// The schemas to which the copies must first follow a migration.
+    new_schemas: Vec<NewSchema>,
+    /// The schema of the held batch in an unrouted pipeline.
+    shape: Option<BatchShape>,
+    /// The timestamp of the last routed record that was checked.
+    checked_until: Option<i64>,
 }
 
-impl SchemaGate {
-    /// Whether the writers have accepted the schemas of all these reads. If not, the first unknown
-    /// schema is kept for [`SchemaGate::take_new`].
-    pub(super) fn is_open_for(
+/// What a reader may do with the records that it has read.
+pub(super) enum Admission {
+    Take,
+    /// It must keep them until [`Gate::park`] has had its effect.
+    Hold,
+    /// It must read only this many, because the next one begins a migration.
+    Cut(u32),
+}
+
+impl Gate {
+    pub(super) fn new(table_reader: Option<TableReader>) -> Self {
+        Self(Mutex::new(GateState {
+            table_reader,
+            ..GateState::default()
+        }))
+    }
+
+    /// Checks the records of `reads`. `may_cut` says whether the reader could read fewer of them.
+    pub(super) fn check(
         &self,
+        context: &GenerationContext,
         reads: &VecDeque<Read>,
-        copies: Option<&CopyTrackers>,
-    ) -> bool {
-        let KnownShapes { passed, new } = &mut *self.lock();
-        *new = reads.iter().find_map(|read| {
-            let Read::Batch(batch) = read else {
-                return None;
-            };
-            let shape = BatchShape::of(batch);
-            let tracker = copies.and_then(|all| all.of_table(""));
-            let migration = tracker.and_then(|it| it.unknown_schema(batch, 0));
-            (migration.is_some() || !passed.contains(&shape))
-                .then_some(HeldShape { shape, migration })
+        may_cut: bool,
+    ) -> Admission {
+        let state = &mut *self.lock();
+        let batches = reads.iter().filter_map(|read| match read {
+            Read::Batch(batch) => Some(batch),
+            Read::Undecodable(_) | Read::Skipped | Read::Idle | Read::End => None,
         });
-        new.is_none()
+        let mut held = HeldRecords::default();
+        let mut before = 0;
+        state.destinations.clear();
+        for batch in batches {
+            let Some((router, reader)) = context.router.as_ref().zip(state.table_reader.as_mut())
+            else {
+                let shape = BatchShape::of(batch);
+                let migration = tracker(context, "").and_then(|it| it.unknown_schema(batch, 0));
+                if migration.is_none() && state.accepted.contains(&shape) {
+                    continue;
+                }
+                held.new_schemas.extend(migration);
+                held.shape = Some(shape);
+                break;
+            };
+            let destination = |index| router.destination(reader, batch, index);
+            let destinations = Vec::from_iter((0..batch.count).map(destination));
+            if let Some((index, new)) = held.add(context, router, batch, &destinations) {
+                if may_cut && before + index > 0 {
+                    return Admission::Cut(before + index);
+                }
+                held.new_schemas.push(new);
+                break;
+            }
+            before += batch.count;
+            state.destinations.push_back(destinations);
+        }
+        if held.new_tables.is_empty() && held.new_schemas.is_empty() && held.shape.is_none() {
+            state.held = None;
+            return Admission::Take;
+        }
+        state.held = Some(held);
+        Admission::Hold
     }
 
-    pub(super) fn take_new(&self) -> Option<HeldShape> {
-        self.lock().new.take()
+    /// Removes and returns the destination of each record of the oldest routed batch that this gate
+    /// has let through.
+    pub(super) fn take_destinations(&self) -> Vec<Destination> {
+        self.lock().destinations.pop_front().unwrap_or_default()
     }
 
-    /// Asks every writer whether its table fits a new schema. Returns true if the split may
-    /// continue, and parks the split otherwise.
-    pub(super) async fn ask(
+    /// Parks a split if its reader has just held records back that cannot pass now. Returns whether
+    /// it has.
+    pub(super) async fn park(
         &self,
         setup: &LaneSetup,
-        writers: &mut BTreeMap<SinkId, WriterState>,
+        writers: Option<&mut BTreeMap<SinkId, WriterState>>,
         split: &SplitId,
-        HeldShape { shape, migration }: HeldShape,
     ) -> Result<bool, Stop> {
+        let Some(mut held) = self.lock().held.take() else {
+            return Ok(false);
+        };
         let context = &setup.context;
-        // A migration waits for the older records of all other splits, as a stop does.
-        let is_migration = migration.is_some();
-        let mut fit = if is_migration { Fit::Stops } else { Fit::Fits };
-        for (id, writing) in writers.iter_mut().filter(|_| !is_migration) {
-            if let Some(schema) = context.effects.schemas.of(id, shape.clone()) {
-                fit = fit.max(write::look(setup, id, writing, schema).await?);
+        // New sinks can come at once. A migration waits for the older records of all other splits,
+        // as a stop does.
+        let mut fit = Fit::Fits;
+        if let Some(router) = context
+            .router
+            .as_ref()
+            .filter(|_| !held.new_tables.is_empty())
+        {
+            router.add_tables(held.new_tables)?;
+            held.new_schemas.clear();
+            fit = Fit::Changes;
+        } else if !held.new_schemas.is_empty() {
+            fit = Fit::Stops;
+        } else if let Some((shape, writers)) = held.shape.as_ref().zip(writers) {
+            for (id, writer) in writers {
+                if let Some(schema) = context.effects.schemas.of(id, shape.clone()) {
+                    fit = fit.max(write::look(setup, id, writer, schema).await?);
+                }
             }
         }
+        let is_mismatch = fit == Fit::Stops && held.new_schemas.is_empty();
         let passes = context.parked.pass(ParkedSplit {
             id: split.clone(),
             lane: setup.lane,
-            shape: Some(shape.clone()),
+            shape: held.shape.clone(),
             fit,
-            migrations: migration.into_iter().collect(),
-            checked_until: i64::MIN,
+            migrations: held.new_schemas,
+            checked_until: held.checked_until.unwrap_or(i64::MIN),
         });
-        if passes {
-            let passed = &mut self.lock().passed;
-            passed.push_front(shape);
-            passed.truncate(SHAPES_KEPT);
-        } else if fit == Fit::Stops
-            && !is_migration
-            && context.progress.is_new_warning(&format!("parked {split}"))
-        {
+        if let Some(shape) = held.shape.filter(|_| passes) {
+            let accepted = &mut self.lock().accepted;
+            accepted.push_front(shape);
+            accepted.truncate(SHAPES_KEPT);
+        } else if is_mismatch && context.progress.is_new_warning(&format!("parked {split}")) {
             let place = setup.replay.source.read().await.describe(split, None);
             tracing::warn!(
                 pipeline = %context.pipeline,
@@ -108,10 +178,61 @@ impl SchemaGate {
         if context.parked.is_due() {
             setup.counts.filled.notify_one();
         }
-        Ok(passes)
+        Ok(!passes)
     }
 
-    fn lock(&self) -> MutexGuard<'_, KnownShapes> {
+    fn lock(&self) -> MutexGuard<'_, GateState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The schema history of a table that has copies. The table of an unrouted pipeline has no name.
+fn tracker<'a>(context: &'a GenerationContext, table: &str) -> Option<&'a CopyTracker> {
+    context.effects.schemas.copies.as_ref()?.of_table(table)
+}
+
+impl HeldRecords {
+    /// Adds a routed batch's new tables, and the first schemas of its tables. Stops at a record whose
+    /// schema follows another one of its table, and returns its index and that schema.
+    fn add(
+        &mut self,
+        context: &GenerationContext,
+        router: &Router,
+        batch: &Batch,
+        destinations: &[Destination],
+    ) -> Option<(u32, NewSchema)> {
+        let mut last_schemas = BTreeMap::new();
+        for (index, destination) in (0..).zip(destinations) {
+            self.checked_until = Some(batch.timestamp(index));
+            let table = match destination {
+                Destination::Table(table) => *table,
+                Destination::NewTable(name) => {
+                    self.new_tables.insert(name.clone());
+                    continue;
+                }
+                Destination::Skipped | Destination::Bad(_) => continue,
+            };
+            let Some(schema) = batch.schema_at(index) else {
+                continue;
+            };
+            if schema.details().is_key_only
+                || last_schemas.insert(table, schema.id()) == Some(schema.id())
+            {
+                continue;
+            }
+            let name = router.tables.get(table).map(|table| table.name.as_str());
+            let Some(tracker) = name.and_then(|name| tracker(context, name)) else {
+                continue;
+            };
+            let Some(new) = tracker.unknown_schema(batch, index) else {
+                continue;
+            };
+            match self.new_schemas.iter().find(|it| it.table == new.table) {
+                Some(first) if first.schema == new.schema => {}
+                None if tracker.has_no_rows() => self.new_schemas.push(new),
+                Some(_) | None => return Some((index, new)),
+            }
+        }
+        None
     }
 }

@@ -7,8 +7,8 @@ use weir_records::source::{EventTimes, SourceError, Stage};
 use weir_records::{Batch, Rejection};
 use weir_steps::codes::STEP_REJECTED;
 
+use super::gate::Gate;
 use super::read_log::{RecordsRead, TurnStart};
-use super::route_gate::RouteGate;
 use super::write::{BatchInvocation, WriterState};
 use super::{EpochPart, LaneSetup, TurnEnd};
 use crate::base::codes::ROUTE_MISSING;
@@ -61,7 +61,7 @@ impl LaneOutput {
         &mut self,
         setup: &LaneSetup,
         part: &mut EpochPart,
-        (batch, gate): (&Batch, Option<&RouteGate>),
+        (batch, gate): (&Batch, Option<&Gate>),
         start: &TurnStart,
         times: Option<&EventTimes>,
     ) -> Result<(), Stop> {
