@@ -34,6 +34,8 @@ pub mod letters;
 pub mod queues;
 
 mod check;
+
+mod contents;
 #[cfg(feature = "sql")]
 mod database;
 mod durable;

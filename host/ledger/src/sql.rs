@@ -3,6 +3,8 @@
 //!
 //! Each database's module handles the start of transactions, errors and time-outs.
 
+use sqlx::query::Query;
+use sqlx::{ColumnIndex, Database, Decode, Encode, Row, Type, query};
 use weir_protocol::{Label, PipelineId, ProtocolError};
 
 use crate::LedgerError;
@@ -64,6 +66,8 @@ pub(crate) use over_rows;
 /// A connection within a transaction, or one that only reads.
 pub(crate) trait Sql: Send {
     type Row: Columns + Send + Sync;
+    /// The statement for [`Sql::now_ms`], with the column `now`.
+    const NOW_MS: &str;
 
     /// Runs a statement, and returns how many rows it changed.
     fn run(
@@ -119,7 +123,31 @@ pub(crate) trait Sql: Send {
     ) -> impl Future<Output = Result<(), LedgerError>> + Send;
 
     /// The database's wall clock, in milliseconds since 1970. For display only.
-    fn now_ms(&mut self) -> impl Future<Output = Result<i64, LedgerError>> + Send;
+    fn now_ms(&mut self) -> impl Future<Output = Result<i64, LedgerError>> + Send {
+        async {
+            let row = self.row(Self::NOW_MS, &[]).await?;
+            row.map_or(Ok(0), |row| row.signed("now"))
+        }
+    }
+}
+
+/// A statement with its values.
+pub(crate) fn bound<'q, D: Database>(
+    sql: &'static str,
+    values: &[Value<'_>],
+) -> Query<'q, D, D::Arguments>
+where
+    String: for<'e> Encode<'e, D> + Type<D>,
+    i64: for<'e> Encode<'e, D> + Type<D>,
+    bool: for<'e> Encode<'e, D> + Type<D>,
+    Vec<u8>: for<'e> Encode<'e, D> + Type<D>,
+{
+    values.iter().fold(query(sql), |query, value| match *value {
+        Value::Text(text) => query.bind(text.to_owned()),
+        Value::Number(number) => query.bind(number),
+        Value::Flag(flag) => query.bind(flag),
+        Value::Bytes(bytes) => query.bind(bytes.to_owned()),
+    })
 }
 
 /// The columns of a row, by name. A missing value or a wrong type means that the ledger is damaged.
@@ -142,6 +170,35 @@ pub(crate) trait Columns {
         u64::try_from(number)
             .map_err(|_| LedgerError::corrupt(format!("{column} has the value {number}")))
     }
+}
+
+impl<R: Row> Columns for R
+where
+    for<'a> &'a str: ColumnIndex<R> + Decode<'a, R::Database> + Type<R::Database>,
+    for<'a> &'a [u8]: Decode<'a, R::Database> + Type<R::Database>,
+    i64: for<'a> Decode<'a, R::Database> + Type<R::Database>,
+    bool: for<'a> Decode<'a, R::Database> + Type<R::Database>,
+{
+    fn text_or_null(&self, column: &str) -> Result<Option<&str>, LedgerError> {
+        self.try_get(column).map_err(|error| unreadable(&error))
+    }
+
+    fn bytes_or_null(&self, column: &str) -> Result<Option<&[u8]>, LedgerError> {
+        self.try_get(column).map_err(|error| unreadable(&error))
+    }
+
+    fn signed(&self, column: &str) -> Result<i64, LedgerError> {
+        self.try_get(column).map_err(|error| unreadable(&error))
+    }
+
+    fn flag(&self, column: &str) -> Result<bool, LedgerError> {
+        self.try_get(column).map_err(|error| unreadable(&error))
+    }
+}
+
+/// The error for a value of the wrong type.
+fn unreadable(error: &sqlx::Error) -> LedgerError {
+    LedgerError::corrupt(error.to_string())
 }
 
 fn missing(column: &str) -> LedgerError {

@@ -78,7 +78,7 @@ impl SqliteLedger {
         );
         quiet::keep_file_whole(&decides);
         let mut session = decides.connection().await?;
-        let id = open::read_id(session.conn()).await?;
+        let id = crate::rows::ledger_id(session.conn()).await?;
         let witness = Witness::beside(&path, id);
         // Read the witness first, so that a concurrent write cannot make the ledger look older.
         let memory = Memory::new(witness.read());

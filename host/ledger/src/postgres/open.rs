@@ -1,7 +1,5 @@
 //! Creates or recognises the ledger at a URL. Any other schema is refused and left unchanged.
 
-use std::cmp::Ordering;
-
 use sqlx::migrate::MigrateError;
 use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Connection as _, Row, query, query_scalar};
@@ -11,6 +9,7 @@ use weir_protocol::LedgerId;
 use super::session::{ANSWER_TIMEOUT, Connection, Purpose, answered, connect, explain};
 use super::url::PostgresUrl;
 use crate::LedgerError;
+use crate::contents::Contents;
 use crate::migrations::POSTGRES as MIGRATIONS;
 use crate::rows;
 use crate::step::{self, Step};
@@ -18,29 +17,6 @@ use crate::step::{self, Step};
 /// The first key of the advisory lock for creating a ledger: "Weir". The second key is a hash of
 /// the schema's name.
 const CREATION_LOCK: i32 = 0x5765_6972;
-
-/// The number of the newest migration.
-fn schema_version() -> i64 {
-    MIGRATIONS
-        .iter()
-        .map(|migration| migration.version)
-        .max()
-        .unwrap_or_default()
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Contents {
-    /// The schema is empty or missing.
-    Nothing,
-    /// A ledger of this version.
-    Ledger,
-    /// A ledger that a newer program made or migrated.
-    NewerLedger(i64),
-    /// A ledger that this program migrates.
-    OlderLedger,
-    /// Tables of another application.
-    Other,
-}
 
 /// Creates or migrates the ledger if needed. Returns its id, and whether it was created.
 pub(super) async fn prepare(
@@ -90,11 +66,7 @@ async fn look(conn: &mut PgConnection, schema: &str) -> Result<Contents, sqlx::E
         .fetch_one(conn)
         .await?;
     Ok(match newest {
-        Some(version) => match version.cmp(&schema_version()) {
-            Ordering::Less => Contents::OlderLedger,
-            Ordering::Equal => Contents::Ledger,
-            Ordering::Greater => Contents::NewerLedger(version),
-        },
+        Some(version) => Contents::of_ledger(version, &MIGRATIONS),
         None => Contents::Other,
     })
 }
@@ -102,24 +74,13 @@ async fn look(conn: &mut PgConnection, schema: &str) -> Result<Contents, sqlx::E
 /// The message for a schema that cannot be used as it is.
 pub(super) fn refusal(url: &PostgresUrl, contents: Contents) -> LedgerError {
     let schema = url.schema();
-    let message = match contents {
-        Contents::Nothing => format!("the schema {schema} has no ledger"),
-        Contents::Ledger => "it is a ledger".to_owned(),
-        Contents::NewerLedger(version) => {
-            format!(
-                "it has schema version {version}, and this version of Weir supports versions up \
-                 to {}; use the newer version of Weir that wrote it",
-                schema_version()
-            )
-        }
-        Contents::OlderLedger => "it was written by an older version of Weir; to upgrade it, \
-                                  start `weir run` once with this version"
-            .to_owned(),
-        Contents::Other => format!(
+    let message = contents.explain(
+        &format!("the schema {schema} has no ledger"),
+        &format!(
             "the schema {schema} holds tables that are not a ledger's; choose another schema with \
              `?schema=`"
         ),
-    };
+    );
     cannot_open(url, message)
 }
 
@@ -193,7 +154,7 @@ async fn migrate(conn: &mut PgConnection, schema: &str) -> Result<bool, Failure>
         Contents::Ledger => return Ok(false),
         Contents::Nothing => true,
         Contents::OlderLedger => false,
-        other @ (Contents::NewerLedger(_) | Contents::Other) => {
+        other @ (Contents::NewerLedger { .. } | Contents::Other) => {
             return Err(Failure::Refused(other));
         }
     };

@@ -7,9 +7,10 @@ use async_trait::async_trait;
 use weir_protocol::notes::Note;
 use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 
-use super::open::{Contents, contents, refusal};
+use super::open::{contents, refusal};
 use super::session::{Purpose, Slot, connect};
 use super::url::PostgresUrl;
+use crate::contents::Contents;
 use crate::letters::stored::count_open;
 use crate::questions::{Questions, stored as questions};
 use crate::rows::{self, Extent};

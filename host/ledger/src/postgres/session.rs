@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::TryStreamExt;
-use sqlx::postgres::{PgArguments, PgConnectOptions, PgConnection, PgRow, Postgres};
-use sqlx::{ConnectOptions, Row, query, raw_sql};
+use sqlx::postgres::{PgConnectOptions, PgConnection, PgRow};
+use sqlx::{ConnectOptions, raw_sql};
 use tokio::sync::Mutex;
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
@@ -28,7 +28,7 @@ use crate::LedgerError;
 use crate::reached::Memory;
 use crate::rows;
 use crate::session::{Session, Transactional};
-use crate::sql::{Columns, OverLabels, Sql, Value};
+use crate::sql::{Columns, OverLabels, Sql, Value, bound};
 use crate::step::{self, Step};
 
 /// Time limit for establishing a connection.
@@ -331,6 +331,7 @@ impl Connection {
 
 impl Sql for Connection {
     type Row = PgRow;
+    const NOW_MS: &str = "SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS now";
 
     async fn run(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<u64, LedgerError> {
         let done = timeout(self.answer, bound(sql, values).execute(&mut self.conn)).await;
@@ -366,51 +367,6 @@ impl Sql for Connection {
         .await?;
         Ok(())
     }
-
-    async fn now_ms(&mut self) -> Result<i64, LedgerError> {
-        let row = self
-            .row(
-                "SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS now",
-                &[],
-            )
-            .await?;
-        row.map_or(Ok(0), |row| row.signed("now"))
-    }
-}
-
-fn bound<'q>(
-    sql: &'static str,
-    values: &[Value<'_>],
-) -> sqlx::query::Query<'q, Postgres, PgArguments> {
-    values.iter().fold(query(sql), |query, value| match *value {
-        Value::Text(text) => query.bind(text.to_owned()),
-        Value::Number(number) => query.bind(number),
-        Value::Flag(flag) => query.bind(flag),
-        Value::Bytes(bytes) => query.bind(bytes.to_owned()),
-    })
-}
-
-impl Columns for PgRow {
-    fn text_or_null(&self, column: &str) -> Result<Option<&str>, LedgerError> {
-        self.try_get(column).map_err(|error| unreadable(&error))
-    }
-
-    fn bytes_or_null(&self, column: &str) -> Result<Option<&[u8]>, LedgerError> {
-        self.try_get(column).map_err(|error| unreadable(&error))
-    }
-
-    fn signed(&self, column: &str) -> Result<i64, LedgerError> {
-        self.try_get(column).map_err(|error| unreadable(&error))
-    }
-
-    fn flag(&self, column: &str) -> Result<bool, LedgerError> {
-        self.try_get(column).map_err(|error| unreadable(&error))
-    }
-}
-
-/// The error for a value of the wrong type.
-fn unreadable(error: &sqlx::Error) -> LedgerError {
-    LedgerError::corrupt(error.to_string())
 }
 
 /// Converts a time-out or a database error into a ledger error.

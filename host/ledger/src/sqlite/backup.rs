@@ -8,10 +8,11 @@ use data_encoding::HEXLOWER;
 use sqlx::sqlite::SqliteConnection;
 use sqlx::{ConnectOptions, Connection, query};
 
-use super::open::{Contents, check_path, contents};
+use super::open::{check_path, contents};
 use super::reader::{ReadQuery, read};
 use super::session::options;
 use crate::LedgerError;
+use crate::contents::Contents;
 
 /// Why a backup failed. No partial copy remains.
 #[derive(Debug, thiserror::Error)]

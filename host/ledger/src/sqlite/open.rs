@@ -1,6 +1,5 @@
 //! Creates or recognises the ledger at a path. Any other file is refused and left unchanged.
 
-use std::cmp::Ordering;
 use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -19,8 +18,8 @@ use super::session::{
     options, result_code,
 };
 use crate::LedgerError;
+use crate::contents::{Contents, schema_version};
 use crate::migrations::SQLITE as MIGRATIONS;
-use crate::rows;
 use crate::sql::{Columns, Sql};
 use crate::step::{self, Step};
 
@@ -31,30 +30,6 @@ const APPLICATION_ID: i64 = 0x5765_6972;
 const MIGRATE_RETRY: Duration = Duration::from_millis(20);
 
 pub(super) const NOT_A_DATABASE: &str = "it is not a SQLite database";
-
-/// SQLite's `user_version` of a ledger of this program: the number of the newest migration.
-pub(super) fn schema_version() -> i64 {
-    MIGRATIONS
-        .iter()
-        .map(|migration| migration.version)
-        .max()
-        .unwrap_or_default()
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Contents {
-    /// An empty file, perhaps a truncated ledger. A new ledger is never empty, because it gets its
-    /// name only when complete.
-    Nothing,
-    /// A ledger of this version.
-    Ledger,
-    /// A ledger that a newer program made or migrated.
-    NewerLedger(i64),
-    /// A ledger that this program migrates.
-    OlderLedger,
-    /// A database of another application.
-    Other,
-}
 
 /// Checks a path before SQLite does, to give precise errors. Returns the absolute path, which
 /// SQLite cannot mistake for a URI.
@@ -223,7 +198,7 @@ async fn try_prepare(path: &Path) -> Result<Result<(), LedgerError>, SqlError> {
     let prepared = match contents(&mut conn).await? {
         Contents::OlderLedger => write_schema(&mut conn, path, None).await?,
         Contents::Ledger => Ok(()),
-        other @ (Contents::Nothing | Contents::NewerLedger(_) | Contents::Other) => {
+        other @ (Contents::Nothing | Contents::NewerLedger { .. } | Contents::Other) => {
             Err(refusal(path, other))
         }
     };
@@ -233,23 +208,11 @@ async fn try_prepare(path: &Path) -> Result<Result<(), LedgerError>, SqlError> {
 
 /// The message for a file that cannot be used as it is.
 pub(super) fn refusal(path: &Path, contents: Contents) -> LedgerError {
-    let message = match contents {
-        Contents::Nothing => "the file is empty: restore the ledger from a backup; if there never \
-                              was one, delete the file"
-            .to_owned(),
-        Contents::Ledger => "it is a ledger".to_owned(),
-        Contents::NewerLedger(version) => {
-            format!(
-                "it has schema version {version}, and this version of Weir supports versions up \
-                 to {}; use the newer version of Weir that wrote it",
-                schema_version()
-            )
-        }
-        Contents::OlderLedger => "it was written by an older version of Weir; to upgrade it, \
-                                  start `weir run` once with this version"
-            .to_owned(),
-        Contents::Other => "it is a database, but not a ledger".to_owned(),
-    };
+    let message = contents.explain(
+        "the file is empty: restore the ledger from a backup; if there never was one, delete the \
+         file",
+        "it is a database, but not a ledger",
+    );
     cannot_open(path, message)
 }
 
@@ -272,11 +235,7 @@ pub(super) async fn contents(conn: &mut SqliteConnection) -> Result<Contents, sq
         .fetch_one(&mut *conn)
         .await?;
     Ok(match (application, version) {
-        (APPLICATION_ID, version) => match version.cmp(&schema_version()) {
-            Ordering::Less => Contents::OlderLedger,
-            Ordering::Equal => Contents::Ledger,
-            Ordering::Greater => Contents::NewerLedger(version),
-        },
+        (APPLICATION_ID, version) => Contents::of_ledger(version, &MIGRATIONS),
         (0, 0) if tables == 0 => Contents::Nothing,
         (_, _) => Contents::Other,
     })
@@ -301,7 +260,7 @@ async fn write_schema(
         // Another process was faster.
         Contents::Ledger => return Ok(Ok(())),
         Contents::Nothing | Contents::OlderLedger => {}
-        Contents::NewerLedger(_) | Contents::Other => return Ok(Err(refusal(path, before))),
+        Contents::NewerLedger { .. } | Contents::Other => return Ok(Err(refusal(path, before))),
     }
     match MIGRATIONS.run_direct(None, &mut *tx, false).await {
         Ok(()) => {}
@@ -322,7 +281,7 @@ async fn write_schema(
     // A pragma takes no bound values.
     query(AssertSqlSafe(format!(
         "PRAGMA user_version = {}",
-        schema_version()
+        schema_version(&MIGRATIONS)
     )))
     .execute(&mut *tx)
     .await?;
@@ -357,8 +316,4 @@ pub(super) async fn take_copy(conn: &mut SqliteConnection, path: &Path) -> Resul
         "this ledger is a copy that `weir backup` made"
     );
     Ok(())
-}
-
-pub(super) async fn read_id(conn: &mut SqliteConnection) -> Result<LedgerId, LedgerError> {
-    rows::ledger_id(conn).await
 }

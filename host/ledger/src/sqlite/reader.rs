@@ -10,8 +10,9 @@ use sqlx::{ConnectOptions, Connection, query};
 use weir_protocol::notes::Note;
 use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 
-use super::open::{Contents, NOT_A_DATABASE, cannot_open, check_path, contents, refusal};
+use super::open::{NOT_A_DATABASE, cannot_open, check_path, contents, refusal};
 use super::session::{SQLITE_CANTOPEN, SQLITE_NOTADB, before_commit, options, result_code};
+use crate::contents::Contents;
 use crate::letters::stored::count_open;
 use crate::questions::{Questions, stored as questions};
 use crate::rows::{self, Extent};

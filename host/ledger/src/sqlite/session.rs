@@ -7,9 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use sqlx::sqlite::{
-    SqliteArguments, SqliteConnectOptions, SqliteConnection, SqliteRow, SqliteSynchronous,
-};
+use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection, SqliteRow, SqliteSynchronous};
 use sqlx::{ConnectOptions, Row, query, query_scalar};
 use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
@@ -18,7 +16,7 @@ use weir_protocol::PipelineId;
 use super::write_queue::WriteQueue;
 use crate::LedgerError;
 use crate::session::{Session, Transactional};
-use crate::sql::{Columns, OverLabels, Sql, Value};
+use crate::sql::{OverLabels, Sql, Value, bound};
 use crate::step::{self, Step};
 
 /// How long a call waits for a lock that another connection holds.
@@ -309,6 +307,7 @@ fn at_commit(error: &sqlx::Error) -> LedgerError {
 
 impl Sql for SqliteConnection {
     type Row = SqliteRow;
+    const NOW_MS: &str = "SELECT CAST(unixepoch('subsec') * 1000 AS INTEGER) AS now";
 
     async fn run(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<u64, LedgerError> {
         Ok(bound(sql, values)
@@ -337,49 +336,4 @@ impl Sql for SqliteConnection {
         // A write transaction already holds the lock on the whole file.
         Ok(())
     }
-
-    async fn now_ms(&mut self) -> Result<i64, LedgerError> {
-        let row = self
-            .row(
-                "SELECT CAST(unixepoch('subsec') * 1000 AS INTEGER) AS now",
-                &[],
-            )
-            .await?;
-        row.map_or(Ok(0), |row| Columns::signed(&row, "now"))
-    }
-}
-
-fn bound<'q>(
-    sql: &'static str,
-    values: &[Value<'_>],
-) -> sqlx::query::Query<'q, sqlx::Sqlite, SqliteArguments> {
-    values.iter().fold(query(sql), |query, value| match *value {
-        Value::Text(text) => query.bind(text.to_owned()),
-        Value::Number(number) => query.bind(number),
-        Value::Flag(flag) => query.bind(flag),
-        Value::Bytes(bytes) => query.bind(bytes.to_owned()),
-    })
-}
-
-impl Columns for SqliteRow {
-    fn text_or_null(&self, column: &str) -> Result<Option<&str>, LedgerError> {
-        self.try_get(column).map_err(|error| unreadable(&error))
-    }
-
-    fn bytes_or_null(&self, column: &str) -> Result<Option<&[u8]>, LedgerError> {
-        self.try_get(column).map_err(|error| unreadable(&error))
-    }
-
-    fn signed(&self, column: &str) -> Result<i64, LedgerError> {
-        self.try_get(column).map_err(|error| unreadable(&error))
-    }
-
-    fn flag(&self, column: &str) -> Result<bool, LedgerError> {
-        self.try_get(column).map_err(|error| unreadable(&error))
-    }
-}
-
-/// The error for a value of the wrong type.
-fn unreadable(error: &sqlx::Error) -> LedgerError {
-    LedgerError::corrupt(error.to_string())
 }

@@ -240,7 +240,7 @@ async fn a_ledger_whose_journal_mode_was_changed_is_refused() {
         .unwrap();
     query(AssertSqlSafe(format!(
         "PRAGMA user_version = {}",
-        open::schema_version()
+        crate::contents::schema_version(&crate::migrations::SQLITE)
     )))
     .execute(&mut conn)
     .await
