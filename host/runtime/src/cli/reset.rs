@@ -12,19 +12,18 @@ use weir_pipeline::deferred::is_deferred;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::owed::Owed;
 use weir_pipeline::rewind::start_over;
-use weir_pipeline::stop::Stop;
 use weir_protocol::{Answer, Epoch, PipelineFacts, PipelineId, PreparedHandle, Resolution, SinkId};
 use weir_service::units::counted;
 
 use super::Failure;
-use super::access::{PipelineAccess, with_pipeline};
+use super::access::PipelineAccess;
 use super::args::{ConfigArgs, EngineArgs};
 use super::confirm::confirm;
 use super::ledger::{history, ledger_failure, open_read_only, with_queues};
 use super::one_shot::settle;
 use super::output::Output;
-use super::rewind::{not_done, stopped};
-use crate::error::{Exit, code};
+use super::rewind::{not_done, not_possible, reposition, with_known_pipeline};
+use crate::error::Exit;
 
 #[derive(Debug, Args)]
 pub(super) struct ResetArgs {
@@ -52,8 +51,7 @@ struct DeliveredRecords {
 
 pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
-    history(&*open_read_only(&config).await?, &args.pipeline).await?;
-    with_pipeline(&config, &args.pipeline, async |access| {
+    with_known_pipeline(&config, &args.pipeline, async |access| {
         reset_with(&args, access, output).await
     })
     .await
@@ -66,11 +64,8 @@ async fn reset_with(
 ) -> Result<Exit, Failure> {
     let reader = open_read_only(&access.config).await?;
     let id = &args.pipeline;
-    let agree = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
+    let agree = async |ledger: &Arc<dyn Ledger>, _: &Lease, _| {
         let all = with_queues(&*reader, id).await?;
-        if all.iter().any(|facts| facts.manifest.past.moved) {
-            return Err(stopped(Stop::moved(id)));
-        }
         let delivered_records = delivered_records(&all);
         confirm(
             &format!(
@@ -81,17 +76,16 @@ async fn reset_with(
         )?;
         Ok((delivered_records, give_up_parts(&**ledger, &all).await?))
     };
-    let (delivered_records, owes_commits) = access.with_lease(agree).await?;
+    let (delivered_records, owes_commits) = reposition(access, id, agree).await?;
     if owes_commits {
         commit_first(args, access).await?;
     }
-    let begin = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
-        let facts = history(&*reader, id).await?;
+    let begin = async |ledger: &Arc<dyn Ledger>, lease: &Lease, facts| {
         start_over(ledger, lease, &facts)
             .await
             .map_err(|why| not_done(&facts, why))
     };
-    access.with_lease(begin).await?;
+    reposition(access, id, begin).await?;
     if output.json {
         output.data(&json!({ "pipeline": id, "targets": delivered_records }).to_string());
     } else {
@@ -220,9 +214,5 @@ async fn commit_first(args: &ResetArgs, access: &PipelineAccess) -> Result<(), F
          longer has the transaction, run `weir resolve {id} {} --as committed` first",
         owed.sink, owed.label
     );
-    Err(Failure::Coded {
-        code: code::REWIND_NOT_POSSIBLE,
-        message,
-        exit: Exit::NotPossible,
-    })
+    Err(not_possible(message))
 }

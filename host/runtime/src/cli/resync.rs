@@ -15,7 +15,7 @@ use weir_ledger::Ledger;
 use weir_pipeline::codes::PAUSE_INCOMPLETE;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::resync::ResyncPlan;
-use weir_protocol::{PipelineId, PipelineState};
+use weir_protocol::{PipelineFacts, PipelineId, PipelineState};
 use weir_service::clock;
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_sources::kafka::{OffsetChoice, OffsetChoices};
@@ -30,7 +30,7 @@ use super::offsets::{KafkaPipeline, source_failure};
 use super::output::Output;
 use super::pause::{PauseArgs, end_pause, living_host};
 use super::rewind::offsets::new_positions;
-use super::rewind::{facts_to_rewind, not_done};
+use super::rewind::{not_done, reposition};
 use crate::error::{Exit, code};
 use signal::Signal;
 
@@ -182,8 +182,7 @@ async fn skip_older_events(
     topics: BTreeSet<String>,
 ) -> Result<(), Failure> {
     let id = &args.pause.pipeline;
-    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
-        let facts = facts_to_rewind(access, id).await?;
+    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease, facts: PipelineFacts| {
         let of_table = String::from_iter(args.table.iter().map(|it| format!(" of the table {it}")));
         confirm(
             &format!(
@@ -212,7 +211,7 @@ async fn skip_older_events(
         let done = weir_pipeline::resync::resync(ledger, lease, &facts, plan).await;
         done.map_err(|why| not_done(&facts, why))
     };
-    access.with_lease(work).await
+    reposition(access, id, work).await
 }
 
 fn not_possible(id: &PipelineId, why: &str) -> Failure {

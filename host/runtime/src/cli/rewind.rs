@@ -8,7 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use serde_json::json;
-use weir_config::{Draft, ProcessVariables};
+use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_ledger::Ledger;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::rewind::{RewindError, set_back};
@@ -29,8 +29,7 @@ use crate::error::{Exit, code};
 pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let config = draft.clone().ledger()?;
-    history(&*open_read_only(&config).await?, &args.pipeline).await?;
-    with_pipeline(&config, &args.pipeline, async |access| match args.to {
+    with_known_pipeline(&config, &args.pipeline, async |access| match args.to {
         Some(to) => to_epoch(&args, Epoch(to), draft, access, output).await,
         None => offsets::rewind(&args, access, output).await,
     })
@@ -47,9 +46,7 @@ async fn to_epoch(
     output: Output,
 ) -> Result<(), Failure> {
     let id = &args.pipeline;
-    // Hold the lease during the prompt, so that the plan cannot change before the user confirms it.
-    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
-        let facts = facts_to_rewind(access, id).await?;
+    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease, facts: PipelineFacts| {
         let planned = rewind(&facts, to).map_err(|why| cannot(&facts, &why))?;
         require_state(draft, &facts, to).await?;
         confirm(&consequences(&facts, to, &planned), args.yes)?;
@@ -57,7 +54,7 @@ async fn to_epoch(
             .await
             .map_err(|why| not_done(&facts, why))
     };
-    let done = access.with_lease(work).await?;
+    let done = reposition(access, id, work).await?;
     let epoch = done.decision.epoch;
     if output.json {
         let data = json!({
@@ -78,16 +75,32 @@ async fn to_epoch(
     Ok(())
 }
 
-/// Reads a pipeline's history. Fails if the pipeline has moved to Flink.
-pub(super) async fn facts_to_rewind(
+/// Like [`with_pipeline`], but first fails if the ledger does not know the pipeline.
+pub(super) async fn with_known_pipeline<T>(
+    config: &LedgerConfig,
+    id: &PipelineId,
+    work: impl AsyncFnOnce(&PipelineAccess) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    history(&*open_read_only(config).await?, id).await?;
+    with_pipeline(config, id, work).await
+}
+
+/// Runs the `work` of a command that moves a pipeline's positions: `weir rewind`, `weir reset` or
+/// `weir resync`. It gets the pipeline's history, which the lease keeps unchanged even during a
+/// prompt. Fails if the pipeline has moved to Flink.
+pub(super) async fn reposition<T>(
     access: &PipelineAccess,
     id: &PipelineId,
-) -> Result<PipelineFacts, Failure> {
-    let facts = history(&*open_read_only(&access.config).await?, id).await?;
-    if facts.manifest.past.moved {
-        return Err(stopped(Stop::moved(id)));
-    }
-    Ok(facts)
+    work: impl AsyncFnOnce(&Arc<dyn Ledger>, &Lease, PipelineFacts) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let checked_work = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
+        let facts = history(&*open_read_only(&access.config).await?, id).await?;
+        if facts.manifest.past.moved {
+            return Err(stopped(Stop::moved(id)));
+        }
+        work(ledger, lease, facts).await
+    };
+    access.with_lease(checked_work).await
 }
 
 pub(super) fn not_done(facts: &PipelineFacts, why: RewindError) -> Failure {
@@ -216,7 +229,7 @@ fn cannot(facts: &PipelineFacts, why: &CannotRewind) -> Failure {
     ))
 }
 
-fn not_possible(message: String) -> Failure {
+pub(super) fn not_possible(message: String) -> Failure {
     Failure::Coded {
         code: code::REWIND_NOT_POSSIBLE,
         message,

@@ -17,7 +17,7 @@ use weir_service::units::counted;
 use weir_sources::kafka::{OffsetChoice, OffsetChoices, PartitionSeek, SeekPlan, parse_time};
 use weir_steps::position::{after_skip, all_of_source, is_behind_steps};
 
-use super::{cannot, facts_to_rewind, not_done, not_possible};
+use super::{cannot, not_done, not_possible, reposition};
 use crate::cli::Failure;
 use crate::cli::access::PipelineAccess;
 use crate::cli::args::RewindArgs;
@@ -74,11 +74,10 @@ pub(super) async fn rewind(
     let id = &args.pipeline;
     let (config, plugins) = load(&args.config.config, &args.engine).await?;
     let kafka = KafkaPipeline::of(&config, id)?;
-    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
-        let facts = facts_to_rewind(access, id).await?;
+    let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease, facts: PipelineFacts| {
         move_partitions(args, (&kafka, &plugins), &facts, ledger, lease).await
     };
-    let (epoch, partitions) = access.with_lease(work).await?;
+    let (epoch, partitions) = reposition(access, id, work).await?;
     if output.json {
         let as_json = |one: &PartitionSeek| json!({ "topic": one.topic, "partition": one.index, "from": one.from, "to": one.to });
         let partitions = Vec::from_iter(partitions.iter().map(as_json));
