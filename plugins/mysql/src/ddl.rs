@@ -19,6 +19,9 @@ use crate::session::Session;
 use crate::sql::{list, name, names, text};
 use crate::table::catalogue::{self, Definition, Kind, Unique};
 
+/// The longest name of a table in MySQL.
+const MAX_NAME_CHARACTERS: usize = 64;
+
 /// The column for a UUID, in which case does not count.
 pub(crate) const UUID: &str = "char(36) COLLATE ascii_general_ci";
 /// An index takes 3,072 bytes, and a character up to four. That of a staging table needs a few
@@ -195,7 +198,7 @@ pub(crate) fn move_aside(
     suffix: &str,
 ) -> Result<Option<String>, Error> {
     let table = &config.keys.table;
-    let aside = with_suffix(table, suffix, crate::config::PRODUCT.max_name_bytes);
+    let aside = with_suffix(table, suffix, MAX_NAME_CHARACTERS);
     let statement = format!(
         "RENAME TABLE {} TO {}.{}",
         config.relation(),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use weir_sdk::Error;
 use weir_sdk::error::unavailable;
+use weir_sdk::table::sessions::{Connector, Sessions};
 
 use crate::config::{Config, Zone};
 use crate::connection::Connection;
@@ -193,32 +194,34 @@ impl DerefMut for Session {
     }
 }
 
-/// Keeps a session between calls. It never resets one: MariaDB then confirms an `XA COMMIT` that it
-/// does not make.
-pub(crate) struct Sessions {
+/// The server that the sink's sessions go to.
+pub(crate) struct Primary {
     pub(crate) call_limit: Duration,
     pub(crate) is_mariadb: bool,
     /// The name or the offset of the server's time zone, if the server tells it.
     pub(crate) zone: Option<String>,
-    keeps_idle: bool,
-    idle: Option<Session>,
 }
 
-impl Sessions {
-    pub(crate) fn open(config: &Config, call_limit: Duration) -> Result<Self, Error> {
+impl Primary {
+    /// Opens the first session.
+    pub(crate) fn open(config: &Config, call_limit: Duration) -> Result<Sessions<Self>, Error> {
         let mut db = Session::start(config, call_limit)?;
-        Ok(Self {
+        let primary = Self {
             call_limit,
             zone: db.server_zone()?,
             is_mariadb: db.server.is_mariadb(),
-            keeps_idle: true,
-            idle: Some(db),
-        })
+        };
+        Ok(Sessions::new(primary, db))
     }
+}
+
+impl Connector for Primary {
+    type Config = Config;
+    type Session = Session;
 
     /// Reconnects if the idle session has died, or if its server is no longer the primary.
-    pub(crate) fn take(&mut self, config: &Config) -> Result<Session, Error> {
-        if let Some(mut db) = self.idle.take()
+    fn connect(&self, config: &Config, idle: Option<Session>) -> Result<Session, Error> {
+        if let Some(mut db) = idle
             && db.is_read_only() == Ok(false)
         {
             return db.follow_zone(config);
@@ -234,17 +237,7 @@ impl Sessions {
         db.follow_zone(config)
     }
 
-    /// Only for a session without a transaction or a lock. After an error, drop the session
-    /// instead.
-    pub(crate) fn put_back(&mut self, db: Session) {
-        self.idle = Some(db).filter(|_| self.keeps_idle);
-    }
-
-    /// Call it at the end of `open`. If the host has many sinks at this server, no idle session
-    /// stays.
-    pub(crate) fn share(&mut self) {
-        let free = self.idle.as_mut().and_then(|db| db.value(FREE).ok());
-        self.keeps_idle = free.is_none_or(weir_sdk::schema::table::limit_connections);
-        self.idle.take_if(|_| !self.keeps_idle);
+    fn free_connections(db: &mut Session) -> Option<u32> {
+        db.value(FREE).ok()
     }
 }

@@ -1,4 +1,4 @@
-//! The lifecycle of an instance.
+//! Opens an instance of the sink, and implements the calls of its transactions.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,6 +10,7 @@ use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::labels::{Cleaning, read_handle};
 use weir_sdk::table::model::Keeper;
 use weir_sdk::table::search::{Deadline, careful_ms};
+use weir_sdk::table::sessions::Sessions;
 use weir_sdk::{
     Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction,
     Verdict, Wishes,
@@ -19,19 +20,19 @@ use crate::config::Config;
 use crate::error::{self, LOCK_TIMEOUT, READ_ONLY};
 use crate::handle::Handle;
 use crate::load::Loader;
-use crate::session::{Session, Sessions};
+use crate::session::{Primary, Session};
 use crate::sql::text;
 use crate::table::catalogue::Definition;
 use crate::table::{Table, hazards};
 use crate::{ddl, labels, probe, settle, stage};
 
 const BATCH_BYTES: u32 = 1 << 20;
-/// Two round trips or more, because the server names no row, and a warning needs a query of its
-/// own.
+/// The estimated time to find one bad record. That takes two round trips or more, because the server
+/// does not name the row, and reading a warning needs a query of its own.
 const MS_PER_BAD_RECORD: u32 = 30;
-/// `ALTER TABLE` waits for a lane that has begun the epoch. Another lane then waits behind it, and
-/// the epoch waits for that lane. The server cannot see this deadlock, so the second lane gives up
-/// soon.
+/// How long `begin` waits for the table's lock. `ALTER TABLE` waits for a lane that has begun the
+/// epoch. Another lane then waits behind it, and the epoch waits for that lane. The server cannot
+/// see this deadlock, so the second lane gives up soon.
 const MIGRATION_WAIT: Duration = Duration::from_secs(2);
 const MIGRATION: &str = "another session, such as a migration, waits to lock the table; the sink \
                          releases its lock and writes the epoch again";
@@ -41,30 +42,24 @@ pub(crate) struct Sink {
     input: Input,
     lane: u32,
     lanes: u32,
-    /// The statement that would allow lasting staging tables.
+    /// The `GRANT` statement that the user lacks to create permanent staging tables, if any.
     missing_grant: Option<String>,
-    sessions: Sessions,
+    sessions: Sessions<Primary>,
     cleaning: Cleaning,
     keeper: Keeper,
-    /// The target at the last `begin`.
+    /// The target table as the last `begin` has found it.
     table: Option<Rc<Table>>,
 }
 
 impl Sink {
     pub(crate) fn new(mut config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let mut sessions =
-            Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
-        config.zone = config.time_zone.at_server(sessions.zone.as_deref());
+            Primary::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
+        config.zone = config.time_zone.at_server(sessions.server.zone.as_deref());
         schema::table::ask_for_headers();
-        if config.keys.deleted.field().is_some() && config.keys.version.is_none() {
-            config.keys.version = schema::table::take_version(|field| {
-                let mut db = sessions.take(&config)?;
-                let table = ddl::read(&mut db, &config)?;
-                sessions.put_back(db);
-                Ok::<_, Error>(table.wants_version(field, config.ddl.create))
-            })?;
-        }
-        let keeper = ddl::keeper(&config, sessions.is_mariadb, setup);
+        let read_table = || sessions.run(&config, |db| ddl::read(db, &config));
+        config.keys.version = config.keys.choose_version(config.ddl.create, read_table)?;
+        let keeper = ddl::keeper(&config, sessions.server.is_mariadb, setup);
         let mut sink = Self {
             config,
             input: setup.input.clone(),
@@ -76,8 +71,8 @@ impl Sink {
             cleaning: Cleaning::default(),
             table: None,
         };
-        // A committer settles debts regardless of the input, the settings and the state of the
-        // table.
+        // A committer must finish pending transactions whatever the input, the server's settings and
+        // the table are, so it checks none of them.
         if setup.role != Role::Committer {
             if let Some(why) = sink.in_session(|db, _| Ok(db.server.against_xa()))? {
                 sink.config
@@ -105,7 +100,8 @@ impl Sink {
         schema::table::look_for_earlier_run(|mark| {
             sink.in_session(|db, config| labels::find_earlier_run(db, config, mark))
         })?;
-        // The host takes the limits from a committer, which must open in any case.
+        // The host takes the limits from a committer's profile. A committer must open even if this
+        // query fails.
         let ms_per_bad_record = sink
             .in_session(ms_per_bad_record)
             .unwrap_or(MS_PER_BAD_RECORD);
@@ -121,8 +117,7 @@ impl Sink {
         &mut self,
         work: impl FnOnce(&mut Session, &Config) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let mut db = self.sessions.take(&self.config)?;
-        work(&mut db, &self.config).inspect(|_| self.sessions.put_back(db))
+        self.sessions.run(&self.config, |db| work(db, &self.config))
     }
 
     /// Prepares the target, or its staging tables, for the rows of a label that has begun.
@@ -133,7 +128,7 @@ impl Sink {
     ) -> Result<(Rc<Table>, Option<stage::Names>), Error> {
         let config = &self.config;
         if !config.stages() {
-            // This keeps the definition as it is until the transaction ends.
+            // The query takes a metadata lock, which blocks DDL until the transaction ends.
             db.run_within(
                 MIGRATION_WAIT,
                 &format!("select 1 from {} limit 0", config.relation()),
@@ -194,7 +189,7 @@ fn ms_per_bad_record(db: &mut Session, config: &Config) -> Result<u32, Error> {
 }
 
 /// Other sessions can end only a transaction that is detached from its session. MySQL detaches it
-/// by default. MariaDB does that for the session of a replica, and needs no right for it.
+/// by default. MariaDB does that in `pseudo_slave_mode`, which needs no privilege.
 fn prepare_xa(db: &mut Session, config: &Config, table: &Table, label: &str) -> Result<(), Error> {
     if let Some(counter) = &table.counter {
         counter.check(&Definition::read(db, &config.keys.table)?, 0)?;
@@ -274,7 +269,7 @@ impl weir_sdk::Sink for Sink {
         batch: Batch<'_>,
     ) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let schema = schema::of_batch();
-        let deadline = Deadline::of_call(self.sessions.call_limit);
+        let deadline = Deadline::of_call(self.sessions.server.call_limit);
         match self.keeper.pass(schema.as_deref(), batch, |batch| {
             loader.write(&self.config, batch, schema.as_deref(), deadline)
         }) {
@@ -294,7 +289,7 @@ impl weir_sdk::Sink for Sink {
             loader.into_session(),
         );
         match table.layout.as_ref().zip(names) {
-            // Each lane can have two epochs in flight.
+            // Each lane can have two epochs in progress, whose rows may be committed before these.
             Some((layout, names)) => {
                 handle.staged = Some(stage::precommit(
                     &mut db,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use weir_sdk::Error;
 use weir_sdk::error::{refused, unavailable};
+use weir_sdk::table::sessions::{Connector, Sessions};
 use weir_sdk::table::zone::is_utc;
 
 use crate::config::Config;
@@ -44,28 +45,39 @@ const FREE: &str = "greatest(1, least(
     (select nullif(rolconnlimit, -1) from pg_roles where rolname = session_user),
     (select nullif(datconnlimit, -1) from pg_database where datname = current_database())))";
 
-pub(crate) struct Sessions {
+/// The server that the sink's sessions go to.
+pub(crate) struct Primary {
     /// The system identifier, which a primary shares with its physical standbys.
     pub(crate) cluster: String,
     pub(crate) call_limit: Duration,
-    keeps_idle: bool,
-    idle: Option<Connection>,
 }
 
-impl Sessions {
-    pub(crate) fn open(config: &Config, call_limit: Duration) -> Result<Self, Error> {
+impl Primary {
+    /// Opens the first session.
+    pub(crate) fn open(config: &Config, call_limit: Duration) -> Result<Sessions<Self>, Error> {
         let (db, cluster) = start(config, call_limit)?;
-        Ok(Self {
-            cluster,
-            call_limit,
-            keeps_idle: true,
-            idle: Some(db),
-        })
+        Ok(Sessions::new(
+            Self {
+                cluster,
+                call_limit,
+            },
+            db,
+        ))
     }
 
+    /// How long a call may wait for the locks of other sessions.
+    pub(crate) fn patience(&self) -> Duration {
+        lock_wait(self.call_limit)
+    }
+}
+
+impl Connector for Primary {
+    type Config = Config;
+    type Session = Connection;
+
     /// Reconnects if the idle session has died.
-    pub(crate) fn take(&mut self, config: &Config) -> Result<Connection, Error> {
-        if let Some(mut db) = self.idle.take()
+    fn connect(&self, config: &Config, idle: Option<Connection>) -> Result<Connection, Error> {
+        if let Some(mut db) = idle
             && db.run("").is_ok()
         {
             return Ok(db);
@@ -80,32 +92,16 @@ impl Sessions {
         Ok(db)
     }
 
-    /// Only for a session outside a transaction. After an error, drop the session instead.
-    pub(crate) fn put_back(&mut self, db: Connection) {
-        self.idle = Some(db).filter(|_| self.keeps_idle);
+    fn free_connections(db: &mut Connection) -> Option<u32> {
+        db.value(FREE).ok()
     }
+}
 
-    /// Call it at the end of `open`. If the host has many sinks at this server, no idle session
-    /// stays.
-    pub(crate) fn share(&mut self) {
-        let free = self.idle.as_mut().and_then(|db| db.value(FREE).ok());
-        self.keeps_idle = free.is_none_or(weir_sdk::schema::table::limit_connections);
-        self.idle.take_if(|_| !self.keeps_idle);
-    }
-
-    /// The name of the zone in which the server reads a time without an offset, for this user and
-    /// this database. `None` for a bare offset, whose sign PostgreSQL reverses.
-    pub(crate) fn zone(&mut self, config: &Config) -> Result<Option<String>, Error> {
-        let mut db = self.take(config)?;
-        let name: String = db.value("current_setting('TimeZone')")?;
-        self.put_back(db);
-        Ok((is_utc(&name) || !name.starts_with(['+', '-'])).then_some(name))
-    }
-
-    /// How long a call may wait for other sessions.
-    pub(crate) fn patience(&self) -> Duration {
-        lock_wait(self.call_limit)
-    }
+/// The name of the zone in which the server reads a time without an offset, for this user and this
+/// database. `None` for a bare offset, whose sign PostgreSQL reverses.
+pub(crate) fn server_zone(db: &mut Connection) -> Result<Option<String>, Error> {
+    let name: String = db.value("current_setting('TimeZone')")?;
+    Ok((is_utc(&name) || !name.starts_with(['+', '-'])).then_some(name))
 }
 
 fn lock_wait(call_limit: Duration) -> Duration {

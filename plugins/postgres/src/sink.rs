@@ -1,4 +1,4 @@
-//! The lifecycle of an instance.
+//! Opens an instance of the sink, and implements the calls of its transactions.
 
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use weir_sdk::table::Mode;
 use weir_sdk::table::labels::Cleaning;
 use weir_sdk::table::model::Keeper;
 use weir_sdk::table::search::{Deadline, careful_ms};
+use weir_sdk::table::sessions::Sessions;
 use weir_sdk::{
     Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
 };
@@ -17,21 +18,21 @@ use crate::config::Config;
 use crate::connection::Connection;
 use crate::copy::Loader;
 use crate::handle::Handle;
-use crate::session::Sessions;
+use crate::session::{Primary, server_zone};
 use crate::sql::text;
 use crate::stage::sequences;
 use crate::{ddl, labels, locks, probe, settle, stage, table};
 
 /// Each batch is one COPY, which costs the server about 2 ms besides its rows.
 const BATCH_BYTES: u32 = 4 << 20;
-/// A round trip or more.
+/// The estimated time to find one bad record, which takes a round trip or more.
 const MS_PER_BAD_RECORD: u32 = 2;
 
 pub(crate) struct Sink {
     config: Config,
     input: Input,
     lanes: u32,
-    sessions: Sessions,
+    sessions: Sessions<Primary>,
     cleaning: Cleaning,
     keeper: Keeper,
 }
@@ -39,10 +40,10 @@ pub(crate) struct Sink {
 impl Sink {
     pub(crate) fn new(mut config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let mut sessions =
-            Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
+            Primary::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
         config.zone = config
             .time_zone
-            .at_server(sessions.zone(&config)?.as_deref());
+            .at_server(sessions.run(&config, server_zone)?.as_deref());
         let at = |server: &str| {
             format!(
                 "postgres://{server}/{}/{}.{}",
@@ -51,21 +52,15 @@ impl Sink {
                 config.keys.table
             )
         };
-        let target = at(&sessions.cluster);
+        let target = at(&sessions.server.cluster);
         schema::table::show_as(&at(&format!(
             "{}:{}",
             config.server.host,
             config.server.port()
         )));
         schema::table::ask_for_headers();
-        if config.keys.deleted.field().is_some() && config.keys.version.is_none() {
-            config.keys.version = schema::table::take_version(|field| {
-                let mut db = sessions.take(&config)?;
-                let table = ddl::read(&mut db, &config)?;
-                sessions.put_back(db);
-                Ok::<_, Error>(table.wants_version(field, config.ddl.create))
-            })?;
-        }
+        let read_table = || sessions.run(&config, |db| ddl::read(db, &config));
+        config.keys.version = config.keys.choose_version(config.ddl.create, read_table)?;
         let keeper = ddl::keeper(&config, setup);
         let mut sink = Self {
             config,
@@ -75,7 +70,8 @@ impl Sink {
             keeper,
             cleaning: Cleaning::default(),
         };
-        // A committer settles debts regardless of the input and the state of the table.
+        // A committer must finish pending transactions whatever the input and the table are, so it
+        // checks neither.
         if setup.role != Role::Committer {
             if sink.in_session(|db, _| probe::can_only_stage(db))? {
                 sink.config
@@ -88,7 +84,7 @@ impl Sink {
                 &sink.config,
                 &mut sink.keeper,
                 setup,
-                sink.sessions.patience(),
+                sink.sessions.server.patience(),
             )?;
             sink.sessions.put_back(db);
         }
@@ -103,7 +99,8 @@ impl Sink {
                 Ok(MS_PER_BAD_RECORD)
             }
         });
-        // The host takes the limits from a committer, which must open in any case.
+        // The host takes the limits from a committer's profile. A committer must open even if this
+        // query fails.
         let profile = sink.config.keys.profile(
             target,
             BATCH_BYTES,
@@ -116,7 +113,7 @@ impl Sink {
 
     fn end_staging(&self, mut loader: Loader, handle: &Handle) -> Result<Connection, Error> {
         let (db, target) = loader.session()?;
-        // Each lane can have two epochs in flight, which take their numbers first.
+        // Each lane can have two epochs in progress, whose rows may take sequence values first.
         sequences::check(
             db,
             &self.config,
@@ -129,7 +126,12 @@ impl Sink {
         );
         let mut db = loader.end(&closing)?;
         if may_change {
-            stage::rehearse(&mut db, &self.config, handle, self.sessions.patience())?;
+            stage::rehearse(
+                &mut db,
+                &self.config,
+                handle,
+                self.sessions.server.patience(),
+            )?;
         }
         Ok(db)
     }
@@ -138,8 +140,7 @@ impl Sink {
         &mut self,
         work: impl FnOnce(&mut Connection, &Config) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let mut db = self.sessions.take(&self.config)?;
-        work(&mut db, &self.config).inspect(|_| self.sessions.put_back(db))
+        self.sessions.run(&self.config, |db| work(db, &self.config))
     }
 }
 
@@ -186,7 +187,7 @@ impl weir_sdk::Sink for Sink {
         self.cleaning
             .run(config.keys.labels_kept_s, || labels::clean(&mut db))?;
         let began_at = labels::begin(&mut db, config, label)?;
-        locks::hold(&mut db, config, self.sessions.patience())?;
+        locks::hold(&mut db, config, self.sessions.server.patience())?;
         let target = table::inspect(&mut db, config, &self.input)?;
         self.keeper.see(target.model.clone());
         if config.keys.mode != Mode::Prepared {
@@ -215,7 +216,7 @@ impl weir_sdk::Sink for Sink {
         batch: Batch<'_>,
     ) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let schema = schema::of_batch();
-        let deadline = Deadline::of_call(self.sessions.call_limit);
+        let deadline = Deadline::of_call(self.sessions.server.call_limit);
         let rejections = self.keeper.pass(schema.as_deref(), batch, |batch| {
             loader.write(batch, schema.as_deref(), deadline)
         })?;
@@ -245,7 +246,10 @@ impl weir_sdk::Sink for Sink {
         Transaction { label, .. }: &Transaction,
         handle: &[u8],
     ) -> Result<Verdict, Error> {
-        let (handle, patience) = (Handle::decode(handle, label)?, self.sessions.patience());
+        let (handle, patience) = (
+            Handle::decode(handle, label)?,
+            self.sessions.server.patience(),
+        );
         self.in_session(|db, config| {
             let verdict = settle::commit(db, config, &handle, patience)?;
             let is_visible = matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted);
@@ -257,7 +261,7 @@ impl weir_sdk::Sink for Sink {
     }
 
     fn abort(&mut self, Transaction { label, .. }: &Transaction) -> Result<(), Error> {
-        let patience = self.sessions.patience();
+        let patience = self.sessions.server.patience();
         self.in_session(|db, config| settle::abort(db, config, label, patience))
     }
 }

@@ -13,6 +13,7 @@
 //! | [`faults`] | completes the reasons for the rejections of a batch |
 //! | [`bytes`], [`geometry`] | decode binary and spatial values |
 //! | [`search`] | finds the rows that made the server refuse a statement |
+//! | [`sessions`] | keeps an idle connection between calls |
 //! | [`labels`] | tells from a table of labels how a transaction ended |
 
 pub mod bytes;
@@ -37,6 +38,7 @@ mod rows;
 mod rules;
 pub mod search;
 mod server;
+pub mod sessions;
 mod shuffled;
 pub mod time;
 mod url;

@@ -103,6 +103,21 @@ impl Keys {
         Ok(())
     }
 
+    /// The field with the version of each change: the option `version`, or else the field that the
+    /// host offers. The sink takes that offer if its table has the column, or if it creates the table.
+    pub fn choose_version(
+        &self,
+        creates_table: bool,
+        read_table: impl FnOnce() -> Result<super::model::Table, Error>,
+    ) -> Result<Option<String>, Error> {
+        if self.deleted.field().is_none() || self.version.is_some() {
+            return Ok(self.version.clone());
+        }
+        crate::schema::table::take_version(|field| {
+            read_table().map(|table| table.wants_version(field, creates_table))
+        })
+    }
+
     /// Switches to `mode: staged`, unless the configuration sets a `mode`. `why` names the
     /// permanent server setting that rules out prepared transactions. Each transaction's handle
     /// stores its own mode, so the choice may change between runs.
