@@ -1,8 +1,11 @@
 //! Events that would give a wrong copy in silence.
 
 use serde_json::{Value, json};
+use weir_tests::changes::{Registry, recorded};
+use weir_tests::compare::Records;
 use weir_tests::host::{says, weir};
 use weir_tests::kafka::{Kafka, Record};
+use weir_tests::letters;
 use weir_tests::sql::with;
 
 use super::Stream;
@@ -87,4 +90,43 @@ async fn shards_keep_their_rows_and_a_large_value_stays() {
     );
     send("c", "c", "__debezium_unavailable_value", 3);
     says(&stream.project.run(5).await, &["change-incomplete"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_truncate_is_a_question_of_its_own() {
+    let stream = Stream::hard(1);
+    for id in [1, 2] {
+        stream.send(0, id.into(), &[("t", 0, ""), ("c", id, "after")]);
+        let log = stream.stop().await;
+        stream.run("", "").await;
+        let delete = log.rsplit('`').find(|it| it.starts_with("DELETE"));
+        stream.db.sql(&delete.unwrap().replace('…', "t"));
+        assert_eq!(stream.rows(), [format!("{id}|after")]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_unknown_schema_is_a_question_and_its_records_become_dead_letters() {
+    let stream = Stream::hard(1);
+    let registry = Registry::start(None).with_recorded();
+    let [out, refused] = ["out", "refused"].map(|name| stream.project.folder(name));
+    let source = registry.keys();
+    let sink = "plugin: file, config: { directory: ./out }";
+    stream.configure_with(&source, sink, letters::TO_FOLDER);
+    let mut rows = Vec::new();
+    for (round, id) in [(1, 200), (2, 201)] {
+        let mut records = recorded("avro.jsonl", "stock");
+        let mut unknown = records[0].clone();
+        unknown.value.as_mut().unwrap()[4] = id;
+        records.insert(0, unknown);
+        Kafka::shared().write_bytes(&stream.topic, records);
+        says(&stream.project.run(5).await, &["registry-unknown-schema"]);
+        stream.project.answer("reject").await;
+        stream.project.run(0).await;
+        assert_eq!(letters::in_folder(&refused).len(), round);
+        let mut found = Records::default();
+        found.add_folder(&out, None);
+        rows.push(found.len());
+    }
+    assert!(rows[0] > 0 && rows[1] == 2 * rows[0], "{rows:?}");
 }

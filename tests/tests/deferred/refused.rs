@@ -197,6 +197,30 @@ async fn a_run_that_only_makes_dead_letters_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_new_key_that_fails_too_needs_another_answer() {
+    let pipeline = Pipeline::with_files(USUAL);
+    let mut failed = Vec::new();
+    pipeline.webhook.reply(move |_, request| {
+        let is_first_part = request.lines().any(|line| line == record(0).as_bytes());
+        if is_first_part && failed.len() < 2 && !failed.contains(&request.key) {
+            failed.push(request.key.clone());
+        }
+        match failed.contains(&request.key) {
+            true => Reply::status(500, "as before"),
+            false => Reply::Accept,
+        }
+    });
+    for round in ["first", "second"] {
+        let mut host = Host::start_as(round, &pipeline.config, &[], &[]);
+        host.asks(&pipeline.config, "new-key").await;
+        assert!(host.kill().await);
+        pipeline.project.answer("new-key").await;
+        pipeline.project.crash_at("ledger.question.after").await;
+    }
+    pipeline.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_operator_gives_a_new_key_to_a_part_whose_error_the_target_remembers() {
     let pipeline = Pipeline::with_files(USUAL);
     let mut failed = None;

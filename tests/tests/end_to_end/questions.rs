@@ -109,6 +109,65 @@ async fn one_answer_covers_all_files_that_were_lost_together_and_no_later_one() 
     }
 }
 
+/// Crashes with a pending commit, and then removes the sink's hidden files, as a cleaning job does.
+async fn lose_transaction(job: &Job, name: &str, records: &str) {
+    job.write(name, records);
+    job.project.crash_at("ledger.decide.after").await;
+    for file in fs::read_dir(job.project.join("out")).unwrap().flatten() {
+        if file.file_name().to_string_lossy().starts_with('.') {
+            fs::remove_file(file.path()).unwrap();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forgotten_transaction_is_written_again_only_if_it_is_lost() {
+    for choice in ["committed", "lost"] {
+        let job = Job::new(JSON, OUT, "lanes: 1");
+        for round in 0..2 {
+            let records = orders(round * 3 + 1..=round * 3 + 3);
+            lose_transaction(&job, &format!("in/{round}"), &records).await;
+            if choice == "committed" {
+                job.write(&format!("out/by-hand-{round}"), records);
+            }
+            answers(&job, "transaction-unknown", choice).await;
+            job.delivers(&orders(1..=round * 3 + 3)).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_lost_transaction_that_cannot_be_read_again_needs_an_answer() {
+    let job = Job::new(JSON, OUT, "lanes: 1");
+    let mut expected = String::new();
+    for first in [100, 200] {
+        let name = format!("in/{first}");
+        lose_transaction(&job, &name, &orders(first..=first + 2)).await;
+        fs::remove_file(job.project.join(&name)).unwrap();
+        let kept = orders(first + 50..=first + 52);
+        job.write(&format!("{name}-kept"), &kept);
+        answers(&job, "transaction-unknown", "lost").await;
+        answers(&job, "range-gone", "committed").await;
+        expected += &kept;
+        job.delivers(&expected).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_truncation_of_a_half_read_file_needs_an_answer() {
+    let job = Job::new(JSON, OUT, "lanes: 1");
+    let mut expected = String::new();
+    for first in [100, 200] {
+        let name = format!("in/{first}");
+        job.write(&name, orders(first..=first + 9) + "broken\n");
+        says(&job.run(STOPPED).await, &["source-bad-json"]);
+        expected += &orders(first..=first + 9);
+        job.write(&name, "");
+        answers(&job, "source-truncated", "skip").await;
+        job.delivers(&expected).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_that_may_vanish_asks_nothing() {
     let source = JSON.replace("validate", "may_vanish: 'debug-*', validate");

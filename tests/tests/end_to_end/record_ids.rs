@@ -91,6 +91,29 @@ async fn after_a_crash_an_append_goes_on_and_an_edit_needs_an_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_answer_about_ids_does_not_cover_the_next_edit() {
+    for choice in ["committed", "lost"] {
+        let job = Job::new(JSON, KEYED, "");
+        let mut expected = String::new();
+        for first in [100, 200] {
+            let name = format!("in/{first}");
+            let before = job.files("out");
+            job.write(&name, orders(first..=first + 4));
+            job.project.crash_at("sink.invoke.after").await;
+            job.edit(&name, &format!(":{first}}}"), &format!(":{}}}", first + 50));
+            says(&job.run(STOPPED).await, &["record-ids-changed"]);
+            let is_deleted = |file: &std::path::PathBuf| choice == "lost" && !before.contains(file);
+            for file in job.files("out").into_iter().filter(is_deleted) {
+                std::fs::remove_file(file).unwrap();
+            }
+            job.project.answer(choice).await;
+            expected += &job.read(&name);
+            job.delivers(&expected).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_edited_step_may_not_shift_the_numbers() {
     let job = Job::new(
         WORDS,

@@ -190,7 +190,7 @@ async fn the_bound_holds_behind_a_step_that_multiplies_records() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_running_host_rewrites_on_the_advised_command() {
-    let job = Job::new(
+    let mut job = Job::new(
         300,
         SINK,
         "commit_limit: 150",
@@ -222,6 +222,15 @@ async fn a_running_host_rewrites_on_the_advised_command() {
         job.project.epochs("orders").last().unwrap()["handles"][0]["confirmed"],
         "committed"
     );
+    // The next transaction that is too large needs its own answer.
+    let more = Vec::from_iter((300..600).map(|id| format!(r#"{{"id":"{id:06}"}}"#)));
+    job.project.write("in/more.jsonl", more.join("\n") + "\n");
+    job.lines.extend(more);
+    let host = Host::start_as("again", &job.config, &[], &[]);
+    job.project.answer("rewrite").await;
+    assert_eq!(host.wait().await.code, Some(0));
+    job.is_whole();
+    assert_eq!(job.sizes(), [150; 4]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -37,6 +37,34 @@ async fn retention_that_overtakes_the_position_stops_the_pipeline_each_time() {
     kafka.delete_before(&pipe.input, -1);
     says(&pipe.run("", STOPPED).await, &["before offset 9"]);
     assert_eq!(pipe.numbers(), [3, 4]);
+    pipe.project.answer("skip").await;
+    kafka.write(&pipe.input, [Record::of(9)]);
+    pipe.run("", 0).await;
+    assert_eq!(pipe.numbers(), [3, 4, 9]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_new_ledger_asks_about_a_partition_that_start_leaves_out() {
+    let kafka = Kafka::shared();
+    let mut pipe = Pipe::new(kafka);
+    pipe.input = kafka.topic(2);
+    let records = [(0, 0), (0, 1), (1, 2)].map(|(partition, number)| Record {
+        partition,
+        ..Record::of(number)
+    });
+    kafka.write(&pipe.input, records);
+    let start = format!("start: {{ offsets: {{ {}: {{ 0: 1 }} }} }}", pipe.input);
+    let mut expected = Vec::new();
+    for _ in 0..2 {
+        pipe.project = weir_tests::project::Project::default();
+        says(&pipe.run(&start, STOPPED).await, &["kafka-bad-start"]);
+        assert_eq!(pipe.numbers(), expected);
+        pipe.project.answer("load").await;
+        pipe.run(&start, 0).await;
+        expected.extend([1, 2]);
+        expected.sort_unstable();
+        assert_eq!(pipe.numbers(), expected);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -77,9 +105,13 @@ async fn a_topic_that_was_deleted_and_made_again_stops_the_pipeline() {
     host.says("kafka-topic-replaced").await;
     pipe.project.answer("skip").await;
     pipe.shows(7).await;
+    kafka.delete(&pipe.input);
+    kafka.write(&kafka.create(&pipe.input, 1, &[]), (7..9).map(Record::of));
+    pipe.project.answer("skip").await;
+    pipe.shows(9).await;
     host.terminate();
     assert_eq!(host.wait().await.code, Some(0));
-    assert_eq!(pipe.numbers(), [0, 1, 2, 3, 4, 5, 6]);
+    assert_eq!(pipe.numbers(), Vec::from_iter(0..9));
 }
 
 #[tokio::test(flavor = "multi_thread")]

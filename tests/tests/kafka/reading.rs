@@ -260,14 +260,16 @@ async fn lag_and_the_open_transaction_show_and_the_group_gets_offsets_that_are_n
         &described.split_whitespace().collect::<Vec<_>>().join(" "),
         &[&format!("{} 0 42 42 0", pipe.input)],
     );
-    pipe.project = weir_tests::project::Project::default();
-    let keys = format!("group: {group}, start: earliest");
-    says(&pipe.run(&keys, 5).await, &["kafka-earlier-run"]);
-    pipe.project.answer("load").await;
-    pipe.run(&keys, 0).await;
-    assert_eq!(
-        pipe.numbers().len(),
-        84,
-        "after the answer, a new ledger reads from its `start`"
-    );
+    for copies in [2, 3] {
+        pipe.project = weir_tests::project::Project::default();
+        let keys = format!("group: {group}, start: earliest");
+        says(&pipe.run(&keys, 5).await, &["kafka-earlier-run"]);
+        pipe.project.answer("load").await;
+        pipe.run(&keys, 0).await;
+        assert_eq!(
+            pipe.numbers().len(),
+            42 * copies,
+            "after the answer, a new ledger reads from its `start`"
+        );
+    }
 }

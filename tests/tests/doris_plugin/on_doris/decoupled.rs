@@ -70,29 +70,31 @@ async fn a_label_that_doris_may_have_forgotten_stops_the_pipeline() {
         // An empty table would prove that the load has not arrived.
         let mut job = job();
         job.project.run(0).await;
-        job.add_file(json!({ "id": 2 }));
-        job.project.crash_at(point).await;
-        job.set(json!({ limit: 0 }));
-        let stored = job.column("id");
-        job.set(json!({ limit: 2_000 }));
-        // The marker loads of the first restart prove nothing to the second.
-        job.run(json!({}), "", 5).await;
-        let log = job.run(json!({}), "", 5).await;
-        assert_eq!(job.column("id"), stored);
-        let command = log
-            .split('`')
-            .find(|quoted| quoted.starts_with("weir resolve orders"))
-            .expect(&log)
-            .replace("committed", truth);
-        job.command(
-            &Vec::from_iter(command.split(' ').skip(1).chain(["--yes"])),
-            json!({}),
-            "",
-            0,
-        )
-        .await;
-        job.project.run(0).await;
-        assert_eq!(job.column("id"), ["1", "2"]);
+        for id in [2, 3] {
+            job.add_file(json!({ "id": id }));
+            job.project.crash_at(point).await;
+            job.set(json!({ limit: 0 }));
+            let stored = job.column("id");
+            job.set(json!({ limit: 2_000 }));
+            // The marker loads of the first restart prove nothing to the second.
+            job.run(json!({}), "", 5).await;
+            let log = job.run(json!({}), "", 5).await;
+            assert_eq!(job.column("id"), stored);
+            let command = log
+                .split('`')
+                .rfind(|quoted| quoted.starts_with("weir resolve orders"))
+                .expect(&log)
+                .replace("committed", truth);
+            job.command(
+                &Vec::from_iter(command.split(' ').skip(1).chain(["--yes"])),
+                json!({}),
+                "",
+                0,
+            )
+            .await;
+            job.project.run(0).await;
+            assert_eq!(job.column("id"), ["1", "2", "3"][..id]);
+        }
     }
 }
 

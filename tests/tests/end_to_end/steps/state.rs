@@ -43,6 +43,42 @@ async fn a_file_begins_with_its_format_ledger_pipeline_and_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn each_loss_of_the_state_needs_an_answer() {
+    let (pipeline, host) = with_an_open_window().await;
+    stop(host).await;
+    for (rows, times) in [(2, ["12:02:10", "12:03:10"]), (3, ["12:04:10", "12:05:10"])] {
+        fs::remove_dir_all(pipeline.project.join(STATE)).unwrap();
+        pipeline.append("a", orders_at(&times));
+        pipeline.ends(&["run"], 5, &["state-gone"]).await;
+        pipeline.project.answer("discard").await;
+        stop(pipeline.follow_until(rows).await).await;
+    }
+    assert_eq!(pipeline.counts(), ["12:00 1", "12:02 1", "12:04 1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_removal_of_a_window_with_future_records_needs_an_answer() {
+    let pipeline = Pipeline::new(JSON, COUNT);
+    let with_window = fs::read_to_string(pipeline.project.join("weir.yaml")).unwrap();
+    let step = with_window.lines().find(|line| line.contains("- window"));
+    let without_window = with_window.replace(step.unwrap(), "      - format: json");
+    for year in [2101, 2102] {
+        pipeline.project.write("weir.yaml", &with_window);
+        pipeline.append(
+            "a",
+            orders_at(&["12:00:10"]).replace("2024", &year.to_string()),
+        );
+        pipeline.succeeds(&["run"]).await;
+        pipeline.project.write("weir.yaml", &without_window);
+        pipeline.ends(&["run"], 5, &["window-changed"]).await;
+        pipeline.project.answer("discard").await;
+        pipeline.succeeds(&["close", "orders"]).await;
+        pipeline.succeeds(&["run"]).await;
+    }
+    assert_eq!(pipeline.lines("out"), [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn lost_state_can_be_discarded_and_gives_no_partial_row() {
     let (pipeline, host) = with_an_open_window().await;
     stop(host).await;

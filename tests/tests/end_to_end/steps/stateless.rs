@@ -167,6 +167,13 @@ async fn a_column_of_format_that_no_record_has_is_a_question() {
     pipeline.edit("Price", "price");
     pipeline.ends(&["run"], 0, &[]).await;
     assert!(pipeline.lines("out").contains(&r"2,\N,3".to_owned()));
+
+    pipeline.edit("price]", "price, tax]");
+    pipeline.append("c", "{\"id\":3,\"price\":4}\n");
+    pipeline.ends(&["run"], 5, &["`tax`"]).await;
+    pipeline.project.answer("accept").await;
+    pipeline.ends(&["run"], 0, &[]).await;
+    assert!(pipeline.lines("out").contains(&r"3,\N,4,\N".to_owned()));
 }
 
 mod with_all_plugins {

@@ -118,6 +118,13 @@ async fn a_run_asks_when_its_windows_cannot_wait_for_the_end() {
     pipeline.project.answer("accept").await;
     pipeline.succeeds(&["run"]).await;
     assert_eq!(pipeline.counts().len(), 120);
+    // The answer accepts early closing for the pipeline, so the next run asks nothing.
+    for minute in 0..120 {
+        let time = format!("{}:{:02}:00", 14 + minute / 60, minute % 60);
+        pipeline.append("a", orders_at(&[&time]));
+    }
+    pipeline.succeeds(&["run"]).await;
+    assert_eq!(pipeline.counts().len(), 240);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -223,10 +223,15 @@ async fn an_edit_of_a_step_asks_only_while_windows_are_open() {
     pipeline.ends(&["check", "--connect"], 0, &cause).await;
     pipeline.ends(&["run"], 5, &cause).await;
     pipeline.project.answer("accept").await;
+    pipeline.append("a", orders_at(&["12:02:10"]));
+    stop(pipeline.follow_until(2).await).await;
+    pipeline.edit(".unit = 1", ".unit = 3");
+    pipeline.ends(&["run"], 5, &cause).await;
+    pipeline.project.answer("accept").await;
     pipeline.succeeds(&["run"]).await;
-    assert_eq!(pipeline.counts(), ["12:00 1", "12:01 1"]);
+    assert_eq!(pipeline.counts(), ["12:00 1", "12:01 1", "12:02 1"]);
     // The end of the input has closed the windows.
-    pipeline.edit(".unit = 1", ".unit = 2");
+    pipeline.edit(".unit = 3", ".unit = 2");
     pipeline.succeeds(&["run"]).await;
 }
 
