@@ -200,6 +200,9 @@ async fn doris_of(dialect: &str, input: &str, columns: &[(&str, ColumnType)]) {
     let emulator = Emulator::start(&project.folder("doris")).await;
     emulator.speak(dialect).await;
     emulator.create_table("shop", "orders", columns).await;
+    // The sink sends CSV records as JSON, so they are converted back.
+    let csv_columns = columns.iter().filter(|_| input.contains("format: csv"));
+    let csv_columns = String::from_iter(csv_columns.map(|(name, _)| format!(", {name}")));
     // The second sink holds a part of 32 MiB twice.
     let memory = if dialect == "cloud" { "96MiB" } else { "64MiB" };
     let config = format!(
@@ -207,7 +210,7 @@ async fn doris_of(dialect: &str, input: &str, columns: &[(&str, ColumnType)]) {
 grant: {{ http: {grants} }}
 limits: {{ memory: {memory}, call: 30s }}
 input: {input}
-read: ["{read}", "{control}", shop, orders]
+read: ["{read}", "{control}", shop, orders{csv_columns}]
 "#,
         fe = emulator.fe(),
         grants = emulator.grants(),
