@@ -85,11 +85,13 @@ package: build steps flink docs ## Make a tarball and a Debian package: build/pa
 	@scripts/package.sh
 
 # The tarballs' names have the version, so this fails on a tag that names another, and if a processor is missing.
-.PHONY: draft-release
-draft-release:
-	@scripts/downloads.sh build/package "$${TAG#v}"
-	@gh release create "$$TAG" --draft --verify-tag --notes 'See CHANGELOG.md.' \
-		build/package/{"weir-$${TAG#v}"-{{x86_64,aarch64}-linux.tar.gz,image.tar},"weir_$${TAG#v}"_{amd64,arm64}.deb,SHA256SUMS}
+.PHONY: downloads draft-release
+VERSION = $(or $(TAG:v%=%),$(shell sed -n 's/^version = "\(.*\)"$$/\1/p' Cargo.toml))
+DOWNLOADS = build/package/{weir-$(VERSION)-{{x86_64,aarch64}-linux.tar.gz,image.tar},weir_$(VERSION)_{amd64,arm64}.deb,SHA256SUMS}
+downloads:
+	@scripts/downloads.sh build/package $(VERSION) && ls -l $(DOWNLOADS)
+draft-release: downloads
+	@gh release create "$$TAG" --draft --verify-tag --notes 'See CHANGELOG.md.' $(DOWNLOADS)
 
 .PHONY: demo
 demo: setup objects ## Run the main job end to end, kill the host during the run, and verify the output's content
@@ -224,7 +226,7 @@ for-flink-long: install-clickhouse install-kafka install-postgres install-flink 
 for-faults-long: install-parquet install-postgres
 for-servers-long: servers sdk-tools compiled-steps install-flink flink-dev
 for-libraries-long: compiled-libraries install-broker install-kafka install-mongodb install-meilisearch
-for-new-sinks-long for-released-sinks-long: sdk-tools
+for-new-sinks-long: sdk-tools
 for-outages-long: servers compiled-steps
 for-arm64-long: for-tests install-parquet
 	@scripts/arm64.sh file build/plugins/{file,http}.wasm
@@ -238,18 +240,7 @@ compiled-steps: dev steps
 compiled-libraries: guests for-languages
 	@$(call COMPILE_TEST_GUESTS,libraries)
 
-.PHONY: test-long test-all release-check list-suites list-long-suites list-arm64-suites
-# `make test-long PART=N` is another name for these suites.
-PART_1 := crashes-long
-PART_2 := sink-crashes-long verify-long
-PART_3 := flink-long kills-long
-PART_4 := faults-long
-PART_5 := servers-long
-PART_6 = release $(if $(filter 0,$(shell id -u)),install install-from-git)
-PART_7 := libraries-long new-sinks-long released-sinks-long
-PART_8 := outages-long arm64-long
-test-long:
-	@$(MAKE) $(addprefix test-,$(or $(PART_$(PART)),$(error make one of these: $(addprefix test-,$(LONG_SUITES)))))
+.PHONY: test-all release-check list-suites list-long-suites list-arm64-suites
 test-all: setup ## Run each suite and lint that has not passed on this tree, the long ones too; it goes on where it stopped
 	@scripts/stamps.py all
 release-check: ## Fail unless every suite and lint has passed on this tree

@@ -110,16 +110,6 @@ async fn copies_through_kills(project: &Project) {
     copy::stays_equal(KILLS, config, write, || rows("killed")).await;
 }
 
-/// A project that a released version wrote must pass its own tests and work, with today's SDK and
-/// no other change. Returns the folder that holds it.
-pub async fn update_a_sink(version: &str, language: &str) -> Project {
-    let outside = Project::unpack(&paths::released(version, "sinks.tar.gz"));
-    let name = format!("in-{language}");
-    run(&outside.join(&name), "weir new --update; make test; make").await;
-    delivers_through_kills(&outside, &name).await;
-    outside
-}
-
 async fn delivers_through_kills(outside: &Project, name: &str) {
     let project = Project::at(outside.join(name));
     let out = project.folder("killed");

@@ -1,12 +1,16 @@
 //! A caller of `weir worker`, written from docs/internals/design/worker-protocol.md.
 
+use std::fs;
+use std::io::ErrorKind;
 use std::io::{Read as _, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 /// The kind of the frame that is no answer.
 pub const BUSY: u8 = 254;
 const ERROR: u8 = 255;
+const FILE: u8 = 253;
+const FILE_RESULT: u8 = 10;
 
 /// The fields of an answer, or an error as `code (call): message`.
 pub type Answer = Result<Fields, String>;
@@ -16,6 +20,8 @@ pub type Answer = Result<Fields, String>;
 pub struct Worker {
     /// Its process.
     pub child: Child,
+    /// The folder of the worker's file operations.
+    spools: PathBuf,
 }
 
 /// A prepared transaction.
@@ -54,7 +60,7 @@ impl Fields {
 impl Worker {
     /// Starts one in a folder. Its log goes to `worker.log` there.
     pub fn start(folder: &Path) -> Self {
-        let log = std::fs::File::options()
+        let log = fs::File::options()
             .create(true)
             .append(true)
             .open(folder.join("worker.log"))
@@ -68,6 +74,7 @@ impl Worker {
             .stderr(log);
         Self {
             child: command.spawn().unwrap(),
+            spools: folder.join("spools"),
         }
     }
 
@@ -88,6 +95,7 @@ impl Worker {
                 vec![0],
                 numbers([options.len()]),
                 pairs,
+                vec![1],
             ]
             .concat(),
         )
@@ -185,9 +193,13 @@ impl Worker {
     /// Sends a frame, and waits for its answer.
     pub fn ask(&mut self, kind: u8, fields: &[u8]) -> Answer {
         self.send(kind, fields);
-        let (answered, mut fields) = std::iter::repeat_with(|| self.receive())
-            .find(|(kind, _)| *kind != BUSY)
-            .unwrap();
+        let (answered, mut fields) = loop {
+            match self.receive() {
+                (BUSY, _) => {}
+                (FILE, operation) => self.run_file_operation(operation),
+                answer => break answer,
+            }
+        };
         if answered == ERROR {
             let (code, call, _retry, message) = (
                 fields.text(),
@@ -199,6 +211,33 @@ impl Worker {
         }
         assert_eq!(answered, kind + 128);
         Ok(fields)
+    }
+
+    fn run_file_operation(&mut self, mut fields: Fields) {
+        let operation = fields.number(1);
+        let path = self.spools.join(fields.text());
+        let mut result = Vec::new();
+        let done = match operation {
+            0 => fs::write(path, ""),
+            1 => fs::read(&path).and_then(|old| fs::write(path, [old, fields.bytes()].concat())),
+            2 => Ok(()),
+            3 => fs::read(path).map(|all| {
+                let rest = all.into_iter().skip(fields.number(8) as usize);
+                result.extend(rest.take(fields.number(4) as usize));
+            }),
+            4 => fs::read_dir(&self.spools).map(|entries| {
+                for entry in entries {
+                    result.extend(entry.unwrap().file_name().as_encoded_bytes());
+                    result.push(b'\n');
+                }
+            }),
+            _ => fs::remove_file(path),
+        };
+        match done {
+            Ok(()) => self.send(FILE_RESULT, &[vec![0], text(result)].concat()),
+            Err(error) if error.kind() == ErrorKind::NotFound => self.send(FILE_RESULT, &[1]),
+            Err(error) => panic!("{error}"),
+        }
     }
 
     /// Sends a frame.

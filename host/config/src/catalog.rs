@@ -27,9 +27,6 @@ pub trait Catalog {
 
 /// The parts of a plugin's description that a configuration depends on.
 pub trait PluginFacts {
-    /// The name and the version that the plugin reports, whatever its file is called.
-    fn name_and_version(&self) -> (&str, &str);
-
     /// The SHA-256 of the plugin's file.
     fn digest(&self) -> Hash;
 
@@ -157,10 +154,6 @@ impl Catalog for LoadedPlugins {
 }
 
 impl PluginFacts for Plugin {
-    fn name_and_version(&self) -> (&str, &str) {
-        (&self.description().name, &self.description().version)
-    }
-
     fn is_built_in(&self) -> bool {
         self.inspection().built_in
     }

@@ -3,15 +3,10 @@
 //! describes each hint.
 
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 
 use crate::Catalog;
 use crate::catalog::PluginFacts;
 use crate::node::YamlNode;
-
-/// The hints of the sinks that were released before hints existed. This list never grows.
-const RELEASED: &str = include_str!("hints/released.json");
-const RELEASED_VERSIONS: [&str; 3] = ["0.1.0", "0.2.0", "0.3.0"];
 
 /// A keyword at the top level of a plugin's config schema, read into a Rust type. The host ignores
 /// a hint that it cannot deserialize.
@@ -19,25 +14,10 @@ pub trait Hint: DeserializeOwned {
     /// The hint's keyword in the schema, such as `x-weir-reach`.
     const KEYWORD: &str;
 
-    /// Reads this hint from a plugin's config schema. For a sink that was released before hints
-    /// existed, it falls back to a built-in list.
+    /// Reads this hint from a plugin's config schema.
     fn of(plugin: &dyn PluginFacts) -> Option<Self> {
-        let value = match plugin.config_schema().get(Self::KEYWORD) {
-            Some(value) => value.clone(),
-            None => released_hint(plugin, Self::KEYWORD)?,
-        };
-        serde_json::from_value(value).ok()
+        Self::deserialize(plugin.config_schema().get(Self::KEYWORD)?).ok()
     }
-}
-
-/// Looks up a hint in [`RELEASED`], if the plugin has one of the [`RELEASED_VERSIONS`].
-fn released_hint(plugin: &dyn PluginFacts, keyword: &str) -> Option<Value> {
-    let (name, version) = plugin.name_and_version();
-    if !RELEASED_VERSIONS.contains(&version) {
-        return None;
-    }
-    let hints: Value = RELEASED.parse().ok()?;
-    hints.get(name)?.get(keyword).cloned()
 }
 
 /// Reads a hint of the plugin that a sink's mapping names in its key `plugin`.
@@ -47,26 +27,22 @@ pub(crate) fn of_sink<H: Hint>(sink: &YamlNode, catalog: &dyn Catalog) -> Option
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
     use weir_engine::{Grants, MissingGrant};
     use weir_records::Guarantee;
 
     use super::*;
 
-    /// A fake plugin with a name, a version and a config schema.
-    struct Sink(&'static str, &'static str, Value);
+    /// A fake plugin with a config schema.
+    struct Sink(Value);
 
     impl PluginFacts for Sink {
-        fn name_and_version(&self) -> (&str, &str) {
-            (self.0, self.1)
-        }
-
         fn digest(&self) -> weir_protocol::Hash {
             weir_protocol::Hash::GENESIS
         }
 
         fn config_schema(&self) -> &Value {
-            &self.2
+            &self.0
         }
 
         fn guarantee(&self) -> Guarantee {
@@ -88,25 +64,11 @@ mod tests {
     }
 
     #[test]
-    fn only_a_released_sink_has_a_hint_without_saying_so() {
-        let template = |sink: Sink| Dated::of(&sink).map(|hint| hint.template);
-        assert_eq!(
-            template(Sink(
-                "mine",
-                "1",
-                json!({ Dated::KEYWORD: { "template": "path" } })
-            ))
-            .as_deref(),
-            Some("path")
-        );
-        assert_eq!(
-            template(Sink("file", "0.2.0", json!({}))).as_deref(),
-            Some("prefix")
-        );
-        assert_eq!(template(Sink("file", "0.4.0", json!({}))), None);
-        assert_eq!(
-            template(Sink("mine", "0.3.0", json!({ Dated::KEYWORD: true }))),
-            None
-        );
+    fn a_missing_or_unreadable_hint_is_ignored() {
+        let template = |schema| Dated::of(&Sink(schema)).map(|hint| hint.template);
+        let hinted = json!({ Dated::KEYWORD: { "template": "path" } });
+        assert_eq!(template(hinted).as_deref(), Some("path"));
+        assert_eq!(template(json!({})), None);
+        assert_eq!(template(json!({ Dated::KEYWORD: true })), None);
     }
 }

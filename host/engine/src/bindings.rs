@@ -1,15 +1,12 @@
-//! Calls a sink instance of any contract version, or a native sink. Each version has a file with
-//! its generated bindings and conversions. This file dispatches on the component's version.
-//! `step` has the bindings of steps.
+//! Calls an instance of a sink, of a deferred sink, or of a native sink. Each exported interface has
+//! a file with its bindings. `step` has the bindings of steps.
 
-mod guest;
+mod convert;
+mod joint;
 mod look;
 mod migration;
-pub(crate) mod released;
 mod sender;
-mod since_v0_1_0;
-mod since_v0_2_0;
-mod since_v0_3_0;
+mod sink;
 pub(crate) mod step;
 mod timer;
 
@@ -25,9 +22,12 @@ use crate::capabilities::Grants;
 use crate::kind::Kind;
 use crate::native::{self, NativeFactory, NativeSink};
 use crate::store::State;
+use crate::version::Contract;
+use joint::Joint;
 use look::Look;
 pub(crate) use migration::Migrations;
-use since_v0_3_0::joint::Joint;
+use sender::SenderExports;
+use sink::SinkExports;
 
 pub(crate) use timer::Timer;
 
@@ -92,19 +92,16 @@ pub(crate) type Answer<T> = wasmtime::Result<Result<T, RawError>>;
 /// Creates instances.
 #[derive(Clone)]
 pub(crate) enum Maker {
-    /// A compiled component, and the version of the contract that it was built against.
-    Wasm(InstancePre<State>, &'static str),
+    /// A compiled component, and the contract that it implements.
+    Wasm(InstancePre<State>, Contract),
     /// A native sink. The engine creates a store, which the sink does not use.
     Native(wasmtime::Engine, NativeFactory),
 }
 
 /// The functions of one sink instance.
 pub(crate) enum Guest {
-    V0_1_0(since_v0_1_0::Guest),
-    V0_2_0(since_v0_2_0::Guest),
-    V0_3_0(since_v0_3_0::Guest, Option<Joint>, Option<Look>),
-    Sender0_1_0(since_v0_2_0::Sender),
-    Sender0_2_0(since_v0_3_0::Sender),
+    Sink(SinkExports, Option<Joint>, Option<Look>),
+    Sender(SenderExports),
     Native(Box<dyn NativeSink>),
 }
 
@@ -167,40 +164,24 @@ impl Guest {
     fn find(
         store: &mut Store<State>,
         instance: &Instance,
-        contract: &str,
+        contract: Contract,
     ) -> wasmtime::Result<(Self, Option<Timer>)> {
         store.data_mut().schemas.migrations = Migrations::find(store, instance)?;
-        let guest = match contract {
-            "deferred@0.1.0" => {
-                return Ok((
-                    Self::Sender0_1_0(since_v0_2_0::Sender::new(store, instance)?),
-                    None,
-                ));
-            }
-            "deferred@0.2.0" => {
-                return Ok((
-                    Self::Sender0_2_0(since_v0_3_0::Sender::new(store, instance)?),
-                    None,
-                ));
-            }
-            "0.1.0" => Self::V0_1_0(since_v0_1_0::Guest::new(store, instance)?),
-            "0.2.0" => Self::V0_2_0(since_v0_2_0::Guest::new(store, instance)?),
-            _ => Self::V0_3_0(
-                since_v0_3_0::Guest::new(store, instance)?,
-                Joint::find(store, instance)?,
-                Look::find(store, instance)?,
-            ),
-        };
+        if contract == Contract::Deferred {
+            return Ok((Self::Sender(SenderExports::new(store, instance)?), None));
+        }
+        let guest = Self::Sink(
+            SinkExports::new(store, instance)?,
+            Joint::find(store, instance)?,
+            Look::find(store, instance)?,
+        );
         Ok((guest, Timer::find(store, instance)?))
     }
 
     pub(crate) async fn describe(&mut self, store: &mut Store<State>) -> Answer<RawDescription> {
         match self {
-            Self::V0_1_0(guest) => guest.describe(store).await,
-            Self::V0_2_0(guest) => guest.describe(store).await,
-            Self::V0_3_0(guest, ..) => guest.describe(store).await,
-            Self::Sender0_1_0(guest) => guest.describe(store).await,
-            Self::Sender0_2_0(guest) => guest.describe(store).await,
+            Self::Sink(guest, ..) => guest.describe(store).await,
+            Self::Sender(guest) => guest.describe(store).await,
             Self::Native(sink) => Ok(Ok(native::raw(sink.describe()))),
         }
     }
@@ -213,11 +194,8 @@ impl Guest {
         limit_ms: u32,
     ) -> Answer<Profile> {
         match self {
-            Self::V0_1_0(guest) => guest.open(store, request, role, limit_ms).await,
-            Self::V0_2_0(guest) => guest.open(store, request, role, limit_ms).await,
-            Self::V0_3_0(guest, ..) => guest.open(store, request, role, limit_ms).await,
-            Self::Sender0_1_0(guest) => guest.open(store, request, role, limit_ms).await,
-            Self::Sender0_2_0(guest) => guest.open(store, request, role, limit_ms).await,
+            Self::Sink(guest, ..) => guest.open(store, request, role, limit_ms).await,
+            Self::Sender(guest) => guest.open(store, request, role, limit_ms).await,
             Self::Native(sink) => Ok(sink.open(request, role)),
         }
     }
@@ -229,10 +207,8 @@ impl Guest {
         repair: bool,
     ) -> Answer<()> {
         match self {
-            Self::V0_1_0(guest) => guest.begin(store, transaction, repair).await,
-            Self::V0_2_0(guest) => guest.begin(store, transaction, repair).await,
-            Self::V0_3_0(guest, ..) => guest.begin(store, transaction, repair).await,
-            Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
+            Self::Sink(guest, ..) => guest.begin(store, transaction, repair).await,
+            Self::Sender(_) => not_exported(),
             Self::Native(sink) => Ok(sink.begin(transaction)),
         }
     }
@@ -245,10 +221,8 @@ impl Guest {
         profile: &Profile,
     ) -> Answer<Vec<Rejection>> {
         match self {
-            Self::V0_1_0(guest) => guest.invoke(store, label, batch, profile).await,
-            Self::V0_2_0(guest) => guest.invoke(store, label, batch, profile).await,
-            Self::V0_3_0(guest, ..) => guest.invoke(store, label, batch, profile).await,
-            Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
+            Self::Sink(guest, ..) => guest.invoke(store, label, batch, profile).await,
+            Self::Sender(_) => not_exported(),
             Self::Native(sink) => Ok(sink.invoke(label, batch, profile)),
         }
     }
@@ -259,10 +233,8 @@ impl Guest {
         label: &Label,
     ) -> Answer<Prepared> {
         match self {
-            Self::V0_1_0(guest) => guest.precommit(store, label).await,
-            Self::V0_2_0(guest) => guest.precommit(store, label).await,
-            Self::V0_3_0(guest, ..) => guest.precommit(store, label).await,
-            Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
+            Self::Sink(guest, ..) => guest.precommit(store, label).await,
+            Self::Sender(_) => not_exported(),
             Self::Native(sink) => Ok(sink.precommit(label)),
         }
     }
@@ -274,10 +246,8 @@ impl Guest {
         handle: &[u8],
     ) -> Answer<Verdict> {
         match self {
-            Self::V0_1_0(guest) => guest.commit(store, transaction, handle).await,
-            Self::V0_2_0(guest) => guest.commit(store, transaction, handle).await,
-            Self::V0_3_0(guest, ..) => guest.commit(store, transaction, handle).await,
-            Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
+            Self::Sink(guest, ..) => guest.commit(store, transaction, handle).await,
+            Self::Sender(_) => not_exported(),
             Self::Native(sink) => Ok(sink.commit(transaction, handle)),
         }
     }
@@ -288,16 +258,14 @@ impl Guest {
         transaction: &Transaction,
     ) -> Answer<()> {
         match self {
-            Self::V0_1_0(guest) => guest.abort(store, transaction).await,
-            Self::V0_2_0(guest) => guest.abort(store, transaction).await,
-            Self::V0_3_0(guest, ..) => guest.abort(store, transaction).await,
-            Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
+            Self::Sink(guest, ..) => guest.abort(store, transaction).await,
+            Self::Sender(_) => not_exported(),
             Self::Native(sink) => Ok(sink.abort(transaction)),
         }
     }
 
     pub(crate) fn look(&self) -> Option<Look> {
-        if let Self::V0_3_0(.., look) = self {
+        if let Self::Sink(.., look) = self {
             *look
         } else {
             None
@@ -305,7 +273,7 @@ impl Guest {
     }
 
     pub(crate) fn exports_joint_commit(&self) -> bool {
-        matches!(self, Self::V0_3_0(_, Some(_), _))
+        matches!(self, Self::Sink(_, Some(_), _))
     }
 
     pub(crate) async fn commit_all(
@@ -314,7 +282,7 @@ impl Guest {
         rights: &[CommitCall<'_>],
     ) -> Answer<Vec<Verdict>> {
         match self {
-            Self::V0_3_0(_, Some(joint), _) => joint.commit_all(store, rights).await,
+            Self::Sink(_, Some(joint), _) => joint.commit_all(store, rights).await,
             _ => not_exported(),
         }
     }
@@ -326,8 +294,7 @@ impl Guest {
         wanted: &Profile,
     ) -> Answer<()> {
         match self {
-            Self::Sender0_1_0(guest) => guest.send(store, call, wanted).await,
-            Self::Sender0_2_0(guest) => guest.send(store, call, wanted).await,
+            Self::Sender(guest) => guest.send(store, call, wanted).await,
             _ => not_exported(),
         }
     }

@@ -201,8 +201,8 @@ const WASI_PACKAGES: &[&str] = &[
 pub(crate) const ORDERED_EPOCHS: &str = "weir:sink/ordered-epochs";
 
 /// Whether an import can be satisfied at all.
-pub(crate) fn is_served(import: &str, contract: &str) -> bool {
-    if import == crate::version::types(contract)
+pub(crate) fn is_served(import: &str) -> bool {
+    if import == crate::version::TYPES
         || crate::imports::schema::INTERFACES.contains(&import)
         || import == crate::imports::table::INTERFACE
         || import == crate::imports::table::INPUT_FILES
@@ -347,9 +347,9 @@ mod tests {
         for good in [
             "wasi:io/streams@0.2.9",
             "wasi:http/types@0.2.0",
-            "weir:sink/types@0.1.0",
+            "weir:sink/types@0.3.0",
         ] {
-            assert!(is_served(good, "0.1.0"), "{good}");
+            assert!(is_served(good), "{good}");
         }
         for bad in [
             "wasi:http/types@0.3.0",
@@ -358,7 +358,7 @@ mod tests {
             "weir:sink/types@0.2.0",
             "wasi:http/incoming-handler@0.2.0",
         ] {
-            assert!(!is_served(bad, "0.1.0"), "{bad}");
+            assert!(!is_served(bad), "{bad}");
         }
     }
 }

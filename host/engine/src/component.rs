@@ -12,13 +12,14 @@ use wasmparser::{ComponentExternalKind, Parser, Payload};
 use weir_protocol::Hash;
 use weir_records::text::clean_line;
 
-use crate::capabilities;
+use crate::capabilities::is_served;
 use crate::error::EngineError;
 use crate::kind::Kind;
 use crate::limits::MAX_COMPONENT_BYTES;
 use crate::names::stem_of;
 use crate::preview1::Module;
-use crate::{version, wasi_0_3};
+use crate::version::Contract;
+use crate::wasi_0_3;
 
 /// How many unknown imports an error names.
 const NAMED_IMPORTS: usize = 10;
@@ -46,8 +47,8 @@ pub struct Inspection {
     pub digest: Hash,
     /// Whether it is a sink or a step.
     pub kind: Kind,
-    /// The version of the contract that it was built against.
-    pub contract: &'static str,
+    /// The contract that it implements.
+    pub contract: Contract,
     /// The interfaces that it imports, with their versions, as the file names them. Those of the
     /// adapter around a preview 1 module are left out.
     pub imports: Vec<String>,
@@ -74,13 +75,13 @@ pub(crate) fn read(
     let refuse = |(code, message): (Code, String)| EngineError::load(code, &subject, message);
     let outline = outline(&bytes).map_err(refuse)?;
     wasi_0_3::check_imports(&outline.imports).map_err(refuse)?;
-    let kind = version::kind(&outline.exports, wanted.unwrap_or(Kind::Sink));
+    let contract = Contract::of(&outline.exports, wanted.unwrap_or(Kind::Sink));
+    let kind = contract.kind();
     if wanted.is_some_and(|wanted| wanted != kind) {
         return Err(kind.misplaced(path));
     }
-    let contract =
-        version::contract(kind, outline.exports.iter().map(String::as_str)).map_err(refuse)?;
-    outline.check(contract).map_err(refuse)?;
+    contract.require(&outline.exports).map_err(refuse)?;
+    outline.check().map_err(refuse)?;
     let inspection = Inspection {
         path: path.clone(),
         built_in: matches!(bytes, Cow::Borrowed(_)),
@@ -94,7 +95,7 @@ pub(crate) fn read(
     Ok((inspection, bytes))
 }
 
-fn read_bounded(path: &Path) -> Result<Vec<u8>, EngineError> {
+pub(crate) fn read_bounded(path: &Path) -> Result<Vec<u8>, EngineError> {
     let fail = |error: std::io::Error| {
         EngineError::load(
             codes::PLUGIN_FILE,
@@ -138,8 +139,7 @@ struct Outline {
 
 impl Outline {
     /// Checks that the host can satisfy the imports, and call the exports.
-    fn check(&self, contract: &str) -> Result<(), (Code, String)> {
-        let is_served = |import: &str| capabilities::is_served(import, contract);
+    fn check(&self) -> Result<(), (Code, String)> {
         let unknown = match &self.module {
             Some(module) => module.unknown_imports(is_served),
             None => self

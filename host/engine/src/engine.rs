@@ -20,7 +20,7 @@ use crate::native::Natives;
 use crate::plugin::Plugin;
 use crate::step::StepPlugin;
 use crate::store::State;
-use crate::{preview1, version, wasi_0_3};
+use crate::{preview1, wasi_0_3};
 
 /// Loads plugins. Cheap to clone; every clone is the same engine.
 #[derive(Clone)]
@@ -294,12 +294,9 @@ impl Engine {
             EngineError::load(code, location.path.display(), message)
         };
         let bytes = match is_module {
-            true => preview1::wrap(
-                bytes.into_owned(),
-                &version::export(inspection.kind, inspection.contract),
-            )
-            .map_err(refuse)?
-            .into(),
+            true => preview1::wrap(bytes.into_owned(), inspection.contract.export())
+                .map_err(refuse)?
+                .into(),
             false => bytes,
         };
         let component = Component::from_binary(&self.shared.wasm, &bytes).map_err(|error| {

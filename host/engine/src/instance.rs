@@ -31,7 +31,6 @@ use weir_protocol::{Label, Transaction, Verdict};
 use crate::bindings::step::{self, StepGuest};
 use crate::bindings::{
     Answer, ErrorKind, Exports, Guest, Migrations, RawDescription, RawError, StartError, Timer,
-    released,
 };
 use crate::capabilities::{Grants, missing_folder};
 use crate::imports::faults::Faults;
@@ -285,11 +284,8 @@ impl<G: Exports> Instance<G> {
             ErrorKind::Conflict => codes::PLUGIN_CONFLICT,
             ErrorKind::Broken => codes::PLUGIN_BROKEN,
         };
-        let (cause, message) = match (G::KIND, raw.cause) {
-            (Kind::Sink, None) => released::read_sign(&raw.message),
-            (_, cause) => (cause, raw.message.as_str()),
-        };
-        let message = match clean(&hide(message), MAX_MESSAGE_BYTES) {
+        let cause = raw.cause;
+        let message = match clean(&hide(&raw.message), MAX_MESSAGE_BYTES) {
             empty if empty.trim().is_empty() => "no reason given".to_owned(),
             message => message,
         };

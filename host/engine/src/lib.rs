@@ -18,8 +18,7 @@
 //! | `plugin`, `step`, `unordered`, `native` | describe a plugin, and open its instances |
 //! | `instance`, `store`, `limits` | run each call within its limits |
 //! | `trap`, `crash`, `exception` | explain why a call has failed |
-//! | `bindings` | converts the calls of each version of the contract |
-//! | `bindings::released` | knows the prefixes and variables of sinks from before contract 0.3 |
+//! | `bindings` | converts the calls of the contract |
 //! | `capabilities`, `imports` | check the grants, and provide HTTP, TCP, TLS, files and the log |
 //! | `imports::single_files` | gives a plugin a secret file without its folder |
 //! | `imports::sqlite_lock` | releases the locks of a plugin's SQLite when its instance ends |
@@ -69,4 +68,4 @@ pub use native::{NativeFactory, NativeSink, Natives};
 pub use plugin::{Plugin, Probed};
 pub use step::{ConfigSpan, OpenStep, StepDescription, StepError, StepPlugin, StepSetup};
 pub use unordered::Unordered;
-pub use version::SUPPORTED as SUPPORTED_CONTRACTS;
+pub use version::Contract;

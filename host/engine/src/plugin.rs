@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use weir_records::migration::{CopyState, Outcome, Request};
 use weir_records::schema::Schema;
@@ -13,9 +14,9 @@ use weir_records::{
 
 use weir_protocol::Hash;
 
-use crate::bindings::{Exports, Maker, RawDescription, released};
+use crate::bindings::{Exports, Maker, RawDescription};
 use crate::capabilities::{self, Grants, MissingGrant};
-use crate::component::Inspection;
+use crate::component::{self, Inspection};
 use crate::engine::linker;
 use crate::error::EngineError;
 use crate::imports::faults;
@@ -24,12 +25,14 @@ use crate::imports::log::{Echoes, Origin};
 use crate::imports::table::{self, TableFacts};
 use crate::imports::versions;
 use crate::instance::Instance;
+use crate::kind::Kind;
 use crate::limits::{
     DESCRIBE_LIMIT, Limits, MAX_DESCRIPTION_ITEMS, MAX_DOCUMENTATION_BYTES, MAX_FORMAT_BYTES,
     MAX_NAME_BYTES, MAX_OTHER_NAMES, MAX_SCHEMA_BYTES, MAX_SUMMARY_BYTES, MAX_TARGET_BYTES,
 };
 use crate::names::is_name;
 use crate::unordered::Unordered;
+use crate::version::Contract;
 
 /// A loaded sink plugin with its description. Cheap to clone.
 #[derive(Clone)]
@@ -55,7 +58,8 @@ pub struct Probed {
 struct Shared {
     inspection: Inspection,
     description: Description,
-    maker: Maker,
+    /// The error is that of a plugin which could not be loaded; see [`Plugin::stand_in`].
+    maker: Result<Maker, EngineError>,
     /// Makes instances that can be interrupted. Only a conformance suite asks for it.
     interruptible: OnceLock<Result<Maker, String>>,
     exports_timer: bool,
@@ -80,7 +84,44 @@ impl Plugin {
         let description = described(&mut instance).await?;
         let exports_timer = instance.has_timer();
         drop(instance); // It was granted nothing, so it has nothing under way.
-        Ok(Self {
+        Ok(Self::new(inspection, description, Ok(maker), exports_timer))
+    }
+
+    /// Takes the place of the plugin `name` in the file at `path`, which the engine has refused with
+    /// `error`. It accepts any config, and fails to open. So a pipeline can still finish the pending
+    /// commits of its other sinks.
+    pub fn stand_in(name: &str, path: &Path, error: EngineError) -> Self {
+        let bytes = component::read_bounded(path).unwrap_or_default();
+        let inspection = Inspection {
+            path: path.to_owned(),
+            built_in: false,
+            name: name.to_owned(),
+            bytes: bytes.len() as u64,
+            digest: Hash::of(&bytes),
+            kind: Kind::Sink,
+            contract: Contract::Sink,
+            imports: Vec::new(),
+        };
+        let description = Description {
+            name: name.to_owned(),
+            version: String::new(),
+            summary: String::new(),
+            documentation: String::new(),
+            config_schema: serde_json::json!({ "type": "object" }),
+            guarantee: Guarantee::ExactlyOnce,
+            handle_formats: Vec::new(),
+            needs: Vec::new(),
+        };
+        Self::new(inspection, description, Err(error), false)
+    }
+
+    fn new(
+        inspection: Inspection,
+        description: Description,
+        maker: Result<Maker, EngineError>,
+        exports_timer: bool,
+    ) -> Self {
+        Self {
             shared: Arc::new(Shared {
                 inspection,
                 description,
@@ -91,6 +132,12 @@ impl Plugin {
             }),
             schemas: None,
             table: Arc::default(),
+        }
+    }
+
+    fn maker(&self) -> Result<&Maker, PluginError> {
+        self.shared.maker.as_ref().map_err(|error| {
+            PluginError::new(self.name(), Call::Start, error.code(), error.to_string())
         })
     }
 
@@ -168,7 +215,7 @@ impl Plugin {
     /// Calls `describe` twice in a new instance without grants. The contract requires both results
     /// to equal [`Plugin::description`].
     pub async fn describe_again(&self) -> Result<[Description; 2], PluginError> {
-        let mut instance = start_to_describe(&self.shared.maker, self.name()).await?;
+        let mut instance = start_to_describe(self.maker()?, self.name()).await?;
         Ok([
             described(&mut instance).await?,
             described(&mut instance).await?,
@@ -242,7 +289,7 @@ impl Plugin {
         limits: &Limits,
     ) -> Result<Probed, PluginError> {
         let (mut instance, profile) = self
-            .open(&self.shared.maker, request, Role::Probe, grants, limits)
+            .open(self.maker()?, request, Role::Probe, grants, limits)
             .await?;
         let said = instance.schemas().map(|own| {
             (
@@ -267,7 +314,7 @@ impl Plugin {
         limits: &Limits,
     ) -> Result<Writer, PluginError> {
         let (instance, profile) = self
-            .open(&self.shared.maker, request, Role::Writer, grants, limits)
+            .open(self.maker()?, request, Role::Writer, grants, limits)
             .await?;
         Ok(Writer::new(Box::new(instance), profile, request))
     }
@@ -280,7 +327,7 @@ impl Plugin {
         limits: &Limits,
     ) -> Result<Committer, PluginError> {
         let (instance, profile) = self
-            .open(&self.shared.maker, request, Role::Committer, grants, limits)
+            .open(self.maker()?, request, Role::Committer, grants, limits)
             .await?;
         Ok(Committer::new(
             Box::new(instance),
@@ -308,7 +355,7 @@ impl Plugin {
         limits: &Limits,
     ) -> Result<Sender, PluginError> {
         let (instance, profile) = self
-            .open(&self.shared.maker, request, Role::Committer, grants, limits)
+            .open(self.maker()?, request, Role::Committer, grants, limits)
             .await?;
         Ok(Sender::new(Box::new(instance), profile))
     }
@@ -323,7 +370,7 @@ impl Plugin {
         migration: Request,
     ) -> Result<Outcome, PluginError> {
         let (mut instance, _) = self
-            .open(&self.shared.maker, request, Role::Committer, grants, limits)
+            .open(self.maker()?, request, Role::Committer, grants, limits)
             .await?;
         let outcome = instance.migrate(schemas, migration).await;
         let closed = Box::new(instance).close().await;
@@ -339,7 +386,7 @@ impl Plugin {
         suffix: &str,
     ) -> Result<CopyState, PluginError> {
         let (mut instance, profile) = self
-            .open(&self.shared.maker, request, Role::Committer, grants, limits)
+            .open(self.maker()?, request, Role::Committer, grants, limits)
             .await?;
         let state = if profile.table.keeps_copy {
             instance.copy_state(suffix.to_owned()).await
@@ -359,9 +406,11 @@ impl Plugin {
         grants: &Grants,
         limits: &Limits,
     ) -> Result<Unordered, PluginError> {
-        let maker = self.shared.interruptible.get_or_init(|| {
-            interruptible(&self.shared.maker).map_err(|error| format!("{error:#}"))
-        });
+        let plain = self.maker()?;
+        let maker = self
+            .shared
+            .interruptible
+            .get_or_init(|| interruptible(plain).map_err(|error| format!("{error:#}")));
         let maker = maker.as_ref().map_err(|error| {
             PluginError::new(self.name(), Call::Start, codes::PLUGIN_START, error.clone())
         })?;
@@ -389,13 +438,7 @@ impl Plugin {
             role: role.as_str(),
             echoes: self.shared.echoes.clone(),
         };
-        let mut instance: Instance = Instance::start(
-            maker,
-            origin,
-            &released::with_variables(grants, &request.arrival),
-            limits,
-        )
-        .await?;
+        let mut instance: Instance = Instance::start(maker, origin, grants, limits).await?;
         if let Some((own, next)) = instance.schemas().zip(self.schemas.clone()) {
             own.are_offered = true;
             instance.announce(next);
@@ -408,10 +451,7 @@ impl Plugin {
         let checked = opened.and_then(|profile| {
             check_profile(&profile)
                 .map_err(|what| instance.broke(Call::Open, codes::PLUGIN_PROFILE, what))?;
-            Ok(Profile {
-                gaps: profile.gaps || released::asks_for_gaps(self.description()),
-                ..profile
-            })
+            Ok(profile)
         });
         match checked {
             Ok(profile) => Ok((instance, profile)),
@@ -429,7 +469,7 @@ fn interruptible(maker: &Maker) -> wasmtime::Result<Maker> {
     faults::add_to_linker(&mut linker)?;
     Ok(Maker::Wasm(
         linker.instantiate_pre(pre.component())?,
-        contract,
+        *contract,
     ))
 }
 

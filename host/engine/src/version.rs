@@ -1,196 +1,160 @@
-//! The supported contract versions. The version is read from the export's name, before compilation.
+//! Recognises a plugin's contract by the names of its exports, before compilation.
+
+use std::fmt;
 
 use weir_protocol::Code;
 use weir_records::codes;
 
 use crate::kind::Kind;
 
-/// The versions of the sink contract, oldest first. Component types match exactly, so each is an
-/// entry of its own.
-pub const SUPPORTED: &[&str] = &["0.1.0", "0.2.0", "0.3.0"];
+/// The interface with the types of both contracts for sinks.
+pub(crate) const TYPES: &str = "weir:sink/types@0.3.0";
 
-/// The interfaces that a sink may export besides.
+/// The optional interfaces that a sink may export.
 pub(crate) const TIMER: &str = "weir:timer/timer@0.1.0";
 pub(crate) const JOINT: &str = "weir:sink/joint@0.3.0";
 pub(crate) const LOOK: &str = "weir:table/look@0.1.0";
 pub(crate) const MIGRATION: &str = "weir:migration/migration@0.1.0";
 
-/// The interface that a deferred sink exports instead, and the versions served.
-const SENDER: (&str, &[&str]) = ("weir:deferred/sender", &["0.1.0", "0.2.0"]);
+/// The main interface of a plugin. The host supports one version of each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Contract {
+    /// `weir:sink/sink`
+    Sink,
+    /// `weir:deferred/sender`
+    Deferred,
+    /// `weir:step/each`
+    Step,
+}
 
-/// The name of a plugin's export. The contract of a deferred sink is `deferred@VERSION`, and any
-/// other is a bare version.
-pub(crate) fn export(kind: Kind, contract: &str) -> String {
-    match contract.strip_prefix("deferred@") {
-        Some(version) => format!("{}@{version}", SENDER.0),
-        None => format!("{}@{contract}", interface(kind).0),
+impl Contract {
+    /// The name of the exported interface, with its version.
+    pub fn export(self) -> &'static str {
+        match self {
+            Self::Sink => "weir:sink/sink@0.3.0",
+            Self::Deferred => "weir:deferred/sender@0.2.0",
+            Self::Step => "weir:step/each@0.1.0",
+        }
     }
-}
 
-/// The interface with the sink's types that a plugin of this contract imports.
-pub(crate) fn types(contract: &str) -> String {
-    let version = match contract {
-        "deferred@0.1.0" => "0.2.0",
-        "deferred@0.2.0" => "0.3.0",
-        version => version,
-    };
-    format!("weir:sink/types@{version}")
-}
-
-/// The interface that a plugin exports, and the versions served.
-fn interface(kind: Kind) -> (&'static str, &'static [&'static str]) {
-    match kind {
-        Kind::Sink => ("weir:sink/sink", SUPPORTED),
-        Kind::Step => ("weir:step/each", &["0.1.0"]),
+    pub(crate) fn kind(self) -> Kind {
+        match self {
+            Self::Sink | Self::Deferred => Kind::Sink,
+            Self::Step => Kind::Step,
+        }
     }
-}
 
-/// The kind of a component with these exports. It is `preferred` if it exports both interfaces, or
-/// neither.
-pub(crate) fn kind(exports: &[String], preferred: Kind) -> Kind {
-    let has = |name: &str| exports.iter().any(|export| export.starts_with(name));
-    let is_exported = |kind: &Kind| has(interface(*kind).0) || *kind == Kind::Sink && has(SENDER.0);
-    [preferred, Kind::Sink, Kind::Step]
-        .into_iter()
-        .find(is_exported)
-        .unwrap_or(preferred)
-}
-
-/// Finds the contract's version among the names that a component exports.
-pub(crate) fn contract<'a>(
-    kind: Kind,
-    exports: impl Iterator<Item = &'a str>,
-) -> Result<&'static str, (Code, String)> {
-    let exports: Vec<&str> = exports.collect();
-    let has = |name: &str| exports.iter().any(|export| export.starts_with(name));
-    if kind == Kind::Sink && has(SENDER.0) && !has(interface(kind).0) {
-        return served_version(kind, SENDER, &exports).map(|version| {
-            if version == "0.1.0" {
-                "deferred@0.1.0"
-            } else {
-                "deferred@0.2.0"
-            }
-        });
-    }
-    served_version(kind, interface(kind), &exports)
-}
-
-fn served_version(
-    kind: Kind,
-    (interface, versions): (&str, &[&'static str]),
-    exports: &[&str],
-) -> Result<&'static str, (Code, String)> {
-    let mut foreign = Vec::new();
-    for export in exports {
-        let Some(rest) = export.strip_prefix(interface) else {
-            continue;
+    /// Finds the contract of which these exports have any version. A plugin that exports both
+    /// kinds, or neither, is of the `preferred` kind.
+    pub(crate) fn of(exports: &[String], preferred: Kind) -> Self {
+        let candidates = match preferred {
+            Kind::Sink => [Self::Sink, Self::Deferred, Self::Step],
+            Kind::Step => [Self::Step, Self::Sink, Self::Deferred],
         };
-        let version = rest.strip_prefix('@').unwrap_or(rest);
-        match versions.iter().find(|served| **served == version) {
-            Some(served) => return Ok(served),
-            None => foreign.push(version),
-        }
+        let [first, ..] = candidates;
+        candidates
+            .into_iter()
+            .find(|contract| contract.exported_version(exports).is_some())
+            .unwrap_or(first)
     }
-    let supported = versions.join(", ");
-    match foreign.first() {
-        None => Err((
-            codes::CONTRACT_MISSING,
-            format!(
-                "it does not export `{interface}`, so it is not a {kind} plugin; this Weir \
-                 supports versions {supported} of that interface"
-            ),
-        )),
-        Some(found) => {
-            let found = weir_records::text::clean_line(found, 40);
-            let order = match (
-                parts(&found),
-                versions.last().and_then(|newest| parts(newest)),
-            ) {
-                (Some(found), Some(newest)) if found > newest => "newer than",
-                (Some(_), Some(_)) => "older than",
-                _ => "none of",
-            };
-            Err((
-                codes::CONTRACT_VERSION,
-                format!(
-                    "it was built against version `{found}` of `{interface}`, which is {order} \
-                     the versions that this Weir supports: {supported}"
-                ),
-            ))
+
+    /// Fails unless the exports include the supported version of this contract.
+    pub(crate) fn require(self, exports: &[String]) -> Result<(), (Code, String)> {
+        if exports.iter().any(|export| export == self.export()) {
+            return Ok(());
+        }
+        let (interface, supported) = self.interface_and_version();
+        let Some(found) = self.exported_version(exports) else {
+            let message = format!(
+                "it does not export `{interface}`, so it is not a {} plugin; this Weir supports \
+                 version {supported} of that interface",
+                self.kind()
+            );
+            return Err((codes::CONTRACT_MISSING, message));
+        };
+        let found = weir_records::text::clean_line(found, 40);
+        let order = match (numbers(&found), numbers(supported)) {
+            (Some(found), Some(supported)) if found > supported => "newer than",
+            (Some(_), Some(_)) => "older than",
+            _ => "not",
+        };
+        let message = format!(
+            "it was built against version `{found}` of `{interface}`, which is {order} the \
+             version that this Weir supports: {supported}"
+        );
+        Err((codes::CONTRACT_VERSION, message))
+    }
+
+    fn interface_and_version(self) -> (&'static str, &'static str) {
+        self.export().split_once('@').unwrap_or_default()
+    }
+
+    fn exported_version(self, exports: &[String]) -> Option<&str> {
+        let (interface, _) = self.interface_and_version();
+        let suffix = exports.iter().find_map(|it| it.strip_prefix(interface))?;
+        Some(suffix.trim_start_matches('@'))
+    }
+}
+
+/// Shows the version, as `weir plugins` does.
+impl fmt::Display for Contract {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (_, version) = self.interface_and_version();
+        match self {
+            Self::Deferred => write!(f, "deferred@{version}"),
+            Self::Sink | Self::Step => f.write_str(version),
         }
     }
 }
 
-fn parts(version: &str) -> Option<(u32, u32, u32)> {
+impl serde::Serialize for Contract {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+fn numbers(version: &str) -> Option<(u32, u32, u32)> {
     let mut numbers = version.split('.').map(|part| part.parse().ok());
     Some((numbers.next()??, numbers.next()??, numbers.next()??))
 }
 
 #[cfg(test)]
 mod tests {
-    use weir_records::codes;
+    #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use super::{Kind, contract, export, kind};
+    use super::*;
 
     #[test]
     fn a_sender_is_a_sink_of_its_own_contract() {
-        for (sender, name) in [
-            ("weir:deferred/sender@0.1.0", "deferred@0.1.0"),
-            ("weir:deferred/sender@0.2.0", "deferred@0.2.0"),
-        ] {
-            assert_eq!(kind(&[sender.to_owned()], Kind::Step), Kind::Sink);
-            assert_eq!(contract(Kind::Sink, [sender].into_iter()).ok(), Some(name));
-            assert_eq!(export(Kind::Sink, name), sender);
-            assert_eq!(
-                contract(Kind::Sink, [sender, "weir:sink/sink@0.2.0"].into_iter()).ok(),
-                Some("0.2.0")
-            );
-        }
+        let [sender, sink] = [Contract::Deferred, Contract::Sink].map(|it| it.export().to_owned());
+        let contract = Contract::of(std::slice::from_ref(&sender), Kind::Step);
+        assert_eq!(contract.kind(), Kind::Sink);
+        assert_eq!(contract.to_string(), "deferred@0.2.0");
+        assert_eq!(Contract::of(&[sender, sink], Kind::Sink), Contract::Sink);
     }
 
     #[test]
-    fn versions_outside_the_range_are_named() {
-        for served in ["0.1.0", "0.2.0", "0.3.0"] {
-            assert_eq!(
-                contract(
-                    Kind::Sink,
-                    ["wasi:cli/run@0.2.0", &format!("weir:sink/sink@{served}")].into_iter()
-                )
-                .ok(),
-                Some(served)
-            );
-        }
-        for (export, code, words) in [
-            (
-                "weir:sink/sink@0.4.0",
-                codes::CONTRACT_VERSION,
-                "newer than",
-            ),
-            (
-                "weir:deferred/sender@0.3.0",
-                codes::CONTRACT_VERSION,
-                "newer than",
-            ),
-            (
-                "weir:sink/sink@0.0.9",
-                codes::CONTRACT_VERSION,
-                "older than",
-            ),
-            ("weir:sink/sink", codes::CONTRACT_VERSION, "none of"),
-            (
-                "wasi:cli/run@0.2.0",
-                codes::CONTRACT_MISSING,
-                "does not export",
-            ),
+    fn an_unsupported_version_is_named() {
+        let check = |export: &str| {
+            let exports = ["wasi:cli/run@0.2.0".to_owned(), export.to_owned()];
+            Contract::of(&exports, Kind::Sink).require(&exports)
+        };
+        check("weir:sink/sink@0.3.0").unwrap();
+        for (export, words, supported) in [
+            ("weir:sink/sink@0.4.0", "newer than", "0.3.0"),
+            ("weir:deferred/sender@0.3.0", "newer than", "0.2.0"),
+            ("weir:sink/sink@0.1.0", "older than", "0.3.0"),
+            ("weir:sink/sink@0.2.0", "older than", "0.3.0"),
+            ("weir:deferred/sender@0.1.0", "older than", "0.2.0"),
+            ("weir:sink/sink", "is not", "0.3.0"),
         ] {
-            let (found, message) = contract(Kind::Sink, [export].into_iter())
-                .err()
-                .unwrap_or((codes::ENGINE_START, String::new()));
-            assert_eq!(found, code);
-            assert!(
-                message.contains(words) && message.contains("0.1.0"),
-                "{message}"
-            );
+            let (code, message) = check(export).unwrap_err();
+            assert_eq!(code, codes::CONTRACT_VERSION);
+            assert!(message.contains(words), "{message}");
+            assert!(message.ends_with(supported), "{message}");
         }
+        let (code, message) = check("other").unwrap_err();
+        assert_eq!(code, codes::CONTRACT_MISSING);
+        assert!(message.contains("does not export"), "{message}");
     }
 }

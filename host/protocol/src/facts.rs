@@ -162,6 +162,35 @@ pub struct Refusal {
     pub sink: Option<SinkId>,
     /// The error message of the target or the source.
     pub reason: String,
+    /// Where the record was refused, if no sink has refused it. Ledgers up to Weir 0.6.0 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stage: Option<Stage>,
+}
+
+impl Refusal {
+    /// A refusal by `sink`, or else by the source or a step at `stage`.
+    pub fn new(sink: Option<&SinkId>, stage: Stage, reason: &str) -> Self {
+        Self {
+            sink: sink.cloned(),
+            reason: reason.to_owned(),
+            stage: sink.is_none().then_some(stage),
+        }
+    }
+}
+
+/// How far a record had come when it was refused. The stage says which form its dead letter's value
+/// has, and so where `weir replay` must put the value back into the pipeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Stage {
+    /// The source could not decode the record. The value is the bytes that the source has found.
+    Undecoded,
+    /// A step or the window rejected the record. The value is the input of the steps, or of the
+    /// window.
+    BeforeSteps,
+    /// A sink refused the record, or it was too long for the sinks. The value is the output of the
+    /// steps.
+    AfterSteps,
 }
 
 /// A prepared transaction, with everything needed to commit it in another process, or to repair it.

@@ -27,7 +27,7 @@ weir_protocol::codes! {
         "Build the plugin against a supported version of the plugin contract (the WIT files in `wit/`).";
     CONTRACT_VERSION = "contract-version", User, Never,
         "The plugin was built for a version of the plugin contract that this version of Weir does not support.",
-        "Use a plugin that was built for a supported version of the contract, or a version of Weir that supports the plugin.";
+        "Rebuild an older plugin: run `weir new --update` in its project, or generate its bindings again. First run Weir 0.6.0 until nothing is pending. For a newer plugin, upgrade Weir.";
     CONTRACT_SHAPE = "contract-shape", Plugin, Never,
         "The plugin's sink interface has the right name but the wrong types.",
         "Build the plugin against an unchanged copy of the released WIT files in `wit/`.";
@@ -124,7 +124,7 @@ weir_protocol::codes! {
     WRONG_INSTANCE = "wrong-instance", Host, Never,
         "The host passed a transaction to an instance of the wrong sink or lane.",
         "Report this bug to Weir's maintainers, with the log.";
-    COLUMN_MISSING = "column-missing", User, Never,
-        "The plugin needs record keys, timestamps, headers or record boundaries, but the records in the batch do not have them.",
-        "Use a source that provides this data, or configure the sink to work without it.";
+    COLUMN_MISSING = "column-missing", Plugin, Never,
+        "A writer of the plugin asks for record boundaries, but the batch does not have them.",
+        "Let the plugin return the same profile from `open` in every role.";
 }

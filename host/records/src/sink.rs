@@ -251,7 +251,8 @@ impl OpenWriter {
         let Writer {
             instance, profile, ..
         } = &mut self.writer;
-        let filled = (profile.null_columns && missing_column(batch, profile).is_some())
+        let filled = missing_column(batch, profile)
+            .is_some()
             .then(|| Box::new(batch.with_null_columns()));
         let batch = filled.as_deref().unwrap_or(batch);
         check_batch(instance.as_ref(), batch, profile)?;

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+pub use weir_protocol::Stage;
 use weir_protocol::question::Question;
 use weir_protocol::{Code, Position, Positions, Slice, SplitId};
 
@@ -338,21 +339,6 @@ pub trait SplitReader: Send {
     fn refusal_stage(&self) -> Stage {
         Stage::Undecoded
     }
-}
-
-/// How far a record had come when it was refused. The stage says which form its dead letter's value
-/// has, and so where `weir replay` must put the value back into the pipeline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Stage {
-    /// The source could not decode the record. The value is the bytes that the source has found.
-    Undecoded,
-    /// A step or the window rejected the record. The value is the input of the steps, or of the
-    /// window.
-    BeforeSteps,
-    /// A sink refused the record, or it was too long for the sinks. The value is the output of the
-    /// steps.
-    AfterSteps,
 }
 
 /// Event times in milliseconds since 1970 UTC.

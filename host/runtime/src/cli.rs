@@ -87,6 +87,7 @@ mod one_shot;
 mod output;
 mod pause;
 mod plugins;
+mod refused_plugins;
 mod reload;
 mod replay;
 mod reset;

@@ -4,8 +4,6 @@
 //! attention. `info` covers starts, stops and recoveries, and `debug` covers epochs, batches and
 //! calls. Plugin output has the target `weir::plugin`.
 
-mod filter;
-
 use std::io::{self, IsTerminal, Write};
 
 use clap::ValueEnum;
@@ -45,7 +43,7 @@ pub struct LogOptions {
 /// Starts logging; call this once per process. Log lines suspend the progress bars of `display`, so
 /// that they do not garble them. If the filter is invalid, the error names the bad directive.
 pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String> {
-    let filter = EnvFilter::try_new(filter::expand(&options.filter))
+    let filter = EnvFilter::try_new(&options.filter)
         .and_then(|filter| Ok(filter.add_directive(NEVER_LOGGED.parse()?)))
         .map_err(|error| format!("`{}` is not a valid log filter: {error}", options.filter))?;
     let writer = StderrWriter {

@@ -104,12 +104,12 @@ impl Worker {
             )?);
         }
         let spools = SpoolSettings {
-            files: open.stores_files.then(|| files.clone()),
+            files: files.clone(),
             is_exactly_once: config.is_exactly_once,
             answers: config.part_answers.clone(),
         };
         for part in &mut parts {
-            part.use_spools(&spools)?;
+            part.use_spools(&spools);
         }
         let writing = if open.writes {
             Some(EpochWriter::open(&parts, config).await?)

@@ -143,15 +143,13 @@ async fn a_batch_has_what_fits_and_says_where_each_record_ends() {
 
 #[test]
 fn a_profiles_wishes_set_the_size_of_a_batch_within_the_hosts_limits() {
-    let capacity = |long_records, bytes, records| {
+    let wishes = |bytes, records| {
         BatchCapacity::of(&Profile {
             max_batch_bytes: bytes,
             max_batch_records: records,
-            long_records,
             ..Profile::default()
         })
     };
-    let wishes = |bytes, records| capacity(true, bytes, records);
     assert_eq!(
         wishes(None, None),
         BatchCapacity {
@@ -170,14 +168,6 @@ fn a_profiles_wishes_set_the_size_of_a_batch_within_the_hosts_limits() {
         wishes(Some(u32::MAX), Some(u32::MAX)),
         BatchCapacity {
             bytes: 4 << 20,
-            records: 65_536
-        }
-    );
-    // Contract 0.1.0 has neither long records nor large batches.
-    assert_eq!(
-        capacity(false, Some(u32::MAX), Some(u32::MAX)),
-        BatchCapacity {
-            bytes: 1 << 20,
             records: 65_536
         }
     );

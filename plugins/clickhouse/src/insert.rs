@@ -109,8 +109,10 @@ impl ClickHouse {
         // The host splits a part that has stored nothing, so that must be true of both inserts.
         let has_stored_nothing = |error: &Error| error.known_cause() == Some(Cause::StoredNothing);
         if has_stored_nothing(&error) && !has_stored_nothing(refusal) {
-            let code = error.target_code().to_owned();
-            return Err(Error { code, ..error });
+            return Err(Error {
+                cause: None,
+                ..error
+            });
         }
         Err(error)
     }

@@ -188,7 +188,7 @@ impl DeferredSink for ClickHouse {
             ready: None,
             binary_refusals: 0,
         };
-        schema::table::look_for_earlier_run(|_| sink.find_rows())?;
+        schema::table::look_for_earlier_rows(|| sink.find_rows())?;
         if setup.role != Role::Probe {
             return Ok(sink);
         }

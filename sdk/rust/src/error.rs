@@ -1,16 +1,13 @@
 //! Creates the errors that a sink returns to the host. The kind of an error says who must act. Keep
 //! credentials out of the messages.
 
-mod cause;
 #[cfg(feature = "patterns")]
 mod convert;
-mod sign;
 
 use std::fmt::Display;
 
 pub use crate::export::wit::Cause;
 use crate::{Error, ErrorKind};
-pub use sign::Sign;
 
 /// Creates the error for a target that is unreachable or temporarily failing. The host retries.
 pub fn unavailable(message: impl Display) -> Error {
@@ -48,13 +45,14 @@ impl Error {
             message: message.to_string(),
             code: String::new(),
             retry_after_ms: 0,
+            cause: None,
         }
     }
 
     /// Adds the target's own code, such as a SQLSTATE or an HTTP status.
     pub fn with_code(self, code: impl Display) -> Self {
         Self {
-            code: cause::join(&code.to_string(), self.known_cause()),
+            code: code.to_string(),
             ..self
         }
     }
@@ -69,10 +67,44 @@ impl Error {
 
     /// Prefixes the message with the failed operation.
     pub fn while_doing(self, what: &str) -> Self {
-        let (sign, rest) = sign::split(&self.message);
         Self {
-            message: format!("{sign}{what}: {rest}"),
+            message: format!("{what}: {}", self.message),
             ..self
         }
+    }
+
+    /// Adds a cause, which tells the host more precisely than the kind how to recover.
+    pub fn with_cause(self, cause: Cause) -> Self {
+        Self {
+            cause: Some(cause),
+            ..self
+        }
+    }
+
+    /// Returns [`Error::cause`](Error#structfield.cause).
+    pub fn known_cause(&self) -> Option<Cause> {
+        self.cause
+    }
+
+    /// Returns the target's own error code, or an empty string if there is none.
+    pub fn target_code(&self) -> &str {
+        &self.code
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cause_survives_added_context() {
+        let error = unavailable("down")
+            .with_cause(Cause::AnswerLost)
+            .with_code(503)
+            .while_doing("load")
+            .with_advice("wait");
+        assert_eq!(error.known_cause(), Some(Cause::AnswerLost));
+        assert_eq!(error.target_code(), "503");
+        assert_eq!(error.message, "load: down; wait");
     }
 }

@@ -1,9 +1,9 @@
-//! The contract's structs that got more fields in version 0.3. Released sinks build and match these
-//! structs in full, so they keep the fields of 0.2. [`Wishes`](crate::Wishes),
-//! [`context`](crate::context) and methods provide the newer fields.
+//! The structs that a sink exchanges with the host. [`Wishes`](crate::Wishes) and
+//! [`context`](crate::context) have the optional settings and facts.
 
 use std::fmt;
 
+use crate::error::Cause;
 use crate::{Column, ErrorKind, Framing, HeaderColumns, Input, Role};
 
 /// What the host tells a sink when it opens an instance.
@@ -90,11 +90,12 @@ pub struct Error {
     pub kind: ErrorKind,
     /// The description for the operator. It must not contain credentials.
     pub message: String,
-    /// The target's own error code, or an empty string. After [`Error::with_cause`], this field
-    /// also holds the cause, so read the code with [`Error::target_code`].
+    /// The target's own error code, or an empty string.
     pub code: String,
     /// The milliseconds to wait before a retry, or 0 to let the host choose.
     pub retry_after_ms: u32,
+    /// What the sink knows beyond the kind. It tells the host more precisely how to recover.
+    pub cause: Option<Cause>,
 }
 
 impl fmt::Display for Error {

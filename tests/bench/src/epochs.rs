@@ -10,7 +10,7 @@ use crate::report::Percentiles;
 
 /// Makes a host write the lines that [`Times`] reads.
 pub(crate) fn log_epochs(host: &mut Command) -> &mut Command {
-    host.env("WEIR_LOG", "info,weir::driver=debug")
+    host.env("WEIR_LOG", "info,weir_pipeline::running::driver=debug")
         .args(["--log-format", "json"])
 }
 

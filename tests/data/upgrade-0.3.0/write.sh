@@ -6,7 +6,7 @@
 # RELEASED is a checkout of that commit, after `make dev faults`. Needs sqlite3 and pg_dump.
 #
 # For a pipeline NAME.yaml, the host crashes with decided transactions that no target has committed. A copy then runs
-# to the end with the same version, and its output becomes expected/ in the archive. NAME can also be `flink` or `sinks`.
+# to the end with the same version, and its output becomes expected/ in the archive. NAME can also be `flink`.
 set -euo pipefail
 version=0.3.0
 # shellcheck source=tests/data/common.sh
@@ -68,12 +68,6 @@ case $name in
     cp "$here/WriteSavepoint.java" "$RELEASED/connectors/flink/src/test/java/weir/flink"
     "$RELEASED/scripts/flink-connector.sh" build "$(command -v weir)"
     "$RELEASED/scripts/flink-connector.sh" test -Dtest=WriteSavepoint "-Dweir.left=$PWD" ;;
-  sinks)
-    for sink in c:keyed go:staged python:deferred rust:staged typescript:keyed; do
-      weir new "in-${sink%:*}" --lang "${sink%:*}" --pattern "${sink#*:}"
-    done
-    # `weir new --update` replaces the SDK, so only its top files stay.
-    find in-*/weir -mindepth 1 -maxdepth 1 -type d -exec rm -r {} + ;;
   *) pipeline ;;
 esac
 pack

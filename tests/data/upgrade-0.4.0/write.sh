@@ -4,7 +4,7 @@
 #   RELEASED=… tests/data/upgrade-0.4.0/write.sh NAME
 #
 # RELEASED is a checkout of that commit, after `make for-tests steps flink-dev`. Needs sqlite3, pg_dump and jq.
-# NAME is `sinks`, or that of a pipeline NAME.yaml. expected/ in an archive holds what 0.4.0 itself made of the rest.
+# NAME is that of a pipeline NAME.yaml. expected/ in an archive holds what 0.4.0 itself made of the rest.
 set -euo pipefail
 # The scripts of later versions source this one.
 version=${version:-0.4.0}
@@ -97,11 +97,10 @@ write_keyed() {
   rm -r plugins
 }
 
-# A spool has schemas only if its sink asks for them. The one in Go of sinks.tar.gz does.
+# A spool has schemas only if its sink asks for them. IN_GO is a built project of
+# `weir new in-go --lang go --pattern deferred` whose `Open` calls `weirschema.Ask(false)`.
 write_spool() {
-  tar -C "$work" -xzf "$here/sinks.tar.gz" ./in-go
-  (cd "$work/in-go" && weir new --update && make)
-  ln -s "$work/in-go/plugins" .
+  ln -s "${IN_GO:?}/plugins" .
   configure
   crash_at ledger.decide.after:3 run
   rm plugins
@@ -151,22 +150,10 @@ write_flink() {
   save_broker
 }
 
-# The patch lets each sink log its columns, and gives the one in Rust signs and hints.
-write_sinks() {
-  for sink in c:staged go:deferred python:keyed rust:deferred typescript:staged; do
-    weir new "in-${sink%:*}" --lang "${sink%:*}" --pattern "${sink#*:}"
-  done
-  patch -p1 --no-backup-if-mismatch < "$here/sinks.patch"
-  # `weir new --update` replaces the SDK, so only its top files stay.
-  find in-*/weir -mindepth 1 -maxdepth 1 -type d -exec rm -r {} +
-}
-
-if [ "$name" != sinks ]; then
-  mkdir in out rejected refused spools expected
-  orders > in/orders.jsonl
-fi
+mkdir in out rejected refused spools expected
+orders > in/orders.jsonl
 if [[ $name = *-postgres ]]; then read -r url < <(serve "$scripts/postgres.sh" serve); fi
 "write_${name%-postgres}"
-[ "$name" = sinks ] || save_ledger
+[ "$name" = worker ] || save_ledger
 exec 8>&-
 pack

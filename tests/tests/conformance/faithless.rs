@@ -270,7 +270,7 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     ("describe-unsound", "the-description-is-sound"),
 ];
 
-/// What only version 0.2.0 of the contract has. The component opens and does no more.
+/// The component of these breaches only opens.
 const PROFILES: &[(&str, &str)] = &[
     ("names-by-role", "every-instance-names-the-same-target"),
     ("labels-by-role", "every-instance-names-the-same-target"),

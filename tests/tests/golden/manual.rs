@@ -160,18 +160,6 @@ fn the_page_of_each_sink_has_the_same_sections() {
     }
 }
 
-/// Version 0.5.0 and its plugins print these paths, in messages, schemas and their own pages.
-#[test]
-fn the_pages_that_released_programs_name_lead_to_todays_pages() {
-    let named = "buckets changes cli configuration dead-letters deferred flink guarantees kafka \
-                 ledger operating outcomes parquet performance s3 sharing sources steps types \
-                 verify windows design/0003-publish-by-rename design/0014-files-across-epochs \
-                 design/0043-doris-decoupled errors/README";
-    for name in named.split(' ') {
-        assert!(read(&format!("docs/{name}.md")).contains("]("), "{name}");
-    }
-}
-
 #[test]
 fn the_commands_for_a_new_sink_are_those_that_the_suites_run() {
     assert_eq!(languages::block_of_the_page("sh"), languages::COMMANDS);

@@ -6,13 +6,15 @@ use std::path::{Path, PathBuf};
 use weir_protocol::Hash;
 
 /// Folders of `wit/` that `make bless` must leave alone, even if their list of hashes is deleted.
-const RELEASED: [&str; 8] = [
-    "deferred/since-v0.1.0",
+const RELEASED: [&str; 10] = [
+    "deferred/since-v0.2.0",
+    "input/since-v0.1.0",
+    "migration/since-v0.1.0",
     "net/since-v0.1.0",
     "schema/since-v0.1.0",
-    "sink/since-v0.1.0",
-    "sink/since-v0.2.0",
+    "sink/since-v0.3.0",
     "step/since-v0.1.0",
+    "table/since-v0.1.0",
     "timer/since-v0.1.0",
     "trust/since-v0.1.0",
 ];
@@ -28,12 +30,9 @@ fn every_version_of_a_contract_is_the_one_that_was_written_down() {
         .filter(|path| path.is_dir())
         .flat_map(|package| entries(package))
         .collect();
-    let sinks = weir_engine::SUPPORTED_CONTRACTS
-        .iter()
-        .map(|version| format!("sink/since-v{version}"));
-    for known in sinks.chain(RELEASED.map(String::from)) {
+    for known in RELEASED {
         assert!(
-            folders.contains(&wit().join(&known)),
+            folders.contains(&wit().join(known)),
             "wit/{known} is missing"
         );
     }
@@ -57,16 +56,6 @@ fn blessing_does_not_hide_an_edit() {
     assert!(is_unchanged(folder.path(), true));
     fs::write(&file, "package a:c;").unwrap();
     assert!(!is_unchanged(folder.path(), true));
-}
-
-#[test]
-fn the_earlier_paths_of_the_sink_contract_still_lead_to_it() {
-    for version in ["since-v0.1.0", "since-v0.2.0"] {
-        assert_eq!(
-            wit().join(version).canonicalize().unwrap(),
-            wit().join("sink").join(version).canonicalize().unwrap()
-        );
-    }
 }
 
 /// Compares a folder with its list of hashes. `bless` writes the list only if there is none.

@@ -232,7 +232,7 @@ async fn a_keyed_sink_that_asks_for_gaps_gets_whole_batches_and_the_same_ids() {
         ("whole", "", 1..10),
         (
             "cut",
-            "log: { plugin: released-sdk, config: { prefix: a } }",
+            "other: { plugin: 'null' }",
             // The host drops the lines of a plugin beyond 200 in one second.
             200..310,
         ),

@@ -9,5 +9,4 @@ mod near_c;
 mod network;
 mod new;
 mod programs;
-mod released;
 mod valkey;

@@ -14,6 +14,8 @@ use weir_tests::host::{Host, eventually, weir};
 use weir_tests::project::Project;
 use weir_tests::{paths, postgres};
 
+use super::left::bring_up_to_now;
+
 /// What `write.sh` calls the schema.
 const SCHEMA: &str = "weir_of_the_dump";
 
@@ -149,53 +151,6 @@ fn values(folder: &Path, mut records: Records) -> Records {
         }
     }
     records
-}
-
-/// Moves the times in the emulated Doris's journal, the newest to now: it forgets what was prepared
-/// an hour ago.
-fn bring_up_to_now(journal: &Path) {
-    const TIMES: [&str; 5] = [
-        "begun_ms",
-        "precommitted_ms",
-        "committed_ms",
-        "visible_ms",
-        "aborted_ms",
-    ];
-    let mut entries: Vec<Value> = fs::read_to_string(journal)
-        .unwrap()
-        .lines()
-        .map(|line| serde_json::from_str(line).unwrap())
-        .collect();
-    let times = |entry: &mut Value, each: &mut dyn FnMut(&mut Value)| {
-        let fields = entry
-            .get_mut("transaction")
-            .and_then(Value::as_object_mut)
-            .into_iter()
-            .flatten();
-        fields
-            .filter(|(key, value)| TIMES.contains(&key.as_str()) && value.is_u64())
-            .for_each(|(_, time)| each(time));
-    };
-    let mut newest = 0;
-    entries.iter_mut().for_each(|entry| {
-        times(entry, &mut |time| {
-            newest = time.as_u64().unwrap().max(newest)
-        })
-    });
-    let now = u64::try_from(SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
-    entries.iter_mut().for_each(|entry| {
-        times(entry, &mut |time| {
-            *time = (time.as_u64().unwrap() + now - newest).into()
-        })
-    });
-    fs::write(
-        journal,
-        entries
-            .iter()
-            .map(|entry| format!("{entry}\n"))
-            .collect::<String>(),
-    )
-    .unwrap();
 }
 
 /// Copies a folder with what is in it. Git keeps no times, so each file gets one: the same for all,

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
 
 use serde_json::json;
 use weir_tests::host::{says, weir};
@@ -16,17 +15,19 @@ use super::unfinished::{all_requests, finish_replay, finish_split, port, records
 
 const VERSION: &str = "0.4.0";
 
-/// `plugins` has a new build of the sink in Go. The config now has another type, so only the spool
-/// knows the old one.
-pub(crate) async fn finish_spool_with_schemas(plugins: &Path) {
-    let left = Left::unpack(
-        VERSION,
-        "spool",
-        &[
-            ("./plugins", plugins.to_str().unwrap()),
-            ("decimal(10,2)", "double"),
-        ],
-    );
+/// The config now has another type, so only the spool knows the old one. A test plugin takes the
+/// place of the sink in Go.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_spool_keeps_its_schemas() {
+    let same_target = "    same_target: [{ was: 'folder:/out', now: 'folder /out' }]\n    sinks:";
+    let values = [
+        ("decimal(10,2)", "double"),
+        ("directory: /out", "directory: /out, logs_columns: true"),
+        ("    sinks:", same_target),
+    ];
+    let left = Left::unpack(VERSION, "spool", &values);
+    let plugin = paths::test_guests().join("faithless-deferred.wasm");
+    fs::copy(plugin, left.project.folder("plugins").join("in-go.wasm")).unwrap();
     says(
         &left.finish().await,
         &["column price: decimal(10,2)", "column price: double"],

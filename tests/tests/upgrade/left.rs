@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use serde_json::Value;
 use weir_tests::host::{Host, weir};
@@ -222,4 +223,51 @@ pub(super) fn sorted_lines(files: impl IntoIterator<Item = PathBuf>) -> Vec<Stri
     let mut lines: Vec<String> = text.split_terminator('\n').map(String::from).collect();
     lines.sort();
     lines
+}
+
+/// Moves the times in the emulated Doris's journal, the newest to now: it forgets what was prepared
+/// an hour ago.
+pub(super) fn bring_up_to_now(journal: &Path) {
+    const TIMES: [&str; 5] = [
+        "begun_ms",
+        "precommitted_ms",
+        "committed_ms",
+        "visible_ms",
+        "aborted_ms",
+    ];
+    let mut entries: Vec<Value> = fs::read_to_string(journal)
+        .unwrap()
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect();
+    let times = |entry: &mut Value, each: &mut dyn FnMut(&mut Value)| {
+        let fields = entry
+            .get_mut("transaction")
+            .and_then(Value::as_object_mut)
+            .into_iter()
+            .flatten();
+        fields
+            .filter(|(key, value)| TIMES.contains(&key.as_str()) && value.is_u64())
+            .for_each(|(_, time)| each(time));
+    };
+    let mut newest = 0;
+    entries.iter_mut().for_each(|entry| {
+        times(entry, &mut |time| {
+            newest = time.as_u64().unwrap().max(newest)
+        })
+    });
+    let now = u64::try_from(SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
+    entries.iter_mut().for_each(|entry| {
+        times(entry, &mut |time| {
+            *time = (time.as_u64().unwrap() + now - newest).into()
+        })
+    });
+    fs::write(
+        journal,
+        entries
+            .iter()
+            .map(|entry| format!("{entry}\n"))
+            .collect::<String>(),
+    )
+    .unwrap();
 }

@@ -21,9 +21,6 @@ use conventions::FieldStats;
 use seen::Seen;
 use values::FieldValues;
 
-/// Another name for [`Conventions`]. Released sinks may use it through the Rust SDK.
-pub type Habits = Conventions;
-
 /// A guessed column.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Column {
@@ -233,11 +230,6 @@ impl Guess {
     pub fn has_unnamed_values(&self) -> bool {
         let mut unnamed = self.fields.iter().filter(|field| field.name.is_empty());
         unnamed.any(|field| !self.is_csv || field.seen(self.reading).has_values())
-    }
-
-    /// Another name for [`Guess::conventions`]. Released sinks may call it through the Rust SDK.
-    pub fn habits(&self) -> Conventions {
-        self.conventions()
     }
 
     /// Finds the spellings of null, numbers and dates with which more fields would get a type. The

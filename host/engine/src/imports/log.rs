@@ -226,9 +226,6 @@ impl Log {
                 Some(text) => {
                     tracing::warn!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}")
                 }
-                None if crate::bindings::released::reports_a_loss(text) => {
-                    tracing::error!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}")
-                }
                 None => {
                     tracing::info!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}")
                 }

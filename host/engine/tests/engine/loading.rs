@@ -71,29 +71,29 @@ async fn what_is_no_plugin_is_said_to_be_what_it_is() {
             "newer.wasm",
             sink("", "weir:sink/sink@0.9.0"),
             codes::CONTRACT_VERSION,
-            "newer than the versions that this Weir supports: 0.1.0, 0.2.0",
+            "newer than the version that this Weir supports: 0.3.0",
         ),
         (
             "older.wasm",
-            sink("", "weir:sink/sink@0.0.1"),
+            sink("", "weir:sink/sink@0.2.0"),
             codes::CONTRACT_VERSION,
-            "older than the versions that this Weir supports: 0.1.0, 0.2.0",
+            "older than the version that this Weir supports: 0.3.0",
         ),
         (
             "wants.wasm",
-            sink("wasi:keyvalue/store@0.2.0", "weir:sink/sink@0.1.0"),
+            sink("wasi:keyvalue/store@0.2.0", "weir:sink/sink@0.3.0"),
             codes::PLUGIN_IMPORT,
             "`wasi:keyvalue/store@0.2.0`",
         ),
         (
             "later.wasm",
-            sink("wasi:http/types@0.3.0", "weir:sink/sink@0.1.0"),
+            sink("wasi:http/types@0.3.0", "weir:sink/sink@0.3.0"),
             codes::PLUGIN_ASYNC,
             "`wasi:http/types@0.3.0`",
         ),
         (
             "hollow.wasm",
-            sink("", "weir:sink/sink@0.1.0"),
+            sink("", "weir:sink/sink@0.3.0"),
             codes::CONTRACT_SHAPE,
             "do not match Weir's plugin interface",
         ),
@@ -165,7 +165,7 @@ async fn a_plugin_says_what_it_is() {
         (plugin.name(), plugin.description().name.as_str()),
         ("count-rust", "count-rust")
     );
-    assert_eq!(plugin.inspection().contract, "0.3.0");
+    assert_eq!(plugin.inspection().contract.to_string(), "0.3.0");
     assert!(
         plugin
             .inspection()

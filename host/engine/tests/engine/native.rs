@@ -45,8 +45,6 @@ impl NativeSink for Greedy {
         Ok(Profile {
             target: "nowhere".to_owned(),
             also_known_as: vec![],
-            long_records: true,
-            null_columns: true,
             ..Profile::default()
         })
     }

@@ -4,7 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::json;
-use weir_engine::{AnyPlugin, Engine, EngineError, EngineOptions, Grants, Kind, Limits, Plugin};
+use weir_engine::{
+    AnyPlugin, Contract, Engine, EngineError, EngineOptions, Grants, Kind, Limits, Plugin,
+};
 use weir_protocol::Hash;
 use weir_records::codes;
 use wit_component::StringEncoding;
@@ -50,17 +52,10 @@ pub(crate) async fn sink(bytes: &[u8]) -> Plugin {
 
 #[tokio::test]
 async fn the_names_of_the_exports_choose_the_contract() {
-    for version in ["0.1.0", "0.2.0"] {
-        let plugin = sink(&module(&[("0.2.0", version)])).await;
-        assert_eq!(
-            (
-                plugin.description().name.as_str(),
-                plugin.inspection().contract,
-                plugin.exports_timer()
-            ),
-            ("tiny", version, false)
-        );
-    }
+    let plugin = sink(&module(&[])).await;
+    assert_eq!(plugin.description().name, "tiny");
+    assert_eq!(plugin.inspection().contract, Contract::Sink);
+    assert!(!plugin.exports_timer());
     assert!(
         sink(&module(&[(";; EXPORTS", TIMER)]))
             .await
@@ -74,7 +69,7 @@ async fn the_names_of_the_exports_choose_the_contract() {
     .unwrap();
     assert_eq!(
         (step.inspection().kind, step.inspection().contract),
-        (Kind::Step, "0.1.0")
+        (Kind::Step, Contract::Step)
     );
 }
 
@@ -135,9 +130,9 @@ async fn a_module_may_bring_its_own_types() {
 
     let mut resolve = wit_parser::Resolve::default();
     let (package, _) = resolve
-        .push_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wit/sink/since-v0.2.0"))
+        .push_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wit/sink/since-v0.3.0"))
         .unwrap();
-    let world = resolve.select_world(&[package], None).unwrap();
+    let world = resolve.select_world(&[package], Some("plugin")).unwrap();
     wit_component::embed_component_metadata(&mut bytes, &resolve, world, StringEncoding::UTF16)
         .unwrap();
     assert_eq!(sink(&bytes).await.description().name, "tiny");
@@ -172,7 +167,8 @@ async fn a_module_that_is_no_plugin_is_told_why() {
             codes::CONTRACT_MISSING,
             "does not export `weir:sink/sink`",
         ),
-        (("0.2.0", "0.9.0"), codes::CONTRACT_VERSION, "newer than"),
+        (("0.3.0", "0.9.0"), codes::CONTRACT_VERSION, "newer than"),
+        (("0.3.0", "0.2.0"), codes::CONTRACT_VERSION, "older than"),
         (
             ("#abort", "#abrot"),
             codes::CONTRACT_SHAPE,

@@ -181,7 +181,7 @@ async fn each_compiler_has_its_own_cache_entries_and_the_quick_one_passes_except
 #[tokio::test]
 async fn a_plugin_for_wasi_0_3_is_told_so() {
     let component = |definitions: &str| {
-        wat::parse_str(format!(r#"(component {definitions} (instance $sink) (export "weir:sink/sink@0.2.0" (instance $sink)))"#)).unwrap()
+        wat::parse_str(format!(r#"(component {definitions} (instance $sink) (export "weir:sink/sink@0.3.0" (instance $sink)))"#)).unwrap()
     };
     for bytes in [
         component(r#"(import "wasi:clocks/monotonic-clock@0.3.0" (instance))"#),
@@ -192,8 +192,8 @@ async fn a_plugin_for_wasi_0_3_is_told_so() {
             r#"(import "wasi:random/random@0.3.0-rc-2026-03-15" "get-random-u64" (func (result i64)))"#,
         )]),
         module(&[(
-            "weir:sink/sink@0.2.0#open",
-            "[async-lift]weir:sink/sink@0.2.0#open",
+            "weir:sink/sink@0.3.0#open",
+            "[async-lift]weir:sink/sink@0.3.0#open",
         )]),
     ] {
         let error = load(&bytes).await.unwrap_err();

@@ -66,14 +66,13 @@ mod tests {
 
     #[test]
     fn only_a_sink_that_asks_gets_large_parts() {
-        let released = Profile {
-            long_records: true,
+        let ordinary = Profile {
             max_batch_bytes: Some(u32::MAX),
             max_batch_records: Some(u32::MAX),
             ..Profile::default()
         };
         assert_eq!(
-            PartLimits::of(&released),
+            PartLimits::of(&ordinary),
             PartLimits {
                 records: 65_536,
                 bytes: 4 << 20
@@ -81,7 +80,7 @@ mod tests {
         );
         let large = Profile {
             max_part_bytes: Some(u32::MAX),
-            ..released
+            ..ordinary
         };
         assert_eq!(
             PartLimits::of(&large),

@@ -25,7 +25,7 @@ use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 
 pub(crate) use details::LetterDetails;
-pub use details::stage_from_message;
+pub use details::stage_of;
 pub(crate) use lines::LetterBatches;
 pub use weir_records::source::Stage;
 
@@ -202,8 +202,8 @@ impl EpochLetters {
         value: RefusedRecord,
         reason: &str,
     ) -> Result<(), Stop> {
-        let reason = cut(reason);
-        self.bytes += reason.len();
+        let refusal = Refusal::new(by, value.stage, cut(reason));
+        self.bytes += refusal.reason.len();
         let (_, refusals) = self.all.entry((split.clone(), record)).or_insert_with(|| {
             self.bytes += value.len();
             (value, Vec::new())
@@ -213,10 +213,7 @@ impl EpochLetters {
                 "record {record} of split {split} was rejected twice"
             )));
         }
-        refusals.push(Refusal {
-            sink: by.cloned(),
-            reason: reason.to_owned(),
-        });
+        refusals.push(refusal);
         if self.all.len() > MAX_LETTERS || self.bytes > MAX_LETTER_BYTES {
             return Err(Stop::letters_limit(self.all.len(), self.bytes));
         }
@@ -683,15 +680,7 @@ mod tests {
             [(1, 1), (2, 1), (3, 1), (7, 1), (8, 1)]
         );
         assert_eq!(
-            batches(&profile(Some(10), None)).unwrap_err().code,
-            codes::DEAD_LETTER_LIMIT
-        );
-        let takes_long_ones = Profile {
-            long_records: true,
-            ..profile(Some(10), None)
-        };
-        assert_eq!(
-            batches(&takes_long_ones).unwrap(),
+            batches(&profile(Some(10), None)).unwrap(),
             [(1, 1), (2, 1), (3, 1), (7, 1), (8, 1)]
         );
     }

@@ -13,6 +13,7 @@ fn facts() -> PipelineFacts {
 
 fn refusal(by: Option<&str>) -> Refusal {
     Refusal {
+        stage: None,
         sink: by.map(sink),
         reason: "bad".to_owned(),
     }

@@ -247,6 +247,7 @@ fn eo_10_dead_letters_and_abandoned_records_leave_the_account() {
             split: split("s"),
             record: 12,
             refusals: vec![Refusal {
+                stage: None,
                 sink: None,
                 reason: "no time".to_owned(),
             }],

@@ -82,13 +82,6 @@ pub struct Profile {
     pub headers: bool,
     /// The preferred maximum batch size in bytes, if any.
     pub max_batch_bytes: Option<u32>,
-    /// Whether it accepts a longer record, alone in a batch.
-    #[serde(skip)]
-    pub long_records: bool,
-    /// Whether it takes null keys, unknown timestamps and no headers from a source that has none of
-    /// these.
-    #[serde(skip)]
-    pub null_columns: bool,
     /// What it has asked of schemas in `open`.
     #[serde(skip)]
     pub schemas: crate::schema::Wanted,
@@ -122,15 +115,11 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// The most bytes in a batch of several records. Contract 0.1.0 has no large batches.
+    /// The most bytes in a batch of several records. A longer record comes in a batch of its own.
     pub fn batch_bytes(&self) -> usize {
-        let most = if self.long_records {
-            MAX_LARGE_BATCH_BYTES
-        } else {
-            MAX_BATCH_BYTES
-        };
-        self.max_batch_bytes
-            .map_or(MAX_BATCH_BYTES, |wish| most.min(wish as usize))
+        self.max_batch_bytes.map_or(MAX_BATCH_BYTES, |wish| {
+            MAX_LARGE_BATCH_BYTES.min(wish as usize)
+        })
     }
 
     /// Whether a batch with that framing has to say where each record ends.

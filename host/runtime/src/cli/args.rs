@@ -564,9 +564,9 @@ impl LogArgs {
         let default = match command {
             Command::Run(args) if !args.dry => "info",
             Command::Worker(_) => "info",
-            // Each run of `weir dev` begins with an empty ledger on purpose, so the ledger's
-            // warnings are hidden.
-            Command::Dev(_) => "info,weir::ledger=error",
+            // Each run of `weir dev` begins with an empty ledger on purpose, so the line about a new
+            // ledger is hidden.
+            Command::Dev(_) => "info,weir_service::ledger=error",
             // The conformance suite opens hundreds of plugin instances and makes them fail on
             // purpose, so their logs are hidden.
             Command::Verify(_) => "warn,weir::plugin=off",

@@ -39,7 +39,7 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     let facts = async || history(open_read_only(&config.ledger).await?.as_ref(), id).await;
     let run = async |access: &PipelineAccess| {
         let before = facts().await?;
-        let run = run_together(access, &config, &plugins, vec![id.clone()]).await?;
+        let run = run_together(access, &config, &plugins, vec![id.clone()], None).await?;
         Ok((before, run, facts().await?))
     };
     let (before, run, after) = with_pipeline(&config.ledger, id, run).await?;

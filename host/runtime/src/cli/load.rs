@@ -125,6 +125,14 @@ pub(super) async fn load_draft_with(
         engine,
     )
     .await?;
+    check_draft(draft, catalog).await
+}
+
+/// Checks a configuration against plugins that are already loaded.
+pub(super) async fn check_draft(
+    draft: Draft,
+    catalog: LoadedPlugins,
+) -> Result<LoadedConfig, Failure> {
     let config = draft.clone().check(&catalog).await?;
     Ok(LoadedConfig {
         config,

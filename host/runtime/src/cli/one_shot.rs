@@ -1,7 +1,9 @@
 //! Runs pipelines as one step of a command, such as `weir close` or `weir dev`. The run has no
 //! admin server and no reload, and needs a paused pipeline or a ledger without a host.
 
+use std::convert::Infallible;
 use std::path::Path;
+use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use weir_config::Config;
@@ -41,7 +43,7 @@ pub(super) async fn settle(
     for pipeline in config.pipelines.values_mut() {
         pipeline.settings.settles_only = true;
     }
-    let run = run_together(access, &config, &plugins, vec![id.clone()]).await?;
+    let run = run_together(access, &config, &plugins, vec![id.clone()], None).await?;
     let Outcome::Stopped { pipelines } = run.outcome else {
         return Ok(String::new());
     };
@@ -51,12 +53,14 @@ pub(super) async fn settle(
     Ok(errors.collect())
 }
 
-/// Runs the pipelines in `only` until they end, or a signal stops them.
+/// Runs the pipelines in `only` until they end, or a signal stops them. With `patience`, it waits
+/// that long for the lease of another host.
 pub(super) async fn run_together(
     access: &PipelineAccess,
     config: &Config,
     plugins: &Plugins,
     only: Vec<PipelineId>,
+    patience: Option<Duration>,
 ) -> Result<OneShotRun, Failure> {
     let (_reloads, pipelines) = watch::channel(pipelines(config, plugins, &mut Default::default()));
     let (progress, watched) = watch::channel(Progress::default());
@@ -65,12 +69,19 @@ pub(super) async fn run_together(
         checkpoints: Checkpoints::new(&only),
         only,
         progress,
-        wait: Wait::No,
+        wait: patience.map_or(Wait::No, |_| Wait::StandBy),
         newer_configuration: Default::default(),
     };
     let (stopper, shutdown) = shutdown::channel();
     let ignored_reload = Notify::new();
     let hangups = Hangups::listen().map_err(no_signals)?;
+    let give_up = async {
+        if let Some(patience) = patience {
+            weir_service::clock::sleep(patience).await;
+            stopper.finish();
+        }
+        std::future::pending::<Infallible>().await
+    };
     // `biased` polls the signal branch first, so its handlers are installed before the ledger
     // opens.
     let outcome = tokio::select! {
@@ -79,6 +90,7 @@ pub(super) async fn run_together(
             return Err(no_signals(error));
         }
         outcome = access.run(config, options, shutdown.clone()) => outcome?,
+        never = give_up => match never {},
     };
     let progress = watched.borrow().clone();
     Ok(OneShotRun {

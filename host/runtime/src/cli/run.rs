@@ -21,6 +21,7 @@ use super::args::RunArgs;
 use super::display;
 use super::load::{load_draft, refuse_foreign_ledger, selected};
 use super::output::Output;
+use super::refused_plugins::commit_other_sinks;
 use super::reload::Reloader;
 use super::topics::Discovery;
 use super::watch::ConfigWatcher;
@@ -35,7 +36,15 @@ pub(super) async fn run(
 ) -> Result<Exit, Failure> {
     let hangups = Hangups::listen().map_err(no_signals)?;
     let mut watcher = ConfigWatcher::new(args.config.path());
-    let loaded = load_draft(watcher.read()?, &args.engine).await?;
+    let draft = watcher.read()?;
+    let loaded = match load_draft(draft.clone(), &args.engine).await {
+        Ok(loaded) => loaded,
+        Err(failure) => {
+            // The operator must fix the configuration first, so only its error is reported.
+            drop(Box::pin(commit_other_sinks(draft, &args)).await);
+            return Err(failure);
+        }
+    };
     refuse_foreign_ledger(&loaded.config).await?;
     let loaded = loaded.with_copies(Discovery::Patient).await?;
     let config = &loaded.config;

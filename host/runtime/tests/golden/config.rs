@@ -64,10 +64,6 @@ impl Catalog for Described {
 }
 
 impl PluginFacts for Facts {
-    fn name_and_version(&self) -> (&str, &str) {
-        ("described", "1")
-    }
-
     fn digest(&self) -> weir_protocol::Hash {
         weir_protocol::Hash::GENESIS
     }

@@ -19,8 +19,8 @@ use weir_records::migration::{CopyState, Outcome, Request};
 use weir_records::schema::Schema;
 use weir_records::sink::findings::{EarlierRunSign, RefusedRowsInbox};
 use weir_records::{
-    Arrival, Call, Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender,
-    Writer, codes,
+    Arrival, Call, Committer, Guarantee, Input, OpenRequest, PluginError, Profile, Sender, Writer,
+    codes,
 };
 use weir_steps::Inputs;
 
@@ -166,11 +166,7 @@ impl PluginSink {
             self.plugin.with_schemas(next)
         };
         let plugin = plugin.with_first_records(first_records);
-        let mut request = self.writer_request(Lane(0));
-        // Contract 0.1.0 promises column names only for CSV.
-        if request.input.format != Format::Csv && self.plugin.inspection().contract == "0.1.0" {
-            request.input.columns.clear();
-        }
+        let request = self.writer_request(Lane(0));
         plugin
             .plan(&request, &self.config.grants, &self.config.limits)
             .await

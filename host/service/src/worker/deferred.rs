@@ -19,8 +19,7 @@ use crate::spool_folder::SpoolFolder;
 /// What all deferred sinks of a worker share.
 #[derive(Clone)]
 pub(super) struct SpoolSettings {
-    /// `None` if the caller stores no files, as the connector of Weir 0.5.0.
-    pub(super) files: Option<CallerFiles>,
+    pub(super) files: CallerFiles,
     pub(super) is_exactly_once: bool,
     pub(super) answers: Vec<PartAnswer>,
 }
@@ -69,16 +68,12 @@ impl DeferredCommitter {
         if handle.is_empty() {
             return Ok((Verdict::Committed, 0));
         }
-        let Some(files) = self.settings.files.clone() else {
-            let message = "the connector is too old to fetch a spool".to_owned();
-            return Err(self.error(Call::Commit, codes::HANDLE_FORMAT, message));
-        };
         let label = &transaction.label;
         // The sender is opened first, so that its failure keeps the interrupted commit.
         self.sender().await?;
         let (committer, notes) = match self.interrupted.take() {
             Some((interrupted, committer, notes)) if interrupted == *label => (committer, notes),
-            _ => self.new_commit(label, files),
+            _ => self.new_commit(label),
         };
         match committer
             .commit(self.sender().await?, transaction, handle)
@@ -94,9 +89,7 @@ impl DeferredCommitter {
 
     /// Removes a spool. Fails with a conflict if parts of it may be at the target.
     pub(super) async fn abort(&mut self, label: &Label) -> Result<(), PluginError> {
-        let Some(files) = &self.settings.files else {
-            return Ok(());
-        };
+        let files = &self.settings.files;
         let failed = |error| spool_error(self.plugin.name(), files, Call::Abort, "remove", &error);
         let notes = FileNotes::new(files.clone(), label.clone(), Vec::new());
         if notes.has_begun().await.map_err(failed)? {
@@ -106,7 +99,8 @@ impl DeferredCommitter {
         files.remove(&spool_name(label)).await.map_err(failed)
     }
 
-    fn new_commit(&self, label: &Label, files: CallerFiles) -> (SpoolCommitter, Arc<FileNotes>) {
+    fn new_commit(&self, label: &Label) -> (SpoolCommitter, Arc<FileNotes>) {
+        let files = self.settings.files.clone();
         let OpenRequest { pipeline, sink, .. } = &self.request;
         let answers = self.settings.answers.clone();
         let notes = Arc::new(FileNotes::new(files.clone(), label.clone(), answers));

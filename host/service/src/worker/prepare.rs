@@ -51,15 +51,9 @@ impl BatchPreparer {
         declared: Option<Declared>,
         profile: &Profile,
     ) -> Self {
-        let bytes = profile.batch_bytes();
-        let record_bytes = if profile.long_records {
-            MAX_RECORD_BYTES
-        } else {
-            bytes
-        };
         let limits = BatchLimits {
-            bytes,
-            record_bytes,
+            bytes: profile.batch_bytes(),
+            record_bytes: MAX_RECORD_BYTES,
             records: profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS),
             ends: true,
         };

@@ -70,8 +70,6 @@ pub struct Open {
     pub has_ids: bool,
     /// The Flink options that configure the sinks, as keys and values.
     pub options: Vec<(String, String)>,
-    /// Whether the caller carries out the operations of `FILE` frames.
-    pub(super) stores_files: bool,
 }
 
 /// Reads frames from a pipe, and turns them into requests.
@@ -201,6 +199,11 @@ impl<R: Read> FrameReader<R> {
             .map(|_| Ok((fields.text()?, fields.text()?)))
             .collect::<Result<_, WorkerError>>()?;
         let stores_files = !fields.0.is_empty() && fields.bool()?;
+        if !stores_files {
+            return Err(WorkerError::protocol(
+                "the caller stores no files; use the connector of this Weir version",
+            ));
+        }
         self.opened = Some((sinks.clone(), lane));
         Ok(Request::Open(Open {
             writes,
@@ -210,7 +213,6 @@ impl<R: Read> FrameReader<R> {
             lanes,
             has_ids,
             options,
-            stores_files,
         }))
     }
 

@@ -23,7 +23,6 @@ use super::sending::DirectSender;
 use super::spool_writer::SpoolWriter;
 use crate::endpoints::Plugins;
 use std::sync::Arc;
-use weir_config::codes::CONFIG_GUARANTEE;
 use weir_engine::TableFacts;
 use weir_pipeline::codes::ROWS_REFUSED;
 use weir_protocol::question::AnsweredEvents;
@@ -70,17 +69,9 @@ impl WorkerSink {
     }
 
     /// Prepares a deferred sink for its delivery guarantee. Does nothing for any other sink.
-    pub(super) fn use_spools(&mut self, settings: &SpoolSettings) -> Result<(), WorkerError> {
+    pub(super) fn use_spools(&mut self, settings: &SpoolSettings) {
         if !self.plugin.is_deferred() {
-            return Ok(());
-        }
-        if settings.is_exactly_once && settings.files.is_none() {
-            let message = format!(
-                "plugin {} is a deferred sink, which this connector cannot deliver exactly once; \
-                 use the connector of this Weir version, or set `delivery` to `at-least-once`",
-                self.plugin.name()
-            );
-            return Err(WorkerError::new(CONFIG_GUARANTEE, message));
+            return;
         }
         self.deferred = Some(DeferredCommitter::new(
             self.plugin.clone(),
@@ -88,7 +79,6 @@ impl WorkerSink {
             self.config.clone(),
             settings.clone(),
         ));
-        Ok(())
     }
 
     /// The profile of the sink's committer.
@@ -144,7 +134,7 @@ impl WorkerSink {
         let SinkConfig { grants, limits, .. } = &self.config;
         let opened = match self.deferred.as_ref().map(|deferred| &deferred.settings) {
             Some(SpoolSettings {
-                files: Some(files),
+                files,
                 is_exactly_once: true,
                 ..
             }) => {

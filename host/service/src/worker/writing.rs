@@ -7,7 +7,7 @@ use weir_pipeline::dead_letters::stream::{Letter, LetterStream};
 use weir_pipeline::schemas::Declared;
 use weir_pipeline::stop::Stop;
 use weir_protocol::question::{AnsweredEvents, Question};
-use weir_protocol::{Code, Label, SplitId, Transaction};
+use weir_protocol::{Code, Label, Refusal, SplitId, Stage, Transaction};
 use weir_records::schema::Schema;
 use weir_records::{Batch, Profile, Rejection};
 use weir_sources::codes::RECORD_TOO_LONG;
@@ -262,7 +262,8 @@ impl EpochWriter {
                     )
                 })?;
                 bytes -= part.record(index).map_or(0, |record| record.len() as u64);
-                letters.push(Letter::new(part, index, record, Some(sink), &reason)?);
+                let refusal = Refusal::new(Some(sink), Stage::AfterSteps, &reason);
+                letters.push(Letter::new(part, index, record, refusal)?);
             }
         }
         let answer = Answer::Written {
@@ -293,7 +294,13 @@ impl EpochWriter {
             batch.first + u64::from(index)
         );
         self.require_dead_letter_sink(code, || message.clone())?;
-        let letter = |by| Letter::new(batch, index, record, by, &format!("{message} [{code}]"));
+        let stage = if code == weir_steps::codes::STEP_REJECTED {
+            Stage::BeforeSteps
+        } else {
+            Stage::Undecoded
+        };
+        let reason = format!("{message} [{code}]");
+        let letter = |by| Letter::new(batch, index, record, Refusal::new(by, stage, &reason));
         Ok(match code {
             // The length limit is specific to this sink, so no other worker writes this dead
             // letter.

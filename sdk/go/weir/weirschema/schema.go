@@ -1,4 +1,4 @@
-// Package weirschema tells a sink the columns of its records. It needs Weir 0.4.0, whose
+// Package weirschema tells a sink the columns of its records. Weir's
 // docs/reference/types.md has the types.
 package weirschema
 

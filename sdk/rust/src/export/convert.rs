@@ -81,13 +81,11 @@ pub(super) fn profile(profile: Profile, wishes: Wishes) -> wit::Profile {
 }
 
 pub(super) fn error(error: Error) -> wit::Error {
-    let cause = error.known_cause();
-    let code = error.target_code().to_owned();
     wit::Error {
         kind: error.kind,
         message: error.message,
-        code,
+        code: error.code,
         retry_after_ms: error.retry_after_ms,
-        cause,
+        cause: error.cause,
     }
 }

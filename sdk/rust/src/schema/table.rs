@@ -112,16 +112,29 @@ pub fn take_version<E>(
 /// if the host asks for that. A sink that appends records calls this in `open`.
 ///
 /// `look` gets a text that occurs in all labels of this pipeline and sink. It returns what it has
-/// found as a clause, such as "table t has rows". The host then asks an operator. If the clause does
-/// not quote such a label, the host first checks whether another pipeline fills the same target.
+/// found of such a label as a clause, such as "the file f has its label". The host then asks an
+/// operator.
 pub fn look_for_earlier_run<E>(
     look: impl FnOnce(&str) -> Result<Option<String>, E>,
+) -> Result<(), E> {
+    report_earlier_run(look, true)
+}
+
+/// Like [`look_for_earlier_run`], for a target that keeps no labels. `look` returns a clause such as
+/// "table t has rows". The host first checks whether another pipeline fills the same target.
+pub fn look_for_earlier_rows<E>(look: impl FnOnce() -> Result<Option<String>, E>) -> Result<(), E> {
+    report_earlier_run(|_| look(), false)
+}
+
+fn report_earlier_run<E>(
+    look: impl FnOnce(&str) -> Result<Option<String>, E>,
+    has_label: bool,
 ) -> Result<(), E> {
     use rules_bindings::weir::table::earlier_runs;
     if let Some(mark) = ask(earlier_runs::label_mark)
         && let Some(sign) = look(&mark)?
     {
-        ask(|| earlier_runs::report(&sign, sign.contains(&mark)));
+        ask(|| earlier_runs::report(&sign, has_label));
     }
     Ok(())
 }

@@ -1,9 +1,6 @@
 //! The configuration keys `create` and `add_columns`, which let a sink run DDL. A
 //! [`Keeper`](super::model::Keeper) from the module [`model`](super::model) applies them.
 
-#[expect(deprecated, reason = "the module implements the deprecated items")]
-mod follower;
-
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -13,8 +10,6 @@ use serde::Deserialize;
 use super::bytes::Spelling;
 pub use super::model::Statement;
 use super::{Missing, Mode, Unknown};
-#[expect(deprecated, reason = "released sinks import these items from here")]
-pub use follower::{Definition, Follower, Syntax};
 
 /// How long a DDL statement may wait for its table lock. The time is short because all other users
 /// of the table queue up behind the statement.

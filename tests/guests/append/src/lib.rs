@@ -14,6 +14,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use contract::Guest;
+use contract::error;
 use contract::types::{
     Description, Error, ErrorKind, Framing, Guarantee, Need, Prepared, Profile, RecordBatch,
     Rejection, Setup, Transaction, Verdict,
@@ -54,20 +55,10 @@ impl Guest for Component {
             .as_str()
             .ok_or_else(|| refused("no directory".to_owned()))?;
         DIRECTORY.replace(Path::new(directory).to_owned());
-        Ok(Profile {
-            target: format!("folder {directory}"),
-            ends: false,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes: 0,
-            max_batch_records: 0,
-            prepared_lifetime_s: None,
-            settle_ms: 0,
-        })
+        Ok(contract::profile(format!("folder {directory}")))
     }
 
-    fn begin(transaction: Transaction) -> Result<(), Error> {
+    fn begin(transaction: Transaction, _repair: bool) -> Result<(), Error> {
         let file = OpenOptions::new()
             .append(true)
             .create_new(true)
@@ -148,13 +139,4 @@ fn refused(message: String) -> Error {
 
 fn conflict(message: String) -> Error {
     error(ErrorKind::Conflict, message)
-}
-
-fn error(kind: ErrorKind, message: String) -> Error {
-    Error {
-        kind,
-        message,
-        code: String::new(),
-        retry_after_ms: 0,
-    }
 }

@@ -10,7 +10,7 @@
 )]
 pub mod bindings {
     wit_bindgen::generate!({
-        path: "../../../wit/sink/since-v0.1.0",
+        path: "../../../wit/sink/since-v0.3.0",
         world: "plugin",
         pub_export_macro: true,
         default_bindings_module: "contract::bindings",
@@ -34,6 +34,39 @@ pub fn description(name: &str) -> types::Description {
     }
 }
 
+/// The profile of a sink that asks for nothing.
+pub fn profile(target: String) -> types::Profile {
+    types::Profile {
+        target,
+        ends: false,
+        keys: false,
+        timestamps: false,
+        headers: false,
+        max_batch_bytes: 0,
+        max_batch_records: 0,
+        prepared_lifetime_s: None,
+        settle_ms: 0,
+        also_known_as: Vec::new(),
+        labels_kept_s: None,
+        gaps: false,
+        joint_commit: false,
+        max_transaction_records: 0,
+        max_transaction_bytes: 0,
+        max_part_bytes: 0,
+    }
+}
+
+/// An error without a code or a cause.
+pub fn error(kind: types::ErrorKind, message: impl std::fmt::Display) -> types::Error {
+    types::Error {
+        kind,
+        message: message.to_string(),
+        code: String::new(),
+        retry_after_ms: 0,
+        cause: None,
+    }
+}
+
 /// Exports a component whose `describe` is the given function. It gets no further: every other call
 /// is the error `refused`.
 #[macro_export]
@@ -47,8 +80,7 @@ macro_rules! export_describe {
             $crate::bindings::export!(Component with_types_in $crate::bindings);
 
             fn refused<T>() -> Result<T, Error> {
-                let message = "only describe is of interest here".to_owned();
-                Err(Error { kind: ErrorKind::Refused, message, code: String::new(), retry_after_ms: 0 })
+                Err($crate::error(ErrorKind::Refused, "only describe is of interest here"))
             }
 
             impl $crate::Guest for Component {
@@ -58,7 +90,7 @@ macro_rules! export_describe {
                 fn open(_: Setup) -> Result<Profile, Error> {
                     refused()
                 }
-                fn begin(_: Transaction) -> Result<(), Error> {
+                fn begin(_: Transaction, _repair: bool) -> Result<(), Error> {
                     refused()
                 }
                 fn invoke(_: String, _: RecordBatch) -> Result<Vec<Rejection>, Error> {

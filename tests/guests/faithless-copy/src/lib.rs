@@ -10,6 +10,7 @@ use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 
 use contract::Guest;
+use contract::error;
 use contract::types::{
     Description, Error, ErrorKind, Guarantee, Need, Prepared, Profile, RecordBatch, Rejection,
     Setup, Transaction, Verdict,
@@ -97,19 +98,13 @@ impl Guest for Component {
         let target = store.server.clone();
         STORE.set(store);
         Ok(Profile {
-            target,
             ends: true,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes: 0,
             max_batch_records: 50,
-            prepared_lifetime_s: None,
-            settle_ms: 0,
+            ..contract::profile(target)
         })
     }
 
-    fn begin(_: Transaction) -> Result<(), Error> {
+    fn begin(_: Transaction, _repair: bool) -> Result<(), Error> {
         Ok(())
     }
 
@@ -252,14 +247,5 @@ impl Store {
 
     fn has(&self, breach: Breach) -> bool {
         self.breach == Some(breach)
-    }
-}
-
-fn error(kind: ErrorKind, found: &dyn std::fmt::Display) -> Error {
-    Error {
-        kind,
-        message: found.to_string(),
-        code: String::new(),
-        retry_after_ms: 0,
     }
 }

@@ -13,7 +13,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use weir_sdk::deferred::{DeferredSink, Part};
 use weir_sdk::error::Cause;
-use weir_sdk::{Error, Profile, Role, Setup, Wishes, error};
+use weir_sdk::{Error, Profile, Role, Setup, Wishes, error, schema};
 
 weir_sdk::export!(Faithless, deferred);
 
@@ -37,6 +37,9 @@ struct Config {
     #[serde(default)]
     forgets_keys: bool,
     part_bytes: Option<u32>,
+    /// Asks for schemas, and logs the columns of each part.
+    #[serde(default)]
+    logs_columns: bool,
 }
 
 /// The README says what happens.
@@ -92,6 +95,9 @@ impl DeferredSink for Faithless {
             }
             _ => {}
         }
+        if config.logs_columns {
+            schema::ask(false);
+        }
         Ok(Self {
             config,
             role: setup.role,
@@ -127,6 +133,12 @@ impl DeferredSink for Faithless {
         if let Some(age) = part.sent_before.filter(|_| self.config.forgets_keys) {
             return Err(error::refused(format!("it may be {} s old", age.as_secs()))
                 .with_cause(Cause::Unknown));
+        }
+        if self.config.logs_columns {
+            for column in schema::expected().columns() {
+                let kind = column.kind.as_ref().map(ToString::to_string);
+                weir_sdk::warn!("column {}: {}", column.name, kind.unwrap_or_default());
+            }
         }
         let (text, is_large) = (self.text(part)?, part.count() > SMALL_RECORDS);
         match self.config.breach {

@@ -14,6 +14,7 @@ use std::io::{self, Write as _};
 use std::path::PathBuf;
 
 use contract::Guest;
+use contract::error;
 use contract::types::{
     Description, Error, ErrorKind, Framing, Guarantee, Need, Prepared, Profile, RecordBatch,
     Rejection, Setup, Transaction, Verdict,
@@ -77,19 +78,13 @@ impl Guest for Component {
         let target = format!("folder {}", config.directory.display());
         CONFIG.with(|cell| drop(cell.set(config)));
         Ok(Profile {
-            target,
             ends: true,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes: 0,
             max_batch_records: 1_000,
-            prepared_lifetime_s: None,
-            settle_ms: 0,
+            ..contract::profile(target)
         })
     }
 
-    fn begin(_: Transaction) -> Result<(), Error> {
+    fn begin(_: Transaction, _repair: bool) -> Result<(), Error> {
         Ok(())
     }
 
@@ -180,14 +175,5 @@ impl Config {
                 fs::rename(hidden, path)
             }
         }
-    }
-}
-
-fn error(kind: ErrorKind, found: &dyn std::fmt::Display) -> Error {
-    Error {
-        kind,
-        message: found.to_string(),
-        code: String::new(),
-        retry_after_ms: 0,
     }
 }

@@ -14,6 +14,7 @@ use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
 use contract::Guest;
+use contract::error;
 use contract::types::{
     Description, Error, ErrorKind, Framing, Prepared, Profile, RecordBatch, Rejection, Setup,
     Transaction, Verdict,
@@ -65,19 +66,12 @@ impl Guest for Component {
             .map_err(|found| error(ErrorKind::Refused, &found))?;
         CONFIG.with(|cell| cell.get_or_init(|| config).ask(b"state nothing"))?;
         Ok(Profile {
-            target: format!("server {}", config.server),
             ends: true,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes: 0,
-            max_batch_records: 0,
-            prepared_lifetime_s: None,
-            settle_ms: 0,
+            ..contract::profile(format!("server {}", config.server))
         })
     }
 
-    fn begin(Transaction { label, .. }: Transaction) -> Result<(), Error> {
+    fn begin(Transaction { label, .. }: Transaction, _repair: bool) -> Result<(), Error> {
         match config()?.tell("state", &label)?.as_str() {
             "unknown" => Ok(()),
             _ => Err(error(ErrorKind::Conflict, &"the label is taken")),
@@ -192,13 +186,4 @@ fn config() -> Result<Config, Error> {
     CONFIG
         .with(|config| config.get().copied())
         .ok_or_else(|| error(ErrorKind::Broken, &"called before open"))
-}
-
-fn error(kind: ErrorKind, found: &dyn std::fmt::Display) -> Error {
-    Error {
-        kind,
-        message: found.to_string(),
-        code: String::new(),
-        retry_after_ms: 0,
-    }
 }

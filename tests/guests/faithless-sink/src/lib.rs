@@ -12,6 +12,7 @@ mod writer;
 
 use std::cell::RefCell;
 
+use contract::error;
 use contract::types::{
     Description, Error, ErrorKind, Need, Prepared, Profile, RecordBatch, Rejection, Role, Setup,
     Transaction, Verdict,
@@ -63,16 +64,9 @@ pub fn open(setup: Setup) -> Result<Profile, Error> {
         String::new()
     };
     let profile = Profile {
-        target: format!("folder {}{by_role}", config.directory),
-        ends: false,
-        keys: false,
-        timestamps: false,
-        headers: false,
-        max_batch_bytes: 0,
-        max_batch_records: 0,
         // Not for ever, so what is gone must not be taken for committed.
         prepared_lifetime_s: Some(86_400),
-        settle_ms: 0,
+        ..contract::profile(format!("folder {}{by_role}", config.directory))
     };
     let writer = Writer::new(&folder, setup.role, config.breach);
     SINK.replace(Some(Sink {
@@ -129,20 +123,11 @@ fn with_sink<T>(call: impl FnOnce(&mut Sink) -> Result<T, Error>) -> Result<T, E
     })
 }
 
-fn error(kind: ErrorKind, message: impl Into<String>) -> Error {
-    Error {
-        kind,
-        message: message.into(),
-        code: String::new(),
-        retry_after_ms: 0,
-    }
-}
-
-fn broken(message: impl Into<String>) -> Error {
+fn broken(message: impl std::fmt::Display) -> Error {
     error(ErrorKind::Broken, message)
 }
 
-fn conflict(message: impl Into<String>) -> Error {
+fn conflict(message: impl std::fmt::Display) -> Error {
     error(ErrorKind::Conflict, message)
 }
 
@@ -168,7 +153,7 @@ macro_rules! export_sink {
                 fn open(setup: Setup) -> Result<Profile, Error> {
                     $crate::open(setup)
                 }
-                fn begin(transaction: Transaction) -> Result<(), Error> {
+                fn begin(transaction: Transaction, _repair: bool) -> Result<(), Error> {
                     $crate::begin(transaction)
                 }
                 fn invoke(label: String, batch: RecordBatch) -> Result<Vec<Rejection>, Error> {

@@ -38,19 +38,12 @@ impl Guest for Component {
             .split_once("\"batch_bytes\":")
             .and_then(|(_, rest)| rest.split([',', '}']).next()?.parse().ok());
         Ok(Profile {
-            target: counter::TARGET.to_owned(),
-            ends: false,
-            keys: false,
-            timestamps: false,
-            headers: false,
             max_batch_bytes: batch_bytes.unwrap_or(0),
-            max_batch_records: 0,
-            prepared_lifetime_s: None,
-            settle_ms: 0,
+            ..contract::profile(counter::TARGET.to_owned())
         })
     }
 
-    fn begin(_: Transaction) -> Result<(), Error> {
+    fn begin(_: Transaction, _repair: bool) -> Result<(), Error> {
         if COUNTER.with_borrow_mut(Counter::begin) {
             Ok(())
         } else {
@@ -90,10 +83,5 @@ impl Guest for Component {
 }
 
 fn broken(message: &str) -> Error {
-    Error {
-        kind: ErrorKind::Broken,
-        message: message.to_owned(),
-        code: String::new(),
-        retry_after_ms: 0,
-    }
+    contract::error(ErrorKind::Broken, message)
 }

@@ -1,26 +1,17 @@
-//! A sink for contract 0.2.0 whose profile comes from its config. It only opens. The test
-//! components that write stay at 0.1.0, to prove that older plugins keep working.
+//! A sink whose profile comes from its config. It only opens.
 
+use contract::Guest;
+use contract::types::{
+    Description, Error, ErrorKind, Prepared, Profile, RecordBatch, Rejection, Role, Setup,
+    Transaction, Verdict,
+};
 use serde::Deserialize;
 
-#[allow(
-    missing_docs,
-    unsafe_code,
-    unreachable_pub,
-    clippy::all,
-    reason = "generated code has its own ways"
-)]
-mod bindings {
-    wit_bindgen::generate!({ path: "../../../wit/sink/since-v0.2.0", world: "plugin" });
+#[allow(unsafe_code, missing_docs, reason = "generated code has its own ways")]
+mod component {
     use super::Component;
-    export!(Component);
+    contract::bindings::export!(Component with_types_in contract::bindings);
 }
-
-use bindings::exports::weir::sink::sink::Guest;
-use bindings::weir::sink::types::{
-    Description, Error, ErrorKind, Guarantee, Prepared, Profile, RecordBatch, Rejection, Role,
-    Setup, Transaction, Verdict,
-};
 
 const SCHEMA: &str = r#"{
   "type": "object",
@@ -54,14 +45,8 @@ struct Component;
 impl Guest for Component {
     fn describe() -> Description {
         Description {
-            name: "profile".to_owned(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            summary: "A test component.".to_owned(),
-            documentation: String::new(),
             config_schema: SCHEMA.to_owned(),
-            guarantee: Guarantee::ExactlyOnce,
-            handle_formats: vec!["test/1".to_owned()],
-            needs: Vec::new(),
+            ..contract::description("profile")
         }
     }
 
@@ -79,21 +64,13 @@ impl Guest for Component {
             }
         }
         Ok(Profile {
-            target: config.target.unwrap_or_else(|| "nowhere".to_owned()),
-            ends: false,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes: 0,
-            max_batch_records: 0,
-            prepared_lifetime_s: None,
-            settle_ms: 0,
             also_known_as: config.also_known_as,
             labels_kept_s: config.labels_kept_s,
+            ..contract::profile(config.target.unwrap_or_else(|| "nowhere".to_owned()))
         })
     }
 
-    fn begin(_: Transaction) -> Result<(), Error> {
+    fn begin(_: Transaction, _repair: bool) -> Result<(), Error> {
         Err(refused("this sink only opens"))
     }
 
@@ -115,10 +92,5 @@ impl Guest for Component {
 }
 
 fn refused(message: &str) -> Error {
-    Error {
-        kind: ErrorKind::Refused,
-        message: message.to_owned(),
-        code: String::new(),
-        retry_after_ms: 0,
-    }
+    contract::error(ErrorKind::Refused, message)
 }

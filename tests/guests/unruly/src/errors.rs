@@ -1,27 +1,20 @@
 //! The contract's error.
 
+use std::fmt::Display;
 use std::io;
 
+pub(crate) use contract::error;
 use contract::types::{Error, ErrorKind};
 
-pub(crate) fn error(kind: ErrorKind, message: impl Into<String>) -> Error {
-    Error {
-        kind,
-        message: message.into(),
-        code: String::new(),
-        retry_after_ms: 0,
-    }
-}
-
-pub(crate) fn refused(message: impl Into<String>) -> Error {
+pub(crate) fn refused(message: impl Display) -> Error {
     error(ErrorKind::Refused, message)
 }
 
-pub(crate) fn conflict(message: impl Into<String>) -> Error {
+pub(crate) fn conflict(message: impl Display) -> Error {
     error(ErrorKind::Conflict, message)
 }
 
-pub(crate) fn broken(message: impl Into<String>) -> Error {
+pub(crate) fn broken(message: impl Display) -> Error {
     error(ErrorKind::Broken, message)
 }
 

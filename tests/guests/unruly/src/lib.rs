@@ -88,7 +88,7 @@ impl Guest for Component {
         answer
     }
 
-    fn begin(transaction: Transaction) -> Result<(), Error> {
+    fn begin(transaction: Transaction, _repair: bool) -> Result<(), Error> {
         answer("begin", Call::Begin, of(&transaction), |opened, _| {
             Ok((opened.mirror.begin(&transaction.label)?, json!({})))
         })
@@ -185,7 +185,6 @@ fn answer<T>(
 
 fn profile(config: &Config) -> Profile {
     Profile {
-        target: format!("folder {}", config.directory),
         ends: config.profile.ends,
         keys: config.profile.keys,
         timestamps: config.profile.timestamps,
@@ -194,6 +193,7 @@ fn profile(config: &Config) -> Profile {
         max_batch_records: config.profile.max_batch_records,
         prepared_lifetime_s: config.profile.prepared_lifetime_s,
         settle_ms: config.profile.settle_ms,
+        ..contract::profile(format!("folder {}", config.directory))
     }
 }
 

@@ -342,7 +342,6 @@ impl Decisions {
             // decision or a later retry carries them.
             Err(LedgerError::Unavailable { message }) => {
                 tracing::warn!(
-                    target: "weir_pipeline::running::driver::settle",
                     %pipeline,
                     %message,
                     "cannot record the finished commits in the ledger yet; retrying later"

@@ -6,7 +6,7 @@ use weir_protocol::{DeadLetter, PreparedHandle, Refusal, SplitId};
 use weir_records::{Batch, Profile};
 
 use super::lines::LetterBatches;
-use super::{RefusedRecord, Stage, stage_from_message};
+use super::{RefusedRecord, Stage, stage_of};
 use crate::base::stop::Stop;
 use crate::effects::context::GenerationContext;
 use crate::effects::reread::{Reread, SliceReplayer};
@@ -82,18 +82,21 @@ fn values(
         .collect()
 }
 
-/// The stage of a dead letter that a repair writes again. A decision does not store the stage,
-/// because the second read meets the same refusal as the first one.
+/// The stage of a dead letter that a repair writes again. A checkpoint of Weir 0.6.0 or earlier does
+/// not store the stage, but the second read meets the same refusal as the first one.
 fn stage_in_repair(read: &Reread, refusals: &[Refusal], has_window: bool) -> Stage {
-    if refusals.iter().all(|refusal| refusal.sink.is_some()) {
-        return Stage::AfterSteps;
+    if refusals
+        .iter()
+        .all(|it| it.sink.is_some() || it.stage.is_some())
+    {
+        return stage_of(refusals);
     }
     match read {
         Reread::Undecodable(_, stage) => *stage,
         // Apart from the sinks, only a window refuses a record of a batch.
         Reread::Batch(_) if has_window => Stage::BeforeSteps,
         // The configuration has changed, and accepts the record now. Only the message is left.
-        Reread::Batch(_) => stage_from_message(refusals),
+        Reread::Batch(_) => stage_of(refusals),
     }
 }
 
@@ -147,6 +150,7 @@ mod tests {
             let refusals = [Refusal {
                 sink: sink.map(|name| name.parse().unwrap()),
                 reason: reason.to_owned(),
+                stage: None,
             }];
             assert_eq!(
                 stage_in_repair(&read, &refusals, has_window),

@@ -8,14 +8,15 @@ use weir_steps::codes::STEP_REJECTED;
 
 use crate::effects::context::GenerationContext;
 
-/// Derives the stage of a dead letter from the text of its refusals. Use this only for a line
-/// without the key `stage`, such as one that an earlier release has written.
-pub fn stage_from_message(refusals: &[Refusal]) -> Stage {
-    let Some(Refusal { reason, .. }) = refusals.iter().find(|refusal| refusal.sink.is_none())
-    else {
+/// The stage of a dead letter with these refusals. The ledgers and the dead letters of Weir 0.6.0
+/// and earlier do not store it, so for them it is derived from the text of the reason.
+pub fn stage_of(refusals: &[Refusal]) -> Stage {
+    let Some(Refusal { reason, stage, .. }) = refusals.iter().find(|it| it.sink.is_none()) else {
         return Stage::AfterSteps;
     };
-    if !reason.contains(STEP_REJECTED.text) {
+    if let Some(stage) = stage {
+        *stage
+    } else if !reason.contains(STEP_REJECTED.text) {
         Stage::Undecoded
     } else if reason.contains(weir_steps::output::TOO_LONG) {
         Stage::AfterSteps
@@ -24,10 +25,10 @@ pub fn stage_from_message(refusals: &[Refusal]) -> Stage {
     }
 }
 
-/// The value of a line's key `stage`. A pipeline without steps leaves the key out, unless
-/// [`stage_from_message`] would then give `weir replay` a wrong stage.
+/// The value of a line's key `stage`. The key is left out only if sinks have refused a record in a
+/// pipeline without steps. That tells `weir replay` that no step has changed the value.
 fn stage_to_show(stage: Stage, refusals: &[Refusal], has_steps: bool) -> Option<Stage> {
-    (has_steps || stage_from_message(refusals) != stage).then_some(stage)
+    (has_steps || refusals.iter().any(|it| it.sink.is_none())).then_some(stage)
 }
 
 /// The optional keys of a dead letter's JSON line. The default value adds no key.
@@ -46,10 +47,7 @@ pub(crate) struct LetterDetails<'a> {
 impl<'a> LetterDetails<'a> {
     /// The details of a record that this sink has refused.
     pub(crate) fn of_sink(context: &'a GenerationContext, sink: &SinkId) -> Self {
-        let refusal = Refusal {
-            sink: Some(sink.clone()),
-            reason: String::new(),
-        };
+        let refusal = Refusal::new(Some(sink), Stage::AfterSteps, "");
         Self::of(context, Stage::AfterSteps, &[refusal])
     }
 
@@ -91,6 +89,7 @@ mod tests {
         [Refusal {
             sink: sink.map(|name| name.parse().unwrap()),
             reason: reason.to_owned(),
+            stage: None,
         }]
     }
 
@@ -112,8 +111,9 @@ mod tests {
             ),
         ] {
             let refusals = refusals(sink, reason);
-            assert_eq!(stage_from_message(&refusals), stage, "{reason}");
-            assert_eq!(stage_to_show(stage, &refusals, false), None, "{reason}");
+            assert_eq!(stage_of(&refusals), stage, "{reason}");
+            let shown = stage_to_show(stage, &refusals, false);
+            assert_eq!(shown, sink.is_none().then_some(stage), "{reason}");
             assert_eq!(
                 stage_to_show(stage, &refusals, true),
                 Some(stage),
@@ -138,8 +138,9 @@ mod tests {
                 Stage::BeforeSteps,
             ),
         ] {
-            let refusals = refusals(None, reason);
-            assert_ne!(stage_from_message(&refusals), stage, "{reason}");
+            assert_ne!(stage_of(&refusals(None, reason)), stage, "{reason}");
+            let refusals = [Refusal::new(None, stage, reason)];
+            assert_eq!(stage_of(&refusals), stage, "{reason}");
             for has_steps in [false, true] {
                 assert_eq!(
                     stage_to_show(stage, &refusals, has_steps),

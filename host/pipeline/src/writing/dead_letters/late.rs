@@ -63,10 +63,7 @@ impl LateRefusal<'_> {
             has_details: true,
             split: batch.split.clone(),
             record: batch.number(index),
-            refusals: vec![Refusal {
-                sink: Some(self.sink.clone()),
-                reason: cut(reason).to_owned(),
-            }],
+            refusals: vec![Refusal::new(Some(self.sink), value.stage, cut(reason))],
             source_record: value.source_record,
             has_envelope: true,
         };

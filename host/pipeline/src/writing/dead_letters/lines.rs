@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use data_encoding::BASE64;
 use serde::Serialize;
-use weir_protocol::{DeadLetter, PipelineId, SinkId, SplitId};
+use weir_protocol::{DeadLetter, PipelineId, SinkId, SplitId, Stage};
 use weir_records::{Batch, Framing, Profile};
 
 use super::{LetterDetails, RefusedRecord};
@@ -76,6 +76,9 @@ struct LineRefusal<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     sink: Option<&'a SinkId>,
     reason: &'a str,
+    /// Present only if the line itself has no `stage`, because its sink may lack that column.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stage: Option<Stage>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     stored_nothing: bool,
 }
@@ -121,6 +124,7 @@ pub(crate) fn line(
             .map(|refusal| LineRefusal {
                 sink: refusal.sink.as_ref(),
                 reason: &refusal.reason,
+                stage: refusal.stage.filter(|_| details.stage.is_none()),
                 stored_nothing: details.stored_nothing,
             })
             .collect(),
@@ -138,8 +142,6 @@ pub(crate) struct LetterBatches<'a> {
     sink: &'a SinkId,
     context: Option<&'a GenerationContext>,
     wished_bytes: Option<usize>,
-    /// The longest dead letter that the sink accepts, in bytes.
-    limit: Option<usize>,
     records: usize,
     open: Option<OpenBatch>,
 }
@@ -158,18 +160,11 @@ impl<'a> LetterBatches<'a> {
         let wished_records = profile
             .max_batch_records
             .map_or(BATCH_RECORDS, |wish| wish as usize);
-        let wished_bytes = profile.max_batch_bytes.map(|wish| wish as usize);
-        let limit = if profile.long_records {
-            None
-        } else {
-            wished_bytes
-        };
         Self {
             pipeline,
             sink,
             context: None,
-            wished_bytes,
-            limit,
+            wished_bytes: profile.max_batch_bytes.map(|wish| wish as usize),
             records: wished_records.clamp(1, BATCH_RECORDS),
             open: None,
         }
@@ -218,15 +213,6 @@ impl<'a> LetterBatches<'a> {
             value,
             details.unwrap_or_default(),
         );
-        if let Some(limit) = self.limit.filter(|limit| line.len() > *limit) {
-            return Err(Stop::letter_too_large(
-                self.sink,
-                place,
-                letter.record,
-                line.len(),
-                limit,
-            ));
-        }
         let most = self.wished_bytes.unwrap_or(BATCH_BYTES).min(BATCH_BYTES);
         let goes_on = self.open.as_ref().is_some_and(|open| {
             let next = open.first + open.ends.len() as u64;

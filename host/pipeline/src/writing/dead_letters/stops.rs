@@ -36,25 +36,6 @@ impl Stop {
         }
     }
 
-    /// The stop for a dead letter that is larger than its sink accepts.
-    pub(crate) fn letter_too_large(
-        sink: &SinkId,
-        place: &str,
-        record: u64,
-        bytes: usize,
-        most: usize,
-    ) -> Self {
-        Self::new(
-            codes::DEAD_LETTER_LIMIT,
-            Then::EndPipeline,
-            format!(
-                "the dead letter of record {record} of {place} has {bytes} bytes, but sink {sink} \
-                 accepts at most {most} at a time, so the checkpoint does not complete. Use a \
-                 dead-letter sink with a higher limit, or fix the record"
-            ),
-        )
-    }
-
     /// The stop for a dead letter that the dead-letter sink itself rejects.
     pub fn letter_rejected(sink: &SinkId, place: &str, record: u64, reason: &str) -> Self {
         Self::new(

@@ -20,26 +20,17 @@ pub struct Letter {
 
 impl Letter {
     /// Creates the dead letter for the record at `index` of a batch that has `ends`. It appears
-    /// under the number `record`. `by` is the sink that refused it, if one did.
-    pub fn new(
-        batch: &Batch,
-        index: u32,
-        record: u64,
-        by: Option<&SinkId>,
-        reason: &str,
-    ) -> Result<Self, Stop> {
+    /// under the number `record`.
+    pub fn new(batch: &Batch, index: u32, record: u64, mut refusal: Refusal) -> Result<Self, Stop> {
         let value = RefusedRecord::of(batch, index)
             .ok_or_else(|| Stop::internal(format!("a batch of {} cannot be cut", batch.split)))?;
-        let refusals = vec![Refusal {
-            sink: by.cloned(),
-            reason: cut(reason).to_owned(),
-        }];
+        refusal.reason.truncate(cut(&refusal.reason).len());
         Ok(Self {
             fact: DeadLetter {
                 has_details: false,
                 split: batch.split.clone(),
                 record,
-                refusals,
+                refusals: vec![refusal],
                 source_record: value.source_record,
                 has_envelope: value.has_envelope(),
             },

@@ -285,7 +285,6 @@ pub fn presented(sender: &Profile) -> Profile {
         headers: false,
         max_batch_bytes: None,
         max_batch_records: None,
-        long_records: true,
         prepared_lifetime: None,
         settle_ms: 0,
         table: TableWishes {

@@ -42,19 +42,7 @@ pub(super) async fn prepare(
     // A deferred sink gets no details, because it could refuse them only after the decision.
     letters.have_details = context.sink(&id)?.written_format() != weir_records::sink::PARTS_FORMAT
         && letters.need_details(context);
-    let mut batches = loop {
-        match letter_batches(setup, &id, letters, &profile).await {
-            Err(too_large) if letters.have_extras() => drop_extras(
-                setup,
-                letters,
-                &format!(
-                    "a dead letter is too large for the sink [{}]",
-                    too_large.code
-                ),
-            ),
-            batches => break batches?,
-        }
-    };
+    let mut batches = letter_batches(setup, &id, letters, &profile).await?;
     let (mut transaction, mut open) = write::begin(setup, &id, *epoch, writer, None).await?;
     let mut fill = RecordOrigin::Epoch;
     let (writer, prepared) = loop {

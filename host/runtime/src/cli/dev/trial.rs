@@ -48,7 +48,7 @@ pub(super) async fn run(
     let ids = chosen.into_keys().cloned().collect();
     scratch.redirect(&mut config)?;
     let access = PipelineAccess::without_pause(&config.ledger);
-    let ran = run_together(&access, &config, &plugins, ids).await?;
+    let ran = run_together(&access, &config, &plugins, ids, None).await?;
     let outcome = run::unless_all_refused(ran.outcome, &ran.progress);
     run::print_summary(&outcome, &ran.progress, output);
     for (file, bytes) in visible_files(&scratch.output()).iter().take(SHOWN_FILES) {

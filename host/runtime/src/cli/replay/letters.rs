@@ -8,7 +8,7 @@ use data_encoding::BASE64;
 use serde::{Deserialize, Deserializer};
 use serde_json::json;
 use serde_json::value::RawValue;
-use weir_pipeline::dead_letters::{Stage, stage_from_message};
+use weir_pipeline::dead_letters::{Stage, stage_of};
 use weir_protocol::{Hash, Label, Positions, Refusal, SinkId};
 use weir_records::batch::{Metadata, UNKNOWN_TIMESTAMP};
 use weir_records::source::SourceError;
@@ -53,6 +53,7 @@ pub(super) struct StoredLetter {
 pub(super) struct StoredRefusal {
     pub(super) sink: Option<SinkId>,
     pub(super) reason: String,
+    stage: Option<Stage>,
     /// Whether a deferred sink's target is known to have stored no record of the refused part.
     stored_nothing: Option<bool>,
 }
@@ -111,8 +112,9 @@ impl StoredLetter {
             let refusals = self.refusals.iter().map(|it| Refusal {
                 sink: it.sink.clone(),
                 reason: it.reason.clone(),
+                stage: it.stage,
             });
-            stage_from_message(&Vec::from_iter(refusals))
+            stage_of(&Vec::from_iter(refusals))
         })
     }
 

@@ -243,7 +243,7 @@ impl<T: Transport> DorisClient<T> {
     /// If the host asks for signs of an earlier run, reports rows in a table that would keep a
     /// second copy of them.
     pub(crate) fn look_for_earlier_run(&mut self) -> Result<(), Error> {
-        weir_sdk::schema::table::look_for_earlier_run(|_| {
+        weir_sdk::schema::table::look_for_earlier_rows(|| {
             let deadline = self.start_call();
             if self.has_rows(deadline)? != Some(true) {
                 return Ok(None);

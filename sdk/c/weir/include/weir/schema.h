@@ -1,4 +1,4 @@
-// The columns of the records. It needs Weir 0.4.0, whose docs/reference/types.md has the types.
+// The columns of the records. Weir's docs/reference/types.md has the types.
 #pragma once
 
 #include "bytes.h"

@@ -12,7 +12,6 @@ use weir_formats::names::{Matcher, bare};
 use super::field_rule::FieldRule;
 use super::{Change, Column, Options, Table, Target};
 use crate::schema::{self, Schema, Type};
-use crate::table::Unknown;
 use crate::table::bytes::Spelling;
 
 /// What must happen to a table before records of a schema can be written to it.
@@ -174,7 +173,6 @@ impl<'a> SchemaComparer<'a> {
                 Ok(Answer::Fits)
             };
         }
-        self.check_names()?;
         self.check_bytes()?;
         self.compare_keys()?;
         self.add_columns()?;
@@ -237,30 +235,6 @@ impl<'a> SchemaComparer<'a> {
                     self.relation()
                 ));
             }
-        }
-    }
-
-    /// For a sink that needs exact names, fails if a field's name is only similar to its column's.
-    fn check_names(&self) -> Result<(), String> {
-        let Options {
-            needs_exact_names,
-            header,
-            rules,
-            ddl,
-            ..
-        } = self.options;
-        let matters = *needs_exact_names
-            && header.is_none()
-            && (ddl.add_columns || rules.unknown_fields == Unknown::Reject);
-        match self.pairs.iter().find(|pair| {
-            matters && pair.name != pair.field.name && !rules.columns.contains_key(pair.name)
-        }) {
-            Some(FieldMatch { field, name, .. }) => Err(format!(
-                "the field {:?} differs from the column {name:?} of {} only in case or spacing; \
-                 rename one of them",
-                field.name, rules.relation
-            )),
-            None => Ok(()),
         }
     }
 

@@ -73,9 +73,6 @@ pub struct Options {
     /// Whether the records are dead letters. Most dead letters lack the rarer fields, so their
     /// table may lack those columns, too.
     pub(in crate::table) takes_dead_letters: bool,
-    /// Whether a JSON field must have exactly its column's name. `ddl::Follower` sets this, because
-    /// its sinks match similar names only in CSV headers.
-    pub(in crate::table) needs_exact_names: bool,
 }
 
 impl Options {

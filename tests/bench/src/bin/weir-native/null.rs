@@ -35,8 +35,6 @@ impl NativeSink for Null {
         Ok(Profile {
             target: counter::TARGET.to_owned(),
             also_known_as: vec![],
-            long_records: true,
-            null_columns: true,
             ..Profile::default()
         })
     }

@@ -215,11 +215,6 @@ fn batch_limits(
         limits.bytes = limits.bytes.min(bytes);
         let Some(profile) = profile else { continue };
         limits.ends |= profile.ends;
-        limits.record_bytes = limits.record_bytes.min(if profile.long_records {
-            MAX_RECORD_BYTES
-        } else {
-            bytes
-        });
         limits.records = limits
             .records
             .min(profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS));

@@ -5,8 +5,9 @@ use wasmtime::component::{ComponentType, Func, Instance, Lower};
 use weir_protocol::Verdict;
 use weir_records::CommitCall;
 
-use super::{lift_verdict, lower, wit};
-use crate::bindings::{Answer, RawError, function};
+use super::convert::{lift_verdict, lower};
+use super::sink::wit;
+use super::{Answer, RawError, function};
 use crate::store::State;
 use crate::version::JOINT;
 
