@@ -1,4 +1,4 @@
-//! The sink's keys. Users read their doc comments in the schema.
+//! The sink's options. Users read their doc comments in the schema.
 
 mod url;
 
@@ -79,7 +79,7 @@ pub(crate) enum Zone {
 }
 
 impl Config {
-    /// Applies `url`, and checks the keys together.
+    /// Applies `url`, and checks that the options fit together.
     pub(crate) fn complete(mut self) -> Result<Self, Error> {
         url::apply(&mut self)?;
         self.keys.check()?;
@@ -121,7 +121,7 @@ impl Config {
         format!("{}.{}", name(&self.server.database), name(&self.keys.table))
     }
 
-    /// Names the server by its address, because its own id changes in a fail-over.
+    /// Identifies the target by its address, because the server's own id changes in a failover.
     pub(crate) fn target(&self) -> String {
         format!(
             "mysql://{}:{}/{}/{}",

@@ -17,10 +17,11 @@ pub(crate) const ERROR: u8 = 0xff;
 const NULL: u8 = 0xfb;
 const QUERY: u8 = 3;
 const MORE_RESULTS: u64 = 8;
-/// A longer message continues in the next packet. No answer here is that long.
+/// The largest payload of a packet. A longer message continues in the next packet, but no reply to
+/// the sink's queries is that long.
 const FULL_PACKET: usize = 0xff_ffff;
 
-/// Dropping it rolls back its open transaction, and releases its locks.
+/// A connection to the server. Dropping it rolls back its open transaction, and releases its locks.
 pub(crate) struct Connection {
     socket: BufReader<Socket>,
     /// Numbers the packets of one exchange.
@@ -30,11 +31,11 @@ pub(crate) struct Connection {
 /// The answer to one or more statements.
 #[derive(Default)]
 pub(crate) struct Reply {
-    /// NULL is an empty string.
+    /// The rows of all result sets. NULL becomes an empty string.
     pub(crate) rows: Vec<Vec<String>>,
-    /// The rows that the statements took or matched.
+    /// The number of rows that the statements inserted or matched.
     pub(crate) records: u64,
-    /// Notes count, too.
+    /// The number of warnings, including those of the level `Note`.
     pub(crate) warnings: u64,
 }
 
@@ -46,7 +47,8 @@ impl Connection {
         }
     }
 
-    /// Drops what has arrived, so that no plain text can pass for an encrypted message.
+    /// Discards buffered input, so that no plain text can pass for an encrypted message after TLS
+    /// starts.
     pub(crate) fn replace_socket(
         self,
         change: impl FnOnce(Socket) -> Result<Socket, Error>,
@@ -61,12 +63,12 @@ impl Connection {
         self.socket.get_mut()
     }
 
-    /// Takes one round trip. The server stops at the first statement that fails.
+    /// Runs statements in one round trip. The server stops at the first one that fails.
     pub(crate) fn run(&mut self, sql: &str) -> Result<Reply, Error> {
         Ok(self.attempt(&[sql.as_bytes()])??)
     }
 
-    /// `None` if the server answers with one of these errors.
+    /// Like `run`, but returns `None` if the server answers with one of these error numbers.
     pub(crate) fn run_unless(
         &mut self,
         numbers: &[u16],
@@ -86,7 +88,7 @@ impl Connection {
             .collect()
     }
 
-    /// The first value of the first row. Without a row, it is read from an empty string.
+    /// Parses the first value of the first row, or an empty string if there is no row.
     pub(crate) fn value<T: FromStr>(&mut self, query: &str) -> Result<T, Error> {
         let value = self
             .run(query)?
@@ -107,7 +109,8 @@ impl Connection {
             .is_empty())
     }
 
-    /// Sends the pieces as one query. The connection survives an inner error that blames a row.
+    /// Sends the pieces as one query. The inner error is the server's reply, and the connection
+    /// stays usable if that error blames a row.
     pub(crate) fn attempt(
         &mut self,
         pieces: &[&[u8]],
@@ -148,7 +151,7 @@ impl Connection {
         }
     }
 
-    /// The message leaves in one write, because WASI cannot turn off Nagle's algorithm.
+    /// Sends a message in one write, because WASI cannot turn off Nagle's algorithm.
     pub(crate) fn send(&mut self, pieces: &[&[u8]]) -> Result<(), Error> {
         let bytes = frame(pieces, &mut self.sequence);
         let socket = self.socket();
@@ -163,8 +166,8 @@ impl Connection {
         self.socket.read_exact(&mut header).map_err(cut_off)?;
         let [a, b, c, sequence] = header;
         let length = u32::from_le_bytes([a, b, c, 0]) as usize;
-        // A greeting is short. A server that ends the session may number its last packet in any
-        // way.
+        // A MySQL greeting is short and has the number 0. Later numbers are not checked, because a
+        // server that ends the session may give its last packet any number.
         if length == FULL_PACKET || (self.sequence == 0 && (sequence != 0 || c != 0)) {
             return Err(foreign());
         }
@@ -193,7 +196,7 @@ fn frame(pieces: &[&[u8]], sequence: &mut u8) -> Vec<u8> {
 }
 
 impl Reply {
-    /// Returns the session's status.
+    /// Adds the counts of an OK packet, and returns the session's status flags.
     fn add_ok(&mut self, mut fields: Fields<'_>) -> Option<u64> {
         let (affected, _id, status, warnings) = (
             fields.count()?,
@@ -201,8 +204,8 @@ impl Reply {
             fields.number(2)?,
             fields.number(2)?,
         );
-        // An upsert counts a changed row twice. The summary of several rows begins with "Records:
-        // 3".
+        // An upsert counts a changed row twice in `affected`. So prefer the summary of a statement
+        // with several rows, which begins like "Records: 3".
         let summary = fields.text().unwrap_or_default();
         self.records += summary
             .split(' ')
@@ -229,7 +232,7 @@ impl<'a> Fields<'a> {
         )
     }
 
-    /// Up to a NUL, or to the end.
+    /// Reads up to a NUL byte, or to the end of the packet.
     pub(crate) fn word(&mut self) -> &'a [u8] {
         let mut parts = self.0.splitn(2, |byte| *byte == 0);
         let word = parts.next().unwrap_or_default();

@@ -21,15 +21,14 @@ use crate::table::catalogue::{self, Definition, Kind, Unique};
 
 /// The longest name of a table in MySQL.
 const MAX_NAME_CHARACTERS: usize = 64;
-
-/// The column for a UUID, in which case does not count.
+/// The column type for a UUID. Its collation ignores case.
 pub(crate) const UUID: &str = "char(36) COLLATE ascii_general_ci";
-/// An index takes 3,072 bytes, and a character up to four. That of a staging table needs a few
-/// more.
+/// The characters that a key may have in total. An index holds 3,072 bytes, and a character takes
+/// up to four. The rest is for the columns that a staging table adds to the index.
 const KEY_CHARACTERS: usize = 750;
-/// No other type of a key takes more room than so many characters.
+/// A key column of fixed size takes at most as many bytes as this many characters.
 const FIXED_CHARACTERS: usize = 9;
-/// The server cannot make the change without a copy of the table.
+/// The errors that say that the server must copy the table to make a change.
 const NEEDS_COPY: [u16; 4] = [1845, 1846, 4080, 4092];
 const ROW_TOO_LARGE: u16 = 1118;
 const FEWER_TEXTS: &str = "InnoDB guarantees room for only about 190 text columns. List some \
@@ -55,7 +54,7 @@ pub(crate) fn keeper(config: &Config, is_mariadb: bool, setup: &Setup) -> Keeper
     )
 }
 
-/// It tells `a` from `A`, and from `a` with a space.
+/// A collation that distinguishes case and trailing spaces.
 pub(crate) fn exact_collation(is_mariadb: bool) -> &'static str {
     if is_mariadb {
         "utf8mb4_nopad_bin"
@@ -88,7 +87,7 @@ pub(crate) fn model(columns: &[catalogue::Column], uniques: &[Unique]) -> Table 
         has_default: *fill != Fill::Null,
         ..Column::new(name, kind.sql(), kind.scalar())
     };
-    // Without a primary key, the server takes a unique index for it.
+    // Without a primary key, the server reports the columns of a unique index as primary.
     let primary: Vec<_> = columns
         .iter()
         .filter(|column| column.is_primary)
@@ -150,7 +149,7 @@ impl Kind {
         }
     }
 
-    /// As a statement declares it.
+    /// The column's type, as a DDL statement declares it.
     pub(crate) fn sql(&self) -> String {
         match self {
             Self { base, .. } if base == "json" => base.clone(),
@@ -164,13 +163,13 @@ impl Kind {
     }
 }
 
-/// Creates or changes the table for the schemas in hand.
+/// Creates or changes the table for the schemas of the current call.
 pub(crate) fn apply(mut db: Session, config: &Config, keeper: &mut Keeper) -> Result<(), Error> {
     keeper.see(lock_and_read(&mut db, config)?);
     let Some(statement) = keeper.plan(&schema::all_in_hand())? else {
         return Ok(());
     };
-    // A copy would hold a large table for hours.
+    // Forbid a table copy, which could lock a large table for hours.
     let instant = if matches!(statement.answer, Answer::Create(_)) {
         ""
     } else {
@@ -226,7 +225,7 @@ fn lock_and_read(db: &mut Session, config: &Config) -> Result<Table, Error> {
 }
 
 fn run(db: &mut Session, sql: &str) -> Result<(), Error> {
-    // MariaDB's JSON has a check, which NULL and valid defaults always pass.
+    // Skip the CHECK of MariaDB's JSON columns, which NULL and valid defaults always pass.
     let unchecked = if db.server.is_mariadb() {
         "set check_constraint_checks = 0; "
     } else {
@@ -258,7 +257,7 @@ fn declare(column: &Column) -> String {
     )
 }
 
-/// The length of each text in a key.
+/// The length that each text or binary column of the key may have, or `None` without a key.
 fn key_length(key: &[&Type]) -> Option<usize> {
     let varies = |kind: &&&Type| {
         matches!(
@@ -271,7 +270,7 @@ fn key_length(key: &[&Type]) -> Option<usize> {
         )
     };
     let texts = key.iter().filter(varies).count();
-    // The column at hand may be about to become text.
+    // Count at least one text, because the column may be about to change to a text type.
     (!key.is_empty()).then(|| {
         KEY_CHARACTERS.saturating_sub((key.len() - texts) * FIXED_CHARACTERS) / texts.max(1)
     })
@@ -307,7 +306,7 @@ impl Target for Statements {
             (Type::Uuid, _) => Column::new(name, UUID, Scalar::UuidText),
             (Type::Time(Clock::Date, _), _) => exact("date"),
             (Type::Time(Clock::TimeOfDay, _), _) => exact("time(6)"),
-            // A TIMESTAMP ends in 2038.
+            // Use DATETIME, because the range of TIMESTAMP ends in 2038.
             (Type::Time(Clock::Utc | Clock::Local, _), _) => {
                 Column::new(name, "datetime(6)", Scalar::Time(Clock::Utc, 6))
             }
@@ -338,7 +337,7 @@ impl Target for Statements {
         )
     }
 
-    /// MODIFY drops what it does not repeat.
+    /// `MODIFY COLUMN` drops each attribute that it does not repeat, such as the default.
     fn alter(&self, _: &Table, Change { old, new, .. }: &Change) -> String {
         let action = match (
             old.as_ref().is_some_and(|old| old.has_default),
@@ -368,7 +367,7 @@ impl Target for Statements {
     fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
         let value = match (default, column.domain.scalar()?) {
             (Constant::Time(Clock::Utc, _), _) if !self.zone.is_utc() => return None,
-            // Such a column can have only an expression as its default.
+            // A TEXT or JSON column can have only an expression as its default.
             (_, Scalar::Text(None) | Scalar::Json) => format!("(_utf8mb4{})", text(default.text())),
             _ => text(default.text()),
         };
@@ -391,7 +390,7 @@ impl Target for Statements {
     fn rekey(&self, table: &Table, key: &[Change]) -> Option<String> {
         let prepare = |Change { old, new, .. }: &Change| match old {
             None => format!("ADD COLUMN {} DEFAULT {PLACEHOLDER}, ", declare(new)),
-            // Its values must fit into the index.
+            // The column needs a type that is short enough for the index.
             Some(old)
                 if new.domain.scalar() == Some(Scalar::Bytes)
                     || matches!(old.domain.scalar(), Some(Scalar::Text(_)))
@@ -410,7 +409,7 @@ impl Target for Statements {
         ))
     }
 
-    /// Its integers also take booleans, and its times durations.
+    /// The sink's integer columns also accept booleans, and its TIME columns also accept durations.
     fn enforces(&self, kind: &Type) -> bool {
         !matches!(
             kind,

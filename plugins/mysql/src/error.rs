@@ -1,4 +1,4 @@
-//! Sorts the server's errors by SQLSTATE and number. The source is the "Server Error Message
+//! Classifies the server's errors by SQLSTATE and number. The source is the "Server Error Message
 //! Reference" of MySQL.
 
 use weir_sdk::error::Cause;
@@ -21,26 +21,27 @@ pub(crate) const DUPLICATE_XID: u16 = 1440;
 pub(crate) const COUNTER_ENDED: u16 = 1467;
 pub(crate) const NEEDS_TLS: u16 = 3159;
 
-/// Their SQLSTATE is general: a row that is too large, a bad value or character, a row without a
-/// partition, a failed check, a cascade that goes too deep, a shape in another reference system,
-/// and a bad value for a functional index.
+/// Errors that a row causes, although their SQLSTATE is generic: a row that is too large, a bad
+/// value or character, a row without a partition, a failed check, a cascade that goes too deep, a
+/// geometry with another SRID, and a bad value for a functional index.
 const OF_A_ROW: [u16; 17] = [
     1118, 1300, 1301, 1366, 1411, 1525, 1526, 1591, 3008, 3548, 3643, 3819, 3854, 3903, 3905, 3906,
     3907,
 ];
-/// The same, from MariaDB's JSON functions. MySQL has these numbers for other errors, which do not
-/// name JSON.
+/// Errors that a row causes in MariaDB's JSON functions. MySQL uses these numbers for other errors,
+/// whose messages do not mention JSON.
 const OF_JSON: std::ops::RangeInclusive<u16> = 4035..=4044;
-/// The same: a host or a `KILL` that is not allowed, a column without a default, a table without a
-/// primary key, and a login that is expired, locked or insecure.
+/// Errors that an operator must fix: a host or a `KILL` that is not allowed, a column without a
+/// default, a table without a primary key, and an account that is expired, locked or needs TLS.
 const OF_THE_OPERATOR: [u16; 9] = [1130, 1095, 1364, 3750, 1820, 1862, 3118, 4151, NEEDS_TLS];
-/// A login has too many connections or queries. Their SQLSTATE says that it lacks a right.
+/// The user has too many connections or queries. A retry can help, although the SQLSTATE is that of
+/// a missing privilege.
 const OF_A_QUOTA: [u16; 2] = [1203, 1226];
 
 /// A transaction exceeds `max_binlog_cache_size`.
 pub(crate) const LOG_CACHE_FULL: u16 = 1197;
-/// A full disk, table, memory, cache or log, a damaged table, and a server that takes no writes. A
-/// large row may meet these alone.
+/// Errors of the server itself: a full disk, table, memory, cache or log, a damaged table, and a
+/// read-only server. They never reject a row, even if only a large row runs into them.
 const OF_THE_SERVER: [u16; 20] = [
     3,
     5,
@@ -66,13 +67,13 @@ const OF_THE_SERVER: [u16; 20] = [
 
 pub(crate) struct ServerError {
     pub(crate) number: u16,
-    /// Empty before the login.
+    /// The SQLSTATE, which is empty in errors before authentication.
     state: String,
     pub(crate) words: String,
 }
 
 impl ServerError {
-    /// Reads an error packet behind its first byte.
+    /// Parses an error packet, without its first byte.
     pub(crate) fn new(body: &[u8]) -> Self {
         let (number, rest) = body.split_first_chunk().unwrap_or((&[0; 2], &[]));
         let (state, words) = rest
@@ -98,7 +99,7 @@ impl ServerError {
             || OF_JSON.contains(&self.number) && self.words.contains("JSON")
     }
 
-    /// Whether neither its state nor its number tells its cause.
+    /// Whether neither the SQLSTATE nor the number shows the error's cause.
     pub(crate) fn is_unknown(&self) -> bool {
         self.state == "HY000"
             && ![&OF_THE_SERVER[..], &OF_THE_OPERATOR, &OF_A_QUOTA]
@@ -111,7 +112,7 @@ impl ServerError {
     }
 }
 
-/// The words for a dead letter. They leave out the row's number, which means nothing to the user.
+/// The reason for a dead letter. It leaves out the row's number, which means nothing to the user.
 pub(crate) fn reason(words: &str, number: &str) -> String {
     format!(
         "{} ({number})",

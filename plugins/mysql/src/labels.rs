@@ -1,5 +1,5 @@
-//! The table `weir_labels`, and the lock of each label. The table's primary key orders all writers,
-//! commits and aborts of one label. The lock names the session that works on it.
+//! The table `weir_labels`, and the named lock of each label. The table's primary key serializes
+//! all writers, commits and aborts of one label. The lock shows which session works on the label.
 
 use std::time::{Duration, Instant};
 
@@ -24,12 +24,12 @@ pub(crate) const CREATE: &str = "CREATE TABLE IF NOT EXISTS weir_labels (label V
 const ROW_WAIT: Duration = Duration::from_secs(1);
 const ROWS_PER_DELETE: u32 = 500;
 
-/// Whether the table exists, and the login has a right on it.
+/// Whether `weir_labels` exists, and the user has a privilege on it.
 pub(crate) fn is_visible(db: &mut Connection) -> Result<bool, Error> {
     catalogue::exists(db, TABLE)
 }
 
-/// Runs outside the writer's transaction, because DDL commits.
+/// Call this outside the writer's transaction, because DDL commits implicitly.
 pub(crate) fn create_if_missing(db: &mut Connection) -> Result<(), Error> {
     match db.run_unless(
         &[NO_SUCH_TABLE],
@@ -46,8 +46,8 @@ pub(crate) fn create_if_missing(db: &mut Connection) -> Result<(), Error> {
     .map(drop)
 }
 
-/// Moves the horizon past expired rows, and then deletes them. Each gets its own statement, because
-/// a range or a list would wait for the rows of open writers.
+/// Moves the [`HORIZON`] past the expired labels, and then deletes them. Each gets its own DELETE,
+/// because a range or a list would wait for the row locks of open writers.
 pub(crate) fn clean(db: &mut Connection) -> Result<(), Error> {
     for _ in 0..MAX_CLEANED_ROWS / ROWS_PER_DELETE {
         let mut expired = db.rows(&format!(
@@ -55,7 +55,7 @@ pub(crate) fn clean(db: &mut Connection) -> Result<(), Error> {
              state in ('committed', 'aborted')
              limit {ROWS_PER_DELETE}"
         ))?;
-        // Two lanes may clean at once.
+        // Two lanes may clean at once, and the same lock order avoids a deadlock.
         expired.sort();
         let Some(latest) = expired.iter().map(|[_, began_at]| began_at).max() else {
             break;
@@ -72,8 +72,8 @@ pub(crate) fn clean(db: &mut Connection) -> Result<(), Error> {
     Ok(())
 }
 
-/// Takes the label's lock, and writes its row. In `prepared`, that begins the XA transaction, and
-/// the row becomes visible only with its commit. Returns the server's time.
+/// Takes the label's lock, and writes its row. In `mode: prepared`, it first begins the XA
+/// transaction, so the row becomes visible only with the commit. Returns the server's time.
 pub(crate) fn begin(db: &mut Connection, config: &Config, label: &str) -> Result<String, Error> {
     if !try_lock(db, label, Duration::ZERO)? {
         return Err(taken(label));
@@ -93,7 +93,7 @@ pub(crate) fn begin(db: &mut Connection, config: &Config, label: &str) -> Result
         .ok_or_else(|| taken(label))
 }
 
-/// Changes the state of a staged label in the open transaction. False if it had another state.
+/// Changes a staged label's state in the open transaction. Returns false if it was not `from`.
 pub(crate) fn advance(
     db: &mut Connection,
     label: &str,
@@ -112,7 +112,7 @@ pub(crate) fn advance(
 /// Makes a label final: unless it is committed, it becomes aborted. Fails with a lock time-out
 /// while another transaction holds the row.
 ///
-/// It always writes. So it waits until semi-synchronous replicas have this outcome.
+/// It always writes, so that it waits until semi-synchronous replicas have this outcome.
 pub(crate) fn close(db: &mut Session, config: &Config, label: &str) -> Result<Outcome, Error> {
     let keep = "state = if(state in ('open', 'prepared'), 'aborted', state)";
     db.run_within(
@@ -130,8 +130,8 @@ pub(crate) fn close(db: &mut Session, config: &Config, label: &str) -> Result<Ou
     Outcome::of(Some(&state), label, TABLE)
 }
 
-/// Whether every label since that time still has its row. Call it after [`close`], so that it sees
-/// each cleaning that `close` saw.
+/// Whether every label that began since `time` still has its row. Call it after [`close`], so that
+/// it sees each cleanup that `close` saw.
 pub(crate) fn is_complete_since(db: &mut Connection, time: &str) -> Result<bool, Error> {
     db.exists(&format!(
         "weir_labels where label = {HORIZON} and began_at <= {}",
@@ -139,7 +139,7 @@ pub(crate) fn is_complete_since(db: &mut Connection, time: &str) -> Result<bool,
     ))
 }
 
-/// Whether the label has no row, and may have had one.
+/// Whether the label has no row, and its row may have been deleted.
 pub(crate) fn has_forgotten(
     db: &mut Connection,
     label: &str,
@@ -154,7 +154,7 @@ pub(crate) fn has_forgotten(
     }
 }
 
-/// Takes the label's lock. After each `wait`, it ends the session that holds the lock.
+/// Takes the label's lock. After each `wait`, it kills the session that holds the lock.
 pub(crate) fn seize(
     db: &mut Connection,
     label: &str,
@@ -227,8 +227,8 @@ pub(crate) fn find_earlier_run(
     Ok(has_rows.then(|| format!("weir_labels shows that it has committed {label}")))
 }
 
-/// Whether the server has lately refused a statement of several batches, or too many rows of one,
-/// for this table.
+/// Whether the server has recently rejected a statement that several batches shared, or too many
+/// rows of one batch, for this table. Batches then do not share statements.
 pub(crate) fn is_careful(db: &mut Connection, config: &Config) -> Result<bool, Error> {
     db.exists(&format!(
         "weir_labels where label = {} and expires_at > utc_timestamp(6)",
@@ -236,7 +236,7 @@ pub(crate) fn is_careful(db: &mut Connection, config: &Config) -> Result<bool, E
     ))
 }
 
-/// Notes such a refusal. The row has no state, so it is never cleaned and never moves the horizon.
+/// Makes [`is_careful`] true for a while. The row has no state, so [`clean`] ignores it.
 pub(crate) fn become_careful(db: &mut Connection, config: &Config) -> Result<(), Error> {
     db.run(&format!(
         "replace into weir_labels values ({}, '', utc_timestamp(6), utc_timestamp(6) + interval \

@@ -2,10 +2,10 @@
 //! process can find out how it ended.
 //!
 //! Modules in reading order: `sink` is the lifecycle of an instance. `probe`, `server` and `rights`
-//! have its checks. `table` reads the catalogue, and the SDK's `table` matches fields with columns.
-//! `rows` and `value` convert values, and `load` sends them. `settle` commits and aborts, using
-//! `labels` and `stage`. `session`, `login` and `connection` talk to the server. `ddl` maps the
-//! table to the SDK's model, and changes it.
+//! check the table, the server and the user's privileges. `table` reads the catalogue, and the
+//! SDK's `table` matches fields with columns. `rows` and `value` convert values, and `load` sends
+//! them. `settle` commits and aborts, using `labels` and `stage`. `session`, `login` and
+//! `connection` talk to the server. `ddl` maps the table to the SDK's model, and changes it.
 
 mod config;
 mod connection;

@@ -1,5 +1,5 @@
-//! Sends each batch as INSERTs of many rows, and finds the rows that the server refuses. Small
-//! batches between many gaps share a statement.
+//! Sends each batch as INSERTs of many rows, and finds the rows that the server rejects. If gaps in
+//! the record numbers cut the input into many small batches, these share a statement.
 //!
 //! `LOAD DATA LOCAL` is no option: MySQL disables it by default, and it turns errors into warnings.
 
@@ -20,7 +20,7 @@ use crate::session::Session;
 use crate::stage::{self, Insert, Names};
 use crate::table::Table;
 
-/// The server builds a tree of each statement, which should fit its processor's cache.
+/// The size limit of a statement, so that its parse tree fits into the server's CPU cache.
 const STATEMENT_BYTES: usize = 128 << 10;
 const SAVEPOINT: &str = "savepoint weir";
 const NO_NUMBERS: &str =
@@ -33,11 +33,11 @@ const LOCKED: &str = "another transaction holds a lock; if two lanes or epochs h
 /// Writes the rows of one transaction.
 pub(crate) struct Loader {
     pub(crate) target: Rc<Table>,
-    /// `None` in `prepared`.
+    /// The staging tables, or `None` in `mode: prepared`.
     pub(crate) stage: Option<Names>,
-    /// The records that were not rejected.
+    /// The number of records that were not rejected.
     pub(crate) taken: u64,
-    /// The server has refused a statement of several batches.
+    /// Whether the server has rejected a statement that several batches shared.
     pub(crate) needs_care: bool,
     statements: Statements,
     rows: Rows,
@@ -140,7 +140,8 @@ impl Loader {
         Ok(rejections)
     }
 
-    /// Sends the rows of earlier batches. It is too late to reject one of them.
+    /// Sends the buffered rows of earlier batches. It is too late to reject one of them, so a bad
+    /// row fails the transaction.
     pub(crate) fn flush(&mut self) -> Result<(), Error> {
         for rows in self.statements.cut(&self.rows.all) {
             if let Some(Refusal { reason, .. }) = self.statements.attempt(&self.rows.text, rows)? {
@@ -160,14 +161,14 @@ struct Statements {
     db: Session,
     insert: Insert,
     delete: Option<Insert>,
-    /// The room for rows in one query.
+    /// The bytes that are left for rows in one query.
     max_bytes: usize,
-    /// The last error that may be an outage as well as a bad row.
+    /// The last error that could mean either an outage or a bad row.
     unknown: Option<Error>,
 }
 
 impl Statements {
-    /// The rows of each query.
+    /// Divides the rows into groups that each fit into one query.
     fn cut<'a>(&self, mut rows: &'a [Row]) -> impl Iterator<Item = &'a [Row]> + use<'a> {
         let most = STATEMENT_BYTES.min(self.max_bytes);
         std::iter::from_fn(move || {
@@ -177,7 +178,7 @@ impl Statements {
     }
 
     /// Writes the good rows, and returns the bad ones. An unknown error counts against a row only
-    /// if the server takes other rows, and then refuses that one again.
+    /// if the server accepts other rows, and then rejects that one again.
     fn search(
         &mut self,
         text: &[u8],
@@ -202,8 +203,8 @@ impl Statements {
         Ok(bad)
     }
 
-    /// Writes all rows or none. A warning or a note is a refusal, because it means that a value has
-    /// changed.
+    /// Writes all rows or none. A warning or a note counts as a rejection, because it means that
+    /// the server has changed a value.
     fn attempt(&mut self, text: &[u8], rows: &[Row]) -> Result<Option<Refusal>, Error> {
         let mut pieces = vec![SAVEPOINT.as_bytes()];
         add_statement(&mut pieces, &self.insert, text, rows, false);

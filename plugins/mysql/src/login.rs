@@ -15,8 +15,9 @@ use password::Method;
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(8);
 const TLS: u32 = 1 << 11;
-/// Long passwords, found rows, a database, protocol 4.1, transactions, scrambled passwords, several
-/// statements and results in one query, and named kinds of login. The server gets no local files.
+/// The client's capability flags: long passwords, found rows, a database, protocol 4.1,
+/// transactions, scrambled passwords, several statements and results in one query, and
+/// authentication plugins. `CLIENT_LOCAL_FILES` is off, so the server cannot ask for files.
 const CAPABILITIES: u32 =
     1 | 1 << 1 | 1 << 3 | 1 << 9 | 1 << 13 | 1 << 15 | 1 << 16 | 1 << 17 | 1 << 19;
 const UTF8MB4: u8 = 45;
@@ -30,7 +31,8 @@ const SILENT: &str =
     "the server sent no greeting; check that `host` and `port` point to a MySQL server";
 const OWN_CERTIFICATE: &str = "to trust the certificate that MySQL generates for itself, you need \
                                the server's `ca.pem`, and `ssl-mode=VERIFY_CA` in `url`";
-/// These logins send the password itself, so they need TLS. Cloud tokens and LDAP use the second.
+/// These authentication methods send the password itself, so they need TLS. Cloud tokens and LDAP
+/// use the second.
 const PLAIN_LOGINS: [&[u8]; 2] = [b"sha256_password", b"mysql_clear_password"];
 const NEEDS_KEY: &str = "caching_sha2_password needs an encrypted password after each restart of \
                          the server; set `trust_server_key: true` on a network that you trust, or \
@@ -44,7 +46,7 @@ struct Greeting {
     method: Method,
 }
 
-/// Also returns the session's id, as the server announced it.
+/// Returns an authenticated connection, and the session id from the server's greeting.
 pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connection, u32), Error> {
     let (server, limit) = (&config.server, CONNECT_LIMIT.min(call_limit / 4));
     let mut db = Connection::new(server.connect(limit)?);
@@ -156,7 +158,8 @@ fn authenticate(
                     .to_vec();
                 db.send(&[&method.prove(password(config), &nonce)])?;
             }
-            // Also while the cache has the hash, or the pipeline would work only until a restart.
+            // Fail even if the server has cached the hash. Otherwise the pipeline would work only
+            // until the server restarts.
             [MORE_DATA, ..] if !config.server.tls() && !config.trusts_server_key() => {
                 return Err(refused(NEEDS_KEY));
             }
@@ -199,7 +202,7 @@ fn check(packet: Vec<u8>, config: &Config) -> Result<Vec<u8>, Error> {
     Err(Error::from(error).with_advice(advice))
 }
 
-/// MySQL also names a method at random for a user that it does not know.
+/// The error also suggests checking `user`, because MySQL picks a random method for unknown users.
 fn unsupported(name: &[u8]) -> Error {
     refused(format!(
         "the server requires the authentication method {}; check `user`, and switch that account \

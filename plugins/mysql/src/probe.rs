@@ -1,4 +1,4 @@
-//! The checks of `open`. They change nothing.
+//! The checks that run when a writer or a probe opens. They change nothing in the database.
 
 use weir_sdk::table::changes::{Deletes, warn_of_text_mark};
 use weir_sdk::table::model::Keeper;
@@ -12,8 +12,7 @@ use crate::table::catalogue::Definition;
 use crate::table::{self, Table, hazards};
 use crate::{ddl, labels, rights, stage};
 
-/// Returns the statement that grants the rights for lasting staging tables, if the login lacks
-/// them.
+/// Returns the GRANT statement for reusable staging tables, if the user lacks those privileges.
 pub(crate) fn check(
     db: &mut Session,
     config: &Config,
@@ -61,7 +60,8 @@ pub(crate) fn check(
     Ok(grant)
 }
 
-/// Most collations ignore case or the spaces at the end, and a source usually does not.
+/// Warns if distinct keys could share a row. Most collations ignore case or trailing spaces, and a
+/// source usually does not.
 fn warn_of_collations(table: &Table, exact: &str) {
     for column in table
         .mapping

@@ -1,5 +1,5 @@
-//! Finds the rights that the login lacks, and gives the SQL that helps. It reads `SHOW GRANTS`,
-//! because the catalogue leaves out the rights of roles.
+//! Finds the privileges that the user lacks, and gives the SQL that grants them. It reads
+//! `SHOW GRANTS`, because `information_schema` leaves out the privileges of roles.
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
@@ -17,15 +17,15 @@ const HIDDEN_TRIGGERS: &str = ". The sink needs TRIGGER only to see triggers, wh
 
 /// A line of `SHOW GRANTS` about the target's database.
 struct Grant {
-    /// As in SQL: `*`, or a quoted name.
+    /// The table as written in SQL: `*`, or a quoted name.
     table: String,
     rights: Vec<String>,
-    /// MySQL can take a database out of a global grant.
+    /// Whether the line is a partial revoke, which takes a database out of a global grant.
     is_revoked: bool,
 }
 
-/// Staging can do without some rights, if it creates tables for each transaction. If only those are
-/// missing, this returns the statement that grants them.
+/// Fails if the user lacks a required privilege. If only the privileges for reusable staging tables
+/// are missing, it returns the statement that grants them.
 pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<String>, Error> {
     let (grants, keys) = (read(db, config)?, &config.keys);
     let (stages, upserts, deletes) = (
@@ -79,7 +79,7 @@ pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<Strin
         ),
     ];
     let mut sql = Vec::new();
-    // A grant needs its table.
+    // A GRANT on `weir_labels` fails unless that table exists.
     let needs_labels = missing
         .iter()
         .any(|(table, rights)| *table == own && !rights.is_empty());
@@ -134,7 +134,7 @@ pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<Strin
     .with_code(NO_PRIVILEGE))
 }
 
-/// The lines come from the widest scope to the narrowest, so the last one about a right decides.
+/// Grants are listed from the widest scope to the narrowest, so the last one for a privilege wins.
 fn allows(grants: &[Grant], table: &str, right: &str) -> bool {
     let covers = |grant: &&Grant| grant.table == "*" || grant.table.eq_ignore_ascii_case(table);
     let last = grants.iter().filter(covers).rfind(|grant| {
@@ -152,7 +152,7 @@ fn read(db: &mut Connection, config: &Config) -> Result<Vec<Grant>, Error> {
         let Some((database, grant)) = parse(&line) else {
             continue;
         };
-        // The name of a whole database is a pattern.
+        // In a grant on a whole database, the name is a LIKE pattern.
         let is_ours = database == "*"
             || database.eq_ignore_ascii_case(&name(&config.server.database))
             || (grant.table == "*"
@@ -166,7 +166,7 @@ fn read(db: &mut Connection, config: &Config) -> Result<Vec<Grant>, Error> {
     Ok(grants)
 }
 
-/// Also returns the database, as in SQL.
+/// Parses a line of `SHOW GRANTS`. Also returns its database, as written in SQL.
 fn parse(line: &str) -> Option<(&str, Grant)> {
     let (verb, rest) = line.split_once(' ')?;
     let (rights, rest) = rest.split_once(" ON ")?;
@@ -182,7 +182,7 @@ fn parse(line: &str) -> Option<(&str, Grant)> {
     ))
 }
 
-/// Splits behind a quoted name or a `*`.
+/// Splits after a quoted name or a `*`.
 fn split_name(sql: &str) -> Option<(&str, &str)> {
     let mut is_quoted = false;
     sql.split_at_checked(sql.find(|letter| {

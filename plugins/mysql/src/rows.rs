@@ -15,7 +15,7 @@ use crate::value::{Type, write_bits};
 
 /// A row in [`Rows::text`]. It ends with a comma.
 pub(crate) struct Row {
-    /// Its record's index in its batch.
+    /// The index of the row's record in its batch.
     pub(crate) index: u32,
     pub(crate) start: usize,
     pub(crate) end: usize,
@@ -32,7 +32,7 @@ pub(crate) struct Rows {
 }
 
 impl Rows {
-    /// Appends a batch, and returns the records that no row can hold. A row may have `max_bytes`.
+    /// Appends a batch, and returns the records that it rejects. `max_bytes` limits each row's SQL.
     pub(crate) fn add(
         &mut self,
         table: &Table,
@@ -111,7 +111,7 @@ impl Rows {
     }
 }
 
-/// The server would close the connection.
+/// Rejects a row that exceeds `max_allowed_packet`, because the server would close the connection.
 fn check_length(length: usize, max_bytes: usize) -> Result<(), String> {
     if length <= max_bytes {
         return Ok(());
@@ -122,12 +122,12 @@ fn check_length(length: usize, max_bytes: usize) -> Result<(), String> {
     ))
 }
 
-/// Spells values, and notes what else the last record said.
+/// Writes values as SQL, and remembers whether the last record was a delete and what it lacked.
 struct Values {
     has_hard_deletes: bool,
     is_delete: Cell<bool>,
-    /// For each column, the digit 1 if the record has no value. Empty unless the staging table
-    /// keeps that.
+    /// For each column, the digit 1 if the record has no value. It is empty unless the staging
+    /// table keeps every record.
     lacks: Vec<Cell<u8>>,
 }
 

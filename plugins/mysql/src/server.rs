@@ -16,7 +16,7 @@ const USE_STAGING: &str = "set `mode: upsert` for a table with a key, or else `m
 
 pub(crate) struct Server {
     pub(crate) variables: BTreeMap<String, String>,
-    /// The session has another id than its greeting announced.
+    /// Whether the session's id differs from the id in the greeting, which reveals a proxy.
     pub(crate) is_behind_proxy: bool,
 }
 
@@ -33,7 +33,7 @@ impl Server {
         self.get("version").contains("MariaDB")
     }
 
-    /// The longest query.
+    /// The size limit of a query, in bytes.
     pub(crate) fn max_packet(&self) -> usize {
         self.get("max_allowed_packet").parse().unwrap_or(usize::MAX)
     }
@@ -63,7 +63,7 @@ impl Server {
         })
     }
 
-    /// Warns of what the sink cannot rule out.
+    /// Warns about risks that the sink cannot rule out.
     pub(crate) fn warn(&self, config: &Config) {
         if !config.stages() && self.variables.contains_key("aurora_version") {
             warn!(
@@ -87,7 +87,8 @@ impl Server {
         }
     }
 
-    /// For writers and probes. A committer must still settle after a setting has changed.
+    /// Fails if the server would break the guarantee. A committer skips this check, because it must
+    /// still commit and abort after a setting has changed.
     pub(crate) fn check(&self, config: &Config) -> Result<(), Error> {
         let (version, has_log, is_mariadb) = (
             self.get("version"),
@@ -100,7 +101,7 @@ impl Server {
                 "the server's {setting} is {value}, so a crash can lose commits; set it to 1, or \
                  set `trust_durability: true`"
             );
-            // MariaDB's 3 flushes even more.
+            // MariaDB's `innodb_flush_log_at_trx_commit = 3` is at least as durable as 1.
             (
                 !config.trust_durability
                     && value != "1"

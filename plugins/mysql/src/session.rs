@@ -1,4 +1,4 @@
-//! Provides sessions with fixed settings, and only at a server that takes writes.
+//! Provides sessions with fixed settings, and only on a server that accepts writes.
 
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
@@ -16,8 +16,8 @@ use crate::sql::{list, text};
 
 const MAX_LOCK_WAIT: Duration = Duration::from_secs(20);
 
-/// The server's defaults must not change values, hide a warning, skip a check, or end a long epoch.
-/// The sink sets those that the server has.
+/// These override server defaults that could change values, hide a warning, skip a check, or end a
+/// long epoch. The sink sets only the variables that the server has.
 const SETTINGS: [(&str, &str); 19] = [
     (
         "sql_mode",
@@ -38,24 +38,25 @@ const SETTINGS: [(&str, &str); 19] = [
     ("sql_select_limit", "18446744073709551615"),
     ("sql_quote_show_create", "1"),
     ("system_versioning_alter_history", "'keep'"),
-    // The greatest value on Windows: 24 days.
+    // 24 days, which is the maximum on Windows.
     ("wait_timeout", "2147483"),
     ("idle_transaction_timeout", "0"),
     ("idle_write_transaction_timeout", "0"),
     ("max_statement_time", "0"),
 ];
 
-/// The connections that the login can have. It may not see those of other logins.
+/// The query for the user's connection limit. It does not subtract the connections of other users,
+/// which this user may be unable to see.
 const FREE: &str = "select if(@@max_user_connections > 0, least(@@max_user_connections, \
                     @@max_connections), @@max_connections)";
 
-/// A connection, and the server at its end. That can change with each connection.
+/// A connection and its server's settings. Each connection may reach a different server.
 pub(crate) struct Session {
     db: Connection,
     pub(crate) server: Server,
     /// How long a call may wait for other sessions.
     pub(crate) patience: Duration,
-    /// The minutes by which its time zone is ahead of UTC.
+    /// The minutes by which the session's time zone is ahead of UTC.
     pub(crate) offset: i32,
 }
 
@@ -109,8 +110,8 @@ impl Session {
         })
     }
 
-    /// Of the operating system's zone, the server knows only an abbreviation such as CST, which
-    /// several zones share. Even GMT is also the winter time of London.
+    /// The server's time zone, if it is unambiguous. For `SYSTEM`, the server knows only an
+    /// abbreviation such as CST, which several zones share. Even GMT is also London's winter time.
     fn server_zone(&mut self) -> Result<Option<String>, Error> {
         let rows = self
             .db
@@ -124,8 +125,8 @@ impl Session {
         }))
     }
 
-    /// Takes the server's present offset, for defaults and triggers. In its zone itself, a
-    /// TIMESTAMP would be ambiguous for an hour each year.
+    /// Gives the session the server's current UTC offset, for defaults and triggers. In a zone with
+    /// daylight saving time, a TIMESTAMP would be ambiguous for an hour each year.
     fn follow_zone(mut self, config: &Config) -> Result<Self, Error> {
         let query = "select timestampdiff(minute, utc_timestamp(), convert_tz(utc_timestamp(), \
                      '+00:00', @@global.time_zone))";
@@ -146,7 +147,7 @@ impl Session {
         Ok(self)
     }
 
-    /// Runs statements that wait only so long for a lock.
+    /// Runs statements with a lock timeout of `wait`, but at least one second.
     pub(crate) fn run_within(&mut self, wait: Duration, sql: &str) -> Result<(), Error> {
         let usual = lock_waits(self.patience);
         match self.db.attempt(&[format!(
@@ -160,8 +161,8 @@ impl Session {
         }
     }
 
-    /// MySQL obeys `XA COMMIT` on a replica, which breaks its replication. Aurora marks its readers
-    /// with the second variable.
+    /// The sink must check this itself, because MySQL executes `XA COMMIT` on a replica, which
+    /// breaks replication. Aurora marks its readers with `innodb_read_only`.
     fn is_read_only(&mut self) -> Result<bool, Error> {
         Ok(self
             .db
@@ -194,7 +195,8 @@ impl DerefMut for Session {
     }
 }
 
-/// The server that the sink's sessions go to.
+/// The server that the sink's sessions go to. An idle session is never reset, because MariaDB then
+/// acknowledges an `XA COMMIT` without executing it.
 pub(crate) struct Primary {
     pub(crate) call_limit: Duration,
     pub(crate) is_mariadb: bool,

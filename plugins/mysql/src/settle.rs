@@ -1,7 +1,7 @@
 //! Commits and aborts, from any process and any number of times.
 //!
 //! The server answers "unknown XID" for a transaction that is committed, rolled back, or still
-//! attached to its session. So only the label's row gives the verdict.
+//! attached to its session. So only the label's row in `weir_labels` shows the outcome.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use crate::session::Session;
 use crate::sql::text;
 use crate::{labels, stage};
 
-/// How long a commit and an abort let another session work on the label.
+/// How long a commit and an abort wait for the label's lock before they kill its holder.
 const COMMIT_WAIT: Duration = Duration::from_secs(5);
 const ABORT_WAIT: Duration = Duration::from_secs(1);
 
@@ -35,7 +35,7 @@ pub(crate) fn commit(
                 .is_some(),
             Some(staged) => stage::commit(db, config, label, staged)?,
         };
-        // A staging table may then be the only copy of the records. It stays for the operator.
+        // A staging table may now be the only copy of the records, so it stays for the operator.
         if labels::has_forgotten(db, label, began_at)? {
             return Ok(Verdict::Unknown);
         }
@@ -52,7 +52,7 @@ pub(crate) fn commit(
     Ok(verdict)
 }
 
-/// Covers all modes, because the label may come from an earlier config.
+/// Aborts both an XA and a staged transaction, because the label may date from another `mode`.
 pub(crate) fn abort(db: &mut Session, config: &Config, label: &str) -> Result<(), Error> {
     labels::create_if_missing(db)?;
     exclusively(db, label, ABORT_WAIT, |db| {
@@ -66,8 +66,8 @@ pub(crate) fn abort(db: &mut Session, config: &Config, label: &str) -> Result<()
     .confirm_abort(label)
 }
 
-/// Holds the label's lock, and repeats the work while it meets other locks. A killed writer may
-/// have prepared its transaction, and may give it up only after the label's lock.
+/// Runs `work` under the label's lock, and retries after a lock timeout or a deadlock. These occur
+/// because a killed writer may release the label's lock before its prepared transaction.
 fn exclusively<T>(
     db: &mut Session,
     label: &str,

@@ -1,9 +1,10 @@
 //! Staging tables. They hold a transaction's rows from precommit to commit.
 //!
-//! No record can be rejected after the decision. So a staging table is a copy of the target's
-//! definition, and refuses every row that the target would refuse. `table::hazards` finds the
-//! exceptions. `bisect` finds the rows that a constraint refuses, and `refused` reports them.
-//! `layout` and `moves` have the SQL, and `pool` lends the tables.
+//! The commit runs after the checkpoint has completed, when a writer can no longer reject a record.
+//! So a staging table copies the target's definition, and rejects the rows that the target would
+//! reject. `table::hazards` finds the exceptions. `bisect` finds the rows that violate a constraint
+//! at the commit, and `refused` reports them. `layout` and `moves` have the SQL, and `pool` manages
+//! the reusable tables.
 
 mod bisect;
 mod fit;
@@ -34,7 +35,7 @@ use pool::Pool;
 #[derive(Clone)]
 pub(crate) struct Names {
     rows: String,
-    /// The keys of hard deletes, which have no values for the other columns.
+    /// The table for the keys of hard deletes, which have no values for the other columns.
     deletes: String,
 }
 
@@ -46,12 +47,12 @@ impl Names {
         }
     }
 
-    /// Tables for this label alone.
+    /// The names of tables that only this label uses, and that are dropped afterwards.
     fn of(label: &str) -> Self {
         Self::new(format!("weir_stage_{}", hash(label)))
     }
 
-    /// `None` unless the name is one of the pool's.
+    /// The names of reusable tables, or `None` if `rows` is not a name from the pool.
     fn lasting(rows: String) -> Option<Self> {
         let parts: Vec<_> = rows.strip_prefix("weir_stage_")?.split('_').collect();
         (parts.len() == 4
@@ -63,7 +64,7 @@ impl Names {
     }
 
     fn dropping(&self) -> String {
-        // A replica stops at a statement that its filter would divide.
+        // A replica stops at a `DROP` of two tables if its filter matches only one of them.
         format!(
             "drop table if exists {}; drop table if exists {}",
             self.deletes, self.rows
@@ -76,18 +77,18 @@ impl Names {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Staged {
     layout: Layout,
-    /// In both tables. An upsert can have fewer rows than records.
+    /// The row count of both staging tables together. An upsert can have fewer rows than records.
     rows: u64,
     /// The hash of the target's definition.
     definition: String,
-    /// Whether the target numbers new rows.
+    /// Whether the server fills an `AUTO_INCREMENT` column of the target.
     has_counter: bool,
-    /// The table of the pool. Without one, the label has its own.
+    /// The name of the reusable staging table, or `None` if the label has its own tables.
     lasting: Option<String>,
 }
 
-/// Finds empty tables, and begins the transaction that fills them. For a writer's first one, it
-/// moves the empty tables, so the server makes all checks of the commit that need no row.
+/// Finds empty staging tables, and begins the transaction that fills them. With `is_first`, it runs
+/// the commit's SQL on the empty tables, so that errors that need no row show before a checkpoint.
 pub(crate) fn begin(
     db: &mut Session,
     config: &Config,
@@ -153,7 +154,7 @@ fn create(
     .map_err(advise)
 }
 
-/// Puts the target's names into the reasons.
+/// Replaces the names of staging tables and their checks with the target's in rejection reasons.
 pub(crate) fn rename(
     db: &mut Connection,
     config: &Config,
@@ -170,7 +171,7 @@ pub(crate) fn rename(
     Ok(())
 }
 
-/// MySQL renames the checks in a copy of a table.
+/// Restores the names of CHECK constraints, which MySQL changes in a copy of a table.
 fn name_checks(
     db: &mut Connection,
     target: &Table,
@@ -199,8 +200,8 @@ fn name_checks(
     Ok(())
 }
 
-/// Commits the writer's transaction, and marks the label as waiting for its commit. `coming` is the
-/// number of rows that may reach the target up to that commit.
+/// Commits the rows to the staging tables, and marks the label as `prepared`. `coming` estimates
+/// how many rows may reach the target until the label is committed.
 pub(crate) fn precommit(
     db: &mut Connection,
     config: &Config,
@@ -244,8 +245,8 @@ fn unchanged(db: &mut Connection, config: &Config, target: &Table) -> Result<Def
     }
 }
 
-/// Moves the rows and marks the label as committed, in one transaction. False if the label does not
-/// wait for its commit, or if its rows are not all there.
+/// Moves the rows and marks the label as committed, in one transaction. Returns false if the label
+/// is not `prepared`, or if staged rows are missing.
 pub(crate) fn commit(
     db: &mut Session,
     config: &Config,
@@ -282,7 +283,7 @@ pub(crate) fn commit(
     Ok(true)
 }
 
-/// Reports the rows that the target has refused in the commit of a label.
+/// Reports the rows that the target has rejected in the commit of a label.
 pub(crate) fn report_refused(
     db: &mut Connection,
     label: &str,
@@ -319,7 +320,7 @@ fn move_rows(
     label: &str,
 ) -> Result<Effects, Error> {
     let (table, layout) = (&config.keys.table, &staged.layout);
-    // This keeps the definition as it is until the commit.
+    // Take the metadata lock, so that the target's definition cannot change until the commit.
     db.run(&format!("select 1 from {} limit 0", config.relation()))?;
     let now = Definition::read(db, table)?;
     let has_changed = hash(&now.text) != staged.definition;
@@ -358,8 +359,9 @@ fn move_rows(
     Ok(effects)
 }
 
-/// Call it only after the label is final, because DDL commits. It asks first: a login that only
-/// uses `prepared` may not drop tables.
+/// Drops or returns the label's staging tables. The label must be committed or aborted, because DDL
+/// commits implicitly. It checks that a table exists, because a user of `mode: prepared` may lack
+/// the DROP privilege.
 pub(crate) fn remove(db: &mut Connection, label: &str) -> Result<(), Error> {
     let Names { rows, deletes } = Names::of(label);
     for table in [deletes, rows] {

@@ -21,19 +21,20 @@ pub(crate) struct Table {
     pub(crate) definition: Definition,
     pub(crate) columns: Vec<Column>,
     pub(crate) mapping: Mapping,
-    /// `None` in `prepared`.
+    /// The layout of the staging tables, or `None` in `mode: prepared`.
     pub(crate) layout: Option<Layout>,
     pub(crate) counter: Option<Counter>,
     pub(crate) uniques: Vec<Unique>,
-    /// Whether its staging tables outlast their transactions.
+    /// Whether transactions reuse staging tables from the pool.
     pub(crate) reuses_staging: bool,
-    /// That of the session for which its values are spelled.
+    /// The session's UTC offset in minutes, for which `mapping` writes TIMESTAMP values.
     pub(crate) offset: i32,
     pub(crate) warnings: Vec<String>,
 }
 
 impl Table {
-    /// Refuses an unsafe table. `grant` would give the login the rights for lasting staging tables.
+    /// Fails if the table is unsafe. `grant` is the GRANT statement that the user still needs for
+    /// reusable staging tables, if any.
     pub(crate) fn inspect(
         db: &mut Session,
         config: &Config,
@@ -91,7 +92,7 @@ impl Table {
     ) -> Result<(), Error> {
         hazards::check(db, config, self)?;
         let constraints = hazards::constraints(db, config, self)?;
-        // A copy of such a table would keep each deleted row.
+        // A staging copy of a system-versioned table would keep each deleted row.
         let keeps_history = self.definition.text.contains(" WITH SYSTEM VERSIONING");
         self.reuses_staging = grant.is_none() && !keeps_history;
         let layout = Layout::new(config, self, !constraints.is_empty());
@@ -128,8 +129,8 @@ impl Table {
     }
 }
 
-/// An `AUTO_INCREMENT` column that the server fills. At its end, MySQL repeats the last number. An
-/// insert then blames its row, and an upsert changes the wrong row.
+/// An `AUTO_INCREMENT` column that the server fills. At the maximum, MySQL repeats the last value.
+/// An insert then fails as a duplicate, and an upsert changes the wrong row.
 pub(crate) struct Counter {
     column: String,
     last: u128,
@@ -154,7 +155,7 @@ impl Counter {
         definition.next_number > self.last / 2
     }
 
-    /// Fails unless there are numbers for so many more rows.
+    /// Fails unless the column has unused values for `rows` more rows.
     pub(crate) fn check(&self, definition: &Definition, rows: u64) -> Result<(), Error> {
         if definition.next_number + u128::from(rows) < self.last {
             return Ok(());
@@ -167,7 +168,7 @@ impl Counter {
     }
 }
 
-/// Refuses a name that is no table, with its likely cause.
+/// Fails if the configured table does not exist, and names the likely mistake.
 pub(crate) fn check_name(db: &mut Session, config: &Config) -> Result<(), Error> {
     let table = &config.keys.table;
     if catalogue::exists(db, table)? {

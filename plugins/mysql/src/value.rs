@@ -47,17 +47,17 @@ const NO_KEY: &str =
 
 pub(crate) struct Type {
     rule: Rule,
-    /// Its index among the written columns.
+    /// The column's index among the written columns.
     pub(crate) place: usize,
-    /// It is NOT NULL, and has no default.
+    /// Whether the column is NOT NULL, and has no default.
     pub(crate) is_required: bool,
-    /// Why it takes no NULL, if the server would take one.
+    /// The reason to reject NULL, in cases where the server might accept it.
     pub(crate) no_null: Option<&'static str>,
-    /// The same for its default.
+    /// The reason to reject a record that lacks the field.
     pub(crate) no_default: Option<&'static str>,
-    /// JSON's `null` is a document here.
+    /// Whether a null is written as the JSON document `null`, and not as SQL's NULL.
     pub(crate) has_null_document: bool,
-    /// A JSON string holds Debezium's bits, and no number.
+    /// Whether a JSON string holds Debezium's bits in base64, and not a number.
     pub(crate) has_encoded_bits: bool,
     fill: Fill,
     decimal_mark: Option<DecimalMark>,
@@ -68,7 +68,7 @@ pub(crate) struct Type {
 enum Rule {
     Text,
     Char,
-    /// MariaDB's addresses and UUIDs. The server checks them.
+    /// MariaDB's INET4, INET6 and UUID types, whose values the server validates.
     Parsed,
     Enum(Vec<String>),
     Set(Vec<String>),
@@ -147,7 +147,7 @@ impl Type {
         })
     }
 
-    /// Tells it its place in a row, and its meaning in an upsert.
+    /// Sets the column's position in a row, and its role in an upsert.
     pub(crate) fn assign(&mut self, place: usize, part: Part) {
         self.place = place;
         if matches!(part, Part::Key | Part::Version) {
@@ -167,7 +167,7 @@ impl Type {
         matches!(self.rule, Rule::Json { .. } | Rule::Geometry)
     }
 
-    /// Otherwise an empty CSV field can only mean NULL.
+    /// Whether the empty string is a valid value. Otherwise an empty CSV field means NULL.
     pub(crate) fn has_empty(&self) -> bool {
         match &self.rule {
             Rule::Text | Rule::Char | Rule::Set(_) | Rule::Bytes { length: None, .. } => true,
@@ -176,7 +176,8 @@ impl Type {
         }
     }
 
-    /// The session keeps a 0 in an `AUTO_INCREMENT` column, and so `DEFAULT` would be 0.
+    /// The SQL for the column's default. An `AUTO_INCREMENT` column needs NULL, because `DEFAULT`
+    /// stores 0 under `NO_AUTO_VALUE_ON_ZERO`.
     pub(crate) fn default(&self) -> &'static str {
         if self.fill == Fill::Sequence {
             "null"
@@ -325,7 +326,7 @@ fn write_bytes(
     Ok(())
 }
 
-/// The server's own format is the reference system, and then the well-known binary.
+/// Writes the server's internal format: the SRID, and then the well-known binary (WKB).
 fn write_geometry(value: &[u8], out: &mut Vec<u8>) -> Checked {
     let Geometry { wkb, srid } = str::from_utf8(value)
         .ok()

@@ -14,7 +14,7 @@ const IGNORED: &str = "charset characterencoding encoding collation useunicode s
 const UNVERIFIED: &str = "requires TLS without certificate verification, but the sink verifies \
                           the server if TLS is required; write `ssl-mode=REQUIRED`, and set `grant.ca_file`";
 
-/// Sets the keys that the config leaves out.
+/// Fills in the options that the config leaves out from `url`.
 pub(super) fn apply(
     Config {
         server,

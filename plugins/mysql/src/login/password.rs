@@ -63,7 +63,7 @@ impl Method {
     }
 }
 
-/// RFC 8032, section 5.1.6, with the password as the private key.
+/// Signs with Ed25519 (RFC 8032, section 5.1.6), using the password as the private key.
 fn sign(password: &[u8], message: &[u8]) -> Vec<u8> {
     let hashed =
         |parts: &[&[u8]]| Scalar::from_bytes_mod_order_wide(&Sha512::digest(parts.concat()).into());
@@ -80,7 +80,7 @@ fn sign(password: &[u8], message: &[u8]) -> Vec<u8> {
     .concat()
 }
 
-/// Repeats a mask that is shorter than the bytes.
+/// XORs the bytes with the mask, which repeats if it is shorter.
 pub(super) fn xor(bytes: &[u8], mask: &[u8]) -> Vec<u8> {
     bytes
         .iter()

@@ -1,6 +1,6 @@
-//! Moves records into a target whose constraints may refuse some, and marks those in the staging
-//! tables. The records are moved in their order, so each finds the table in the state that it would
-//! have found if it had been written alone.
+//! Moves records into a target whose constraints may reject some, and marks the rejected ones in
+//! the staging tables. The records are moved in order, so each finds the target in the same state
+//! as if they were written one by one.
 
 use std::ops::Range;
 use std::time::Instant;
@@ -16,19 +16,19 @@ use crate::error;
 use crate::session::Session;
 use crate::sql::{list, text};
 
-/// The most bytes of reasons that one call collects.
+/// The search pauses when the collected rejection reasons exceed this size.
 const MAX_REASON_BYTES: usize = 8 << 20;
 const STATEMENTS_PER_QUERY: usize = 50;
 
-/// Finds the staged records that the target refuses, by bisection, and moves the others into it.
+/// Finds the staged records that the target rejects, by bisection, and moves the others into it.
 pub(super) struct Bisector<'a> {
     db: &'a mut Session,
     layout: &'a Layout,
     stage: &'a Names,
     target: String,
-    /// After a migration, a warning may stand for a changed value.
+    /// Whether a warning rejects a record. After a migration, it may mean that a value has changed.
     minds_warnings: bool,
-    /// The numbers of the deletes that must not pass earlier records.
+    /// The numbers of the deletes that must not overtake earlier records.
     barriers: Vec<usize>,
     deadline: Instant,
 }
@@ -52,8 +52,9 @@ impl<'a> Bisector<'a> {
         }
     }
 
-    /// Returns whether any record is marked. If the time runs out, it rolls the commit back, and
-    /// keeps only the marks. The next attempt skips those records, so the search ends at last.
+    /// Returns whether any record is marked as rejected. If the time runs out, it rolls back the
+    /// move and keeps only the marks. The next attempt skips those records, so the search makes
+    /// progress.
     pub(super) fn run(mut self, guard: &Guard) -> Result<bool, Error> {
         if guard.is_tree && self.layout.has_hard_deletes() {
             self.barriers = self.numbers(&format!("select {ORDER} from {}", self.stage.deletes))?;
@@ -99,7 +100,7 @@ impl<'a> Bisector<'a> {
             .is_empty())
     }
 
-    /// A record may have needed a later one, which came through another partition.
+    /// Tries the rejected records again. One may depend on a later record from another partition.
     fn retry(&mut self) -> Result<(), Error> {
         let (Self { layout, stage, .. }, mut has_moved) = (&*self, true);
         let query = list(layout.tables(stage), ";", |table| {
@@ -121,7 +122,8 @@ impl<'a> Bisector<'a> {
         Ok(())
     }
 
-    /// Runs `first` and moves these records, or does nothing and returns the reason.
+    /// Runs the SQL `first` and moves these records. If the target rejects one, it undoes both and
+    /// returns the reason.
     fn attempt(&mut self, first: &str, numbers: &Range<usize>) -> Result<Option<String>, Error> {
         let barriers = self
             .barriers
@@ -172,7 +174,8 @@ impl<'a> Bisector<'a> {
         })
     }
 
-    /// It assigns the values to themselves, so that no `ON UPDATE` changes one.
+    /// The SQL that sets a record's [`REASON`]. It assigns the other columns to themselves, so that
+    /// `ON UPDATE` changes none.
     fn marking(&self, number: usize, reason: &str) -> String {
         list(self.layout.tables(self.stage), "", |table| {
             let kept = list(
@@ -191,7 +194,7 @@ impl<'a> Bisector<'a> {
         self.numbers(&list(self.layout.tables(self.stage), ";", query))
     }
 
-    /// Sorted.
+    /// Runs the queries, and returns the numbers in their results in ascending order.
     fn numbers(&mut self, queries: &str) -> Result<Vec<usize>, Error> {
         let mut numbers: Vec<usize> = self
             .db

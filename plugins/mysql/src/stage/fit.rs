@@ -1,4 +1,5 @@
-//! Checks that decided rows still fit a target that a migration has changed after their precommit.
+//! Checks that the rows of a completed checkpoint still fit a target that was altered after their
+//! precommit.
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
@@ -35,7 +36,7 @@ pub(super) fn check(
         .filter(|column| layout.writes(&column.name))
         .filter_map(misfit)
         .collect();
-    // A plain insert fails by itself at a new unique index.
+    // A plain insert needs no check, because it fails if a row violates a new unique index.
     if !layout.key.is_empty() {
         let uniques = catalogue::uniques(db, &config.keys.table)?;
         let others =
@@ -59,7 +60,7 @@ pub(super) fn check(
     }
 }
 
-/// Whether each value stays as it is, or else makes the server warn.
+/// Whether the server converts each value from `old` to `new` unchanged, or else warns.
 fn keeps_values(old: &Kind, new: &Kind, is_utc: bool) -> bool {
     let is_whole = |kind: &Kind| {
         ["tinyint", "smallint", "mediumint", "int", "bigint"].contains(&kind.base.as_str())

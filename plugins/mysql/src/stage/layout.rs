@@ -17,11 +17,11 @@ use crate::sql::{list, name, names};
 use crate::table::catalogue::declaration;
 use crate::table::{Table, hazards};
 
-/// Numbers the records of a transaction.
+/// The column that numbers the records of a transaction.
 pub(super) const ORDER: &str = "weir_record_order";
-/// One digit for each written column: 1 if the record lacked it.
+/// The column with one digit for each written column: 1 if the record lacked it.
 pub(super) const MISSING: &str = "weir_missing_columns";
-/// With a [`Guard`]: why the target refuses the row.
+/// The column that says why the target rejects the row. It exists only with a [`Guard`].
 pub(super) const REASON: &str = "weir_refusal";
 pub(super) const ID_TYPE: &str = "varchar(40) character set ascii";
 pub(super) const REASON_TYPE: &str = "text character set utf8mb4";
@@ -31,36 +31,37 @@ pub(super) const REASON_TYPE: &str = "text character set utf8mb4";
 pub(crate) struct Layout {
     /// The written columns, in the order of a row's values.
     pub(super) columns: Vec<String>,
-    /// In the order of its index. Empty in `staged`.
+    /// The upsert key's columns, in the order of their index. It is empty in `mode: staged`.
     pub(super) key: Vec<String>,
     pub(super) index: String,
     pub(super) version: Option<String>,
     pub(super) deletes: Option<Deletes>,
-    /// Rows end with [`MISSING`].
+    /// Whether the staging table keeps every record of a key. Its rows then end with [`MISSING`].
     pub(crate) keeps_all: bool,
-    /// [`ORDER`] has an index, and the move follows it.
+    /// Whether [`ORDER`] has an index, which the move follows. Handles of Weir 0.3.0 lack this.
     #[serde(default)]
     pub(super) is_numbered: bool,
-    /// The columns that get the time of a change if the record lacks them, with their decimals.
+    /// The `ON UPDATE CURRENT_TIMESTAMP` columns that a record may lack, with their fractional
+    /// digits. Handles of Weir 0.3.0 lack this.
     #[serde(default)]
     stamped: BTreeMap<String, usize>,
     pub(crate) guard: Option<Guard>,
 }
 
-/// For a target whose constraints depend on other rows.
+/// Describes a target whose constraints depend on other rows, and so may reject rows at the commit.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Guard {
-    /// The table for the rows that they refuse.
+    /// The name of the table for the rejected rows.
     pub(crate) refused: String,
-    /// Its rows refer to each other, so no delete may pass an earlier record.
+    /// Whether the target has a foreign key to itself, so no delete may overtake an earlier record.
     pub(super) is_tree: bool,
-    /// Rows have their record's id after [`ORDER`]. Those of Weir 0.6.0 do not.
+    /// Whether rows have their record's id after [`ORDER`]. Rows staged by Weir 0.6.0 do not.
     #[serde(default)]
     pub(super) has_ids: bool,
 }
 
-/// The text before and behind the rows of a statement.
+/// The SQL before and after the rows of an INSERT.
 pub(crate) struct Insert {
     pub(crate) head: String,
     pub(crate) tail: String,
@@ -122,8 +123,8 @@ impl Layout {
         }
     }
 
-    /// Whether the move deletes from the staging table. Without a version to remember, a soft
-    /// delete of an absent row leaves nothing.
+    /// Whether the move deletes rows from the staging table. It discards the soft delete of a row
+    /// that the target lacks, unless there is a version to store.
     pub(crate) fn drops_marks(&self) -> bool {
         matches!(self.deletes, Some(Deletes::Soft(_))) && self.version.is_none()
     }
@@ -132,7 +133,7 @@ impl Layout {
         self.columns.contains(column)
     }
 
-    /// Whether rows have [`ORDER`] behind their values.
+    /// Whether rows have [`ORDER`] after their values.
     pub(crate) fn has_order(&self) -> bool {
         self.is_numbered || self.keeps_all || self.has_hard_deletes()
     }
@@ -141,7 +142,7 @@ impl Layout {
         self.deletes == Some(Deletes::Hard)
     }
 
-    /// The columns that order the records of a key, each behind a prefix.
+    /// The columns that order the records of a key, each with `prefix` before its name.
     pub(super) fn rank(&self, prefix: &str) -> String {
         list(
             self.version.as_deref().into_iter().chain([ORDER]),
@@ -188,7 +189,7 @@ impl Layout {
                 format!("add {MISSING} varbinary({})", self.columns.len()),
                 extended(&self.index, &format!("{key}, {}", self.rank(""))),
             ]);
-            // A unique value may pass from one key to another. Only the target can judge that.
+            // A unique value may pass from one key to another, so only the target can check it.
             for index in
                 hazards::other_indexes(&target.uniques, &target.columns, &self.key, |column| {
                     !self.writes(column)
@@ -207,7 +208,7 @@ impl Layout {
                 });
             }
         }
-        // Without another index, a unique one holds the rows, and so costs nothing.
+        // InnoDB clusters a table without a key on a unique index, which then costs nothing.
         let unique = if target.definition.text.contains("PARTITION BY") {
             ""
         } else {
@@ -226,7 +227,7 @@ impl Layout {
             (!changes.is_empty()).then(|| format!("alter table {rows} {}", changes.join(", "))),
         );
         if self.has_hard_deletes() {
-            // A delete may be older than a column of the key.
+            // A delete may predate a column of the key, and then needs that column's default.
             let columns = list(
                 self.columns_of_delete()
                     .filter_map(|column| target.column(column)),
@@ -249,7 +250,7 @@ impl Layout {
         sql
     }
 
-    /// Those that it uses.
+    /// The staging tables that this layout uses.
     pub(super) fn tables<'a>(
         &self,
         Names { rows, deletes }: &'a Names,
@@ -259,14 +260,14 @@ impl Layout {
             .chain(self.has_hard_deletes().then_some(deletes))
     }
 
-    /// The statement for rows, and that for hard deletes.
+    /// The INSERT for rows, and the INSERT for hard deletes.
     pub(crate) fn inserts(
         &self,
         Names { rows, deletes }: &Names,
         is_mariadb: bool,
     ) -> (Insert, Option<Insert>) {
         let folding = |table: &str, columns: &[String]| {
-            // MySQL warns of `values()`, and MariaDB has nothing else.
+            // MySQL warns that `values()` is deprecated, and MariaDB has no row alias.
             let new = |column: &str| {
                 if is_mariadb {
                     format!("values({column})")
@@ -312,8 +313,8 @@ impl Layout {
     }
 
     /// Sets each column, unless the stored version is greater or the record lacks the column. An
-    /// assignment sees the earlier ones, so stamped columns come first, and the version last. The
-    /// key is set, too: its collation may take two spellings for one.
+    /// assignment sees the earlier ones, so `ON UPDATE` columns come first, and the version last.
+    /// The key is set too, because its collation may treat two spellings as equal.
     pub(super) fn assignments(
         &self,
         table: &str,
@@ -346,7 +347,7 @@ impl Layout {
         };
         list(&columns, ", ", |&(place, column)| {
             let ((old, mut new), mut lacks) = (sides(column), may_lack.then(|| lacks(place)));
-            // Any assignment turns `ON UPDATE` off.
+            // Any assignment to a column disables its `ON UPDATE`, so the SQL imitates it.
             if let Some(decimals) = self.stamped.get(column)
                 && let Some(lacks) = lacks.take()
             {

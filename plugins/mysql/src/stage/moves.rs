@@ -9,13 +9,13 @@ use super::Names;
 use super::layout::{Layout, ORDER, REASON};
 use crate::sql::{list, name, names};
 
-/// `ON DUPLICATE KEY UPDATE` takes no key, and would update a row that it meets in another unique
-/// index. An expression that begins so overflows there instead.
+/// `ON DUPLICATE KEY UPDATE` matches any unique index, so it could update a row with another key.
+/// The expression with this prefix overflows in that case, and the error message quotes it.
 pub(super) const OTHER_ROW: &str = "exp(if(";
 
 impl Layout {
-    /// Deletes first, and then writes the rows that came after their key's delete. With `numbers`,
-    /// it takes only those records, unless they have a [`REASON`].
+    /// The SQL that applies the deletes, and then writes the rows that are newer than their key's
+    /// delete. With `numbers`, it takes only those records, unless they have a [`REASON`].
     pub(super) fn moves(
         &self,
         stage: &Names,
@@ -41,8 +41,8 @@ impl Layout {
             () if self.is_numbered => (ORDER.to_owned(), format!("weir_new.{ORDER}")),
             // Without an index, the rows come in the order of their records.
             () if self.key.is_empty() => return format!("{insert} use index ()"),
-            // All commits lock their keys in one order. The index saves a sort, which can fail for
-            // long rows.
+            // All commits lock their keys in the same order, to avoid deadlocks. The index saves a
+            // sort, which can fail for long rows.
             () => {
                 let key = self
                     .key
@@ -65,7 +65,7 @@ impl Layout {
                 self.rank("weir_gone."),
                 self.rank("weir_new."),
             );
-            // Other rows may need this one until its delete comes.
+            // Other rows may refer to this row, so skip it only once its delete is being applied.
             let has_come = list(numbers, "", |numbers| {
                 format!(
                     "and weir_gone.{ORDER} < {} and weir_gone.{REASON} is null",
@@ -179,7 +179,8 @@ impl Layout {
         Some(of_deletes + &list(&self.version, "", of_rows))
     }
 
-    /// A stored NULL is older than any version.
+    /// The condition that the target's row has a newer version than the record. A stored NULL is
+    /// older than any version.
     fn is_old(&self, target: &str, record: &str) -> String {
         self.version
             .as_deref()
@@ -189,7 +190,7 @@ impl Layout {
             })
     }
 
-    /// After an outer join by the key.
+    /// The condition that an outer join on the key has found no row in the target.
     fn is_absent(&self, target: &str) -> String {
         list(self.key.first(), "", |column| {
             format!("{target}.{} is null", name(column))

@@ -1,7 +1,8 @@
-//! Staging tables that outlast their transactions, because DDL breaks dumps and waits for backups.
+//! Reusable staging tables. DDL in each transaction would break dumps and wait for backups.
 //!
-//! A label *claims* a table by a row in `weir_labels`, before it writes there. Only a final label
-//! gives it back, after it has emptied it. So a table never holds the rows of two labels.
+//! Before a label writes to a table, it *claims* the table with a row in `weir_labels`. The table
+//! is emptied and released only after that label is committed or aborted. So a table never holds
+//! the rows of two labels.
 
 use std::time::Duration;
 
@@ -21,9 +22,9 @@ use crate::sql::list;
 use crate::table::Table;
 use crate::table::catalogue::{self, Definition};
 
-/// A lane can have so many epochs in flight.
+/// A lane can have two epochs in flight, and each needs its own table.
 const TABLES_PER_LANE: u32 = 2;
-/// Far more than the labels of one table that can be open at once.
+/// How many names a writer tries. Far fewer labels of one target can be open at once.
 const MAX_TRIES: usize = 10_000;
 
 /// The staging tables of one target, as a writer sees them.
@@ -59,7 +60,7 @@ impl Pool<'_> {
     }
 
     fn claim_next(&self, db: &mut Session, family: &str) -> Result<Names, Error> {
-        // An insert would wait for a claim that is being given back.
+        // Skip the claimed tables, because an insert would wait for a claim that is being released.
         let taken = db
             .run(&format!(
                 "select label from weir_labels where label like '({family}%'"
@@ -74,7 +75,7 @@ impl Pool<'_> {
                 continue;
             }
             match self.has_rows(db, &names)? {
-                // `weir_labels` has lost their label, so they may be the only copy.
+                // `weir_labels` has lost the label of these rows, so they may be the only copy.
                 Some(true) => drop(db.run(&release(&names))?),
                 Some(false) if !self.lacks_numbers(db, &names)? => return Ok(names),
                 _ => return self.renew(db, &names).map(|()| names),
@@ -94,7 +95,7 @@ impl Pool<'_> {
             .is_some())
     }
 
-    /// `None` if the tables are missing, or if a crash has left them half made.
+    /// Returns `None` if the tables are missing, or if a crash has left them incomplete.
     fn has_rows(&self, db: &mut Connection, names: &Names) -> Result<Option<bool>, Error> {
         let column = if self.layout.has_order() { ORDER } else { "1" };
         let queries = list(self.layout.tables(names), ";", |table| {
@@ -113,13 +114,13 @@ impl Pool<'_> {
 
     fn renew(&self, db: &mut Session, names: &Names) -> Result<(), Error> {
         create(db, self.config, self.target, self.layout, names)?;
-        // The name promises this definition, and the copy may have a later one.
+        // The name has the hash of the known definition, but `LIKE` may have copied a newer one.
         super::unchanged(db, self.config, self.target)
             .map(drop)
             .or_else(|error| db.run(&names.dropping()).and(Err(error)))
     }
 
-    /// A dump may hold the table. A later writer then drops it.
+    /// Drops unclaimed, empty tables. If a dump has locked them, a later writer drops them.
     fn drop_unused(&self, db: &mut Session, names: &Names) -> Result<(), Error> {
         if !self.claim(db, names)? {
             return Ok(());
@@ -149,7 +150,7 @@ pub(super) fn claimed(db: &mut Connection, label: &str) -> Result<Vec<Names>, Er
         .collect())
 }
 
-/// Call it only after the label is final.
+/// Empties and releases the label's tables. The label must be committed or aborted.
 pub(super) fn give_back(db: &mut Connection, label: &str) -> Result<(), Error> {
     for names in claimed(db, label)? {
         match empty_and_release(db, &names) {
@@ -173,8 +174,8 @@ fn empty_and_release(db: &mut Connection, names: &Names) -> Result<(), Error> {
     db.run(&format!("{}; commit", release(names))).map(drop)
 }
 
-/// For more rows than one transaction may log. The claim stays meanwhile, so a later call can go
-/// on.
+/// Empties a table whose rows exceed `max_binlog_cache_size`. The claim stays meanwhile, so a later
+/// call can continue.
 fn empty_in_steps(db: &mut Connection, table: &str) -> Result<(), Error> {
     let mut rows = 1 << 16;
     while db
@@ -189,7 +190,7 @@ fn empty_in_steps(db: &mut Connection, table: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Stands for a label in the column `state`.
+/// The hash that identifies a label in the `state` column of a claim.
 fn owner(label: &str) -> String {
     format!("'{:.16}'", hash(label))
 }

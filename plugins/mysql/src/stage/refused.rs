@@ -1,4 +1,4 @@
-//! The tables `weir_refused_…`, which hold the rows that a target has refused at a commit, until
+//! The tables `weir_refused_…`, which hold the rows that a target has rejected at a commit, until
 //! the host has stored their dead letters.
 
 use weir_sdk::Error;
@@ -17,7 +17,8 @@ fn prefix(config: &Config) -> String {
     format!("weir_refused_{:.8}_", hash(&config.keys.table))
 }
 
-/// Other `columns` get another table. So do the rows of Weir 0.6.0, which have no ids.
+/// The table's name depends on `columns`. Hashing the id column too keeps it apart from the tables
+/// of Weir 0.6.0, which lack that column.
 pub(super) fn name(config: &Config, columns: &str) -> String {
     format!(
         "{}{:.8}",
@@ -26,7 +27,7 @@ pub(super) fn name(config: &Config, columns: &str) -> String {
     )
 }
 
-/// Runs outside a transaction, because DDL commits.
+/// Call this outside a transaction, because DDL commits implicitly.
 pub(super) fn create_if_missing(
     db: &mut Connection,
     layout: &Layout,
@@ -83,7 +84,7 @@ pub(super) fn keep(
     Ok(())
 }
 
-/// Reports the refused rows of a committed transaction, if any are left, and deletes them once the
+/// Reports the rejected rows of a committed transaction, if any are left, and deletes them once the
 /// host has their dead letters.
 pub(super) fn report(db: &mut Connection, guard: &Guard, label: &str) -> Result<(), Error> {
     let table = &guard.refused;
@@ -106,8 +107,8 @@ pub(super) fn report(db: &mut Connection, guard: &Guard, label: &str) -> Result<
     Ok(())
 }
 
-/// The refused records of a staging table whose key has no later record that was applied. With
-/// `needs_whole`, a later one counts only if it has all columns.
+/// The SQL after `FROM` that selects the rejected records whose key has no later record that was
+/// applied. With `needs_whole`, a later record counts only if it has all columns.
 pub(super) fn latest(layout: &Layout, stage: &Names, table: &str, needs_whole: bool) -> String {
     let (same_key, later, own) = (
         layout.same_key("weir_later", "weir_own"),
@@ -132,7 +133,7 @@ pub(super) fn latest(layout: &Layout, stage: &Names, table: &str, needs_whole: b
     format!("{table} weir_own where {REASON} is not null {conditions}")
 }
 
-/// Warns of each table that holds refused rows of the target.
+/// Warns about each table that still holds rejected rows of the target.
 pub(crate) fn warn_of_kept_rows(db: &mut Connection, config: &Config) -> Result<(), Error> {
     for table in catalogue::tables(db, &prefix(config))? {
         let found = db.run_unless(

@@ -14,40 +14,40 @@ const COUNTER: &str = " AUTO_INCREMENT=";
 
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct Kind {
-    /// Such as `decimal`. MariaDB's JSON is `json` here, and not `longtext`.
+    /// The type's name, such as `decimal`. MariaDB's JSON is `json` here, and not `longtext`.
     pub(crate) base: String,
-    /// Such as `decimal(10,2) unsigned`.
+    /// The whole type, such as `decimal(10,2) unsigned`.
     pub(crate) full: String,
-    /// Empty unless it holds text.
+    /// The collation, which is empty unless the column holds text.
     pub(crate) collation: String,
     pub(crate) max_bytes: Option<usize>,
     /// The decimals of a number or a time, if they are fixed.
     pub(crate) scale: Option<usize>,
-    /// Whether its default differs in each row.
+    /// Whether the default differs in each row, as with `AUTO_INCREMENT` or `uuid()`.
     pub(crate) never_repeats: bool,
-    /// Whether it has `ON UPDATE CURRENT_TIMESTAMP`.
+    /// Whether the column has `ON UPDATE CURRENT_TIMESTAMP`.
     pub(crate) is_stamped: bool,
-    /// Its default in SQL, if that is a constant number or text.
+    /// The default in SQL if it is a constant number, text or date, and otherwise empty.
     pub(crate) default: String,
 }
 
 pub(crate) struct Unique {
     pub(crate) name: String,
     pub(crate) columns: Vec<String>,
-    /// It is sorted, and has whole columns: no prefix and no expression.
+    /// Whether the index is a B-tree on whole columns, without a prefix or an expression.
     pub(crate) is_plain: bool,
 }
 
 /// The answer to `SHOW CREATE TABLE`. It has one line for each column, index and constraint.
 pub(crate) struct Definition {
-    /// Without the counter, so it changes only in a migration.
+    /// The text without the `AUTO_INCREMENT` value, so that it changes only in a migration.
     pub(crate) text: String,
     /// The next `AUTO_INCREMENT` value. MySQL's catalogue has only a cached one.
     pub(crate) next_number: u128,
 }
 
 impl Definition {
-    /// Refuses a table without transactions.
+    /// Fails unless the table uses InnoDB, because the sink needs transactions.
     pub(crate) fn read(db: &mut Connection, table: &str) -> Result<Self, Error> {
         let text = db
             .run(&format!("show create table {}", name(table)))?
@@ -56,7 +56,7 @@ impl Definition {
             .into_iter()
             .nth(1)
             .unwrap_or_default();
-        // A tablespace comes before the engine.
+        // A `TABLESPACE` clause may come before `ENGINE`.
         let parts = text.split_once("\n)").and_then(|(body, rest)| {
             Some((body, rest.split_once(" ENGINE=")?.1.strip_prefix("InnoDB")?))
         });
@@ -82,15 +82,15 @@ impl Definition {
         self.text.lines().filter_map(foreign_key)
     }
 
-    /// Creates a table of this kind without foreign keys. Unlike `LIKE`, it also works on a replica
-    /// that lacks the original. `None` if the server may have changed a character of the text, or
-    /// if it names a place.
+    /// The statement that creates a copy without foreign keys. Unlike `LIKE`, it also works on a
+    /// replica that lacks the original. Returns `None` if the server may have replaced a character
+    /// of the definition, or if the definition names a directory or a tablespace.
     pub(crate) fn copy(&self, table: &str, is_mariadb: bool) -> Option<String> {
         let is_doubtful = ["?", "\u{fffd}", " DIRECTORY", "TABLESPACE"]
             .iter()
             .any(|sign| self.text.contains(sign));
         let (body, options) = self.text.split_once(INNODB).filter(|_| !is_doubtful)?;
-        // In MySQL, a check's name is unique in its database.
+        // MySQL requires a check's name to be unique in the database, so the copy omits it.
         let renamed = |line: &str| match check(line) {
             Some((_, condition)) if !is_mariadb => format!("CHECK {condition}"),
             _ => line.trim_end_matches(',').to_owned(),
@@ -147,7 +147,7 @@ fn foreign_key(line: &str) -> Option<(&str, &str)> {
         .split_once(" FOREIGN KEY (")
 }
 
-/// The tables whose names begin so. The prefix needs no quotes.
+/// The tables whose names begin with `prefix`, which must need no escaping.
 pub(crate) fn tables(db: &mut Connection, prefix: &str) -> Result<Vec<String>, Error> {
     Ok(db
         .run(&format!(
@@ -177,7 +177,7 @@ pub(crate) fn declaration(
     )
 }
 
-/// The server hides a table on which the login has no right.
+/// Also returns false if the user has no privilege on the table, because the server hides it.
 pub(crate) fn exists(db: &mut Connection, table: &str) -> Result<bool, Error> {
     db.exists(&about("tables", table))
 }
@@ -249,7 +249,7 @@ pub(crate) fn columns(
     Ok(rows.into_iter().map(column).collect())
 }
 
-/// How MariaDB marks a column as JSON.
+/// The constraint with which MariaDB marks a column as JSON.
 pub(crate) fn json_check(column: &str) -> String {
     format!(" CHECK (json_valid({}))", name(column))
 }
@@ -275,7 +275,7 @@ pub(crate) fn uniques(db: &mut Connection, table: &str) -> Result<Vec<Unique>, E
         .collect())
 }
 
-/// The rows of a catalogue's view about one table.
+/// The SQL after `FROM` that selects one table's rows in a view of `information_schema`.
 fn about(view: &str, table: &str) -> String {
     format!(
         "information_schema.{view} where table_schema = database() and table_name = {}",

@@ -1,4 +1,4 @@
-//! Finds each way in which the target could refuse or change a row that the staging table took.
+//! Finds each way in which the target could reject or change a row that the staging table accepted.
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
@@ -14,7 +14,8 @@ use crate::sql::{name, text};
 
 const MAX_NAMED: usize = 5;
 
-/// The constraints that depend on other rows. A commit sets the rows that they refuse aside.
+/// Describes the constraints that depend on other rows, which a staging table cannot check. The
+/// commit moves the rows that violate them to a `weir_refused_…` table.
 pub(super) fn constraints(
     db: &mut Session,
     config: &Config,
@@ -50,7 +51,7 @@ pub(super) fn constraints(
     Ok(found)
 }
 
-/// Refuses a table that staging cannot serve.
+/// Fails if a staged commit into this table could fail for ever.
 pub(super) fn check(db: &mut Session, config: &Config, table: &Table) -> Result<(), Error> {
     let Table {
         definition,
@@ -69,7 +70,7 @@ pub(super) fn check(db: &mut Session, config: &Config, table: &Table) -> Result<
     refuse(db, config, found)
 }
 
-/// A trigger does not change the table's definition, so each transaction asks.
+/// Each transaction checks the triggers, because a new one does not change the table's definition.
 pub(crate) fn check_triggers(
     db: &mut Session,
     config: &Config,
@@ -142,7 +143,7 @@ pub(crate) fn of_key(key: &[String], uniques: &[Unique]) -> Option<String> {
     })
 }
 
-/// The unique indexes besides the key's in which a row can meet another.
+/// The unique indexes, other than the key's, in which two rows can conflict.
 pub(crate) fn other_indexes<'a>(
     uniques: &'a [Unique],
     columns: &[Column],
@@ -164,7 +165,8 @@ pub(crate) fn of_index(index: &Unique) -> String {
     format!("the unique index {} may reject a row", name(&index.name))
 }
 
-/// The staging table evaluates an expression only with the record's own values.
+/// Says why the target may evaluate an expression differently from the staging table, which has
+/// only the record's own values.
 fn mixture(config: &Config, table: &Table, expression: &str) -> Option<&'static str> {
     let used = inputs(&table.definition, &table.columns, expression);
     let parts: Vec<_> = table
@@ -196,8 +198,8 @@ fn is_set_by_delete(part: &Part) -> bool {
     matches!(part, Part::Version | Part::Mark)
 }
 
-/// The columns that an expression reads, also through generated ones. Those can use only earlier
-/// ones.
+/// The columns that an expression reads, also through generated columns. One backward pass is
+/// enough, because a generated column can refer only to earlier generated columns.
 fn inputs<'a>(definition: &Definition, columns: &'a [Column], expression: &str) -> Vec<&'a String> {
     let mut all = expression.to_owned();
     for column in columns
@@ -222,7 +224,8 @@ fn inputs<'a>(definition: &Definition, columns: &'a [Column], expression: &str) 
         .collect()
 }
 
-/// A soft delete of an unknown key inserts a row, and has no values for it.
+/// Finds the required columns that a soft delete cannot fill. For an unknown key it inserts a row,
+/// but it has no values for that row.
 fn of_soft_deletes(
     Table {
         definition,
@@ -252,8 +255,8 @@ fn of_soft_deletes(
         .collect()
 }
 
-/// The foreign keys of other tables that could stop an update or a delete. A cascade can meet
-/// another one.
+/// The foreign keys of other tables that could reject an update or a delete. Cascading keys count
+/// too, because a further foreign key can stop the cascade.
 fn of_children(
     db: &mut Connection,
     config: &Config,

@@ -1,5 +1,5 @@
-//! Writes JSON so that MySQL changes no number. It keeps integers of 64 bits, and reads all other
-//! numbers as floats. It does not always find the nearest one: 1.5e-30 becomes
+//! Writes JSON so that MySQL changes no number. MySQL keeps 64-bit integers, and reads all other
+//! numbers as floats. It does not always find the nearest float: 1.5e-30 becomes
 //! 1.5000000000000001e-30.
 
 use weir_sdk::formats::json::{items, members};
@@ -10,10 +10,10 @@ use crate::sql::write_text;
 
 const CHANGED: &str = "MySQL's JSON would change the last digits of a number; to allow that, put \
                        the column in `round`";
-/// The server ignores digits behind so many.
+/// MySQL's JSON parser ignores the decimals after this many significant digits.
 const MAX_DIGITS: usize = 18;
 
-/// The server's limit.
+/// MySQL's limit for the nesting of a JSON document.
 const MAX_DEPTH: usize = 100;
 
 pub(super) fn write(json: &[u8], out: &mut Vec<u8>) -> Checked {
@@ -24,7 +24,7 @@ pub(super) fn write(json: &[u8], out: &mut Vec<u8>) -> Checked {
     }
 }
 
-/// Builds a document in SQL, whose own parser finds the nearest float.
+/// Builds the document with SQL functions, because the SQL parser does find the nearest float.
 fn build(json: &[u8], depth: usize, out: &mut Vec<u8>) -> Checked {
     let is_exact = check_numbers(json).is_ok();
     let (function, parts): (_, Vec<_>) = match json.first() {
@@ -68,7 +68,7 @@ fn build(json: &[u8], depth: usize, out: &mut Vec<u8>) -> Checked {
     Ok(())
 }
 
-/// The server checks that the text is JSON.
+/// Fails if MySQL would change a number. The server itself checks that the text is valid JSON.
 fn check_numbers(mut json: &[u8]) -> Checked {
     while let Some((first, rest)) = json.split_first() {
         let length = match first {
@@ -110,8 +110,8 @@ fn survives(number: &str) -> bool {
             && as_read(number.trim_start_matches('-')) == Some(nearest.abs()))
 }
 
-/// The server collects the digits in an integer while a float could hold it, and then in a float.
-/// It applies the power of ten in one step.
+/// Imitates MySQL's JSON parser. It collects the digits in an integer while a float could hold that
+/// exactly, and then in a float. It applies the power of ten in one step.
 fn as_read(number: &str) -> Option<f64> {
     let (digits, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));

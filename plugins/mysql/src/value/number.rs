@@ -1,4 +1,4 @@
-//! Writes numbers. The server rounds them to integers and floats without a note.
+//! Writes numbers. The server would round them to integers and floats without a warning.
 
 use weir_sdk::formats::Number;
 use weir_sdk::table::bytes::bits_from_base64;
@@ -11,12 +11,12 @@ use crate::sql::write_text;
 /// The server reads a literal of up to 65 digits exactly.
 const MAX_PLAIN_BYTES: usize = 65;
 
-/// The number is that of the decimals. A float has one only as `FLOAT(7,2)`.
+/// A numeric column type with its scale. A float has a scale only if declared like `FLOAT(7,2)`.
 #[derive(Clone, Copy)]
 pub(super) enum Numeric {
     Integer,
     Bit,
-    /// More than one.
+    /// A BIT column with more than one bit.
     Bits,
     Decimal(usize),
     Float(Option<usize>),
@@ -24,7 +24,7 @@ pub(super) enum Numeric {
 }
 
 impl Numeric {
-    /// Most values are plain, and go as they are.
+    /// Appends a number. Most are plain, like `-12` or `1.50`, and are copied unchanged.
     #[inline]
     pub(super) fn write(self, value: &[u8], round: bool, out: &mut Vec<u8>) -> Checked {
         match (self, plain_decimals(value)) {
@@ -87,8 +87,8 @@ impl Numeric {
         Ok(())
     }
 
-    /// Whether it is the float that the server keeps for a number with so many decimals. Debezium
-    /// sends 19.99 in a `FLOAT(7,2)` as 19.989999771118164.
+    /// Whether the value is exactly the float that the server stores for a number with `scale`
+    /// decimals. Debezium sends 19.99 in a `FLOAT(7,2)` as 19.989999771118164.
     fn is_as_stored(self, value: &[u8], scale: usize) -> bool {
         let Some(given) = str::from_utf8(value)
             .ok()

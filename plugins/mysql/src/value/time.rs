@@ -1,4 +1,4 @@
-//! Writes dates and times. The servers take no zone, so the sink converts each timestamp itself.
+//! Writes dates and times. The literals have no time zone, so the sink converts timestamps itself.
 
 use std::cell::Cell;
 use std::io::Write as _;
@@ -14,8 +14,8 @@ const CLOCK_BYTES: usize = "23:59:59".len();
 /// A column for dates, times or timestamps.
 pub(super) struct TimeColumn {
     shape: Shape,
-    /// For a TIMESTAMP, which holds instants: the minutes that turn UTC into the time that the
-    /// session expects.
+    /// The session's UTC offset in minutes. Only a TIMESTAMP column has it, because the server
+    /// reads its values in the session's time zone.
     session_offset: Option<i32>,
     zone: TableZone,
     /// Whether the column's field has the type `local_timestamp` in the current batch.
@@ -37,7 +37,7 @@ impl TimeColumn {
         match self.session_offset {
             _ if !self.shape.date => "'00:00:00'",
             _ if !self.shape.clock => "'1970-01-01'",
-            // The first TIMESTAMP.
+            // This is the earliest valid TIMESTAMP.
             None | Some(0) => "'1970-01-01 00:00:01'",
             Some(_) => "from_unixtime(1)",
         }
@@ -59,7 +59,7 @@ impl TimeColumn {
             None if self.is_local.get() => shape.write_utc(value, out),
             None => shape.write_local(value, &self.zone, out),
         }?;
-        // The session allows zero dates, because the table may hold some.
+        // The server would accept a zero date. The session allows it, as the table may hold some.
         if shape.date
             && matches!(
                 out.split_at(start).1,
@@ -71,7 +71,7 @@ impl TimeColumn {
         if let Some(mark) = out.get_mut(start + DATE_BYTES).filter(|_| shape.date) {
             *mark = b' ';
         }
-        // Further decimals are zeros, but MariaDB reports their loss.
+        // Any further decimals are zeros, but MariaDB would still warn that it drops them.
         let seconds_end = start + CLOCK_BYTES + if shape.date { DATE_BYTES + 1 } else { 0 };
         out.truncate(seconds_end + shape.decimals + usize::from(shape.decimals > 0));
         out.push(b'\'');
@@ -82,8 +82,8 @@ impl TimeColumn {
     }
 }
 
-/// A TIME is also a duration, such as `-838:59:59`. Returns the length of its sign and its
-/// hundreds.
+/// A TIME can also be a duration, such as `-838:59:59`. Returns the length of its sign and of the
+/// hundreds digit of its hours.
 fn excess_of_duration(value: &[u8]) -> usize {
     let size = value.strip_prefix(b"-").unwrap_or(value);
     match size.iter().position(|byte| *byte == b':') {
