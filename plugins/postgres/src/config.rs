@@ -1,4 +1,4 @@
-//! The sink's keys. Users read their doc comments in the schema.
+//! The sink's config keys. Users read their doc comments in the schema.
 
 mod url;
 

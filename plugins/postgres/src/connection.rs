@@ -15,7 +15,7 @@ use weir_sdk::tcp::Socket;
 
 use crate::error::ServerError;
 
-/// Dropping it rolls back its open transaction.
+/// A connection to the server. Dropping it rolls back its open transaction.
 pub(crate) struct Connection {
     socket: Socket,
     received: BytesMut,
@@ -55,7 +55,7 @@ impl Connection {
         }
     }
 
-    /// Takes one round trip. Outside a transaction block, the statements form one transaction.
+    /// Runs statements in one round trip. Outside a transaction block, they form one transaction.
     pub(crate) fn run(&mut self, sql: &str) -> Result<Reply, Error> {
         self.queue_query(sql)?;
         Ok(self.reply()??)
@@ -91,7 +91,8 @@ impl Connection {
         serde_json::from_str(reply.values.first().map_or("null", String::as_str)).map_err(broken)
     }
 
-    /// Queued messages leave in one write, because WASI cannot turn off Nagle's algorithm.
+    /// Queues a message. The queue is sent in one write, because WASI cannot turn off Nagle's
+    /// algorithm.
     pub(crate) fn queue(
         &mut self,
         encode: impl FnOnce(&mut BytesMut) -> io::Result<()>,
@@ -99,8 +100,8 @@ impl Connection {
         encode(&mut self.queued).map_err(refused)
     }
 
-    /// Drops the notices that arrive meanwhile. A trigger can send one for each row of a COPY, and
-    /// no setting turns off `RAISE INFO`.
+    /// Sends the queued messages, and discards the notices that arrive meanwhile. A trigger can
+    /// send one for each row of a COPY, and no setting turns off `RAISE INFO`.
     pub(crate) fn flush(&mut self) -> Result<(), Error> {
         let Self {
             socket,
@@ -124,7 +125,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Reads until the server is ready again. The connection survives the inner error.
+    /// Reads until the server is ready again. After the inner error, the connection is still
+    /// usable.
     pub(crate) fn reply(&mut self) -> Result<Result<Reply, ServerError>, Error> {
         let (mut reply, mut failure) = (Reply::default(), None);
         loop {
@@ -156,7 +158,7 @@ impl Connection {
         }
     }
 
-    /// Sends the queued messages first.
+    /// Sends the queued messages, and then returns the server's next message.
     pub(crate) fn receive(&mut self) -> Result<Message, Error> {
         self.flush()?;
         if let Some(message) = self.early.pop_front() {
@@ -180,8 +182,8 @@ pub(crate) fn foreign() -> Error {
     refused("the server does not speak PostgreSQL's protocol; check `host` and `port`")
 }
 
-/// Every type of message is a letter or digit, and no answer here nears 128 MiB. The parser would
-/// reserve memory for any length.
+/// Whether the bytes cannot be from PostgreSQL: every message type is a letter or digit, and no
+/// response here nears 128 MiB. Without this check, the parser would reserve memory for any length.
 fn is_foreign(received: &[u8]) -> bool {
     matches!(*received, [kind, length, ..] if !kind.is_ascii_alphanumeric() || length >= 8)
 }

@@ -1,5 +1,5 @@
-//! Sends each batch as one COPY, in one round trip, while it converts the records. Small batches
-//! between many gaps share a COPY.
+//! Sends each batch as one COPY, in one round trip, while it converts the records. If gaps in the
+//! record numbers cause many small batches, those share a COPY.
 
 use postgres_protocol::message::frontend;
 use weir_sdk::error::{Cause, broken, unavailable};
@@ -21,15 +21,16 @@ use crate::{labels, stage};
 /// More than 64 subtransactions slow down all sessions of the server. So batches share a savepoint
 /// up to this size, and are resent if a later one fails.
 const SAVEPOINT_BYTES: usize = 4 << 20;
-/// The first piece is small, so that the server starts early. Each further one is twice as large.
+/// The size of the first write of a COPY. It is small, so that the server starts early. Each
+/// further write is twice as large, up to [`PIECE_BYTES`].
 const FIRST_PIECE_BYTES: usize = 8 << 10;
-/// The last piece should fill a TCP segment, or Nagle's algorithm may hold it back for 40 ms.
+/// The last write should fill a TCP segment, or Nagle's algorithm may hold it back for 40 ms.
 const PIECE_BYTES: usize = 66 << 10;
-/// Batches that wait are sent when they reach this size.
+/// Batches that wait for a shared COPY are sent when they reach this size.
 const SHARED_BYTES: usize = 256 << 10;
 
-// Each COPY begins with one of these, or with nothing. Deferred constraints would otherwise fail at
-// precommit, where no record can be rejected.
+// Each COPY is preceded by one of these, or by nothing. `START` makes deferred constraints
+// immediate, because they would otherwise fail at precommit, where no record can be rejected.
 const START: &str = "set constraints all immediate; savepoint weir;";
 const KEEP: &str = "release weir; savepoint weir;";
 const UNDO: &str = "rollback to weir;";
@@ -51,12 +52,13 @@ pub(crate) struct Loader {
     /// Whether the rows go into a staging table, which needs their records' ids.
     has_ids: bool,
     gaps: Gaps,
-    /// The rows since the savepoint, and the number of those that the server has.
+    /// The rows since the savepoint. `unsaved` counts those that the server has accepted.
     text: Vec<u8>,
     unsaved: usize,
-    /// The start in `text` and the number of the rows that wait for a shared COPY.
+    /// The rows that wait for a shared COPY: their start in `text`, and their number.
     waiting: Option<(usize, usize)>,
-    /// The server's count confirms this for each COPY.
+    /// The number of records that were not rejected. Each COPY checks its row count with the
+    /// server.
     taken: u64,
 }
 
@@ -157,8 +159,8 @@ impl Loader {
         Ok(rejections)
     }
 
-    /// Appends the batch's rows to `text`. With `streams`, it starts a COPY and sends them
-    /// meanwhile.
+    /// Appends the batch's rows to `text`. With `streams`, it also starts a COPY and sends the rows
+    /// while it converts them.
     fn convert(
         &mut self,
         batch: Batch<'_>,
@@ -286,12 +288,12 @@ impl Loader {
             .collect())
     }
 
-    /// Sends the last rows, and returns the number of all.
+    /// Sends the waiting rows, and returns the number of rows in the transaction.
     pub(crate) fn flush(&mut self) -> Result<u64, Error> {
         self.send_waiting().map(|()| self.taken)
     }
 
-    /// For other statements in the transaction.
+    /// Lends the connection for other statements in the transaction.
     pub(crate) fn session(&mut self) -> Result<(&mut Connection, &Table), Error> {
         Ok((self.stream.idle()?, &self.target))
     }
@@ -299,7 +301,7 @@ impl Loader {
     /// Ends the transaction with a command. Call [`Loader::flush`] first.
     pub(crate) fn end(self, command: &str) -> Result<Connection, Error> {
         let Stream { mut db, prefix, .. } = self.stream;
-        // The end of a failed transaction is no error. Only its tag tells.
+        // Ending a failed transaction raises no error. Only the command tag shows the rollback.
         if db.run(&format!("{prefix}{command}"))?.tag == "ROLLBACK" {
             return Err(broken("the server rolled the transaction back"));
         }
@@ -307,17 +309,17 @@ impl Loader {
     }
 }
 
-/// The messages of COPY.
+/// Sends the protocol messages of COPY.
 struct Stream {
     db: Connection,
     statement: String,
     table: String,
-    /// Runs before the next statement, which saves a round trip.
+    /// SQL that is sent together with the next statement, which saves a round trip.
     prefix: &'static str,
 }
 
 impl Stream {
-    /// The connection between two COPYs.
+    /// Returns the connection between two COPYs, after rolling back a failed one.
     fn idle(&mut self) -> Result<&mut Connection, Error> {
         if self.prefix == UNDO {
             self.db.run(std::mem::take(&mut self.prefix))?;
@@ -325,13 +327,14 @@ impl Stream {
         Ok(&mut self.db)
     }
 
-    /// Does not wait for the server, which discards the data of a failed COPY.
+    /// Starts a COPY without waiting for the server, which discards the data if the COPY fails.
     fn start(&mut self) -> Result<(), Error> {
         let sql = format!("{}{}", std::mem::take(&mut self.prefix), self.statement);
         self.db.queue_query(&sql)
     }
 
-    /// Leaves the last piece in the queue. A large record is never copied as a whole.
+    /// Sends COPY data in chunks, so that a large record is never copied as a whole. The last chunk
+    /// stays in the queue.
     fn data(&mut self, text: &[u8]) -> Result<(), Error> {
         for (number, piece) in text.rchunks(SAVEPOINT_BYTES / 4).rev().enumerate() {
             if number > 0 {
@@ -343,7 +346,7 @@ impl Stream {
         Ok(())
     }
 
-    /// A refusal undoes everything since the savepoint.
+    /// Ends the COPY. A refusal undoes everything since the savepoint.
     fn finish(&mut self, rows: usize) -> Result<Option<Refusal>, Error> {
         self.db.queue(|out| {
             frontend::copy_done(out);

@@ -14,7 +14,8 @@ use crate::connection::Connection;
 use crate::sql::{MAX_NAME_BYTES, name, names, text};
 use crate::table::{self, Kind};
 
-/// Modifiers of lengths and numbers count the four bytes of a value's header.
+/// The type modifiers of `varchar`, `char` and `numeric` include the four bytes of a value's
+/// header.
 pub(crate) const HEADER: i32 = 4;
 const MAX_DECIMALS: usize = 6;
 
@@ -85,7 +86,7 @@ pub(crate) fn model(columns: &[table::Column]) -> Table {
 }
 
 impl Kind {
-    /// The values of its innermost type.
+    /// The column's innermost type in the SDK's model.
     pub(crate) fn scalar(&self) -> Scalar {
         let size = Some(self.modifier - HEADER).filter(|size| *size >= 0);
         match self.base.as_str() {
@@ -111,13 +112,13 @@ impl Kind {
         }
     }
 
-    /// Those of a time's seconds.
+    /// The number of fractional digits in the seconds of a time or an interval.
     pub(crate) fn decimals(&self) -> usize {
         usize::from(self.modifier as u16).min(MAX_DECIMALS)
     }
 }
 
-/// Creates or changes the table for the schemas in hand.
+/// Creates or changes the table for the schemas of the current call.
 pub(crate) fn apply(mut db: Connection, config: &Config, keeper: &mut Keeper) -> Result<(), Error> {
     keeper.see(lock_and_read(&mut db, config)?);
     keeper
@@ -127,7 +128,7 @@ pub(crate) fn apply(mut db: Connection, config: &Config, keeper: &mut Keeper) ->
         })
 }
 
-/// Follows a migration of the source.
+/// Applies a migration of the source's table to the target.
 pub(crate) fn migrate(
     mut db: Connection,
     config: &Config,
@@ -149,8 +150,8 @@ pub(crate) fn move_aside(
     Ok(table::exists(db, config)?.then_some(statement))
 }
 
-/// Reads the table under a lock, so that only one session at a time changes it. The end of the
-/// session frees that lock.
+/// Reads the table under an advisory lock, so that only one session at a time changes it. The end
+/// of the session releases that lock.
 fn lock_and_read(db: &mut Connection, config: &Config) -> Result<Table, Error> {
     let lock = format!(
         "hashtextextended({}, 0)",
@@ -344,7 +345,7 @@ impl Target for Statements {
         ))
     }
 
-    /// A column of a domain has another name, and would lose its checks.
+    /// Only built-in types are widened. A domain has another type name, and would lose its checks.
     fn widens(&self, Change { old, new, .. }: &Change) -> bool {
         let old = old.as_ref().unwrap_or(new);
         let is_plain = ["character varying(", "numeric(", "time(", "timestamp("]

@@ -12,8 +12,8 @@ use crate::rows::{GAP, NULL, REPLACING_GAP, escape};
 use crate::table::Table;
 
 pub(crate) struct Defaults {
-    /// Each written column's default, as SQL. The mark of deletes and the record's id follow, and
-    /// have none.
+    /// Each written column's default, as SQL. The columns for the delete mark and the record's id
+    /// follow, and have no default.
     expressions: Vec<Option<String>>,
     /// In an upsert, each row gets one more value: the array of its missing columns. These are the
     /// columns' names, as elements of that array.
@@ -23,7 +23,7 @@ pub(crate) struct Defaults {
 }
 
 impl Defaults {
-    /// `None` if rows have no gaps.
+    /// Returns `None` if no row can have a [`GAP`].
     pub(crate) fn new(table: &Table, config: &Config) -> Option<Self> {
         let element =
             |column: &String| format!("\"{}\"", column.replace('\\', "\\\\").replace('"', "\\\""));
@@ -46,7 +46,7 @@ impl Defaults {
     }
 
     /// Whether the rows of a batch can have gaps. Without `missing_fields: default`, only a record
-    /// with types may lack a field.
+    /// with a schema may lack a field.
     pub(crate) fn may_be_needed(&self, has_types: bool) -> bool {
         self.takes_any_record || has_types
     }
@@ -55,8 +55,8 @@ impl Defaults {
         self.elements.is_some()
     }
 
-    /// Completes the rows from `start` on. Takes a round trip for each column that needs its
-    /// default.
+    /// Fills the gaps in the rows from `start` on. Takes a round trip for each column that needs
+    /// its default.
     pub(crate) fn fill(
         &self,
         db: &mut Connection,
@@ -97,7 +97,7 @@ impl Defaults {
         Ok(())
     }
 
-    /// For each column, a value for each of its gaps. A column without a default gets none.
+    /// Computes a value for each gap of each column. A column without a default gets none.
     fn compute(
         &self,
         db: &mut Connection,

@@ -1,10 +1,10 @@
-//! Sorts the server's errors by SQLSTATE (appendix A of PostgreSQL's manual).
+//! Classifies the server's errors by SQLSTATE (appendix A of PostgreSQL's manual).
 
 use fallible_iterator::FallibleIterator;
 use postgres_protocol::message::backend::ErrorFields;
 use weir_sdk::{Error, ErrorKind};
 
-/// An upsert has two rows whose keys the table takes for one.
+/// An upsert has two rows whose keys the table considers equal.
 const SAME_KEY: &str = "21000";
 const SEQUENCE_ENDED: &str = "2200H";
 const BAD_SPELLING: &str = "22P02";
@@ -30,9 +30,9 @@ pub(crate) struct ServerError {
     pub(crate) words: String,
     /// The call stack, with the outermost call in the last line.
     context: String,
-    /// Comes from `RAISE`, which may use any code.
+    /// Whether the error comes from `RAISE`, which may use any code.
     raised: bool,
-    /// The server closes the connection.
+    /// Whether the server closes the connection after this error.
     pub(crate) fatal: bool,
 }
 
@@ -62,8 +62,8 @@ impl ServerError {
         self.is_in(&["08", "25006", "25P03", "40", "53", "55", "57", "58", "XX"])
     }
 
-    /// Whether the server would refuse the same statement again. Class 55 also has a table without
-    /// a replica identity.
+    /// Whether the server would refuse the same statement again. The code of [`BUSY`] counts,
+    /// because the server also uses it for a table without a replica identity.
     pub(crate) fn is_about_the_statement(&self) -> bool {
         self.code == BUSY || !self.is_temporary()
     }
@@ -75,7 +75,7 @@ impl ServerError {
         self.is_in(&["22", "23", "54", "P0"]) || bad_syntax || (self.raised && !self.is_temporary())
     }
 
-    /// The same for the move of a staged commit.
+    /// Whether a row caused the error while a staged commit moved it into the target.
     pub(crate) fn blames_a_staged_row(&self) -> bool {
         self.code == SAME_KEY || (self.blames_a_row() && self.code != SEQUENCE_ENDED)
     }
@@ -85,7 +85,8 @@ impl ServerError {
         !self.context.is_empty()
     }
 
-    /// Splits `COPY t, line 3, column c: "x"` into 3 and the rest. The words may be translated.
+    /// Splits `COPY t, line 3, column c: "x"` into 3 and the rest. The server may translate the
+    /// words.
     fn place(&self, table: &str) -> Option<(usize, &str)> {
         let (_, rest) = self.context.split_once(&format!("COPY {table}"))?;
         let rest = rest.trim_start_matches(|c: char| !c.is_ascii_digit());
@@ -93,12 +94,13 @@ impl ServerError {
         Some((line.parse().ok()?, rest))
     }
 
-    /// The row of the COPY, from 1.
+    /// The row of the COPY that caused the error, counted from 1.
     pub(crate) fn line(&self, table: &str) -> Option<usize> {
         self.place(table).map(|(line, _)| line)
     }
 
-    /// The words for a dead letter. They leave out the line, which means nothing to the user.
+    /// The reason for a dead letter. It leaves out the COPY's line, which means nothing to the
+    /// user.
     pub(crate) fn reason(&self, table: &str) -> String {
         let column = self
             .place(table)

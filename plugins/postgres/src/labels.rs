@@ -11,13 +11,13 @@ use crate::error::{NO_PRIVILEGE, UNIQUE_VIOLATION};
 use crate::sql::{hash, text};
 use crate::stage;
 
-/// The first number of the sink's advisory locks: "weir" in ASCII.
+/// The first key of the sink's advisory locks: "weir" in ASCII.
 pub(crate) const LOCK_CLASS: u32 = 0x7765_6972;
 const CREATE_SCHEMA: &str = "CREATE SCHEMA IF NOT EXISTS weir;";
 const CREATE_TABLE: &str = "CREATE TABLE weir.labels (label text PRIMARY KEY, state text NOT \
                             NULL, began_at timestamptz NOT NULL, expires_at timestamptz NOT \
                             NULL); CREATE INDEX ON weir.labels (expires_at);";
-/// Unlike `to_regclass`, this needs no right and uses no cache.
+/// Finds the OID of `weir.labels`. Unlike `to_regclass`, this needs no privilege and uses no cache.
 const OID: &str = "(select c.oid from pg_class c join pg_namespace n on n.oid = relnamespace \
                    where nspname = 'weir' and relname = 'labels')";
 
@@ -25,12 +25,12 @@ pub(crate) fn exists(db: &mut Connection) -> Result<bool, Error> {
     db.value(&format!("{OID} is not null"))
 }
 
-/// `weir` is also the default schema of a PostgreSQL ledger.
+/// Whether the schema `weir` also holds a PostgreSQL ledger, whose default schema has that name.
 pub(crate) fn are_beside_a_ledger(db: &mut Connection) -> Result<bool, Error> {
     db.value("exists (select from pg_tables where schemaname = 'weir' and tablename = 'decision')")
 }
 
-/// Refuses a role that can neither use nor create the table, and gives the SQL that helps.
+/// Fails if the role can neither use nor create the table. The error has the SQL that fixes this.
 pub(crate) fn check_rights(db: &mut Connection, config: &Config) -> Result<(), Error> {
     let (exists, stages) = (exists(db)?, config.keys.mode != Mode::Prepared);
     let allowed = db.value(&format!(
@@ -61,12 +61,13 @@ pub(crate) fn check_rights(db: &mut Connection, config: &Config) -> Result<(), E
     .with_code(NO_PRIVILEGE))
 }
 
-/// Uses its own transactions: inside a writer's, it would block the other lanes until the decision.
+/// Creates the table and its [`HORIZON`] row. Call it outside a writer's transaction, where it
+/// would block the other lanes until the checkpoint completes.
 pub(crate) fn create_if_missing(db: &mut Connection, config: &Config) -> Result<(), Error> {
     if !exists(db)? {
         check_rights(db, config)?;
-        // Without the lock, two sessions that create at once would fail.
-        // `create schema if not exists` needs the right to create, even if the schema exists.
+        // Without the lock, two sessions that create the table at once would collide.
+        // `create schema if not exists` needs the CREATE privilege, even if the schema exists.
         db.run(&format!(
             "select pg_advisory_xact_lock({LOCK_CLASS}); do $$ begin
                if not exists (select from pg_namespace where nspname = 'weir') then \
@@ -82,7 +83,7 @@ pub(crate) fn create_if_missing(db: &mut Connection, config: &Config) -> Result<
     .map(drop)
 }
 
-/// Deletes expired rows, and moves the horizon past them in the same statement.
+/// Deletes expired rows, and moves the [`HORIZON`] past them in the same statement.
 pub(crate) fn clean(db: &mut Connection) -> Result<(), Error> {
     db.run(&format!(
         "with gone as (
@@ -98,10 +99,10 @@ pub(crate) fn clean(db: &mut Connection) -> Result<(), Error> {
     .map(drop)
 }
 
-/// Begins a writer's transaction with its label's row. Returns the server's time.
+/// Begins a writer's transaction, and inserts its label's row. Returns the server's time.
 pub(crate) fn begin(db: &mut Connection, config: &Config, label: &str) -> Result<String, Error> {
     let writer = writer_name(label);
-    // The insert would only wait for these.
+    // If a prepared or open transaction has the label, the insert would block instead of failing.
     let prepared = format!("select from pg_prepared_xacts where gid = {}", text(label));
     if db.value(&format!(
         "exists ({prepared}) or exists (select from pg_stat_activity where application_name = \
@@ -119,7 +120,7 @@ pub(crate) fn begin(db: &mut Connection, config: &Config, label: &str) -> Result
             "prepared"
         },
     );
-    // The warnings of triggers would only be dropped.
+    // Turn off the warnings of triggers, because the sink would discard them anyway.
     match db.run(&format!(
         "begin; set local application_name = {writer}; set local client_min_messages = error; \
          {insert} returning began_at"
@@ -140,8 +141,8 @@ pub(crate) fn writer_name(label: &str) -> String {
 /// Makes a label final: unless it is committed, it becomes aborted. Fails with a lock time-out
 /// while another transaction holds the row.
 ///
-/// It always writes. So it waits until synchronous standbys have this outcome, even if the commit
-/// itself stopped waiting for them. The server reports a cancelled wait only by a warning.
+/// It always writes the row, so it waits until synchronous standbys have this outcome, even if the
+/// commit itself stopped waiting for them. The server reports a cancelled wait only by a warning.
 pub(crate) fn close(db: &mut Connection, config: &Config, label: &str) -> Result<Outcome, Error> {
     let reply = db.run(&format!(
         "set local lock_timeout = '200ms'; {} on conflict (label) do update
@@ -163,8 +164,8 @@ pub(crate) fn close(db: &mut Connection, config: &Config, label: &str) -> Result
     )
 }
 
-/// Whether every label since that time still has its row. Call it after [`close`], so that it sees
-/// each cleaning that `close` saw.
+/// Whether every label since `time` still has its row. Call it after [`close`], so that it sees
+/// each cleanup that `close` saw.
 pub(crate) fn is_complete_since(db: &mut Connection, time: &str) -> Result<bool, Error> {
     db.value(&format!(
         "exists (select from weir.labels where label = {HORIZON} and began_at <= {})",
@@ -172,7 +173,7 @@ pub(crate) fn is_complete_since(db: &mut Connection, time: &str) -> Result<bool,
     ))
 }
 
-/// Whether the label has no row, and may have had one.
+/// Whether the label has no row, and its row may have been deleted.
 pub(crate) fn has_forgotten(
     db: &mut Connection,
     label: &str,
@@ -185,13 +186,13 @@ pub(crate) fn has_forgotten(
 }
 
 /// Begins a transaction that marks a staged label as committed. If the label is not waiting for its
-/// commit, the transaction stays empty and the answer is false.
+/// commit, the transaction stays empty and the result is false.
 pub(crate) fn begin_commit(
     db: &mut Connection,
     config: &Config,
     label: &str,
 ) -> Result<bool, Error> {
-    // The time-out frees the row if this host freezes.
+    // The time-out releases the row's lock if this host freezes.
     let reply = db.run(&format!(
         "begin; set local idle_in_transaction_session_timeout = '10s';
          update weir.labels set state = 'committed', expires_at = {} where label = {} and state = \
@@ -240,7 +241,7 @@ pub(crate) fn find_earlier_run(
     Ok((!is_empty).then(|| format!("weir.labels shows that it has committed {label}")))
 }
 
-/// Whether the server has lately refused a COPY of several batches for this table.
+/// Whether batches for this table must be sent separately, after a recent [`become_careful`].
 pub(crate) fn is_careful(db: &mut Connection, table: &str) -> Result<bool, Error> {
     db.value(&format!(
         "exists (select from weir.labels where label = {} and expires_at > clock_timestamp())",
@@ -248,8 +249,8 @@ pub(crate) fn is_careful(db: &mut Connection, table: &str) -> Result<bool, Error
     ))
 }
 
-/// Rolls the writer's transaction back, and notes such a refusal. The row has no state, so it is
-/// never cleaned and never moves the horizon.
+/// Rolls the writer's transaction back, and records that batches must be sent separately for a
+/// while, so that a bad record can be found. The row has no state, so [`clean`] ignores it.
 pub(crate) fn become_careful(db: &mut Connection, table: &str) -> Result<(), Error> {
     db.run(&format!(
         "rollback; insert into weir.labels values ({}, '', now(), now() + make_interval(mins => \

@@ -4,9 +4,9 @@
 //! Modules in reading order: `sink` is the lifecycle of an instance, and `probe` has its checks.
 //! `table` reads the catalogue, and the SDK's `table` matches fields with columns. `rows` and
 //! `value` convert values, `defaults` fills in missing ones, and `copy` sends them. `settle`
-//! commits and aborts, using `labels` and `stage`. `locks` makes way for migrations. `session`,
-//! `login` and `connection` talk to the server. `ddl` maps the table to the SDK's model, and
-//! changes it.
+//! commits and aborts, using `labels` and `stage`. `locks` avoids deadlocks with migrations.
+//! `session`, `login` and `connection` talk to the server. `ddl` maps the table to the SDK's model,
+//! and changes it.
 
 mod config;
 mod connection;

@@ -1,6 +1,6 @@
-//! Gets along with migrations.
+//! Avoids deadlocks between the sink's lanes and a migration of the table.
 //!
-//! `ALTER TABLE` waits for a lane that has begun the epoch. Another lane then waits behind it, and
+//! `ALTER TABLE` waits for a lane that has begun the epoch. Another lane then queues after it, and
 //! the epoch waits for that lane. The server cannot see this deadlock, and all readers of the table
 //! wait, too. So the second lane gives up soon, which ends the epoch.
 
@@ -14,11 +14,12 @@ use crate::connection::Connection;
 use crate::error::LOCK_TIMEOUT;
 use crate::sql::text;
 
-/// Long enough for the previous epoch's commit and a quick migration.
+/// The wait before the check for that deadlock. It is long enough for the previous epoch's commit
+/// and a quick migration.
 const SHORT_WAIT: Duration = Duration::from_secs(2);
 
-/// Runs work that locks the table, in a transaction block. It waits up to `patience`, unless the
-/// wait may be that deadlock.
+/// Runs work that locks the table. Call it in a transaction block. It waits up to `patience`, but
+/// only for [`SHORT_WAIT`] if another writer holds a lock, because that may be the deadlock.
 pub(crate) fn behind_migration<T>(
     db: &mut Connection,
     config: &Config,
@@ -52,8 +53,8 @@ pub(crate) fn behind_migration<T>(
         .map(|_| done)
 }
 
-/// Keeps the table's columns as they are until the transaction ends. A row locks only its own
-/// partition.
+/// Locks the table, so that its columns cannot change until the transaction ends. Partitions are
+/// locked only when they get a row.
 pub(crate) fn hold(db: &mut Connection, config: &Config, patience: Duration) -> Result<(), Error> {
     let lock = format!("lock only {} in row exclusive mode", config.relation());
     behind_migration(db, config, patience, |db| db.run(&lock).map(drop))

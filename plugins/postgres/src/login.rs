@@ -23,7 +23,7 @@ use crate::error::ServerError;
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(8);
 
-/// Also returns the process id that the server announced.
+/// Opens an authenticated connection. Also returns the process id that the server announced.
 pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connection, i32), Error> {
     let mut socket = connect(config, CONNECT_LIMIT.min(call_limit / 4))?;
     socket.set_timeout(call_limit * 9 / 10);
@@ -76,7 +76,8 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
     }
 }
 
-/// PostgreSQL finds no rule for the login. Poolers and managed services have their own words.
+/// Adds advice to an error that may be about TLS. PostgreSQL then reports that no rule in
+/// `pg_hba.conf` matches, while poolers and managed services have their own messages.
 fn suggest_tls(error: Error, config: &Config) -> Error {
     let may_demand_tls = ["pg_hba.conf", "SSL", "TLS", "sslmode"]
         .iter()
@@ -113,7 +114,7 @@ fn connect(config: &Config, limit: Duration) -> Result<Socket, Error> {
             "{host}:{port} does not offer TLS; turn on its `ssl` setting, or remove the setting \
              that requires TLS: `tls`, `sslmode`, PGSSLMODE, or a certificate file in `grant`"
         ))),
-        // The error's text has no protection, so libpq does not show it either.
+        // The error's text is not authenticated, so it is not shown. libpq does the same.
         b"E" => Err(unavailable(format!(
             "{host}:{port} responded to the request for TLS with an error; see the server's log"
         ))),
@@ -121,7 +122,8 @@ fn connect(config: &Config, limit: Duration) -> Result<Socket, Error> {
     }
 }
 
-/// With `binds`, the login also proves that both sides see the same certificate.
+/// Authenticates with SCRAM. With `binds`, channel binding also proves that both sides see the same
+/// certificate.
 fn scram(db: &mut Connection, password: &[u8], binds: bool) -> Result<(), Error> {
     let (mechanism, binding) = if binds {
         let hash = binding::hash_of_server()?;

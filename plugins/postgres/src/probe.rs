@@ -14,7 +14,7 @@ use crate::rows::CopyText;
 use crate::stage::{refused as stage_refused, sequences};
 use crate::{ddl, labels, locks, table};
 
-/// Two epochs can be in flight.
+/// The prepared transactions that a lane needs, because two epochs can be in flight.
 const SLOTS_PER_LANE: u32 = 2;
 const READ_ONLY: &str = "the user's transactions are read-only; turn off \
                          default_transaction_read_only for its role, its database and the server. \
@@ -119,10 +119,10 @@ pub(crate) fn can_only_stage(db: &mut Connection) -> Result<bool, Error> {
     )
 }
 
-/// Those that cover the sink's schema.
+/// Returns the publications that cover the schema `weir`.
 fn publications(db: &mut Connection) -> Result<Vec<String>, Error> {
     let mut query = "select pubname from pg_publication p where puballtables".to_owned();
-    // Since version 15.
+    // A publication can cover a schema only since PostgreSQL 15.
     if db.value("to_regclass('pg_publication_namespace') is not null")? {
         query += " or exists (select from pg_publication_namespace where pnpubid = p.oid and \
                   pnnspid = to_regnamespace('weir'))";

@@ -10,7 +10,7 @@ use weir_sdk::table::{Dialect, Value};
 use crate::value::Type;
 
 pub(crate) const NULL: &[u8] = b"\\N";
-/// Stands for a column's default until `defaults` replaces it. No value contains NUL.
+/// The placeholder for a column's default, until `defaults` replaces it. No value contains NUL.
 pub(crate) const GAP: &[u8] = b"\0";
 /// Like [`GAP`], for a default that also replaces the stored value in an upsert.
 pub(crate) const REPLACING_GAP: &[u8] = b"\0\0";

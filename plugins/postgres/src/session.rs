@@ -14,11 +14,12 @@ use crate::sql::name;
 
 const OLDEST_VERSION: u32 = 12;
 const MAX_LOCK_WAIT: Duration = Duration::from_secs(20);
-/// A busy pooler may hand out the same sessions by chance, so its test is repeated.
+/// How often [`check_pooler`] tests, because a busy pooler may reuse the same sessions by chance.
 const POOLER_ROUNDS: usize = 4;
 
-/// A role's defaults must not change values, weaken a commit, or end a long epoch. The time zone,
-/// the order of dates and the currency stay, because defaults and triggers depend on them.
+/// Overrides the role's defaults that could change values, weaken a commit, or end a long epoch.
+/// The time zone, the date order and the currency stay, because defaults and triggers depend on
+/// them.
 const SETTINGS: &str = "
     set default_transaction_isolation = 'read committed'; set client_min_messages = warning; set \
                         jit = off;
@@ -29,13 +30,13 @@ const SETTINGS: &str = "
                         current_setting('transaction_timeout', true) is not null;
     select set_config('synchronous_commit', 'on', false) where \
                         current_setting('synchronous_commit') <> 'remote_apply'";
-/// For a role named `weir`, `"$user"` is the sink's schema. It must not hide the tables that a
-/// trigger uses.
+/// Moves `"$user"` to the end of the search path. For a role named `weir`, that is the sink's
+/// schema, which must not hide the tables that a trigger uses.
 const OWN_SCHEMA_LAST: &str = r#"
     select set_config('search_path', regexp_replace(current_setting('search_path'), '^("[$]user"), *(.+)', E'\\2, \\1'), false)
     where current_user = 'weir'"#;
 
-/// The connections that the login can have beside those of other programs.
+/// Counts the connections that the sink's user can have, beside those of other programs.
 const FREE: &str = "greatest(1, least(
     current_setting('max_connections')::int - \
                     current_setting('superuser_reserved_connections')::int
@@ -126,7 +127,8 @@ fn start(config: &Config, call_limit: Duration) -> Result<(Connection, String), 
             config.server.host
         )));
     }
-    // A pooler announces a made-up process id. Test it before any setting can reach other clients.
+    // A pooler announces a made-up process id. Check its mode before any `set` can leak to its
+    // other clients.
     if pid != announced {
         check_pooler(&mut db, pid, &mut log_in(config, call_limit)?.0)?;
     }
@@ -147,7 +149,8 @@ fn start(config: &Config, call_limit: Duration) -> Result<(Connection, String), 
     Ok((db, cluster))
 }
 
-/// In session mode, a client keeps its process, and no other client gets it.
+/// Fails for a pooler in transaction mode. In session mode, a client keeps its server process, and
+/// no other client gets it.
 fn check_pooler(own: &mut Connection, pid: i32, other: &mut Connection) -> Result<(), Error> {
     for _ in 0..POOLER_ROUNDS {
         if other.value::<i32>("pg_backend_pid()")? == pid

@@ -1,4 +1,4 @@
-//! Commits and aborts, from any process and any number of times.
+//! Commits and aborts transactions. Any process can do either, and can safely repeat it.
 
 use std::time::{Duration, Instant};
 
@@ -29,8 +29,8 @@ pub(crate) fn commit(
     if committed.as_ref().is_some_and(|reply| !reply.warned) {
         return Ok(Verdict::Committed);
     }
-    // Without the table, or after it was made again, a staging table may be the only copy of the
-    // records. It stays for the operator.
+    // If `weir.labels` is missing or has forgotten the label, a staging table may be the only copy
+    // of the records. Skip `close`, which would drop that copy.
     if !labels::exists(db)? || labels::has_forgotten(db, label, &handle.began_at)? {
         return Ok(Verdict::Unknown);
     }
@@ -40,7 +40,7 @@ pub(crate) fn commit(
     })
 }
 
-/// Covers all modes, because the label may come from an earlier config.
+/// Aborts a transaction of any mode, because the label may come from an earlier config.
 pub(crate) fn abort(
     db: &mut Connection,
     config: &Config,
@@ -48,7 +48,8 @@ pub(crate) fn abort(
     patience: Duration,
 ) -> Result<(), Error> {
     labels::create_if_missing(db, config)?;
-    // A writer may prepare just after the rollback. It then still holds the row, and `close` fails.
+    // A writer may prepare just after the rollback. It then still locks the label's row, so `close`
+    // fails and the rollback is retried.
     let outcome = retry(Instant::now() + patience, || {
         end_prepared(db, "rollback", label)?;
         let outcome = labels::close(db, config, label);
@@ -63,7 +64,7 @@ pub(crate) fn abort(
     outcome.confirm_abort(label)
 }
 
-/// `None` if the server has no such prepared transaction.
+/// Commits or rolls back a prepared transaction. Returns `None` if the server does not have it.
 fn end_prepared(db: &mut Connection, verb: &str, label: &str) -> Result<Option<Reply>, Error> {
     match db.run(&format!("{verb} prepared {}", text(label))) {
         Err(error) if error.code == UNDEFINED_OBJECT => Ok(None),
@@ -74,7 +75,8 @@ fn end_prepared(db: &mut Connection, verb: &str, label: &str) -> Result<Option<R
     }
 }
 
-/// `None` if there is nothing to move.
+/// Moves the staged rows into the target, and commits. Returns `None` if the label is not waiting
+/// for its commit, or if the staging table is missing or incomplete.
 fn commit_staged(
     db: &mut Connection,
     config: &Config,
@@ -90,8 +92,8 @@ fn commit_staged(
     db.run("rollback").map(|_| None)
 }
 
-/// No time-out ends a COPY that waits for a frozen client. A session belongs to its login, so this
-/// acts as the login and not as `role`.
+/// Terminates the session that writes the label, because no time-out ends a COPY that waits for a
+/// frozen client. A session belongs to the user who connected, so this does not act as `role`.
 fn end_writer(db: &mut Connection, label: &str) -> Result<(), Error> {
     let writer = labels::writer_name(label);
     db.run(&format!(
@@ -106,7 +108,7 @@ fn end_writer(db: &mut Connection, label: &str) -> Result<(), Error> {
     })
 }
 
-/// Repeats while another session is working on the label.
+/// Retries until `deadline` while another session is working on the label.
 fn retry<T>(deadline: Instant, mut attempt: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
     loop {
         match attempt() {

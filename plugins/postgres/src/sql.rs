@@ -3,7 +3,7 @@
 pub(crate) use postgres_protocol::escape::{escape_identifier as name, escape_literal as text};
 pub(crate) use weir_sdk::table::labels::hash;
 
-/// The server cuts longer names.
+/// The server truncates longer identifiers.
 pub(crate) const MAX_NAME_BYTES: usize = 63;
 
 pub(crate) fn names<'a>(all: impl IntoIterator<Item = &'a String>) -> String {

@@ -1,8 +1,8 @@
-//! Staging tables. One holds a transaction's rows from precommit to commit.
+//! Staging tables. Each holds the rows of one transaction from its precommit to its commit.
 //!
-//! No record can be rejected after the decision. So a staging table refuses every row that the
-//! target would refuse, and `precommit` looks for what else could stop the commit. If the target
-//! refuses rows all the same, `bisect` finds them, and `refused` reports them to the host.
+//! A writer cannot reject a record after its checkpoint has completed. So a staging table refuses
+//! every row that the target would refuse, and `precommit` checks what else could stop the commit.
+//! If the target still refuses rows, `bisect` finds them, and `refused` reports them to the host.
 
 mod bisect;
 mod changes;
@@ -28,16 +28,16 @@ use crate::table::{self, Table};
 use fit::{Fit, Note};
 use rows::Mover;
 
-/// Numbers the rows of an upsert, so that the last one of a key wins.
+/// The column that numbers the rows of an upsert, so that the last row of a key wins.
 const ORDER: &str = "weir_record_order";
-/// In an upsert with `missing_fields: default`, the names of the columns that the record lacked.
+/// In an upsert with `missing_fields: default`, the column that lists what the record lacked.
 pub(crate) const MISSING: &str = "weir_missing_columns";
-/// With `deleted`: whether the record is a delete.
+/// With the option `deleted`, the column that says whether the record is a delete.
 pub(crate) const MARK: &str = "weir_is_delete";
-/// Why the target refuses the row. Only a commit that meets such rows adds this column.
+/// The column that says why the target refuses the row. Only a commit with such rows adds it.
 const REASON: &str = "weir_refusal";
 
-/// The name in schema `weir`. It needs no quotes.
+/// The name of a label's staging table in the schema `weir`. It needs no quotes.
 pub(crate) fn table(label: &str) -> String {
     format!("stage_{}", hash(label))
 }
@@ -46,9 +46,9 @@ fn relation(label: &str) -> String {
     format!("weir.{}", table(label))
 }
 
-/// The staging table has the target's checks, its generated columns, and the indexes in which an
-/// entry can fail. Until the precommit it also has the omitted columns, because a default can fail,
-/// too.
+/// Creates a staging table with the target's checks, its generated columns, and the indexes that
+/// can refuse a row. Until the precommit it also has the omitted columns, because a default can
+/// fail, too.
 pub(crate) fn create(
     db: &mut Connection,
     config: &Config,
@@ -122,8 +122,8 @@ pub(crate) fn create(
     db.run(&sql.join(";")).map(drop)
 }
 
-/// A delete has only its key. These changes give the staging table the target's checks, and its NOT
-/// NULL, for the other rows alone.
+/// Returns the `alter table` actions that apply the target's CHECK and NOT NULL constraints to all
+/// staged rows except deletes, because a delete has only its key.
 fn sparing_deletes(
     db: &mut Connection,
     config: &Config,
@@ -160,7 +160,7 @@ fn sparing_deletes(
     Ok(changes)
 }
 
-/// The statements that end the writer's transaction. They leave only the written columns.
+/// The statements that drop the omitted columns and commit the writer's transaction.
 pub(crate) fn closing(target: &Table, label: &str) -> String {
     let drop = |column: &String| {
         format!(
@@ -178,9 +178,9 @@ pub(crate) fn closing(target: &Table, label: &str) -> String {
         + "commit"
 }
 
-/// A migration that waited for the writer runs between precommit and commit. This waits for it,
-/// tries the commit, and rolls that back. After an error, the records are read again for the
-/// changed table.
+/// Tries the commit and rolls it back, because a migration that waited for the writer runs between
+/// precommit and commit. It waits for that migration first. After an error, the records are read
+/// again for the changed table.
 pub(crate) fn rehearse(
     db: &mut Connection,
     config: &Config,
@@ -203,7 +203,7 @@ pub(crate) fn rehearse(
     db.run("rollback").map(drop)
 }
 
-/// Whether the table still has the rows of its precommit.
+/// Whether the staging table still exists, with as many rows as at its precommit.
 pub(crate) fn is_whole(db: &mut Connection, handle: &Handle) -> Result<bool, Error> {
     let stage = relation(&handle.label);
     if db.value(&format!("to_regclass('{stage}') is null"))? {
@@ -215,7 +215,8 @@ pub(crate) fn is_whole(db: &mut Connection, handle: &Handle) -> Result<bool, Err
         == [handle.rows.to_string()])
 }
 
-/// Ends the transaction that has marked the label as committed.
+/// Moves the staged rows into the target, and commits the transaction that has marked the label as
+/// committed.
 pub(crate) fn move_and_commit(
     db: &mut Connection,
     config: &Config,

@@ -32,34 +32,34 @@ pub(crate) struct Table {
 pub(crate) struct Kind {
     /// The column's `attnum`, which stays when it is renamed.
     pub(crate) number: i32,
-    /// Its type in SQL.
+    /// The column's type in SQL.
     pub(crate) declared: String,
     /// The innermost type, below domains, arrays and ranges.
     pub(crate) base: String,
-    /// That type's `atttypmod`, or -1. For money, the scale.
+    /// The innermost type's `atttypmod`, or -1. For money, the scale.
     pub(crate) modifier: i32,
-    /// The decimal point of money.
+    /// For money, the decimal separator of the database's `lc_monetary`.
     pub(crate) point: Option<char>,
     pub(crate) is_array: bool,
     pub(crate) is_range: bool,
     /// Whether the empty string is a value of the innermost type.
     pub(crate) has_empty: bool,
-    /// That type's first value, if it is an enum.
+    /// The innermost type's first value, if it is an enum.
     pub(crate) first_label: Option<String>,
-    /// That type's name in SQL, if it comes from an extension.
+    /// The innermost type's name in SQL, if it comes from an extension.
     pub(crate) extension: Option<String>,
     /// The column's default, as SQL.
     pub(crate) default: Option<String>,
-    /// Whether computing the default can use up a number, or change anything else.
+    /// Whether computing the default can advance a sequence, or have another side effect.
     pub(crate) default_has_effects: bool,
     /// The name in SQL of the sequence that the default uses.
     pub(crate) sequence: Option<String>,
-    /// Its place in the primary key, and that key's name.
+    /// The column's position in the primary key, and that key's name.
     pub(crate) key: Option<(usize, String)>,
 }
 
-/// Runs at `open` and in each transaction, because the table may change at any time. Call it in a
-/// transaction block. It leaves no lock behind.
+/// Reads and checks the table. It runs at `open` and in each transaction, because the table may
+/// change at any time. Call it in a transaction block. It leaves no lock behind.
 pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Result<Table, Error> {
     db.run("savepoint inspect")?;
     let mut columns = columns(db, config)?;
@@ -136,7 +136,8 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
     })
 }
 
-/// `prepared` takes no key, so it is no alternative to an upsert.
+/// The start of the error for a table that is unsafe for a staged commit. It does not suggest
+/// `mode: prepared` for an upsert, because that mode has no key.
 fn staged_hazard(config: &Config) -> String {
     format!(
         "change the table{}; a staged commit could fail for ever in",
@@ -200,7 +201,8 @@ fn check_changes(
     Ok(())
 }
 
-/// Only its own input function knows that about the type of an extension.
+/// Whether an extension's type accepts the empty string. The catalogue does not say, so this tries
+/// the cast.
 fn takes_empty(db: &mut Connection, name: &str) -> Result<bool, Error> {
     let block = format!(
         "begin perform set_config('weir.empty', 'yes', true); perform ''::{name};
@@ -213,8 +215,8 @@ fn takes_empty(db: &mut Connection, name: &str) -> Result<bool, Error> {
         == ["yes"])
 }
 
-/// Has the server prepare the statements of a staged commit, without running them. It then makes
-/// all checks that need no row, such as those of rights and of the replica identity.
+/// Has the server plan the statements of a staged commit, without running them. The server then
+/// makes all checks that need no row, such as those of privileges and of the replica identity.
 fn plan_commit(db: &mut Connection, config: &Config, mapping: &Mapping) -> Result<(), Error> {
     let (table, list) = (config.relation(), names(mapping.columns()));
     let mut sql = format!(
@@ -256,7 +258,7 @@ pub(crate) fn exists(db: &mut Connection, config: &Config) -> Result<bool, Error
     ))
 }
 
-/// Refuses a name that is no table, with its likely cause.
+/// Fails if the table does not exist. The error names the likely cause.
 pub(crate) fn check_name(db: &mut Connection, config: &Config) -> Result<(), Error> {
     let (schema, table) = (config.schema(), &config.keys.table);
     if exists(db, config)? {
@@ -302,8 +304,8 @@ pub(crate) fn fallible_indexes(db: &mut Connection, config: &Config) -> Result<V
         .values)
 }
 
-/// Defines `root`, the table, and `tree`, the table with all its partitions. `pg_partition_tree`
-/// would lock each of them until the commit.
+/// Defines the CTEs `root`, the table, and `tree`, the table with all its partitions. It avoids
+/// `pg_partition_tree`, which would lock each partition until the commit.
 fn scope(config: &Config) -> String {
     format!(
         "with recursive root as (select * from pg_class where oid = {}::regclass),

@@ -1,5 +1,5 @@
-//! Writes values as the server reads them, and finds those that it would accept but change. It
-//! leaves invalid values to the server.
+//! Writes values in the server's input syntax, and rejects those that the server would silently
+//! change. It leaves invalid values for the server to reject.
 
 mod changes;
 mod list;
@@ -21,7 +21,7 @@ use years::TimeColumn;
 
 type Checked = Result<(), &'static str>;
 
-/// The bit in the modifier of an interval that keeps its seconds, and so all greater fields.
+/// The bit in an interval's type modifier that says it keeps seconds, and so all larger fields.
 const SECONDS: i32 = 1 << 28;
 pub(crate) const NUMBERS: [&str; 7] = [
     "int2", "int4", "int8", "numeric", "float4", "float8", "money",
@@ -30,19 +30,19 @@ pub(crate) const NUMBERS: [&str; 7] = [
 pub(crate) struct Type {
     rule: Rule,
     is_array: bool,
-    /// A range or a multirange, also as the element of an array.
+    /// Whether the type is a range or a multirange, also as the element of an array.
     is_range: bool,
     /// The type has no empty value, so an empty CSV field can only mean NULL.
     pub(crate) empty_is_null: bool,
-    /// A single number, and not a list of them.
+    /// Whether the type is a single number, and not an array or a range of numbers.
     is_number: bool,
     decimal_mark: Option<DecimalMark>,
     pub(crate) guard: number::Guard,
-    /// For a type that Debezium does not know.
+    /// Decodes the values of a type that Debezium does not know.
     unknown: Option<changes::Unknown>,
-    /// JSON's `null` is a document here.
+    /// Whether a null is stored as the JSON document `null`, because the column is NOT NULL.
     pub(crate) has_null_document: bool,
-    /// For a type whose values Debezium changes.
+    /// Rejects the values of this type that Debezium has changed.
     pub(crate) loss: Option<changes::Loss>,
 }
 
@@ -51,7 +51,7 @@ enum Rule {
     Any,
     Json,
     Encoded(bytes::Decoder),
-    /// With their number, if it is fixed.
+    /// A bit string, with its length if that is fixed.
     Bits(Option<usize>),
     Object(changes::Object),
     Characters(usize),
@@ -67,7 +67,7 @@ enum Rule {
         round: bool,
     },
     Float(Float),
-    /// A type of pgvector. `None` allows rounding.
+    /// A type of pgvector, with the precision to check. `None` allows rounding.
     Vector(Option<Float>),
     Time(Box<TimeColumn>),
     Interval {
@@ -172,7 +172,7 @@ impl Type {
         matches!(self.rule, Rule::Json) && !self.is_array
     }
 
-    /// Whether text without a backslash can get one.
+    /// Whether [`Type::write`] can add a backslash, so that even plain text needs COPY's escapes.
     #[inline]
     pub(crate) fn adds_backslashes(&self) -> bool {
         self.is_array || self.unknown.is_some() || matches!(self.rule, Rule::Encoded(_))
@@ -184,7 +184,7 @@ impl Type {
         self.is_number && (self.decimal_mark.is_some() || text.contains(&b','))
     }
 
-    /// Like [`Type::write`], for such a number.
+    /// Like [`Type::write`], for text for which [`Type::has_marks`] is true.
     #[inline(never)]
     pub(crate) fn write_marked(&self, text: &[u8], out: &mut Vec<u8>) -> Checked {
         self.rule
@@ -218,7 +218,7 @@ impl Rule {
     #[inline(never)]
     fn write_checked(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
         match *self {
-            // The server itself refuses any excess but spaces.
+            // The server refuses text that is too long, but silently cuts trailing spaces.
             Self::Characters(most)
                 if value.ends_with(b" ")
                     && String::from_utf8_lossy(value).chars().count() > most =>
@@ -270,7 +270,7 @@ impl Float {
     }
 }
 
-/// The server refuses `3.0` and `1e3`.
+/// Writes a number such as `3.0` or `1e3` as plain digits, because the server refuses those forms.
 fn integer(value: &[u8], round: bool, out: &mut Vec<u8>) -> Checked {
     let whole = number::integer(value, round);
     if whole.is_none() && weir_sdk::formats::Number::parse(value).is_some() {
@@ -280,8 +280,8 @@ fn integer(value: &[u8], round: bool, out: &mut Vec<u8>) -> Checked {
     Ok(())
 }
 
-/// The server reads an empty amount as 0. It skips the mark for thousands, which is a point in some
-/// countries.
+/// Writes an amount with the database's decimal separator, and rejects all but plain numbers. The
+/// server would read an empty amount as 0, and skip a point where that is the thousands separator.
 fn money(value: &[u8], scale: usize, point: char, round: bool, out: &mut Vec<u8>) -> Checked {
     let amount =
         number::round(value, scale).ok_or("the amount is not a plain number, such as 1234.50")?;

@@ -10,7 +10,8 @@ use super::{Config, PRODUCT};
 
 const PARAMETERS: &str =
     "it accepts host, port, dbname, user, password, sslmode, options and schema";
-/// Settings that the sink chooses by itself, and those that only tune another driver or its pool.
+/// The URL parameters that are ignored: settings that the sink chooses by itself, and those that
+/// only tune another driver or its pool.
 const IGNORED: &str = "application_name fallback_application_name ApplicationName connect_timeout \
                        client_encoding target_session_attrs sslnegotiation keepalives \
                        keepalives_idle keepalives_interval keepalives_count tcp_user_timeout \

@@ -5,7 +5,7 @@ use super::*;
 use crate::config::tests::config;
 use crate::table::{Column, Kind, Mapping};
 
-/// An empty header means JSON.
+/// Converts one record, which is JSON if `header` is empty and CSV otherwise.
 fn convert(keys: &str, header: &str, record: &str) -> Result<String, String> {
     let columns = [
         ("id", "int8", Fill::Sequence),

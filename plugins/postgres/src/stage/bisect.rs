@@ -20,11 +20,11 @@ use crate::handle::Handle;
 use crate::sql::{name, names, text};
 use crate::{labels, table};
 
-/// The most bytes of reasons that one call collects.
+/// The most bytes of error messages that one call of `commit` collects.
 const MAX_REASON_BYTES: usize = 8 << 20;
 const MARKS_PER_STATEMENT: usize = 1000;
 
-/// Moves the rows that the target takes. Returns whether it has searched for refused rows, which
+/// Moves the rows that the target accepts. Returns whether it has searched for refused rows, which
 /// then have a [`REASON`].
 pub(super) fn move_fitting(
     db: &mut Connection,
@@ -33,8 +33,8 @@ pub(super) fn move_fitting(
     fit: &Fit,
     deadline: Instant,
 ) -> Result<bool, Error> {
-    // While the config names the missing key, no later epoch can be written either, so the rows
-    // wait.
+    // If the handle's key has no unique index, its rows count as refused only once the config names
+    // another key. Until then no later epoch can be written either, so the rows wait.
     let names_other_key = match config.keys.mode {
         Mode::Upsert if config.keys.key.is_empty() => {
             ![&[][..], &handle.key].contains(&&*config.keys.key_in(&table::columns(db, config)?))
@@ -77,8 +77,9 @@ pub(super) fn move_fitting(
     Ok(true)
 }
 
-/// Replaces the staging table by a copy whose rows count from 0, and can take a [`REASON`]. The
-/// copy has no checks, because one that depends on the time could refuse that update.
+/// The SQL that replaces the staging table with a copy whose rows are numbered from 0 and have a
+/// [`REASON`] column. The copy has no checks, because one that depends on the time could refuse the
+/// update of that column.
 fn numbering(stage: &str, handle: &Handle, fit: &Fit) -> String {
     let (mark, missing) = (
         handle.deletes.is_some().then(|| MARK.to_owned()),
@@ -121,12 +122,13 @@ fn numbering(stage: &str, handle: &Handle, fit: &Fit) -> String {
 struct Found {
     reasons: Vec<(usize, String)>,
     bytes: usize,
-    /// The call has used up its time. The next one skips these rows, so the search ends at last.
+    /// Whether the call has used up its time or [`MAX_REASON_BYTES`]. The next call skips the rows
+    /// found so far, so the search ends eventually.
     is_paused: bool,
 }
 
 impl Found {
-    /// Moves the rows in their order, so each one meets the table as it would have done alone.
+    /// Moves the rows in their order, so each is accepted or refused as if it were sent separately.
     fn search(
         &mut self,
         db: &mut Connection,

@@ -1,5 +1,5 @@
-//! The statements for deletes and versions. The table ends as if each record had been applied
-//! alone, in the order of the versions, and then of arrival.
+//! The statements for deletes and versions. The table ends up as if each record had been applied
+//! separately, in the order of the versions, and then of arrival.
 
 use weir_sdk::Error;
 use weir_sdk::table::changes::Deletes;
@@ -22,18 +22,18 @@ pub(super) struct Changes<'a> {
     keys: Vec<&'a Pair>,
     /// Sorts a key's records, with the winner first.
     pub(super) order: String,
-    /// `None` also if a migration has dropped the column.
+    /// The version column. It is also `None` if a migration has dropped that column.
     version: Option<&'a Pair>,
-    /// The column of soft deletes. If a migration has dropped it, they are hard, as in later
-    /// epochs.
+    /// The column that marks soft deletes. If a migration has dropped it, deletes are hard, as in
+    /// later epochs.
     mark: Option<&'a Pair>,
     has_deletes: bool,
-    /// The columns that a marked row needs a value for, and those values.
+    /// The columns that need a value when a soft delete inserts a row, and those values.
     zeros: Vec<(String, String)>,
 }
 
 impl<'a> Changes<'a> {
-    /// Waits until the commit may change the table.
+    /// If the sink applies deletes, this waits for an advisory lock on the target.
     pub(super) fn new(
         db: &mut Connection,
         config: &Config,
@@ -92,8 +92,8 @@ impl<'a> Changes<'a> {
         })
     }
 
-    /// The records of `rows` that the upsert takes its values from. `are_partial`: some lack
-    /// columns, which must not come from a record that is older than the stored row.
+    /// The records of `rows` that the upsert takes its values from. `are_partial` says that some
+    /// lack columns. Those columns must not come from a record that is older than the stored row.
     pub(super) fn live(&self, rows: &str, are_partial: bool) -> String {
         let Self {
             target, key, order, ..
@@ -118,7 +118,7 @@ impl<'a> Changes<'a> {
         )
     }
 
-    /// Counts what the records will meet. Call it before the move.
+    /// Counts the changes, and those that will have no effect. Call it before the rows are moved.
     pub(super) fn effects(&self, db: &mut Connection, stage: &str) -> Result<Effects, Error> {
         let (
             Self {
@@ -159,7 +159,7 @@ impl<'a> Changes<'a> {
                 count(stage, &format!("{is_row} and {is_old}")),
             ]);
         }
-        // After a migration, a value may not fit its cast. The move then finds that row.
+        // After a migration, a cast may fail. Ignore that here, because the move finds that row.
         db.queue_query(&format!("savepoint effects; {sql} release effects"))?;
         match db.reply()? {
             Ok(reply) => Ok(Effects::of(reply.values)),
@@ -167,7 +167,7 @@ impl<'a> Changes<'a> {
         }
     }
 
-    /// Ends the upsert's `do update`.
+    /// The `where` of the upsert's `do update`, which keeps a stored row with a newer version.
     pub(super) fn guard(&self) -> String {
         self.version
             .map(|pair| {
@@ -179,8 +179,8 @@ impl<'a> Changes<'a> {
             .unwrap_or_default()
     }
 
-    /// With a version, an upsert leaves out old records. This query answers whether that is all it
-    /// left out.
+    /// With a version, an upsert skips outdated records. This query checks that it skipped no
+    /// others.
     pub(super) fn are_stored(&self, live: &str) -> Option<String> {
         let (version, target, same) = (self.version?, &self.target, self.same());
         let is_as_new = format!("stored.{} >= {}", name(&version.to), value(version));
@@ -190,8 +190,8 @@ impl<'a> Changes<'a> {
         ))
     }
 
-    /// Runs before the upsert, which inserts the keys that return. It answers whether no row was
-    /// skipped.
+    /// The statement for hard deletes. It runs before the upsert, which inserts a key again if a
+    /// later record has it. It returns true if no row was skipped.
     pub(super) fn hard_deletes(&self, rows: &str) -> Option<String> {
         let Self {
             target, key, order, ..
@@ -208,9 +208,9 @@ impl<'a> Changes<'a> {
         })
     }
 
-    /// Runs after the upsert, so a marked row keeps its last values. With a version, a key without
-    /// a row gets one, which stops older records that come later. It answers whether no row was
-    /// skipped.
+    /// The statement for soft deletes. It runs after the upsert, so a marked row keeps its last
+    /// values. With a version, a key without a row gets one, which blocks older records that arrive
+    /// later. It returns true if no row was skipped.
     pub(super) fn soft_deletes(&self, rows: &str) -> Option<String> {
         let Self {
             target, key, order, ..
@@ -265,7 +265,8 @@ impl<'a> Changes<'a> {
             .join(" and ")
     }
 
-    /// A stored NULL is older than any version.
+    /// The condition that the record is at least as new as the stored row. A stored NULL is older
+    /// than any version.
     fn applies(&self) -> String {
         self.version.map_or("true".into(), |pair| {
             format!(

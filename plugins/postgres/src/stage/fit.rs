@@ -12,8 +12,8 @@ use super::{MARK, MISSING, ORDER, REASON};
 use crate::connection::Connection;
 use crate::sql::{name, text};
 
-/// A staging table's comment: the target at `begin`. It tells a renamed column from a dropped one.
-/// Version 0.2.0 wrote none.
+/// A staging table's comment: the target's OID and column numbers at `begin`. It tells a renamed
+/// column from a dropped one. A staging table that Weir 0.2.0 created has no comment.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Note {
     pub(super) table: i64,
@@ -25,17 +25,18 @@ pub(super) struct Fit {
     pub(super) pairs: Vec<Pair>,
     /// Written columns that the target no longer has.
     pub(super) dropped: Vec<String>,
-    /// New columns that are NOT NULL and have lost their default, with the value that older rows
-    /// got.
+    /// New NOT NULL columns whose default has been dropped, each with the value that the target's
+    /// existing rows got.
     pub(super) added: Vec<(String, String)>,
     /// Whether the staging table has [`MISSING`].
     pub(super) lists_missing: bool,
-    /// Whether the staging table has [`ID_COLUMN`]. One of Weir 0.6.0 lacks it.
+    /// Whether the staging table has [`ID_COLUMN`]. One that Weir 0.6.0 or earlier created lacks
+    /// it.
     pub(super) has_ids: bool,
     /// Whether the staging table has [`REASON`], because an earlier attempt has begun to bisect its
     /// rows.
     pub(super) is_numbered: bool,
-    /// Its comment.
+    /// The staging table's comment, which its copy must keep.
     pub(super) note: Option<String>,
 }
 
@@ -46,7 +47,8 @@ pub(super) struct Pair {
     pub(super) to: String,
     pub(super) cast: String,
     pub(super) cast_back: String,
-    /// For a new type: the condition that a row's value would change, and the words for that.
+    /// If the type has changed: the SQL condition that a row's value would change, and the error
+    /// message for such a row.
     pub(super) change: Option<(String, String)>,
 }
 
@@ -141,7 +143,7 @@ fn pair(db: &mut Connection, from: &Column, to: &Column) -> Result<Pair, Error> 
     if old == new {
         return Ok(pair);
     }
-    // Without a cast of its own, as between two enums, a value goes by way of its text.
+    // Without a direct cast, as between two enums, a value is cast through text.
     let mut cast = |from: &str, to: &str| {
         let types = format!("({}::regtype, {}::regtype)", text(from), text(to));
         let is_direct: bool = db.value(&format!(
@@ -150,7 +152,7 @@ fn pair(db: &mut Connection, from: &Column, to: &Column) -> Result<Pair, Error> 
         Ok::<_, Error>(format!("{}::{to}", if is_direct { "" } else { "::text" }))
     };
     let (cast, cast_back) = (cast(old, new)?, cast(new, old)?);
-    // 1.5 and 1.50 are one number, and `jsonb` has its own spelling.
+    // Values are compared as text, except that 1.5 equals 1.50, and `jsonb` normalises its text.
     let compared = match old {
         _ if old.starts_with("numeric") => "",
         _ if new == "jsonb" => "::text::jsonb",

@@ -1,5 +1,5 @@
-//! The tables `weir.refused_…`. One holds the rows that the target has refused at a commit, until
-//! the host has stored their dead letters.
+//! The tables `weir.refused_…`. Each holds the rows that the target has refused at one commit,
+//! until the host has stored their dead letters.
 
 use weir_sdk::Error;
 use weir_sdk::table::refused::{self, ID_COLUMN, MAX_REPORTED};
@@ -15,8 +15,8 @@ fn table(label: &str) -> String {
     format!("weir.refused_{}", hash(label))
 }
 
-/// Copies the refused rows out of the staging table, in the transaction of the commit. In an upsert,
-/// a refused record is not kept if a later one has replaced all its values.
+/// Copies the refused rows out of the staging table, in the transaction of the commit. In an
+/// upsert, a refused record is not kept if a later one has replaced all its values.
 pub(super) fn keep(
     db: &mut Connection,
     config: &Config,

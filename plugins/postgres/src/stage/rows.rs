@@ -22,8 +22,8 @@ pub(super) struct Mover<'a> {
     target: String,
     fit: &'a Fit,
     handle: &'a Handle,
-    /// Then a trigger's refusal is not blamed on a row, or every later epoch could be set aside,
-    /// too.
+    /// With `trust_triggers`, a trigger's error fails the commit instead of refusing a row.
+    /// Otherwise a broken trigger could turn every later epoch into dead letters.
     trusts_triggers: bool,
     /// The columns that some records of an upsert lack.
     partial: Vec<String>,
@@ -44,7 +44,7 @@ impl<'a> Mover<'a> {
                     .with_code(NO_SUCH_KEY),
             );
         }
-        // A deferred constraint would fail at the end, where no row can be blamed.
+        // A deferred constraint would fail only at the commit, where the bad row cannot be found.
         let mut sql = "set constraints all immediate;".to_owned();
         sql.extend(
             fit.lists_missing
@@ -71,7 +71,7 @@ impl<'a> Mover<'a> {
     }
 
     /// Moves all rows, or those with these numbers that have no [`REASON`] yet. After a refusal,
-    /// roll back.
+    /// the caller must roll back.
     pub(super) fn run(&self, db: &mut Connection, numbers: Option<Range<usize>>) -> Moved {
         let rows = numbers
             .as_ref()
@@ -127,7 +127,7 @@ impl<'a> Mover<'a> {
         }
     }
 
-    /// Inserts the rows, and answers whether all have arrived.
+    /// Inserts the rows, and returns whether the table has skipped none.
     fn append(&self, db: &mut Connection, rows: &str, is_part: bool) -> Moved<bool> {
         let count = if is_part {
             format!("select count(*) from {rows} staged;")
@@ -151,7 +151,7 @@ impl<'a> Mover<'a> {
         Ok(Ok(Some(reply.count()?) == expected))
     }
 
-    /// Applies the rows by key, and answers whether the table has skipped none.
+    /// Applies the rows by key, and returns whether the table has skipped none.
     fn apply(&self, db: &mut Connection, rows: &str) -> Moved<bool> {
         let Self { changes, .. } = self;
         let live = changes.live(rows, !self.partial.is_empty());
@@ -174,7 +174,7 @@ impl<'a> Mover<'a> {
         }
     }
 
-    /// The statement up to its `from`.
+    /// The `insert … select` statement, without its `from` clause.
     fn insert(&self, value: impl Fn(&Pair) -> String) -> String {
         let written = self
             .fit
@@ -199,9 +199,9 @@ impl<'a> Mover<'a> {
         )
     }
 
-    /// The newest record of a key wins. A column that it lacks comes from the last record that has
-    /// it, or else keeps its stored value. The staging table holds the default, for a new row. The
-    /// statement answers whether every key has arrived.
+    /// The upsert statement, in which the newest record of a key wins. A column that this record
+    /// lacks comes from the last record that has it, or else keeps its stored value. A new row gets
+    /// the default from the staging table. The statement returns whether every key was written.
     fn upsert(&self, rows: &str) -> String {
         let Self {
             fit,

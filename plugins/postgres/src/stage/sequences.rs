@@ -1,4 +1,5 @@
-//! Checks the sequences that number the rows at a staged commit. Trying them would use up numbers.
+//! Checks the sequences that number the rows at a staged commit. It only reads their state, because
+//! `nextval` would use up numbers.
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;

@@ -1,5 +1,5 @@
-//! The row of a soft delete whose key has no row yet. It has only key, version and mark. Any other
-//! column gets its default, or NULL, or else the zero of its type.
+//! The row that a soft delete inserts if its key has no row yet. It has only the key, the version
+//! and the delete mark. Any other column gets its default, or NULL, or else the zero of its type.
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
@@ -14,7 +14,7 @@ use crate::value::NUMBERS;
 const WHY: &str =
     "a soft delete may arrive before its row exists, and then inserts a row without values";
 
-/// Each column that needs its zero, with that value as SQL.
+/// Returns each NOT NULL column that has neither a value nor a default, with its zero as SQL.
 pub(crate) fn zeros(
     columns: &[Column],
     is_given: impl Fn(&str) -> bool,
@@ -47,7 +47,7 @@ fn zero(kind: &Kind) -> Option<&str> {
     })
 }
 
-/// Refuses a table whose domains or checks do not take these zeros.
+/// Refuses a table whose domains or checks do not accept these zeros.
 pub(super) fn check(
     db: &mut Connection,
     config: &Config,

@@ -1,4 +1,4 @@
-//! Gives PostgreSQL's own syntax back to the values that Debezium spells in other ways.
+//! Converts values from Debezium's encodings back to PostgreSQL's own syntax.
 
 use serde_json::Value as Json;
 use weir_sdk::table::geometry::Geometry;
@@ -42,7 +42,7 @@ impl Loss {
     }
 }
 
-/// A type that comes as a JSON object.
+/// A type that Debezium sends as a JSON object.
 #[derive(Clone, Copy)]
 pub(super) enum Object {
     Hstore,
@@ -51,7 +51,7 @@ pub(super) enum Object {
     Line,
     Circle,
     Box,
-    /// Also a line segment.
+    /// A `path` or an `lseg`.
     Path,
     Polygon,
 }
@@ -141,7 +141,7 @@ impl Object {
                     _ => format!("[{}]", list(&points(written)?)),
                 }
             }
-            // A ring ends with its first corner.
+            // A ring repeats its first point at the end, and a PostgreSQL polygon does not.
             Self::Polygon => points(written)
                 .and_then(|ring| Some(format!("({})", list(ring.get(..ring.len().max(2) - 1)?))))?,
         })
@@ -155,7 +155,7 @@ fn member<'a>(object: &'a str, wanted: &str) -> Option<&'a str> {
         .map(|(_, written)| written)
 }
 
-/// NaN and the infinities come as strings.
+/// Returns a member that is a number. NaN and the infinities come as strings.
 fn number<'a>(object: &'a str, name: &str) -> Option<&'a str> {
     member(object, name)
         .map(|written| written.trim_matches('"'))
@@ -180,7 +180,7 @@ pub(super) fn write_bits(length: Option<usize>, value: &[u8], out: &mut Vec<u8>)
         (b"true" | b"false", Some(1) | None) => {
             out.push(if value == b"true" { b'1' } else { b'0' })
         }
-        // Too few binary digits could pass for base64.
+        // Binary digits of the wrong length could be mistaken for base64.
         ([_, ..], Some(_)) if value.iter().all(|digit| b"01".contains(digit)) => {
             return Err(NO_BITS);
         }

@@ -5,7 +5,7 @@ use weir_sdk::table::{Value, decode};
 
 use super::{Checked, Float, Rule, Type};
 
-/// The server's limit.
+/// PostgreSQL's limit on the dimensions of an array.
 const MAX_DIMENSIONS: usize = 6;
 const NESTED: &str = "a nested value needs a column of type json or jsonb; a list can also go \
                       into an array or vector column";
@@ -25,7 +25,8 @@ impl Type {
         }
     }
 
-    /// A string may hold a JSON list, too. That is how a list gets into a CSV field.
+    /// Appends an array or a range from text. The text may also be a JSON list, which is how a CSV
+    /// field holds a list.
     pub(super) fn write_list(&self, text: &[u8], out: &mut Vec<u8>) -> Checked {
         let decoded = self.unknown.and_then(|unknown| unknown.decode(text));
         let text = decoded.as_deref().unwrap_or(text);
@@ -88,7 +89,7 @@ impl Rule {
             match byte {
                 b'\\' if is_text => element.extend(bytes.next().map(|(_, byte)| byte)),
                 b'"' if is_text => quoted = !quoted,
-                // In numbers and times these are never data, however deeply ranges are nested.
+                // In numbers and times, backslashes and quotes only escape nested ranges.
                 b'\\' | b'"' => {}
                 b' ' if !quoted && element.is_empty() => {}
                 _ if !quoted && (b"{},".contains(byte) || (!is_text && b"[]()".contains(byte))) => {
@@ -104,7 +105,7 @@ impl Rule {
                     }
                     match self {
                         _ if written == element => out.extend_from_slice(given),
-                        // These can have a comma or a backslash, and have no range type.
+                        // These values can have a comma or a backslash, and are never in a range.
                         Self::Money { .. } | Self::Encoded(_) => quote(&written, out),
                         _ => replace_inside_quotes(given, &written, out),
                     }

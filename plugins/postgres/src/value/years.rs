@@ -8,7 +8,7 @@ use weir_sdk::table::zone::TableZone;
 
 use super::Checked;
 
-/// Takes the place of the year while the rest is checked. It has every day.
+/// Replaces the year while the rest is checked. It is a leap year, so February 29 is valid.
 const LEAP_YEAR: &str = "2000";
 const OTHER_YEAR: &str = "`time_zone` would move a time outside the years 1 to 9999 into another \
                           year; convert it in a `map` step";
@@ -73,7 +73,7 @@ fn write_any(column: &TimeColumn, value: &[u8], out: &mut Vec<u8>) -> Checked {
     Ok(())
 }
 
-/// The year by ISO 8601, and the text behind it.
+/// Returns a year outside 1 to 9999, as ISO 8601 counts it, and the text after it.
 fn far_year(value: &[u8]) -> Option<(i64, &str)> {
     let text = str::from_utf8(value).ok()?;
     let (text, is_bc) = text
