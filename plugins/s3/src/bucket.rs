@@ -1,4 +1,4 @@
-//! The requests of the protocol. Those for many files run in parallel, and end at the first
+//! The S3 requests that the sink sends. Those for many files run in parallel, and stop at the first
 //! failure.
 
 use std::time::Duration;
@@ -10,28 +10,29 @@ use weir_sdk::{Error, warn};
 
 use crate::note::File;
 
-/// Keys are below the sink's path.
+/// The sink's bucket. All object keys are relative to the sink's path.
 pub(crate) struct Bucket<P> {
     client: weir_s3::Client,
     pub(crate) link: Link<P>,
-    /// Some versions of Ceph take `If-Match` only without its quotes.
+    /// Whether ETags are sent without quotes. Some versions of Ceph accept `If-Match` only that
+    /// way.
     pub(crate) has_bare_tags: std::cell::Cell<bool>,
 }
 
 /// What became of a request to complete an upload.
 pub(crate) enum Completion {
     Done,
-    /// It is complete or aborted.
+    /// The upload no longer exists, because it was completed or aborted earlier.
     Gone,
     /// The parts have changed since they were listed, as they do while another committer completes
     /// them.
     Disputed(Error),
 }
 
-/// The parts of a transaction that have no answer yet.
+/// The parts of a transaction that have no response yet.
 pub(crate) struct Parts<P: Platform>(Requests<Option<String>, P>);
 
-/// What became of the parts that have an answer.
+/// What became of the parts that have a response.
 pub(crate) enum Sent {
     Taken,
     UploadGone,
@@ -59,12 +60,13 @@ impl<P: Platform> Bucket<P> {
         }
     }
 
-    /// For messages.
+    /// The full name of an object, for messages.
     pub(crate) fn name_of(&self, key: &str) -> String {
         format!("{}/{key}", self.client.bucket())
     }
 
-    /// MinIO lists nothing below the key of an object. The credentials may lack the right to look.
+    /// Warns if the sink's path is also an object, because MinIO lists nothing below an object's
+    /// key. Errors are ignored, because the credentials may lack the permission for this check.
     pub(crate) fn warn_if_hidden(&self) {
         let Some((root, path)) = self.client.bucket().split_path() else {
             return;
@@ -81,7 +83,7 @@ impl<P: Platform> Bucket<P> {
         }
     }
 
-    /// Call it after a request, whose answer names the store.
+    /// Warns if the store's version can lose objects. Call it after a response has named the store.
     pub(crate) fn warn_about_store(&self) {
         if let Some(warning) = self.client.store_warning() {
             warn!("{warning}");
@@ -100,7 +102,8 @@ impl<P: Platform> Bucket<P> {
         self.one(Call::get(key))
     }
 
-    /// Writes if the object has the tag, or without one if it is absent.
+    /// Writes if the object has the ETag `tag`, or, without `tag`, if the object does not exist.
+    /// Returns `None` if that condition fails.
     pub(crate) fn put_if(
         &self,
         key: &str,
@@ -128,8 +131,8 @@ impl<P: Platform> Bucket<P> {
         self.all(keys.map(Call::exists), |answer| answer)
     }
 
-    /// Returns their ids. A file has no `Content-Encoding`, with which browsers would unpack it and
-    /// keep its name.
+    /// Creates multipart uploads, and returns their ids. It sets no `Content-Encoding`, because a
+    /// browser would then decompress a file but keep its extension.
     pub(crate) fn create_uploads<'a>(
         &self,
         keys: impl Iterator<Item = &'a str>,
@@ -140,7 +143,7 @@ impl<P: Platform> Bucket<P> {
         )
     }
 
-    /// Returns when the host has all parts, and those without an answer take at most `room_bytes`.
+    /// Returns when the host has all parts, and those without a response take at most `room_bytes`.
     pub(crate) fn send_parts(
         &self,
         parts: &mut Parts<P>,
@@ -154,7 +157,7 @@ impl<P: Platform> Bucket<P> {
         Ok(Sent::Taken)
     }
 
-    /// An upload that is gone has no parts.
+    /// Lists the parts of each file's upload. An upload that is gone has no parts.
     pub(crate) fn list_parts(&self, files: &[File]) -> Result<Vec<Vec<UploadedPart>>, Error> {
         let first_pages = self.all(
             files
@@ -169,7 +172,7 @@ impl<P: Platform> Bucket<P> {
             .collect()
     }
 
-    /// A short list would make a whole upload look damaged.
+    /// Reads the remaining pages of a listing, without which an intact upload would look damaged.
     fn with_later_pages(
         &self,
         file: &File,

@@ -1,4 +1,4 @@
-//! The sink's keys. Users read their doc comments in the schema.
+//! The sink's config keys. Users read their doc comments in the schema.
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -12,7 +12,7 @@ use crate::note;
 
 const SETTLE_MS: u32 = 10_000;
 const MAX_SETTLE_MS: u32 = 3_600_000;
-/// A filled prefix, a label, a number and an extension.
+/// The room in an object key for the expanded `prefix`, a label, a number and an extension.
 const LONGEST_NAME_BYTES: usize = 640;
 
 #[derive(Deserialize, JsonSchema)]
@@ -62,7 +62,7 @@ pub(crate) struct Raw {
     roll_interval: Option<Duration>,
 }
 
-/// The checked keys.
+/// The config after validation.
 pub(crate) struct Config {
     pub(crate) place: weir_s3::Bucket,
     pub(crate) files: Settings,
@@ -125,7 +125,7 @@ impl Raw {
 
 fn template(prefix: &str) -> Result<Template, Error> {
     let invalid = |reason: &str| refused(format!("prefix cannot be {prefix:?}: {reason}"));
-    // A value cannot begin a name with `_`, but it can complete one.
+    // A field's value cannot begin a name with `_`, but `_{field}` could expand to `_weir`.
     let may_spell_folder = prefix
         .split_once('{')
         .is_some_and(|(start, _)| !start.is_empty() && note::FOLDER.starts_with(start));

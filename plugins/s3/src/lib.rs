@@ -1,9 +1,10 @@
 //! Weir's sink for S3. Each file is a multipart upload, which stays invisible until a commit
-//! completes it. A note in the bucket lists a transaction's uploads, and says how it ended.
+//! completes it. A marker object in the bucket, which the code calls a note, lists a transaction's
+//! uploads and says how it ended.
 //!
 //! Modules in reading order: `sink` has the calls of the contract. A `transaction` gets the bytes
-//! of its files from the SDK, and sends them. `settle` commits and aborts. Both follow the `note`.
-//! `bucket` has their requests, which the crate in `link/` runs in parallel.
+//! of its files from the SDK, and sends them. `settle` commits and aborts. Both keep their state in
+//! the `note`. `bucket` has their requests, which the crate in `link/` runs in parallel.
 
 mod bucket;
 mod config;

@@ -1,6 +1,6 @@
-//! The note of a transaction: one object that says how far it has come, and lists its uploads.
+//! The marker object ("note") of a transaction. It holds the transaction's state and its uploads.
 //!
-//! Each write has a condition, so of two instances that race for a label only one wins.
+//! Each write is conditional, so if two instances race for a label, only one wins.
 
 use serde::{Deserialize, Serialize};
 use weir_s3::Object;
@@ -10,12 +10,12 @@ use weir_sdk::error::{broken, conflict, refused, unavailable};
 
 use crate::bucket::Bucket;
 
-/// Where the notes are, below the sink's path.
+/// The folder of the marker objects, below the sink's path.
 pub(crate) const FOLDER: &str = "_weir/";
-/// How often a write is repeated that the store refuses although its condition holds.
+/// How often a write is retried if the store rejects it although its condition holds.
 const REPEATS: u64 = 5;
 const REPEAT_PAUSE_MS: u64 = 100;
-/// No object has this tag.
+/// No object has this ETag.
 const FALSE_TAG: &str = "\"00000000000000000000000000000000\"";
 
 /// The state goes from `Open` to `Aborted`, or through `Committing` to `Committed`.
@@ -31,7 +31,8 @@ pub(crate) enum State {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Note {
     pub(crate) state: State,
-    /// Random. It is absent if an abort came before the `begin`.
+    /// A random id that tells transactions with the same label apart. It is absent if an abort came
+    /// before the `begin`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) id: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -40,22 +41,22 @@ pub(crate) struct Note {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct File {
-    /// Below the sink's path.
+    /// The object key, relative to the sink's path.
     pub(crate) key: String,
     pub(crate) upload: String,
     /// The final size. Every file has one after the precommit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) bytes: Option<u64>,
-    /// The final number of parts. Weir 0.3.0 noted only the size.
+    /// The final number of parts. The marker objects that Weir 0.3.0 wrote have only the size.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) parts: Option<u64>,
 }
 
-/// A note as the store had it.
+/// A marker object as it was read or written, with its ETag for the next conditional write.
 #[derive(Debug)]
 pub(crate) struct Stored {
     pub(crate) note: Note,
-    /// Whether its write was answered with the date at which a lifecycle rule deletes it.
+    /// Whether the response to its write said that a lifecycle rule will delete it.
     pub(crate) expires: bool,
     tag: String,
 }
@@ -64,7 +65,7 @@ pub(crate) struct Stored {
 #[derive(Debug)]
 pub(crate) enum Write {
     Done(Stored),
-    /// Another instance came first. The store has this note now.
+    /// The write lost a race. This is the marker object that the store has now, if any.
     Lost(Option<Stored>),
 }
 
@@ -122,7 +123,7 @@ pub(crate) fn ended(label: &str) -> Error {
     ))
 }
 
-/// Replaces `old`, or creates the note if there is no `old`.
+/// Replaces `old`, or creates the marker object if there is no `old`.
 pub(crate) fn write(
     bucket: &Bucket<impl Platform>,
     label: &str,
@@ -142,7 +143,8 @@ pub(crate) fn write(
                 tag: written.etag,
             }));
         }
-        // The bucket repeats a request whose answer was lost, so the other writer may be this one.
+        // The client retries a request whose response was lost, so the condition may have failed
+        // because of this writer's own first attempt.
         match read(bucket, label)? {
             Some(found) if found.note == note => return Ok(Write::Done(found)),
             found if found.as_ref().map(|found| &found.note) != old.map(|old| &old.note) => {
@@ -173,7 +175,7 @@ pub(crate) fn write(
     )))
 }
 
-/// Tries a false and a true tag on an object of no importance.
+/// Whether the store obeys `If-Match`. Tries a wrong and a correct ETag on a scratch object.
 fn obeys_tags(bucket: &Bucket<impl Platform>) -> Result<bool, Error> {
     let key = format!("{FOLDER}conditions");
     let tag = bucket
@@ -183,8 +185,8 @@ fn obeys_tags(bucket: &Bucket<impl Platform>) -> Result<bool, Error> {
         && bucket.put_if(&key, b"{}", Some(&tag))?.is_some())
 }
 
-/// Writes the same note again with each condition false. A store that takes one cannot settle
-/// races.
+/// Checks that the store supports conditional writes, by writing the marker object again with each
+/// condition false. A store that accepts such a write cannot prevent races.
 pub(crate) fn check_conditions(
     bucket: &Bucket<impl Platform>,
     label: &str,

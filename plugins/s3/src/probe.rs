@@ -1,5 +1,5 @@
-//! The checks of `weir check --connect`, and the search for an earlier run. The checks name only a
-//! note and an upload that cannot exist, so they change nothing.
+//! The checks of `weir check --connect`, and the search for an earlier run. The checks use only a
+//! marker object and an upload that cannot exist, so they change nothing.
 
 use weir_s3::{Bytes, Call, Upload};
 use weir_s3_link::Platform;
@@ -9,13 +9,14 @@ use weir_sdk::{Error, warn};
 use crate::bucket::Bucket;
 use crate::note;
 
-/// No label has a dot.
+/// A label that no transaction can have, because real labels have no dot.
 const NO_LABEL: &str = "probe.absent";
 
-/// A page has up to 1,000 names.
+/// The limit of the search for an earlier run. A page of a listing has up to 1,000 names.
 const MAX_SEARCHED_PAGES: usize = 100;
 
-/// A writer does this much, so that a wrong address shows before the ledger owes it an abort.
+/// Checks that the bucket responds. A writer also calls this when it opens, so that a wrong address
+/// fails before the ledger has a pending abort for it.
 pub(crate) fn reach(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
     let key = note::key(NO_LABEL);
     if bucket.get(&key)?.is_some() {
@@ -32,8 +33,8 @@ pub(crate) fn run(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
     reach(bucket)?;
     bucket.warn_about_store();
     bucket.warn_if_hidden();
-    // A commit would miss these rights only after the decision. Stores differ in their answer to an
-    // unknown id, so only a denial counts.
+    // A commit would notice that these permissions are missing only after the checkpoint has
+    // completed. Stores differ in their response to an unknown upload id, so only a denial counts.
     let upload = Upload {
         name: &key,
         id: "absent",
@@ -41,7 +42,7 @@ pub(crate) fn run(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
     let denial = |error: Option<Error>| error.filter(|error| error.code == "AccessDenied");
     denial(bucket.one(Call::list_parts(upload).once()).err()).map_or(Ok(()), Err)?;
     denial(bucket.one(Call::abort_upload(upload).once()).err()).map_or(Ok(()), Err)?;
-    // A policy may look at the encryption of the upload, which this one lacks.
+    // Only warn, because a policy may require encryption, which this made-up upload lacks.
     if let Some(error) = denial(
         bucket
             .one(Call::upload_part(upload, 1, Bytes::new()).once())

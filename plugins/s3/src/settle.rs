@@ -1,7 +1,8 @@
-//! Commits and aborts. Any instance can do either, at any time, from the note alone.
+//! Commits and aborts transactions. Any instance can do either at any time, because the marker
+//! object has all the state.
 //!
-//! The note changes before the uploads do. No file appears before it says `committing`, and no
-//! upload is aborted before it says `aborted`.
+//! The marker object changes before the uploads do. No file appears before it says `committing`,
+//! and no upload is aborted before it says `aborted`.
 
 use weir_s3::UploadedPart;
 use weir_s3_link::Platform;
@@ -11,16 +12,17 @@ use weir_sdk::{Error, Verdict, warn};
 use crate::bucket::{Bucket, Completion};
 use crate::note::{self, File, Note, State, Stored, Write};
 
-/// Between two looks for a file whose upload is gone.
+/// The pause between two checks for a file whose upload is gone.
 const LOOK_PAUSE_MS: u64 = 500;
-/// The host drops the lines of a plugin that logs much more.
+/// The most missing files that are logged. The host drops the lines of a plugin that logs much
+/// more.
 const LOGGED_KEYS: usize = 100;
 
 /// One call of `commit` or `abort`.
 pub(crate) struct Settling<'a, P: Platform> {
     pub(crate) bucket: &'a Bucket<P>,
     pub(crate) label: &'a str,
-    /// How long the request of another committer may still run.
+    /// How long to wait for a missing file, because another committer may still be completing it.
     pub(crate) patience_ms: u64,
 }
 
@@ -30,7 +32,7 @@ type Whole = Option<Vec<UploadedPart>>;
 impl<P: Platform> Settling<'_, P> {
     pub(crate) fn commit(self, id: &str) -> Result<Verdict, Error> {
         let mut found = note::read(self.bucket, self.label)?;
-        // Each turn finds the note in a later state.
+        // The loop ends, because each iteration finds the marker object in a later state.
         loop {
             let Some(stored) = found.filter(|stored| stored.note.id.is_some()) else {
                 return Ok(Verdict::Unknown);
@@ -53,8 +55,8 @@ impl<P: Platform> Settling<'_, P> {
                 State::Committing => return self.publish(&stored, None),
                 State::Open => {
                     let uploads = self.look_at(&stored.note.files)?;
-                    // An upload is also gone if another committer has completed it. This write then
-                    // loses.
+                    // An upload is also gone if another committer has completed it. That committer
+                    // has changed the marker object, so this conditional write then fails.
                     let state = if uploads.iter().all(Option::is_some) {
                         State::Committing
                     } else {
@@ -92,7 +94,8 @@ impl<P: Platform> Settling<'_, P> {
                     State::Committed => {
                         return Err(conflict(format!("{} is committed", self.label)));
                     }
-                    // Under `at-most-once`, the host takes a conflict for a visible transaction.
+                    // Finish the commit first: under `at-most-once`, the host takes a conflict to
+                    // mean that the transaction is visible.
                     State::Committing => {
                         let rest = if self.publish(stored, None)? == Verdict::Unknown {
                             ", but some of its files are missing"
@@ -131,7 +134,8 @@ impl<P: Platform> Settling<'_, P> {
             .collect())
     }
 
-    /// Makes all files of a `committing` note visible. `uploads` saves a second look at them.
+    /// Makes all files of a `committing` transaction visible. Pass `uploads` if their parts are
+    /// already listed, which saves a second listing.
     fn publish(&self, stored: &Stored, uploads: Option<Vec<Whole>>) -> Result<Verdict, Error> {
         let (mut missing, mut failure) = self.complete(stored.note.files.clone(), uploads)?;
         let until_ms = self.bucket.now_ms() + self.patience_ms;
@@ -154,12 +158,13 @@ impl<P: Platform> Settling<'_, P> {
             id: stored.note.id.clone(),
             files: Vec::new(),
         };
-        // Only the note's expiry can make this write lose, and the files are visible then, too.
+        // This write can fail its condition only if the marker object has expired. The files are
+        // visible then, too.
         note::write(self.bucket, self.label, Some(stored), committed).map(|_| Verdict::Committed)
     }
 
-    /// Completes the whole uploads. Returns the files that are still not there, and the error of
-    /// one of those that has an upload.
+    /// Completes the uploads that have all their parts. Returns the files that still have no
+    /// object, and the first error that the store gave for completing one of them.
     fn complete(
         &self,
         files: Vec<File>,
@@ -180,7 +185,7 @@ impl<P: Platform> Settling<'_, P> {
                 Completion::Disputed(error) => doubtful.push((file, Some(error))),
             }
         }
-        // A key holds its label, so only this upload can have made the object.
+        // An object key contains the label, so only this upload can have created the object.
         let exist = self
             .bucket
             .exist(doubtful.iter().map(|(file, _)| file.key.as_str()))?;
@@ -208,8 +213,10 @@ impl<P: Platform> Settling<'_, P> {
     }
 }
 
-/// SeaweedFS lists a dead upload as one without parts, so success alone says nothing. A store that
-/// compresses may list other sizes, but it has checked each part against its `Content-MD5`.
+/// Whether an upload has all its parts. SeaweedFS lists an upload that is gone as one without
+/// parts, so a successful listing proves nothing. A store that compresses may list other sizes, but
+/// it has checked each part against its `Content-MD5`, so the number of parts is enough. The size
+/// is compared for the marker objects of Weir 0.3.0, which lack that number.
 fn is_whole(file: &File, parts: &[UploadedPart]) -> bool {
     let is_consecutive = parts
         .iter()

@@ -15,21 +15,23 @@ use crate::probe;
 use crate::settle::Settling;
 use crate::transaction::Open;
 
-/// MinIO drops an upload after a day, and R2 after a week.
+/// How long a prepared transaction is expected to survive. MinIO drops an incomplete upload after a
+/// day, and R2 after a week.
 const PREPARED_LIFETIME_S: u32 = 24 * 60 * 60;
 
 pub(crate) struct Sink<P> {
     bucket: Bucket<P>,
     config: Config,
     input: Input,
-    /// How long a commit looks for a file whose upload is gone.
+    /// How long a commit waits for the object of a file whose upload is gone.
     patience_ms: u64,
     /// A probe may not write, so the first `begin` checks the store.
     has_checked_store: bool,
 }
 
 impl<P: Platform> Sink<P> {
-    /// A committer sends no request here, unless the host asks for signs of an earlier run.
+    /// Opens the sink. A committer sends no request here, unless the host asks it to search for an
+    /// earlier run.
     pub(crate) fn new(
         raw: Raw,
         setup: &Setup,

@@ -1,4 +1,4 @@
-//! The whole sink, natively, against a store in memory.
+//! Tests the whole sink as native code, against a store in memory.
 
 #![allow(
     clippy::unwrap_used,
@@ -33,7 +33,7 @@ const SMALL: Limits = Limits {
 
 type Opened = Instance<Sink<Line>>;
 
-/// Has a folder for each value of the field `f`. `keys` go into the config.
+/// A setup whose `prefix` has a folder for each value of the field `f`. `keys` go into the config.
 fn setup(keys: &Value) -> Setup {
     let mut config = json!({
         "url": "s3://lake/orders", "endpoint": "http://127.0.0.1:9", "credentials": { "access_key": "a", "secret_key": "secret" },

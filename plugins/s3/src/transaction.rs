@@ -1,7 +1,7 @@
 //! An open transaction. It sends the parts of each file to its upload.
 //!
-//! An upload enters the note before its first part. So an abort finds every part, and a crash can
-//! leak only empty uploads.
+//! An upload is listed in the marker object before its first part is sent. So an abort finds every
+//! part, and a crash can leak only empty uploads.
 
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
@@ -18,13 +18,14 @@ pub(crate) struct Open<P: Platform> {
     extension: String,
     files: Files,
     stored: Stored,
-    /// The place in the note of each file that has an upload.
+    /// For each file that has an upload, maps its index in `files` to its index in the marker
+    /// object.
     noted: BTreeMap<usize, usize>,
     parts: Parts<P>,
 }
 
 impl<P: Platform> Open<P> {
-    /// `stored` is the new note.
+    /// `stored` is the marker object that `begin` has just created.
     pub(crate) fn new(label: &str, stored: Stored, files: Files, extension: String) -> Self {
         Self {
             label: label.to_owned(),
@@ -68,8 +69,8 @@ impl<P: Platform> Open<P> {
         })
     }
 
-    /// Sends the ready parts. Returns when the host has all their bytes, and those without an
-    /// answer take at most `room_bytes`.
+    /// Sends the ready parts. Returns when the host has all their bytes, and the parts without a
+    /// response take at most `room_bytes`.
     fn send(&mut self, bucket: &Bucket<P>, room_bytes: usize) -> Result<(), Error> {
         if self
             .files
@@ -102,10 +103,11 @@ impl<P: Platform> Open<P> {
         }
     }
 
-    /// Creates the uploads that the ready parts lack. One write notes them, and the sizes of the
-    /// ended files.
+    /// Creates the uploads that the ready parts lack. One write of the marker object records them,
+    /// and the sizes of the closed files.
     fn update_note(&mut self, bucket: &Bucket<P>) -> Result<(), Error> {
-        // The limit on requests in flight holds for both kinds together.
+        // Wait for the parts first, because they count towards the same limit on requests in
+        // flight.
         self.await_parts(bucket, 0)?;
         let all = self.files.all.iter().enumerate();
         let new = all.clone().filter(|(index, file)| {

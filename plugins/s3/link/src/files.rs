@@ -1,5 +1,5 @@
-//! The files of an open transaction. It cuts the SDK's pieces into parts, within `buffer_bytes`,
-//! and does no I/O.
+//! The files of an open transaction. This module cuts the output of the SDK's writer into upload
+//! parts, keeps its memory within `buffer_bytes`, and does no I/O.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -13,13 +13,13 @@ use crate::Limits;
 pub struct Files {
     /// Call [`Files::collect`] after each change.
     pub writer: Writer,
-    /// In the order of their first bytes.
+    /// All files, in the order in which they got their first bytes.
     pub all: Vec<File>,
     /// The parts that are ready. The sink removes them from here, and uploads them.
     pub ready: Vec<PendingPart>,
-    /// The index of each stem's open file, once that has bytes.
+    /// Maps a stem (an expanded `prefix`) to the index of its open file, once that file has bytes.
     current: BTreeMap<String, usize>,
-    /// The memory of all tails.
+    /// The total capacity of the `tail` buffers of all files.
     tails_bytes: usize,
     limits: Limits,
 }
@@ -29,10 +29,10 @@ pub struct File {
     pub stem: String,
     pub number: u32,
     pub bytes: u64,
-    /// How many have become ready.
+    /// How many parts have become ready to send.
     pub parts: u32,
     pub has_ended: bool,
-    /// The beginning of its next part.
+    /// The bytes that do not yet fill a part.
     tail: Vec<u8>,
 }
 
@@ -57,7 +57,8 @@ impl Files {
         }
     }
 
-    /// Takes the writer's pieces. `fewer` is the sink's advice against too many files.
+    /// Cuts the writer's new output into parts, and frees memory if needed. `fewer` is the sink's
+    /// advice in the error about too many files.
     pub fn collect(&mut self, fewer: &str) -> Result<(), Error> {
         if self.writer.files() > self.limits.files {
             return Err(refused(format!(
@@ -93,13 +94,13 @@ impl Files {
         self.limits.buffer_bytes.saturating_sub(self.held_bytes())
     }
 
-    /// The memory that only the end of a file can free.
+    /// The memory of the bytes that are not in a ready part yet.
     fn held_bytes(&self) -> usize {
         self.writer.held_bytes() + self.tails_bytes
     }
 
-    /// A store takes no short part before the last. So if packing the largest buffers is not
-    /// enough, the largest files end.
+    /// Frees memory down to half of `buffer_bytes`. If flushing the writer's largest buffers is not
+    /// enough, it closes the largest files, because only the last part of an upload may be short.
     fn free_half(&mut self) -> Result<(), Error> {
         let half = self.limits.buffer_bytes / 2;
         self.writer.shrink(half)?;
@@ -114,7 +115,7 @@ impl Files {
         Ok(())
     }
 
-    /// The stems of the open files, by their falling memory.
+    /// The stems of the open files, with the file that holds the most memory first.
     fn largest(&self) -> Vec<String> {
         let tail_bytes = |stem: &str| {
             self.current
@@ -169,7 +170,7 @@ impl Files {
 }
 
 impl File {
-    /// Returns the bytes that do not fit.
+    /// Appends to the next part, and returns the bytes that do not fit.
     fn fill_tail<'a>(&mut self, bytes: &'a [u8], part_bytes: usize) -> &'a [u8] {
         let (length, capacity) = (self.tail.len(), self.tail.capacity());
         let (piece, rest) = bytes.split_at(bytes.len().min(part_bytes - length));

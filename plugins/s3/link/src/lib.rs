@@ -1,6 +1,6 @@
-//! What every sink needs that writes files to S3. [`Files`] cuts them into parts, [`Requests`]
-//! keeps several requests in flight, and a [`Link`] hands those to the host. The S3 sink's tests
-//! cover it.
+//! The code shared by the sinks that write files to S3. [`Files`] cuts files into parts,
+//! [`Requests`] keeps several requests in flight, and a [`Link`] hands those to the host. The S3
+//! sink's tests cover this crate.
 
 #![allow(missing_docs, reason = "only the sinks of this workspace use it")]
 

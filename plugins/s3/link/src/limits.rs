@@ -1,19 +1,20 @@
 //! The sizes that bound a transaction. Tests make them small.
 
-/// Requests in flight, of the host's 64.
+/// The most requests in flight. The host allows 64.
 pub const REQUESTS: usize = 32;
-/// Parts of one file in flight.
+/// The most parts of one file in flight.
 pub const PARTS_OF_A_FILE: usize = 2;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Of each part but the last. R2 demands parts of one size.
+    /// The size of each part but the last. R2 demands parts of one size.
     pub part_bytes: usize,
-    /// A file ends at this size. So its parts fit on one page of a listing, which has 1,000.
+    /// A file is closed at this size, so that its parts fit on one page of a listing, which has
+    /// 1,000.
     pub file_bytes: u64,
-    /// Files of a transaction.
+    /// The most files in one transaction.
     pub files: usize,
-    /// All buffers, and the parts in flight.
+    /// The memory for all buffers and the parts in flight together.
     pub buffer_bytes: usize,
 }
 

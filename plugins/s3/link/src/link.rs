@@ -1,5 +1,5 @@
 //! Connects the S3 client with the host's HTTP client, and keeps each call of the sink within its
-//! limit.
+//! time limit.
 
 use std::rc::Rc;
 use std::time::{Duration, SystemTime};
@@ -9,11 +9,12 @@ use weir_sdk::Error;
 use weir_sdk::error::{broken, refused, unavailable};
 use weir_sdk::http::{Answer, Body, Call, Client, Endpoint, Limits, TransportError, WasiClient};
 
-/// Above a note with the most files and the longest keys, and a list of 100,000 manifests.
+/// The limit for a response. It exceeds a marker object with the most files and the longest keys,
+/// and an Iceberg list of 100,000 manifests.
 const ANSWER_BYTES: usize = 32 << 20;
 /// A request with a longer body may take the whole call.
 const SMALL_BODY_BYTES: usize = 256 << 10;
-/// Other requests get this part of the call, so that there is time for a retry.
+/// Other requests get the call's time divided by this, so that there is time for a retry.
 const TRIES_PER_CALL: u64 = 6;
 const LOGIN_MS: u64 = 5_000;
 
@@ -62,7 +63,8 @@ impl<P: Platform> Link<P> {
         self.until_ms.saturating_sub(self.platform.now_ms())
     }
 
-    /// Sends a request to another service, once. A longer answer is cut.
+    /// Sends a request to a service other than S3, without retries. The response is truncated at
+    /// `answer_limit`.
     pub fn send(&self, request: &Request, answer_limit: usize) -> Result<Answer, Error> {
         let call = self.call(request);
         let limits = Limits {
@@ -84,7 +86,7 @@ impl<P: Platform> Link<P> {
             .map_err(|error| from_transport(error, &request.server))
     }
 
-    /// Waits for the flights, at most until `due_ms`. Fails if the call's time is over.
+    /// Waits for the requests in flight, at most until `due_ms`. Fails if the call's time is over.
     pub fn wait(&self, flights: &mut [&mut P::Flight], due_ms: u64) -> Result<(), Error> {
         if self.platform.now_ms() >= self.until_ms {
             let limit_s = self.call_limit_ms as f64 / 1000.0;
@@ -134,7 +136,8 @@ impl<P: Platform> Link<P> {
     }
 }
 
-/// For logins. All other requests go through [`Requests`](crate::requests::Requests).
+/// Sends the requests that fetch credentials. All others go through
+/// [`Requests`](crate::requests::Requests).
 impl<P: Platform> Transport for Link<P> {
     fn exchange(&self, request: &Request) -> Result<Response, weir_s3::Error> {
         response(self.platform.send(&self.call(request)), &request.server)

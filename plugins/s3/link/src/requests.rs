@@ -9,16 +9,16 @@ use weir_sdk::http::Flight;
 use crate::limits::{PARTS_OF_A_FILE, REQUESTS};
 use crate::link::{Link, Platform, from_s3, response};
 
-/// The index of a request's file, and its answer.
+/// The index of a request's file, and its response.
 type Answered<T> = (usize, Result<T, Error>);
 
-/// Gives the request for a call's next try.
+/// Returns the signed request for a call's next attempt.
 type Sign<'a, T> = dyn FnMut(&mut Call<T>) -> Result<Request, weir_s3::Error> + 'a;
 
-/// Dropping it gives up the requests in flight.
+/// A queue of requests. Dropping it abandons the requests in flight.
 pub struct Requests<T, P: Platform> {
     waiting: VecDeque<Job<T, P>>,
-    /// A request keeps its place while it pauses, so a busy store gets fewer.
+    /// A request keeps its slot during its backoff, so a busy store gets fewer requests.
     active: Vec<Job<T, P>>,
 }
 
@@ -48,7 +48,8 @@ impl<T, P: Platform> Requests<T, P> {
         });
     }
 
-    /// Ends at the first failure. The answers are in the order of the calls.
+    /// Runs the calls in parallel, and stops at the first failure. The results are in the order of
+    /// the calls.
     pub fn all<U>(
         client: &weir_s3::Client,
         link: &Link<P>,
@@ -60,7 +61,8 @@ impl<T, P: Platform> Requests<T, P> {
         })
     }
 
-    /// The same, for a client without keys of its own.
+    /// Like [`Requests::all`], but `sign` signs each request, for a client without its own
+    /// credentials.
     pub fn all_signed_by<U>(
         client: &weir_s3::Client,
         link: &Link<P>,
@@ -76,8 +78,8 @@ impl<T, P: Platform> Requests<T, P> {
             match read(answer) {
                 Ok(answer) => answers.push((index, answer)),
                 Err(error) => {
-                    // Those in flight may finish: MinIO can destroy an upload whose completion is
-                    // broken off.
+                    // Let the requests in flight finish, because MinIO can destroy an upload whose
+                    // completion is interrupted.
                     requests.waiting.clear();
                     while let Ok(Some(_)) = requests.next_signed_by(client, link, 0, sign) {}
                     return Err(error);
@@ -88,8 +90,9 @@ impl<T, P: Platform> Requests<T, P> {
         Ok(answers.into_iter().map(|(_, answer)| answer).collect())
     }
 
-    /// Works until the next answer. Returns `None` once the host has every request whole, and the
-    /// bodies of those without an answer take at most `room_bytes`. With 0, it awaits every answer.
+    /// Returns the next response. Returns `None` once the host has all bytes of every request, and
+    /// the bodies of those without a response take at most `room_bytes`. With 0, it awaits every
+    /// response.
     pub fn next(
         &mut self,
         client: &weir_s3::Client,
@@ -175,7 +178,8 @@ impl<T, P: Platform> Requests<T, P> {
 }
 
 impl<T, P: Platform> Job<T, P> {
-    /// Does what needs no waiting, except for a login or a signature.
+    /// Advances the request, and returns its result if it has one. It blocks only to fetch
+    /// credentials or a signature.
     fn advance(
         &mut self,
         client: &weir_s3::Client,

@@ -37,9 +37,9 @@ impl World {
 #[derive(Debug, Clone)]
 pub(super) enum Fate {
     Served,
-    /// The connection breaks before the request's effect ...
+    /// The connection breaks before the request takes effect.
     Dropped,
-    /// ... or after it.
+    /// The connection breaks after the request has taken effect.
     Unanswered,
     /// The sender gives up, and the effect comes with [`World::deliver`].
     Late,
@@ -125,7 +125,7 @@ impl Client for Line {
         })
     }
 
-    /// Serves one flight, and not the oldest first.
+    /// Serves one request in flight, not always the oldest.
     fn wait(&self, flights: &mut [&mut Travelling], until_ms: u64) {
         let turn = (self.now_ms.get() as usize).checked_rem(flights.len());
         let Some(flight) = turn.map(|turn| &mut flights[turn]) else {

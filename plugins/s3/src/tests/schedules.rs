@@ -18,7 +18,7 @@ enum Told {
     Committed,
     /// An abort found it committed.
     Conflict,
-    /// By an abort, or the verdict `lost`.
+    /// An abort succeeded, or a commit returned `lost`.
     Gone,
     Unknown,
     Failure,
@@ -31,7 +31,7 @@ struct Dice {
     /// The instances that have not ended, and the one that runs.
     alive: Vec<usize>,
     turn: usize,
-    /// Each is a chance in a hundred, at each request.
+    /// `faults`, `reads` and `expiries` are probabilities in percent, at each request.
     faults: u32,
     reads: u32,
     expiries: u32,

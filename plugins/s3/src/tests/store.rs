@@ -70,7 +70,7 @@ pub(super) struct Store {
     pub(super) uploads: BTreeMap<String, BTreeMap<u32, Vec<u8>>>,
     /// Each file that was ever visible.
     pub(super) published: Vec<(String, Vec<u8>)>,
-    /// As SeaweedFS does.
+    /// Whether an upload that is gone is listed as one without parts, as SeaweedFS does.
     pub(super) lists_dead_uploads: bool,
     /// A header whose condition is not checked.
     pub(super) ignores: &'static str,

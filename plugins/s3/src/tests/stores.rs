@@ -49,7 +49,7 @@ fn a_200_with_an_error_or_half_an_answer_completes_nothing() {
     }
 }
 
-/// The upload is gone at once, and the object appears only some looks later.
+/// The upload is gone at once, and the object appears only some checks later.
 #[test]
 fn a_commit_waits_for_a_slow_completion() {
     for (hidden_looks, code) in [(2, "NoSuchUpload"), (1, "InvalidPart")] {
