@@ -5,7 +5,8 @@ use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
     // Relative paths, because checkouts can share one target folder.
-    let (imports, contracts) = (Path::new("../../sdk/wit/deps"), Path::new("../../wit"));
+    let imports = Path::new("../../sdk/wit/deps");
+    let contracts = Path::new("../../wit");
     println!("cargo::rerun-if-changed={}", imports.display());
     println!("cargo::rerun-if-changed={}", contracts.display());
 

@@ -182,7 +182,8 @@ impl Draft {
 
     /// Parses the same text again, and gives the pipelines with a pattern these copies.
     pub fn with_copies(&self, copies: Copies, variables: &dyn Variables) -> Result<Self, Report> {
-        let (folder, text) = (self.folder.clone(), self.text.clone());
+        let folder = self.folder.clone();
+        let text = self.text.clone();
         Self::parse(
             &self.file,
             folder,

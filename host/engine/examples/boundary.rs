@@ -56,7 +56,9 @@ async fn main() {
 }
 
 async fn instances(plugin: &Plugin, grants: &Grants) {
-    let (mut opened, mut closed, mut count) = (Duration::ZERO, Duration::ZERO, 0);
+    let mut opened = Duration::ZERO;
+    let mut closed = Duration::ZERO;
+    let mut count = 0;
     let until = Instant::now() + RUN;
     while Instant::now() < until {
         let started = Instant::now();
@@ -94,7 +96,8 @@ async fn batches(plugin: &Plugin, grants: &Grants, records: u32) {
         .begin(&transaction(u64::from(records)))
         .await
         .unwrap();
-    let (started, mut calls) = (Instant::now(), 0_u32);
+    let started = Instant::now();
+    let mut calls = 0_u32;
     while started.elapsed() < RUN {
         for _ in 0..100 {
             open.invoke(&batch).await.unwrap();
@@ -115,7 +118,8 @@ async fn batches(plugin: &Plugin, grants: &Grants, records: u32) {
 fn copies() {
     let from = vec![b'r'; 1000 * RECORD_BYTES as usize];
     let mut to = vec![0; from.len()];
-    let (started, mut count) = (Instant::now(), 0_u32);
+    let started = Instant::now();
+    let mut count = 0_u32;
     while started.elapsed() < RUN {
         for _ in 0..100 {
             black_box(&mut to).copy_from_slice(black_box(&from));

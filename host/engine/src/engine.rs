@@ -202,7 +202,8 @@ impl Engine {
             .await
             .map(AnyPlugin::Sink);
         }
-        let (engine, file) = (self.clone(), location.clone());
+        let engine = self.clone();
+        let file = location.clone();
         let compiled = tokio::task::spawn_blocking(move || engine.compile(&file, wanted));
         let (inspection, component) = compiled.await.map_err(|error| {
             EngineError::load(

@@ -91,10 +91,12 @@ impl<G: Exports> Instance<G> {
         let plugin = origin.plugin.clone();
         let refuse =
             |code: Code, message: String| PluginError::new(&plugin, Call::Start, code, message);
-        let (log, granted) = (Log::new(origin), Arc::new(grants.clone()));
+        let log = Log::new(origin);
+        let granted = Arc::new(grants.clone());
         let kind = G::KIND;
         let open = {
-            let (log, granted) = (log.clone(), granted.clone());
+            let log = log.clone();
+            let granted = granted.clone();
             move || Opened::open(kind, &granted, &log)
         };
         let (runtime, opening) = match kind {

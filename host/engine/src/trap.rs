@@ -103,10 +103,8 @@ pub(crate) fn explain(
             Some(Trap::UnreachableCodeReached)
         );
     if let Some(crash) = crash.filter(|_| gave_up) {
-        let (words, frames) = (
-            clean_line(&crash.words, MAX_MESSAGE_BYTES / 2),
-            at(backtrace),
-        );
+        let words = clean_line(&crash.words, MAX_MESSAGE_BYTES / 2);
+        let frames = at(backtrace);
         return match crash.place {
             Some(place) => (
                 codes::PLUGIN_TRAP,

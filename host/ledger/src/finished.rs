@@ -22,10 +22,8 @@ pub(crate) async fn follow_decision<S: Sql>(
     sql: &mut S,
     decision: &Decision,
 ) -> Result<(), LedgerError> {
-    let (pipeline, epoch) = (
-        Value::from(&decision.pipeline),
-        Value::Number(signed(decision.epoch.0)?),
-    );
+    let pipeline = Value::from(&decision.pipeline);
+    let epoch = Value::Number(signed(decision.epoch.0)?);
     if !decision.finished.is_empty() {
         let rows = decision
             .finished_positions()

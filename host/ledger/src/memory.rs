@@ -397,7 +397,8 @@ impl Pipeline {
         let mut news = Vec::new();
         for confirmation in confirmations {
             check::confirmation(confirmation)?;
-            let (label, epoch) = (&confirmation.label, confirmation.epoch);
+            let label = &confirmation.label;
+            let epoch = confirmation.epoch;
             let pruned = Epoch::GENESIS < epoch
                 && epoch <= self.head.epoch
                 && !self.decisions.contains_key(&epoch);
@@ -972,7 +973,8 @@ impl Ledger for MemoryLedger {
         pipeline: &PipelineId,
         resolution: &Resolution,
     ) -> Result<(), LedgerError> {
-        let (mut store, label) = (self.write()?, &resolution.label);
+        let mut store = self.write()?;
+        let label = &resolution.label;
         let known = store
             .pipelines
             .get_mut(pipeline)

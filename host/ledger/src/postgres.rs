@@ -59,11 +59,9 @@ impl PostgresLedger {
         let (id, created) = open::prepare(url, create).await?;
         let memory = Arc::new(Memory::default());
         let slot = |purpose| Slot::new(url, id, purpose, &memory);
-        let (decides, beats, reads) = (
-            slot(Purpose::Decide),
-            slot(Purpose::Beat),
-            slot(Purpose::Read),
-        );
+        let decides = slot(Purpose::Decide);
+        let beats = slot(Purpose::Beat);
+        let reads = slot(Purpose::Read);
         decides.begin().await?.rollback().await?;
         Ok((
             Self {

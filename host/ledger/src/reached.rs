@@ -59,10 +59,8 @@ impl Lack {
         let Some(found) = sql.row(select, &[pipeline.into()]).await? else {
             return Ok((last > Epoch::GENESIS).then_some(Self::Epochs(Epoch::GENESIS, last)));
         };
-        let (head, repairs) = (
-            Epoch(found.unsigned("head_epoch")?),
-            found.unsigned("repairs")?,
-        );
+        let head = Epoch(found.unsigned("head_epoch")?);
+        let repairs = found.unsigned("repairs")?;
         let select = "SELECT hash FROM decision WHERE pipeline = $1 AND epoch = $2";
         let made = sql
             .row(select, &[pipeline.into(), Value::Number(signed(last.0)?)])
@@ -150,7 +148,8 @@ impl Memory {
     /// connection may reach a different server or file.
     pub(crate) async fn compare(&self, sql: &mut impl Sql) -> Result<(), LedgerError> {
         let marks = self.lock().marks.clone();
-        let (mut behind, mut late) = (BTreeMap::new(), Vec::new());
+        let mut behind = BTreeMap::new();
+        let mut late = Vec::new();
         for (pipeline, mark) in marks {
             match Lack::of(sql, &pipeline, &mark).await? {
                 None => {}

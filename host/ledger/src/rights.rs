@@ -71,7 +71,8 @@ impl Rights {
             labels_kept_s: None,
             dead_letters: false,
         };
-        let (source, sinks) = ("none".to_owned(), sinks.iter().map(sink).collect());
+        let source = "none".to_owned();
+        let sinks = sinks.iter().map(sink).collect();
         Manifest {
             lanes,
             source,
@@ -103,7 +104,8 @@ impl Rights {
 
     /// The next epoch's transactions at a sink, one for each lane.
     pub fn claim(&mut self, sink: &SinkId) -> Result<Vec<Claim>, LedgerError> {
-        let (epoch, before) = (self.head.epoch.next(), Arc::new(self.copy()));
+        let epoch = self.head.epoch.next();
+        let before = Arc::new(self.copy());
         // The main ledger advances with a decision that names none of these transactions.
         self.decide_handles(Vec::new())?;
         let claim = |lane| {

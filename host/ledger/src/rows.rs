@@ -102,7 +102,8 @@ async fn decisions(
             &[pipeline.into(), Value::Flag(extent == Extent::Kept)],
         )
         .await?;
-    let (mut decisions, mut hashes) = (Vec::new(), Vec::new());
+    let mut decisions = Vec::new();
+    let mut hashes = Vec::new();
     for row in rows {
         let (decision, hash) = body::<Decision>(&row, "checkpoint")?;
         let epoch = Epoch(row.unsigned("epoch")?);

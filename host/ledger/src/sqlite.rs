@@ -70,12 +70,10 @@ impl SqliteLedger {
             FileIdentity::of(&path).map_err(|error| open::cannot_open(&path, error.to_string()))?;
         let write_queue = WriteQueue::default();
         let slot = |purpose| Slot::new(&path, &file, purpose, &write_queue);
-        let (decides, beats, sights, reads) = (
-            slot(Purpose::Decide),
-            slot(Purpose::Beat),
-            slot(Purpose::Beat),
-            slot(Purpose::Read),
-        );
+        let decides = slot(Purpose::Decide);
+        let beats = slot(Purpose::Beat);
+        let sights = slot(Purpose::Beat);
+        let reads = slot(Purpose::Read);
         quiet::keep_file_whole(&decides);
         let mut session = decides.connection().await?;
         let id = crate::rows::ledger_id(session.conn()).await?;

@@ -119,10 +119,8 @@ pub(crate) async fn raise(
     seen: Generation,
     manifest: &Manifest,
 ) -> Result<ProgressMark, LedgerError> {
-    let (old, new) = (
-        Value::Number(signed(seen.0)?),
-        Value::Number(signed(seen.next().0)?),
-    );
+    let old = Value::Number(signed(seen.0)?);
+    let new = Value::Number(signed(seen.next().0)?);
     let known = pipeline_row(sql, pipeline).await?;
     let raised = match &known {
         None if seen == Generation(0) => {
@@ -238,11 +236,9 @@ pub(crate) async fn decide(
          WHERE pipeline = $3 AND generation = $4 AND stepped_down = FALSE AND head_epoch = $5 AND \
                   head_hash = $6
          RETURNING generation, head_epoch, head_hash, repairs";
-    let (generation, base, base_hash) = (
-        signed(decision.generation.0)?,
-        signed(decision.base.0)?,
-        decision.base_hash.to_string(),
-    );
+    let generation = signed(decision.generation.0)?;
+    let base = signed(decision.base.0)?;
+    let base_hash = decision.base_hash.to_string();
     let values = [
         epoch,
         Value::Text(&hash),
@@ -287,7 +283,8 @@ async fn not_extended(
     sealed: &Sealed,
     confirmations: &[Confirmation],
 ) -> Result<Outcome, LedgerError> {
-    let (pipeline, ours) = (&decision.pipeline, decision.generation);
+    let pipeline = &decision.pipeline;
+    let ours = decision.generation;
     let Some(known) = pipeline_row(sql, pipeline).await? else {
         return Ok(Outcome::Refused {
             generation: Generation(0),

@@ -177,7 +177,8 @@ fn a_kill_inside_a_decision_leaves_a_decision_or_none(runtime: &tokio::runtime::
         assert!(first.starts_with("started"), "{first}");
         // Kill the process during the decision that follows this count. Only the exact point
         // depends on timing.
-        let (made, since) = (rng.next_u32() % 20, Instant::now());
+        let made = rng.next_u32() % 20;
+        let since = Instant::now();
         let mut heard: Vec<String> = lines
             .by_ref()
             .take(made as usize)

@@ -157,10 +157,8 @@ pub(crate) fn check_contents(prepared: &PreparedHandle, read: &[Slice]) -> Resul
 
 /// Checks the target's record count, if the target reports one.
 fn check_held(prepared: &PreparedHandle) -> Result<(), String> {
-    let (letters, rejected) = (
-        prepared.dead_letters.len() as u64,
-        prepared.rejected.len() as u64,
-    );
+    let letters = prepared.dead_letters.len() as u64;
+    let rejected = prepared.rejected.len() as u64;
     // A dead-letter sink holds exactly one record for each dead letter.
     let sent = if letters > 0 {
         letters

@@ -248,7 +248,8 @@ pub fn check_replacement(
     lost: &PreparedHandle,
     replacement: &PreparedHandle,
 ) -> Result<(), ProtocolError> {
-    let (then, now) = (&lost.transaction, &replacement.transaction);
+    let then = &lost.transaction;
+    let now = &replacement.transaction;
     let same_place = then.sink == now.sink && then.lane == now.lane && then.epoch == now.epoch;
     let same_records = lost.rejected == replacement.rejected
         && lost.dead_letters == replacement.dead_letters

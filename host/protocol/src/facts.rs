@@ -706,7 +706,8 @@ impl PipelineFacts {
 
     /// The at-most-once transactions of a debt that may be uncommitted.
     pub fn perhaps_lost(&self, debt: &SweepDebt) -> impl Iterator<Item = &PreparedHandle> {
-        let (owing, epochs) = (debt.generation, debt.epochs());
+        let owing = debt.generation;
+        let epochs = debt.epochs();
         let open = self
             .decisions
             .iter()

@@ -424,7 +424,8 @@ impl Monitor {
         generation: Generation,
         attempt: Attempt,
     ) -> Result<(), Violation> {
-        let (label, epoch) = (&transaction.label, transaction.epoch);
+        let label = &transaction.label;
+        let epoch = transaction.epoch;
         let owed = self.owing.get(&generation).copied();
         let Some(base) = owed.or((generation == self.generation).then_some(self.head.epoch)) else {
             return broken(

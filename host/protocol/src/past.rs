@@ -214,7 +214,8 @@ impl Manifest {
 
     /// Records which sinks were added and removed.
     fn follow_sinks(&mut self, facts: &PipelineFacts) -> Vec<Gap> {
-        let (before, read) = (&facts.manifest, facts.read_up_to());
+        let before = &facts.manifest;
+        let read = facts.read_up_to();
         let from = facts.head.epoch.next();
         let mut left = before.past.left.clone();
         for then in before.sinks.iter().filter(|then| !then.dead_letters) {

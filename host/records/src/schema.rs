@@ -141,10 +141,8 @@ mod tests {
 
     #[test]
     fn a_header_in_another_case_has_the_declared_types() -> Result<(), String> {
-        let (declared, header) = (
-            Schema::from(vec![Column::declare("order_id", "long key")?]),
-            ["note", "Order ID "].map(String::from),
-        );
+        let declared = Schema::from(vec![Column::declare("order_id", "long key")?]);
+        let header = ["note", "Order ID "].map(String::from);
         assert_eq!(
             of_header(&declared, &header).columns(),
             [

@@ -131,7 +131,8 @@ fn masked(text: &str, mut places: Vec<Range<usize>>) -> Cow<'_, str> {
         return text.into();
     }
     places.sort_by_key(|place| place.start);
-    let (mut hidden, mut done) = (String::new(), 0);
+    let mut hidden = String::new();
+    let mut done = 0;
     for place in places {
         // Passwords that overlap share one mask.
         if let Some(between) = text.get(done..place.start) {

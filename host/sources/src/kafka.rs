@@ -328,10 +328,8 @@ impl Source for KafkaSource {
     }
 
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
-        let (from, to) = (
-            self.place(&slice.split, slice.from.as_ref())?,
-            KafkaPosition::decode(&slice.split, &slice.to)?,
-        );
+        let from = self.place(&slice.split, slice.from.as_ref())?;
+        let to = KafkaPosition::decode(&slice.split, &slice.to)?;
         let began = self
             .shared
             .state()

@@ -148,8 +148,9 @@ impl StepInstance for Converter {
     }
 
     async fn apply(&mut self, records: &Column) -> Result<Passed, SourceError> {
-        let (mut values, mut passed, mut out) =
-            (ColumnBuilder::default(), Passed::default(), Vec::new());
+        let mut values = ColumnBuilder::default();
+        let mut passed = Passed::default();
+        let mut out = Vec::new();
         for (index, record) in (0..).zip(records.values()) {
             out.clear();
             if let Some(Err(reason)) = record.map(|record| self.conversion.write(record, &mut out))

@@ -95,10 +95,8 @@ impl Steps {
         let Some(WindowStep { window, late, .. }) = &self.window else {
             return self.table_types.get(sink).unwrap_or(&self.types).clone();
         };
-        let (rows, is_late) = (
-            window.schema(&Schema::default()),
-            late.as_ref() == Some(sink),
-        );
+        let rows = window.schema(&Schema::default());
+        let is_late = late.as_ref() == Some(sink);
         self.types.filtered(
             |name| match (window.reads(name), rows.get(name).is_some()) {
                 (true, false) => is_late,

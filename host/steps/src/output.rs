@@ -71,7 +71,8 @@ pub fn cut<'a>(
                 .get(..MAX_UNDECODABLE_BYTES)
                 .filter(|_| is_too_long)
                 .unwrap_or(value);
-            let (bytes, is_cut) = (Bytes::copy_from_slice(kept), kept.len() < value.len());
+            let bytes = Bytes::copy_from_slice(kept);
+            let is_cut = kept.len() < value.len();
             let error = SourceError::stop(codes::STEP_REJECTED, message);
             let envelope = entry.metadata.as_ref().map(Into::into).unwrap_or_default();
             return (

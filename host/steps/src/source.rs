@@ -152,7 +152,8 @@ impl Source for Stepped {
                 self.open(&slice.split, slice.from.as_ref()).await
             };
         };
-        let (first, records) = (from.input, to.input.saturating_sub(from.input));
+        let first = from.input;
+        let records = to.input.saturating_sub(from.input);
         let input = Slice {
             from: slice.from.as_ref().map(of_source),
             to: of_source(&slice.to),

@@ -75,7 +75,8 @@ pub fn client(
 /// The same client, for any server that these [`authorities`] have signed, and for no other. `None`
 /// without one.
 pub fn trusting_only(client: &ClientConfig, authorities: &[Vec<u8>]) -> Option<Arc<ClientConfig>> {
-    let (mut client, mut roots) = (client.clone(), RootCertStore::empty());
+    let mut client = client.clone();
+    let mut roots = RootCertStore::empty();
     let listed: Vec<_> = authorities
         .iter()
         .cloned()

@@ -69,7 +69,8 @@ impl Files {
         ))
         .unwrap();
         let client = ClientConnection::new(config, host.to_owned().try_into().unwrap()).unwrap();
-        let (mut from, mut to) = (Connection::from(client), Connection::from(server));
+        let mut from = Connection::from(client);
+        let mut to = Connection::from(server);
         while from.is_handshaking() || to.is_handshaking() {
             let mut bytes = Vec::new();
             from.write_tls(&mut bytes).unwrap();

@@ -81,10 +81,8 @@ mod plugin {
 
     /// 16 random bytes from the host.
     fn random() -> [u8; 16] {
-        let (high, low) = (
-            wasip2::random::random::get_random_u64(),
-            wasip2::random::random::get_random_u64(),
-        );
+        let high = wasip2::random::random::get_random_u64();
+        let low = wasip2::random::random::get_random_u64();
         (u128::from(high) << 64 | u128::from(low)).to_be_bytes()
     }
 }

@@ -194,7 +194,8 @@ mod tests {
 
     #[test]
     fn a_name_belongs_to_one_label() {
-        let (short, long) = (Label::parse("a").unwrap(), Label::parse("a-1").unwrap());
+        let short = Label::parse("a").unwrap();
+        let long = Label::parse("a-1").unwrap();
         let prefix = Prefix::parse("p").unwrap();
         let names = Published {
             prefix: prefix.clone(),

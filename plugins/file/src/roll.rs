@@ -56,7 +56,8 @@ impl<F: Folder> Roller<F> {
         instance: &Instance,
         last: bool,
     ) -> Result<Option<u32>, Error> {
-        let (started_ms, slice_ms) = ((instance.clock)(), SLICE_MS.min(instance.call_limit_ms / 4));
+        let started_ms = (instance.clock)();
+        let slice_ms = SLICE_MS.min(instance.call_limit_ms / 4);
         let mut next_ms = self
             .interval_ms
             .map(|interval_ms| started_ms + i64::from(interval_ms));

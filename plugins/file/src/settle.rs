@@ -59,7 +59,8 @@ pub fn commit(
 /// The numbers of the files that still have temporary names. The handle has only the total size, so
 /// the size is checked only if all files are present.
 fn prepared(folder: &impl Folder, label: &Label, handle: &Handle) -> Result<Vec<u32>, Error> {
-    let (mut numbers, mut found) = (Vec::new(), 0);
+    let mut numbers = Vec::new();
+    let mut found = 0;
     for number in 0..handle.files {
         if let Some(bytes) = size(folder, &label.temporary(number))? {
             numbers.push(number);
@@ -145,10 +146,8 @@ fn publish(
     handle: &Handle,
     number: u32,
 ) -> Result<bool, Error> {
-    let (temporary, published) = (
-        label.temporary(number),
-        handle.published.name(label, number),
-    );
+    let temporary = label.temporary(number);
+    let published = handle.published.name(label, number);
     if size(folder, &published)?.is_none() {
         // Not there any more: another committer was faster, and a reader took the file.
         return if_present(folder.rename(&temporary, &published))

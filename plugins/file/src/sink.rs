@@ -185,7 +185,8 @@ impl<F: Folder> Sink<F> {
 
     /// The names of plain transactions with this prefix.
     fn published(&self) -> Option<Published> {
-        let (prefix, files) = (self.config.prefix.clone()?, &self.config.files);
+        let prefix = self.config.prefix.clone()?;
+        let files = &self.config.files;
         Some(Published {
             prefix,
             extension: files.plain_extension(self.input.format),
@@ -275,7 +276,8 @@ impl<F: Folder> weir_sdk::Sink for Sink<F> {
                 self.role
             )));
         }
-        let (label, directory) = (parse(label)?, &self.config.directory);
+        let label = parse(label)?;
+        let directory = &self.config.directory;
         match Handle::parse(handle) {
             Ok(handle) => settle::commit(&self.folder, directory, &label, &handle),
             Err(error) => {

@@ -62,7 +62,8 @@ impl<F: Folder> Staged<F> {
             roll_bytes,
             ..
         } = config.files;
-        let (mut settings, mut header) = (config.files.clone(), Vec::new());
+        let mut settings = config.files.clone();
+        let mut header = Vec::new();
         if config.roll_interval_ms.is_some() {
             // The roll decides where files begin, and puts the header there.
             header = compression

@@ -149,7 +149,8 @@ impl Catalog {
         link: &Link<impl Platform>,
         table: &Value,
     ) -> Result<bool, Error> {
-        let (namespaces, tables) = (self.namespaces(link)?, self.tables(link)?);
+        let namespaces = self.namespaces(link)?;
+        let tables = self.tables(link)?;
         let exists = |error: Error| {
             if error.code == "409" {
                 Ok(false)

@@ -106,7 +106,8 @@ impl<P: Platform> Lake<P> {
         &mut self,
         mut step: impl FnMut(&mut Self) -> Result<Option<T>, Error>,
     ) -> Result<T, Error> {
-        let (mut longest_ms, reserve_ms) = (FIRST_PAUSE_MS, self.link.left_ms() / 3);
+        let mut longest_ms = FIRST_PAUSE_MS;
+        let reserve_ms = self.link.left_ms() / 3;
         loop {
             match step(self)? {
                 Some(done) => return Ok(done),

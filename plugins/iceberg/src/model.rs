@@ -167,7 +167,9 @@ impl Target for Statements {
 
     /// Iceberg cannot give a column another kind of type, so a new one takes its place.
     fn alter(&self, _: &model::Table, change @ Change { outer, old, new }: &Change) -> String {
-        let (table, column, kind) = (&self.relation, path(outer, &new.name), spark_type(new));
+        let table = &self.relation;
+        let column = path(outer, &new.name);
+        let kind = spark_type(new);
         if old.as_ref().is_some_and(|old| old.sql == new.sql) {
             return format!("ALTER TABLE {table} ALTER COLUMN {column} DROP NOT NULL");
         }

@@ -81,10 +81,8 @@ fn content(json: &Value, given: Option<&Type>) -> Option<Content> {
         None
     };
     let part = |name: &str, given| {
-        let (id, required) = (
-            Some(id(&json[format!("{name}-id")])?),
-            name == "key" || json[format!("{name}-required")] == true,
-        );
+        let id = Some(id(&json[format!("{name}-id")])?);
+        let required = name == "key" || json[format!("{name}-required")] == true;
         Some(Field {
             name: name.to_owned(),
             id,

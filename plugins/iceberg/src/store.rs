@@ -139,9 +139,8 @@ impl Store {
     }
 
     pub(crate) fn access(&mut self, location: &str) -> Result<&Access, Error> {
-        let ((bucket, _), applies) = (split(location)?, |one: &Vended| {
-            location.starts_with(&one.prefix)
-        });
+        let (bucket, _) = split(location)?;
+        let applies = |one: &Vended| location.starts_with(&one.prefix);
         let entry = match self
             .clients
             .entry((bucket.to_owned(), self.vended.iter().rposition(applies)))

@@ -139,10 +139,8 @@ impl Table {
         marks_key: &str,
         labels: &[&str],
     ) -> Result<Self, Error> {
-        let (properties, snapshots) = (
-            metadata.properties.unwrap_or_default(),
-            metadata.snapshots.unwrap_or_default(),
-        );
+        let properties = metadata.properties.unwrap_or_default();
+        let snapshots = metadata.snapshots.unwrap_or_default();
         match metadata.format_version {
             1 => {
                 return Err(refused(

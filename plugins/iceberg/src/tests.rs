@@ -66,7 +66,8 @@ fn deliver(sink: &mut Sink<World>, label: &str, records: &[Value]) {
 
 #[test]
 fn one_snapshot_settles_several_transactions_each_by_its_own_files() {
-    let (world, transactions) = (World::default(), ["a", "b", "c"].map(Transaction::from));
+    let world = World::default();
+    let transactions = ["a", "b", "c"].map(Transaction::from);
     let mut sink = sink(&world);
     let all: Vec<_> = (0..)
         .zip(&transactions)

@@ -85,10 +85,8 @@ impl Open {
             marks,
             nonce: format!("{:016x}", lake.random()?),
         };
-        let (fields, partitioning) = (
-            schema::fields(&table.schema, &config.by_columns(&table, &types))?,
-            Partitioning::of(&table, table.spec_id)?,
-        );
+        let fields = schema::fields(&table.schema, &config.by_columns(&table, &types))?;
+        let partitioning = Partitioning::of(&table, table.spec_id)?;
         let partitioner = (!partitioning.parts.is_empty())
             .then(|| Box::new(partitioning.clone()) as Box<dyn Partitioner>);
         let files = Files::new(
@@ -173,10 +171,8 @@ impl Open {
         keeper: &mut Keeper,
     ) -> Result<bool, Error> {
         self.loaded_ms = lake.link.platform.now_ms();
-        let (table, own) = (
-            evolve::table_for(lake, config, keeper, &config.in_hand(), &self.label)?,
-            &self.manifest.entries.partitioning,
-        );
+        let table = evolve::table_for(lake, config, keeper, &config.in_hand(), &self.label)?;
+        let own = &self.manifest.entries.partitioning;
         if table.uuid != self.birth.table
             || Partitioning::of(&table, own.spec.id).ok().as_ref() != Some(own)
         {

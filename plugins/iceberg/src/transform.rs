@@ -251,14 +251,12 @@ fn bucket(bytes: &[u8], count: u32) -> u32 {
 /// MurmurHash3 for x86, with 32 bits and the seed 0.
 #[inline(always)]
 pub(crate) fn murmur3(bytes: &[u8]) -> u32 {
-    let (scramble, (words, tail)) = (
-        |word: u32| {
-            word.wrapping_mul(0xcc9e_2d51)
-                .rotate_left(15)
-                .wrapping_mul(0x1b87_3593)
-        },
-        bytes.as_chunks(),
-    );
+    let scramble = |word: u32| {
+        word.wrapping_mul(0xcc9e_2d51)
+            .rotate_left(15)
+            .wrapping_mul(0x1b87_3593)
+    };
+    let (words, tail) = bytes.as_chunks();
     let hash = words.iter().fold(0, |hash: u32, word| {
         (hash ^ scramble(u32::from_le_bytes(*word)))
             .rotate_left(13)

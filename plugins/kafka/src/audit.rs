@@ -186,15 +186,13 @@ fn ending(
     partition: &Partition,
     offset: i64,
 ) -> Result<Ending, Error> {
-    let (mut wanted, mut size, mut until) = (
-        Fetch {
-            partition: partition.clone(),
-            offset,
-            epoch: -1,
-        },
-        FIRST_SEARCH_BYTES,
-        None,
-    );
+    let mut wanted = Fetch {
+        partition: partition.clone(),
+        offset,
+        epoch: -1,
+    };
+    let mut size = FIRST_SEARCH_BYTES;
+    let mut until = None;
     while !client.time_left().is_zero() {
         let Fetched::Records { mut bytes, end, .. } =
             client.fetch(&wanted, Isolation::Uncommitted, size)?

@@ -221,10 +221,8 @@ impl Open {
         };
         let mut sent = Vec::new();
         for (leader, queues) in &mut by_leader {
-            let (request, version) = (
-                self.request(records, queues)?,
-                client.agree::<ProduceRequest>(leader, versions.clone()),
-            );
+            let request = self.request(records, queues)?;
+            let version = client.agree::<ProduceRequest>(leader, versions.clone());
             sent.push(
                 version
                     .and_then(|version| client.send(leader, &request, version).map(|()| version)),

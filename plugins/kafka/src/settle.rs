@@ -27,7 +27,8 @@ pub(crate) fn commit(client: &mut Client, handle: &Handle) -> Result<Verdict, Er
         return Ok(Verdict::AlreadyCommitted);
     }
     let is_ours = |producer: Producer| producer.id == ours.id && producer.epoch >= ours.epoch;
-    let (mut success, mut seen) = (Verdict::AlreadyCommitted, BTreeMap::new());
+    let mut success = Verdict::AlreadyCommitted;
+    let mut seen = BTreeMap::new();
     let ended = client.retry(|client| {
         let coordinator = Coordinator::find(client, label)?;
         match coordinator.describe(client)? {

@@ -198,12 +198,10 @@ fn frame(pieces: &[&[u8]], sequence: &mut u8) -> Vec<u8> {
 impl Reply {
     /// Adds the counts of an OK packet, and returns the session's status flags.
     fn add_ok(&mut self, mut fields: Fields<'_>) -> Option<u64> {
-        let (affected, _id, status, warnings) = (
-            fields.count()?,
-            fields.count()?,
-            fields.number(2)?,
-            fields.number(2)?,
-        );
+        let affected = fields.count()?;
+        let _id = fields.count()?;
+        let status = fields.number(2)?;
+        let warnings = fields.number(2)?;
         // An upsert counts a changed row twice in `affected`. So prefer the summary of a statement
         // with several rows, which begins like "Records: 3".
         let summary = fields.text().unwrap_or_default();

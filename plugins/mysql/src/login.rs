@@ -48,7 +48,8 @@ struct Greeting {
 
 /// Returns an authenticated connection, and the session id from the server's greeting.
 pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connection, u32), Error> {
-    let (server, limit) = (&config.server, CONNECT_LIMIT.min(call_limit / 4));
+    let server = &config.server;
+    let limit = CONNECT_LIMIT.min(call_limit / 4);
     let mut db = Connection::new(server.connect(limit)?);
     let packet = db.receive().map_err(|error| {
         if error.kind == ErrorKind::Unavailable {
@@ -91,11 +92,9 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
     }
     db.socket().set_timeout(call_limit * 9 / 10);
     let proof = greeting.method.prove(password(config), &greeting.nonce);
-    let (user, database, method) = (
-        server.user.as_bytes(),
-        server.database.as_bytes(),
-        greeting.method.name().as_bytes(),
-    );
+    let user = server.user.as_bytes();
+    let database = server.database.as_bytes();
+    let method = greeting.method.name().as_bytes();
     db.send(&[
         &head,
         user,
@@ -113,8 +112,9 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
 impl Greeting {
     fn read(packet: &[u8]) -> Option<Self> {
         let mut fields = Fields(packet.strip_prefix(&[10])?);
-        let (_version, session, first) =
-            (fields.word(), fields.number(4)? as u32, fields.bytes(8)?);
+        let _version = fields.word();
+        let session = fields.number(4)? as u32;
+        let first = fields.bytes(8)?;
         let (_, flags, _) = (
             fields.bytes(1)?,
             fields.number(2)? as u32,

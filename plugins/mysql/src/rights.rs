@@ -27,12 +27,11 @@ struct Grant {
 /// Fails if the user lacks a required privilege. If only the privileges for reusable staging tables
 /// are missing, it returns the statement that grants them.
 pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<String>, Error> {
-    let (grants, keys) = (read(db, config)?, &config.keys);
-    let (stages, upserts, deletes) = (
-        config.stages(),
-        keys.mode == Mode::Upsert,
-        keys.deleted.field().is_some(),
-    );
+    let grants = read(db, config)?;
+    let keys = &config.keys;
+    let stages = config.stages();
+    let upserts = keys.mode == Mode::Upsert;
+    let deletes = keys.deleted.field().is_some();
     let lacks = |table: &str, needed: &[(&'static str, bool)]| -> Vec<_> {
         needed
             .iter()
@@ -46,7 +45,8 @@ pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<Strin
         ("DROP", true),
         ("ALTER", deletes || config.keeps_missing()),
     ];
-    let (target, own) = (name(&keys.table), name(labels::TABLE));
+    let target = name(&keys.table);
+    let own = name(labels::TABLE);
     let missing = [
         (
             "*",

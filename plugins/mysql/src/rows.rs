@@ -62,13 +62,11 @@ impl Rows {
             is_delete: Cell::new(false),
             lacks,
         };
-        let (mut converter, mut rejections, text) = (
-            Converter::new(&values, &table.mapping)
-                .with_schema(schema)
-                .with_own_header()?,
-            Vec::new(),
-            &mut self.text,
-        );
+        let mut converter = Converter::new(&values, &table.mapping)
+            .with_schema(schema)
+            .with_own_header()?;
+        let mut rejections = Vec::new();
+        let text = &mut self.text;
         for (index, record) in batch.values()? {
             let start = text.len();
             text.push(b'(');

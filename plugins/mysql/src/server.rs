@@ -90,11 +90,9 @@ impl Server {
     /// Fails if the server would break the guarantee. A committer skips this check, because it must
     /// still commit and abort after a setting has changed.
     pub(crate) fn check(&self, config: &Config) -> Result<(), Error> {
-        let (version, has_log, is_mariadb) = (
-            self.get("version"),
-            self.is_on("log_bin"),
-            self.is_mariadb(),
-        );
+        let version = self.get("version");
+        let has_log = self.is_on("log_bin");
+        let is_mariadb = self.is_mariadb();
         let lazy = |setting: &str| {
             let value = self.get(setting);
             let why = format!(
@@ -109,7 +107,8 @@ impl Server {
                 why,
             )
         };
-        let (lazy_data, lazy_log) = (lazy("innodb_flush_log_at_trx_commit"), lazy("sync_binlog"));
+        let lazy_data = lazy("innodb_flush_log_at_trx_commit");
+        let lazy_log = lazy("sync_binlog");
         let faults = [
             (
                 self.is_before(if is_mariadb { [10, 5, 2] } else { [8, 0, 19] })

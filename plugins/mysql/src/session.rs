@@ -82,10 +82,8 @@ impl Session {
         let known = SETTINGS
             .iter()
             .filter(|(name, _)| server.variables.contains_key(*name));
-        let (settings, patience) = (
-            list(known, ", ", |(name, value)| format!("{name} = {value}")),
-            MAX_LOCK_WAIT.min(call_limit / 2),
-        );
+        let settings = list(known, ", ", |(name, value)| format!("{name} = {value}"));
+        let patience = MAX_LOCK_WAIT.min(call_limit / 2);
         let no_time_limit = if server.is_mariadb() {
             ""
         } else {

@@ -74,10 +74,8 @@ fn exclusively<T>(
     wait: Duration,
     mut work: impl FnMut(&mut Session) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let (deadline, wait) = (
-        Instant::now() + db.patience,
-        wait.min(db.patience / 2).max(ABORT_WAIT),
-    );
+    let deadline = Instant::now() + db.patience;
+    let wait = wait.min(db.patience / 2).max(ABORT_WAIT);
     labels::seize(db, label, wait, deadline)?;
     loop {
         match work(db) {

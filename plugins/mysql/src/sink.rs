@@ -282,12 +282,10 @@ impl weir_sdk::Sink for Sink {
         if let Err(error) = loader.flush() {
             return Err(self.give_up(loader, error));
         }
-        let (table, names, taken, mut db) = (
-            loader.target.clone(),
-            loader.stage.take(),
-            loader.taken,
-            loader.into_session(),
-        );
+        let table = loader.target.clone();
+        let names = loader.stage.take();
+        let taken = loader.taken;
+        let mut db = loader.into_session();
         match table.layout.as_ref().zip(names) {
             // Each lane can have two epochs in progress, whose rows may be committed before these.
             Some((layout, names)) => {

@@ -192,7 +192,8 @@ fn name_checks(
         else {
             continue;
         };
-        let (copy, own) = (format!("'{copy}'"), format!("'{own}'"));
+        let copy = format!("'{copy}'");
+        let own = format!("'{own}'");
         rejections
             .iter_mut()
             .for_each(|rejection| rejection.reason = rejection.reason.replace(&copy, &own));
@@ -319,7 +320,8 @@ fn move_rows(
     staged: &Staged,
     label: &str,
 ) -> Result<Effects, Error> {
-    let (table, layout) = (&config.keys.table, &staged.layout);
+    let table = &config.keys.table;
+    let layout = &staged.layout;
     // Take the metadata lock, so that the target's definition cannot change until the commit.
     db.run(&format!("select 1 from {} limit 0", config.relation()))?;
     let now = Definition::read(db, table)?;

@@ -66,7 +66,8 @@ impl Table {
             written.kind.assign(place, written.part);
         }
         let counter = Counter::of(&columns, |column| mapping.defaulted.contains(column));
-        let (uniques, offset) = (catalogue::uniques(db, table)?, db.offset);
+        let uniques = catalogue::uniques(db, table)?;
+        let offset = db.offset;
         let mut found = Self {
             definition,
             columns,

@@ -257,7 +257,9 @@ impl Rule {
         config: &Config,
         db: &Session,
     ) -> Result<Self, Error> {
-        let (keys, decoder, scale) = (&config.keys, config.bytes(), kind.scale);
+        let keys = &config.keys;
+        let decoder = config.bytes();
+        let scale = kind.scale;
         let round = keys.round.contains(column);
         let number = |kind| Self::Number { kind, round };
         Ok(match (kind.scalar(), kind.base.as_str()) {
@@ -341,7 +343,8 @@ fn is_member(value: &[u8], members: &[String]) -> bool {
 
 /// Reads a type such as `enum('a','b''c')`.
 pub(crate) fn members(definition: &str) -> Vec<String> {
-    let (mut members, mut letters) = (Vec::new(), definition.chars().peekable());
+    let mut members = Vec::new();
+    let mut letters = definition.chars().peekable();
     while letters.any(|letter| letter == '\'') {
         let next = || match letters.next()? {
             '\'' => letters.next_if_eq(&'\''),

@@ -128,7 +128,8 @@ impl Connection {
     /// Reads until the server is ready again. After the inner error, the connection is still
     /// usable.
     pub(crate) fn reply(&mut self) -> Result<Result<Reply, ServerError>, Error> {
-        let (mut reply, mut failure) = (Reply::default(), None);
+        let mut reply = Reply::default();
+        let mut failure = None;
         loop {
             match self.receive()? {
                 Message::DataRow(row) => {

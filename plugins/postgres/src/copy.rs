@@ -88,15 +88,13 @@ impl Loader {
             name(schema),
             name(&table)
         );
-        let (stream, relation) = (
-            Stream {
-                db,
-                statement,
-                table,
-                prefix: START,
-            },
-            config.relation(),
-        );
+        let stream = Stream {
+            db,
+            statement,
+            table,
+            prefix: START,
+        };
+        let relation = config.relation();
         Self {
             stream,
             target,
@@ -170,17 +168,16 @@ impl Loader {
         let mut converter = Converter::new(CopyText, &self.target.mapping)
             .with_schema(schema)
             .with_own_header()?;
-        let (mut rows, mut rejections) = (Vec::with_capacity(batch.count as usize), Vec::new());
+        let mut rows = Vec::with_capacity(batch.count as usize);
+        let mut rejections = Vec::new();
         let ids = self.has_ids.then(|| RecordIds::of(batch));
         let first = self.text.len();
-        let (mut sent, mut piece) = (
-            first,
-            if streams {
-                FIRST_PIECE_BYTES
-            } else {
-                usize::MAX
-            },
-        );
+        let mut sent = first;
+        let mut piece = if streams {
+            FIRST_PIECE_BYTES
+        } else {
+            usize::MAX
+        };
         if streams {
             self.stream.start()?;
         }

@@ -238,7 +238,8 @@ impl Target for Statements {
 
     fn alter(&self, _: &Table, change @ Change { old, new, .. }: &Change) -> String {
         let old = old.as_ref().unwrap_or(new);
-        let (column, kind) = (name(&new.name), &new.sql);
+        let column = name(&new.name);
+        let kind = &new.sql;
         let action = match (old.domain.scalar(), &new.domain) {
             _ if new.has_default != old.has_default => format!("SET DEFAULT {PLACEHOLDER}"),
             _ if old.sql == *kind => "DROP NOT NULL".into(),

@@ -27,13 +27,11 @@ impl Defaults {
     pub(crate) fn new(table: &Table, config: &Config) -> Option<Self> {
         let element =
             |column: &String| format!("\"{}\"", column.replace('\\', "\\\\").replace('"', "\\\""));
-        let (defaults, mark) = (
-            table
-                .mapping
-                .columns()
-                .map(|column| table.kinds.get(column)?.default.clone()),
-            &table.mapping.deletes,
-        );
+        let defaults = table
+            .mapping
+            .columns()
+            .map(|column| table.kinds.get(column)?.default.clone());
+        let mark = &table.mapping.deletes;
         let mut expressions: Vec<_> = defaults.chain(mark.iter().map(|_| None)).collect();
         expressions.extend((config.keys.mode != Mode::Prepared).then_some(None));
         let takes_any_record = config.keys.missing_fields == Missing::Default;

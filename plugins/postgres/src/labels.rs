@@ -32,7 +32,8 @@ pub(crate) fn are_beside_a_ledger(db: &mut Connection) -> Result<bool, Error> {
 
 /// Fails if the role can neither use nor create the table. The error has the SQL that fixes this.
 pub(crate) fn check_rights(db: &mut Connection, config: &Config) -> Result<(), Error> {
-    let (exists, stages) = (exists(db)?, config.keys.mode != Mode::Prepared);
+    let exists = exists(db)?;
+    let stages = config.keys.mode != Mode::Prepared;
     let allowed = db.value(&format!(
         "coalesce((select has_schema_privilege(oid, 'usage') and (has_schema_privilege(oid, \
          'create') or ({exists} and not {stages}))

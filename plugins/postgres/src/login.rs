@@ -94,13 +94,15 @@ fn suggest_tls(error: Error, config: &Config) -> Error {
 }
 
 fn connect(config: &Config, limit: Duration) -> Result<Socket, Error> {
-    let (host, port) = (&config.server.host, config.server.port());
+    let host = &config.server.host;
+    let port = config.server.port();
     let mut socket = config.server.connect(limit)?;
     if !config.server.prefers_tls() {
         return Ok(socket);
     }
     // Read one byte only, so that no plain text can pass for an encrypted message.
-    let (mut request, mut answer) = (BytesMut::new(), [0]);
+    let mut request = BytesMut::new();
+    let mut answer = [0];
     frontend::ssl_request(&mut request);
     socket
         .write_all(&request)

@@ -27,14 +27,10 @@ pub(crate) fn check(
     setup: &Setup,
     patience: Duration,
 ) -> Result<(), Error> {
-    let (slots, needed) = (
-        db.value::<u32>("current_setting('max_prepared_transactions')::int")?,
-        SLOTS_PER_LANE * setup.lanes,
-    );
-    let (stages, is_probe) = (
-        config.keys.mode != Mode::Prepared,
-        setup.role == Role::Probe,
-    );
+    let slots = db.value::<u32>("current_setting('max_prepared_transactions')::int")?;
+    let needed = SLOTS_PER_LANE * setup.lanes;
+    let stages = config.keys.mode != Mode::Prepared;
+    let is_probe = setup.role == Role::Probe;
     if !stages && slots < needed {
         return Err(refused(format!(
             "the server's max_prepared_transactions is {slots}, and this sink needs {needed}; \
@@ -90,10 +86,8 @@ pub(crate) fn check(
 
 /// The checks that need no table.
 fn check_server(db: &mut Connection, config: &Config, setup: &Setup) -> Result<(), Error> {
-    let (stages, is_probe) = (
-        config.keys.mode != Mode::Prepared,
-        setup.role == Role::Probe,
-    );
+    let stages = config.keys.mode != Mode::Prepared;
+    let is_probe = setup.role == Role::Probe;
     labels::check_rights(db, config)?;
     config.keys.warn_if_unordered(&config.relation());
     if setup.lane == 0 && labels::are_beside_a_ledger(db)? {
@@ -169,7 +163,8 @@ fn warn_of_server(db: &mut Connection, config: &Config) -> Result<(), Error> {
          'pg_signal_backend', 'usage')",
     )?;
     if !others.values.is_empty() {
-        let (user, others) = (&config.server.user, others.values.join(", "));
+        let user = &config.server.user;
+        let others = others.values.join(", ");
         warn!(
             "{user} cannot terminate a frozen session of {others}; if you rotate database users, \
              make the new user a member of the old user's role or of pg_signal_backend"

@@ -21,7 +21,8 @@ pub(crate) fn commit(
     handle: &Handle,
     patience: Duration,
 ) -> Result<Verdict, Error> {
-    let (label, deadline) = (&handle.label, Instant::now() + patience);
+    let label = &handle.label;
+    let deadline = Instant::now() + patience;
     let committed = match handle.mode {
         Mode::Prepared => retry(deadline, || end_prepared(db, "commit", label))?,
         Mode::Staged | Mode::Upsert => commit_staged(db, config, handle, deadline)?,

@@ -120,10 +120,8 @@ impl Sink {
             target,
             handle.rows * 2 * u64::from(self.lanes),
         )?;
-        let (closing, may_change) = (
-            stage::closing(target, &handle.label),
-            locks::is_awaited(db, &self.config)?,
-        );
+        let closing = stage::closing(target, &handle.label);
+        let may_change = locks::is_awaited(db, &self.config)?;
         let mut db = loader.end(&closing)?;
         if may_change {
             stage::rehearse(
@@ -193,11 +191,9 @@ impl weir_sdk::Sink for Sink {
         if config.keys.mode != Mode::Prepared {
             stage::create(&mut db, config, &target, label)?;
         }
-        let (key, deletes, version) = (
-            target.mapping.key.clone(),
-            target.mapping.deletes.clone(),
-            config.keys.version.clone(),
-        );
+        let key = target.mapping.key.clone();
+        let deletes = target.mapping.deletes.clone();
+        let version = config.keys.version.clone();
         let handle = Handle {
             label: label.clone(),
             began_at,
@@ -246,10 +242,8 @@ impl weir_sdk::Sink for Sink {
         Transaction { label, .. }: &Transaction,
         handle: &[u8],
     ) -> Result<Verdict, Error> {
-        let (handle, patience) = (
-            Handle::decode(handle, label)?,
-            self.sessions.server.patience(),
-        );
+        let handle = Handle::decode(handle, label)?;
+        let patience = self.sessions.server.patience();
         self.in_session(|db, config| {
             let verdict = settle::commit(db, config, &handle, patience)?;
             let is_visible = matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted);

@@ -56,7 +56,8 @@ pub(crate) fn create(
     label: &str,
 ) -> Result<(), Error> {
     let stage = relation(label);
-    let (key, has_deletes) = (&target.mapping.key, target.mapping.deletes.is_some());
+    let key = &target.mapping.key;
+    let has_deletes = target.mapping.deletes.is_some();
     let checks = if has_deletes {
         ""
     } else {
@@ -187,7 +188,8 @@ pub(crate) fn rehearse(
     handle: &Handle,
     patience: Duration,
 ) -> Result<(), Error> {
-    let (stage, target) = (relation(&handle.label), config.relation());
+    let stage = relation(&handle.label);
+    let target = config.relation();
     db.run("begin")?;
     locks::hold(db, config, patience)?;
     let tried = Fit::find(db, &stage, &target).and_then(|fit| match fit.dropped.first() {
@@ -223,7 +225,8 @@ pub(crate) fn move_and_commit(
     handle: &Handle,
     deadline: Instant,
 ) -> Result<Reply, Error> {
-    let (stage, target) = (relation(&handle.label), config.relation());
+    let stage = relation(&handle.label);
+    let target = config.relation();
     let mut commit = || {
         db.run(&format!("lock only {target} in row exclusive mode"))?;
         let fit = Fit::find(db, &stage, &target)?;

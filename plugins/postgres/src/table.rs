@@ -218,7 +218,8 @@ fn takes_empty(db: &mut Connection, name: &str) -> Result<bool, Error> {
 /// Has the server plan the statements of a staged commit, without running them. The server then
 /// makes all checks that need no row, such as those of privileges and of the replica identity.
 fn plan_commit(db: &mut Connection, config: &Config, mapping: &Mapping) -> Result<(), Error> {
-    let (table, list) = (config.relation(), names(mapping.columns()));
+    let table = config.relation();
+    let list = names(mapping.columns());
     let mut sql = format!(
         "explain insert into {table} ({list}) overriding system value select {list} from {table} \
          where false"
@@ -260,7 +261,8 @@ pub(crate) fn exists(db: &mut Connection, config: &Config) -> Result<bool, Error
 
 /// Fails if the table does not exist. The error names the likely cause.
 pub(crate) fn check_name(db: &mut Connection, config: &Config) -> Result<(), Error> {
-    let (schema, table) = (config.schema(), &config.keys.table);
+    let schema = config.schema();
+    let table = &config.keys.table;
     if exists(db, config)? {
         return Ok(());
     }

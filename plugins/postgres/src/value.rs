@@ -92,7 +92,8 @@ impl Type {
         }: &Column,
         config: &Config,
     ) -> Result<Self, Error> {
-        let (modifier, round) = (kind.modifier, config.keys.round.contains(name));
+        let modifier = kind.modifier;
+        let round = config.keys.round.contains(name);
         let takes_changes = config.keys.deleted.field().is_some();
         let shape = |clock| time::Shape::of(clock, kind.decimals(), round, config.keys.spelling());
         let times = |shape| Rule::Time(TimeColumn::new(shape, &config.zone).into());

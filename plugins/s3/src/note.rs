@@ -130,10 +130,8 @@ pub(crate) fn write(
     old: Option<&Stored>,
     note: Note,
 ) -> Result<Write, Error> {
-    let (bytes, old_tag) = (
-        serde_json::to_vec(&note).map_err(broken)?,
-        old.map(|old| old.tag.as_str()),
-    );
+    let bytes = serde_json::to_vec(&note).map_err(broken)?;
+    let old_tag = old.map(|old| old.tag.as_str());
     for repeat in 0..=REPEATS {
         bucket.pause(repeat * REPEAT_PAUSE_MS);
         if let Some(written) = bucket.put_if(&key(label), &bytes, old_tag)? {

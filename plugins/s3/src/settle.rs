@@ -171,7 +171,8 @@ impl<P: Platform> Settling<'_, P> {
         uploads: Option<Vec<Whole>>,
     ) -> Result<(Vec<File>, Option<Error>), Error> {
         let uploads = uploads.map_or_else(|| self.look_at(&files), Ok)?;
-        let (mut whole, mut doubtful) = (Vec::new(), Vec::new());
+        let mut whole = Vec::new();
+        let mut doubtful = Vec::new();
         for (file, parts) in files.into_iter().zip(uploads) {
             match parts {
                 Some(parts) => whole.push((file, parts)),

@@ -54,7 +54,8 @@ impl<'a> Iterator for Split<'a> {
 
     #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
-        let (row, start) = (self.row, self.start);
+        let row = self.row;
+        let start = self.start;
         let end = match row.get(start..)? {
             quoted @ [b'"', ..] => match skip_quoted(quoted) {
                 Ok(rest @ ([] | [b',', ..])) => row.len() - rest.len(),
@@ -172,7 +173,8 @@ pub(crate) fn scan_row(
         ),
     };
     spans.clear();
-    let (mut start, mut fields) = (0, 0);
+    let mut start = 0;
+    let mut fields = 0;
     for written in split(row).take(most) {
         fields += 1;
         let written = written.map_err(|reason| match reason {

@@ -45,9 +45,8 @@ impl Field {
             Type::Map(value) => Some(&**value),
             _ => None,
         };
-        let ((first, rest), top) = (self.segments.split_first()?, |name: &str| {
-            schema.get(name)?.kind.as_ref()
-        });
+        let (first, rest) = self.segments.split_first()?;
+        let top = |name: &str| schema.get(name)?.kind.as_ref();
         top(&self.name()).or_else(|| rest.iter().try_fold(top(first)?, inside))
     }
 
@@ -80,7 +79,8 @@ impl FromStr for Field {
                  in double quotes"
             )
         };
-        let (mut segments, mut rest) = (Vec::new(), text.strip_prefix('.').unwrap_or(text));
+        let mut segments = Vec::new();
+        let mut rest = text.strip_prefix('.').unwrap_or(text);
         while segments.len() < MAX_DEPTH {
             let (segment, after) = first_segment(rest).ok_or_else(malformed)?;
             if !rest.starts_with('"') && ends_in_index(&segment) {

@@ -133,10 +133,8 @@ pub fn members(record: &[u8]) -> Result<impl Iterator<Item = (Cow<'_, str>, &str
     Ok(
         top_values(record, b"{", NO_OBJECT)?.map(move |(text, span)| {
             let start = std::mem::replace(&mut gap, span.end);
-            let (before, is_quote) = (
-                record.get(start..span.start).unwrap_or_default(),
-                |byte: &u8| *byte == b'"',
-            );
+            let before = record.get(start..span.start).unwrap_or_default();
+            let is_quote = |byte: &u8| *byte == b'"';
             let quotes = before
                 .iter()
                 .position(is_quote)

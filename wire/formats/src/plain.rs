@@ -7,7 +7,8 @@ pub const DOUBLE_DIGITS: usize = f64::DIGITS as usize;
 const U64_DIGITS: usize = 19;
 #[allow(clippy::indexing_slicing, reason = "the compiler checks it")]
 static POWERS_OF_TEN: [u64; U64_DIGITS] = {
-    let (mut powers, mut at) = ([1; U64_DIGITS], 1);
+    let mut powers = [1; U64_DIGITS];
+    let mut at = 1;
     while at < U64_DIGITS {
         powers[at] = 10 * powers[at - 1];
         at += 1;
@@ -123,7 +124,8 @@ impl Plain {
 /// The digits as one number, and how many follow the point, if there is one.
 #[inline(always)]
 fn read_bytes(text: &[u8]) -> Option<(u64, Option<usize>)> {
-    let (mut digits, mut decimals) = (0_u64, None);
+    let mut digits = 0_u64;
+    let mut decimals = None;
     for (at, byte) in text.iter().enumerate() {
         match byte {
             b'0'..=b'9' => digits = digits.wrapping_mul(10).wrapping_add((byte - b'0').into()),
@@ -150,7 +152,8 @@ fn read_word(text: &[u8]) -> Option<(u64, Option<usize>)> {
             place(0)? | place(text.len() / 2)? | place(text.len() - 1)?
         }
     } ^ each(b'0') << before;
-    let (others, mut decimals) = (non_digits(word), None);
+    let others = non_digits(word);
+    let mut decimals = None;
     if others != 0 {
         let point = others.trailing_zeros() - 7;
         if !others.is_power_of_two() || (word >> point) as u8 != b'.' ^ b'0' {

@@ -208,7 +208,8 @@ impl Interner {
     /// The key's number, or else a free slot.
     #[inline(never)]
     fn find(&self, key: &[u8]) -> Result<usize, Option<usize>> {
-        let (ends, is_short) = (ends(key), key.len() <= SHORT_BYTES);
+        let ends = ends(key);
+        let is_short = key.len() <= SHORT_BYTES;
         let seed = if is_short {
             key.len() as u64
         } else {

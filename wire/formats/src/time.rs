@@ -145,10 +145,8 @@ impl Parts {
         let number = Number::parse(text.trim_ascii()).ok_or(Problem::Unreadable)?;
         let unit = unit.map_or_else(|| Unit::guess(text.trim_ascii(), &number), Ok)?;
         let time = DateTime::from_timestamp_millis(unit.ms(&number)?).ok_or(Problem::YearInUnit)?;
-        let (count, per_nano) = (
-            number.billionths().ok_or(Problem::YearInUnit)?,
-            unit.per_second(),
-        );
+        let count = number.billionths().ok_or(Problem::YearInUnit)?;
+        let per_nano = unit.per_second();
         let nanos = count.div_euclid(per_nano).rem_euclid(BILLION) as u32;
         let is_cut = count % per_nano != 0 || number.decimals() > i64::from(Number::PLACES);
         let clock = Clock {
@@ -179,7 +177,8 @@ impl Parts {
 
     #[inline]
     fn timestamp(&self, zone: &TimeZone) -> Option<Timestamp> {
-        let (ms, clock) = (self.ms(Zone::default())?, self.clock.unwrap_or_default());
+        let ms = self.ms(Zone::default())?;
+        let clock = self.clock.unwrap_or_default();
         let nanos = if clock.second < 60 {
             clock.nanos % 1_000_000
         } else {
@@ -211,10 +210,8 @@ impl fmt::Display for Parts {
             return Ok(());
         };
         let fraction = format!(".{nanos:09}");
-        let (mark, fraction) = (
-            if self.date.is_some() { "T" } else { "" },
-            fraction.trim_end_matches('0').trim_end_matches('.'),
-        );
+        let mark = if self.date.is_some() { "T" } else { "" };
+        let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
         write!(f, "{mark}{hour:02}:{minute:02}:{second:02}{fraction}")?;
         self.zone.iter().try_for_each(|zone| zone.fmt(f))
     }
@@ -292,10 +289,8 @@ impl Unit {
 
     #[inline]
     fn timestamp(self, number: &Number<'_>) -> Result<Timestamp, Problem> {
-        let (count, per_ms) = (
-            number.billionths().ok_or(Problem::YearInUnit)?,
-            self.per_second() * 1_000_000,
-        );
+        let count = number.billionths().ok_or(Problem::YearInUnit)?;
+        let per_ms = self.per_second() * 1_000_000;
         let ms = i64::try_from(count.div_euclid(per_ms))
             .ok()
             .filter(|ms| YEARS.contains(ms))

@@ -204,7 +204,8 @@ impl<N: Network> Cluster<N> {
         {
             self.connections.remove(address);
         }
-        let (to_connect, for_token) = (self.limit(CONNECT_LIMIT), self.limit(TOKEN_LIMIT));
+        let to_connect = self.limit(CONNECT_LIMIT);
+        let for_token = self.limit(TOKEN_LIMIT);
         Ok(match self.connections.entry(address.clone()) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(place) => {

@@ -87,7 +87,8 @@ impl<S: Stream> Connection<S> {
     }
 
     fn log_in(&mut self, login: &Attempt<'_>, limit: Duration) -> Result<(), Error> {
-        let (address, mechanism) = (self.address.clone(), login.mechanism());
+        let address = self.address.clone();
+        let mechanism = login.mechanism();
         let handshake = self.call(
             &SaslHandshakeRequest::default().with_mechanism(text(mechanism)),
             1,
@@ -158,10 +159,8 @@ impl<S: Stream> Connection<S> {
             let span = |versions: &RangeInclusive<i16>| {
                 format!("versions {} to {}", versions.start(), versions.end())
             };
-            let (address, offered) = (
-                &self.address,
-                offered.map_or_else(|| "no version".to_owned(), span),
-            );
+            let address = &self.address;
+            let offered = offered.map_or_else(|| "no version".to_owned(), span);
             Error::refused(format!(
                 "{address} supports {offered} of {name}, and Weir needs one of {}; use a newer \
                  broker",

@@ -108,7 +108,8 @@ pub(crate) fn exchange(
         .write_all(&request.encode())
         .and_then(|()| stream.flush())
         .map_err(broken)?;
-    let (mut bytes, mut piece) = (Vec::new(), [0; 8192]);
+    let mut bytes = Vec::new();
+    let mut piece = [0; 8192];
     while bytes.len() <= MAX_ANSWER_BYTES {
         let read = match stream
             .set_timeout(time_left(deadline))

@@ -113,10 +113,8 @@ impl<N: Network> Cluster<N> {
             Offsets::new(),
             BTreeMap::<Address, ByTopic<'_, Partition>>::new(),
         );
-        let (mut topics, undescribed) = (
-            BTreeMap::new(),
-            self.describe_new(partitions.iter().map(|partition| &partition.topic)),
-        );
+        let mut topics = BTreeMap::new();
+        let undescribed = self.describe_new(partitions.iter().map(|partition| &partition.topic));
         for partition in partitions {
             let topic = (partition.topic.as_str(), partition.id);
             let exists = topics.entry(topic).or_insert_with(|| {

@@ -21,7 +21,8 @@ impl TopicId {
     /// The id of a topic for which the brokers have none: five fixed bytes, nine from the names,
     /// and two that count the earlier topics of this name.
     pub(crate) fn stand_in(cluster: &str, topic: &str) -> Self {
-        let (mut bytes, hash) = ([0; 16], Sha256::digest(format!("{cluster}/{topic}")));
+        let mut bytes = [0; 16];
+        let hash = Sha256::digest(format!("{cluster}/{topic}"));
         bytes
             .iter_mut()
             .zip(STAND_IN.iter().chain(hash.iter().take(9)))

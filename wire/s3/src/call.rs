@@ -85,7 +85,8 @@ impl<T> Call<T> {
         name: Option<&str>,
         read: fn(Response, &Bucket) -> Option<T>,
     ) -> Self {
-        let (name, retry) = (name.map(str::to_owned), RetryState::default());
+        let name = name.map(str::to_owned);
+        let retry = RetryState::default();
         Self {
             operation,
             name,

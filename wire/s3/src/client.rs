@@ -100,7 +100,8 @@ impl Client {
         prefix: &str,
         mut read: impl FnMut(Option<&str>) -> Result<Option<String>, Error>,
     ) -> Result<(), Error> {
-        let (mut tokens, mut token) = (BTreeSet::new(), None::<String>);
+        let mut tokens = BTreeSet::new();
+        let mut token = None::<String>;
         loop {
             token = match read(token.as_deref())? {
                 None => return Ok(()),
@@ -159,7 +160,8 @@ impl Client {
             Ok(answer) => return Verdict::Done(answer),
             Err(error) => error,
         };
-        let (retry, now) = (&mut call.retry, transport.now());
+        let retry = &mut call.retry;
+        let now = transport.now();
         if let Some(date) = date.filter(|_| error.code == "RequestTimeTooSkewed") {
             self.skew
                 .store(seconds(date) - seconds(now), Ordering::Relaxed);

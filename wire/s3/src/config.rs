@@ -160,7 +160,8 @@ impl Config {
                 (server, root, None)
             }
         };
-        let (source, encryption) = (self.credentials.check(region)?, self.encryption_headers()?);
+        let source = self.credentials.check(region)?;
+        let encryption = self.encryption_headers()?;
         let may_repeat_name = endpoint.is_some()
             && self.bucket_in_host.is_none()
             && server.host.starts_with(&format!("{name}."));

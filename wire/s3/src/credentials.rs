@@ -337,11 +337,9 @@ impl Keys {
     /// `None` if a header cannot carry them. A file or a variable often ends with a line feed, and an
     /// unset variable gives an empty token.
     fn new(access: &str, secret: &str, token: Option<&str>) -> Option<Self> {
-        let (access, secret, token) = (
-            access.trim(),
-            secret.trim(),
-            token.map(str::trim).filter(|token| !token.is_empty()),
-        );
+        let access = access.trim();
+        let secret = secret.trim();
+        let token = token.map(str::trim).filter(|token| !token.is_empty());
         let is_valid =
             is_header_word(access) && !secret.is_empty() && token.is_none_or(is_header_word);
         is_valid.then(|| Self {

@@ -44,7 +44,8 @@ pub(crate) fn sign_for(
         request.add("x-amz-security-token", token);
     }
     let (canonical, names) = canonical(request, payload, service);
-    let (access, signature) = (&keys.access, scope.signature(keys, &canonical));
+    let access = &keys.access;
+    let signature = scope.signature(keys, &canonical);
     request.add(
         "authorization",
         format!(
@@ -62,10 +63,8 @@ pub(crate) fn presign(
     keys: &Keys,
     scope: &Scope,
 ) -> String {
-    let (credential, life) = (
-        format!("{}/{}", keys.access, scope.path),
-        life_s.to_string(),
-    );
+    let credential = format!("{}/{}", keys.access, scope.path);
+    let life = life_s.to_string();
     let mut pairs = vec![
         ("Action", action),
         ("X-Amz-Algorithm", ALGORITHM),

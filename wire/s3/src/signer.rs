@@ -45,7 +45,8 @@ impl Signer {
         service: &str,
         request: &mut Request,
     ) -> Result<(), Error> {
-        let (keys, payload) = (self.keys(transport)?, hash(&request.body));
+        let keys = self.keys(transport)?;
+        let payload = hash(&request.body);
         sign_for(
             service,
             request,
@@ -59,14 +60,12 @@ impl Signer {
 
     /// The bearer token for MSK's IAM login. It is a signed URL, which Weir hands to the broker.
     pub fn msk_token(&mut self, transport: &impl Transport) -> Result<String, Error> {
-        let (keys, server) = (
-            self.keys(transport)?,
-            Server {
-                https: true,
-                host: format!("kafka.{}.amazonaws.com", self.region),
-                port: 443,
-            },
-        );
+        let keys = self.keys(transport)?;
+        let server = Server {
+            https: true,
+            host: format!("kafka.{}.amazonaws.com", self.region),
+            port: 443,
+        };
         let url = presign(
             &server,
             "kafka-cluster:Connect",

@@ -151,10 +151,8 @@ impl Call<()> {
 fn parts(body: &[u8]) -> Option<(Vec<UploadedPart>, bool)> {
     xml::read(body, "ListPartsResult", |root| {
         let part = |node| {
-            let (number, size) = (
-                xml::text(node, "PartNumber")?.parse().ok()?,
-                xml::text(node, "Size")?.parse().ok()?,
-            );
+            let number = xml::text(node, "PartNumber")?.parse().ok()?;
+            let size = xml::text(node, "Size")?.parse().ok()?;
             Some(UploadedPart {
                 number,
                 size,

@@ -32,7 +32,8 @@ impl FromStr for HttpGrant {
 /// Reads the mapping `grant` at `at`. Returns `None` if any of its keys has an error.
 pub(super) fn read_grants(draft: &mut Draft, at: &[PathSegment]) -> Option<Grants> {
     let examples = "`127.0.0.1:8030`, `*.doris.example:8040` or `10.0.3.0/24:8040`";
-    let (mut http, mut http_ranges) = (Vec::new(), Vec::new());
+    let mut http = Vec::new();
+    let mut http_ranges = Vec::new();
     for entry in read_hosts(draft, &under(at, "http"), examples) {
         match entry {
             HttpGrant::One(address) => http.push(address),

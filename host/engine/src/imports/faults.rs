@@ -238,7 +238,8 @@ async fn before_write(
     stream: &Resource<DynOutputStream>,
     bytes: &[u8],
 ) -> wasmtime::Result<io::Result<()>> {
-    let (faults, table) = (state.faults.clone(), state.ctx().table);
+    let faults = state.faults.clone();
+    let table = state.ctx().table;
     let socket = parent_of(table, stream, &faults.counters().sockets);
     if let Some(socket) = socket {
         faults.counters().waiting.insert(socket);

@@ -365,7 +365,8 @@ impl WasiHttpHooks for Hooks {
         options: Option<RequestOptions>,
         _processed: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = Sent> + Send> {
-        let (client, failure) = (self.client.clone(), self.failure.take());
+        let client = self.client.clone();
+        let failure = self.failure.take();
         Box::new(async move {
             let response = match failure {
                 None => client.send(request, options).await?,

@@ -169,10 +169,8 @@ async fn database<'s>(state: &'s mut State, key: &(u32, String)) -> Option<&'s m
 /// Opens it with the plugin's rights. A new database is empty, or begins with zeros, until its
 /// first commit.
 async fn open(state: &mut State, folder: u32, path: &str) -> Option<Arc<File>> {
-    let (folder, access) = (
-        Resource::new_borrow(folder),
-        DescriptorFlags::READ | DescriptorFlags::WRITE,
-    );
+    let folder = Resource::new_borrow(folder);
+    let access = DescriptorFlags::READ | DescriptorFlags::WRITE;
     let opened = state
         .filesystem()
         .open_at(

@@ -115,10 +115,8 @@ async fn handshake(
     (socket, input, output, name, timeout_ms): Arguments,
 ) -> wasmtime::Result<Result<Streams, Failure>> {
     let table = state.ctx().table;
-    let (input, output) = (
-        take_child(table, input, &socket)?,
-        take_child(table, output, &socket)?,
-    );
+    let input = take_child(table, input, &socket)?;
+    let output = take_child(table, output, &socket)?;
     let Ok(peer) = state
         .sockets()
         .remote_address(Resource::new_borrow(socket.rep()))
@@ -128,7 +126,8 @@ async fn handshake(
             "the connection has ended".to_owned(),
         )));
     };
-    let (sockets, connector) = (state.sockets.clone(), state.tls.clone());
+    let sockets = state.sockets.clone();
+    let connector = state.tls.clone();
     let (true, Ok(server)) = (
         sockets.is_server(&name, peer).await,
         ServerName::try_from(name),

@@ -19,7 +19,8 @@ async fn futures_can_be_spawned(
     commit: CommitPermit,
     abort: &AbortPermit,
 ) {
-    let (grants, limits) = (Grants::default(), Limits::default());
+    let grants = Grants::default();
+    let limits = Limits::default();
     send(plugin.probe(request, &grants, &limits)).await.unwrap();
     let writer = send(plugin.open_writer(request, &grants, &limits))
         .await

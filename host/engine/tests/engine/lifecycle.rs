@@ -253,7 +253,8 @@ async fn what_is_granted_and_does_not_open_holds_up_nobody_else() {
 async fn an_instance_for_conformance_suites_takes_calls_in_any_order() {
     let plugin = plugin("guests/count-rust.wasm").await;
     let (folder, grants) = folder();
-    let (request, limits) = (request(json!({ "directory": "/out" })), Limits::default());
+    let request = request(json!({ "directory": "/out" }));
+    let limits = Limits::default();
     let open = async |role| {
         plugin
             .open_unordered(&request, role, &grants, &limits)

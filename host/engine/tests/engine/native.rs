@@ -130,11 +130,9 @@ async fn it_takes_the_place_of_the_plugin_of_its_name_and_no_other() {
 async fn it_lives_the_life_of_a_sink() {
     let (engine, file) = engine();
     let plugin = engine.load(&file).await.unwrap();
-    let (request, limits, grants) = (
-        request(serde_json::json!({})),
-        Limits::default(),
-        Grants::default(),
-    );
+    let request = request(serde_json::json!({}));
+    let limits = Limits::default();
+    let grants = Grants::default();
     let writer = plugin
         .open_writer(&request, &grants, &limits)
         .await
@@ -155,7 +153,8 @@ async fn it_lives_the_life_of_a_sink() {
 async fn what_it_answers_is_checked_like_a_plugins_answers() {
     let (engine, file) = engine();
     let plugin = engine.load(&file).await.unwrap();
-    let (limits, grants) = (Limits::default(), Grants::default());
+    let limits = Limits::default();
+    let grants = Grants::default();
     let refused = plugin
         .open_writer(
             &request(serde_json::json!({ "refuse": true })),

@@ -241,7 +241,8 @@ async fn no_beginning_of_a_module_loads() {
 
 #[tokio::test]
 async fn the_cache_keeps_a_module_under_another_name_than_its_digest() {
-    let (folder, bytes) = (tempfile::tempdir().unwrap(), module(&[]));
+    let folder = tempfile::tempdir().unwrap();
+    let bytes = module(&[]);
     let cache = folder.path().join("cache");
     let mut seen = Vec::new();
     for _ in 0..2 {

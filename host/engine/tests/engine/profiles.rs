@@ -18,7 +18,8 @@ async fn a_sink_gets_no_gaps_unless_it_asks_for_them() {
 
 async fn profile(component: &str, config: Value) -> Result<Profile, PluginError> {
     let (_folder, grants) = folder();
-    let (plugin, request) = (plugin(component).await, request(config));
+    let plugin = plugin(component).await;
+    let request = request(config);
     plugin.probe(&request, &grants, &Limits::default()).await
 }
 

@@ -120,10 +120,8 @@ async fn collected_objects_without_end_meet_the_memory_limit() {
 
 #[tokio::test]
 async fn collected_objects_and_linear_memory_share_the_limit() {
-    let (keep, grow) = (
-        "(call $keep (i64.const 3000))",
-        "(drop (memory.grow (i32.const 192)))",
-    );
+    let keep = "(call $keep (i64.const 3000))";
+    let grow = "(drop (memory.grow (i32.const 192)))";
     let huge = "(drop (array.new_default $bytes (i32.const 0x7000_0000)))";
     for (code, fits) in [
         (keep, true),
@@ -146,7 +144,8 @@ async fn collected_objects_and_linear_memory_share_the_limit() {
 async fn each_compiler_has_its_own_cache_entries_and_the_quick_one_passes_exceptions_on() {
     let folder = tempfile::tempdir().unwrap();
     let cache = folder.path().join("cache");
-    let (plain, catching) = (module(&[]), opening_with("", TAG, CATCH));
+    let plain = module(&[]);
+    let catching = opening_with("", TAG, CATCH);
     for (bytes, compiler, entries) in [
         (&plain, Compiler::Quick, 1),
         (&plain, Compiler::Optimizing, 2),

@@ -27,7 +27,9 @@ async fn mirrors(language: &str) {
         plugin.description().config_schema["x-weir-needs-fields"],
         true
     );
-    let (mut request, grants, limits) = (request(json!({})), Grants::default(), Limits::default());
+    let mut request = request(json!({}));
+    let grants = Grants::default();
+    let limits = Limits::default();
     for flag in [false, true] {
         request.arrival = Arrival {
             unordered: Some("why".to_owned()),

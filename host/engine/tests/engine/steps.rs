@@ -83,7 +83,8 @@ async fn a_step_is_not_a_sink_and_a_sink_is_not_a_step() {
 
 #[tokio::test]
 async fn a_malformed_answer_is_refused() {
-    let (answer, rejection) = (codes::PLUGIN_ANSWER, codes::PLUGIN_REJECTION);
+    let answer = codes::PLUGIN_ANSWER;
+    let rejection = codes::PLUGIN_REJECTION;
     for (given, code, words) in [
         (json!({ "bytes": "ab" }), answer, "`ends`"),
         (

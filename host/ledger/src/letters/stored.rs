@@ -262,10 +262,8 @@ async fn book(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Book, LedgerE
             .filter(|sink| !sink.is_empty())
             .map(|sink| sink.to_owned().try_into())
             .transpose()?;
-        let (epoch, reason) = (
-            Epoch(row.unsigned("epoch")?),
-            row.text("reason")?.to_owned(),
-        );
+        let epoch = Epoch(row.unsigned("epoch")?);
+        let reason = row.text("reason")?.to_owned();
         let listed = Listed {
             epoch,
             reason,

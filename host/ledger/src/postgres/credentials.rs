@@ -108,7 +108,8 @@ mod tests {
 
     #[test]
     fn a_rejection_is_retried_only_after_a_success_and_only_for_a_while() {
-        let (credentials, rejection) = (Credentials::default(), sqlx::Error::Tls("expired".into()));
+        let credentials = Credentials::default();
+        let rejection = sqlx::Error::Tls("expired".into());
         assert!(!credentials.may_be_rotating(&rejection));
         credentials.lock().accepted = Some("postgres://db/shop".parse().unwrap());
         assert!(credentials.may_be_rotating(&rejection));

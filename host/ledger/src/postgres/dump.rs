@@ -62,7 +62,8 @@ impl PostgresReader {
             path: path.to_owned(),
             message: error.to_string(),
         };
-        let (url, mut session) = (self.slot.url(), self.slot.begin_reading().await?);
+        let url = self.slot.url();
+        let mut session = self.slot.begin_reading().await?;
         let line = session.conn();
         // The server would otherwise write times in a style that the restoring one may read
         // differently.

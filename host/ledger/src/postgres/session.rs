@@ -300,7 +300,8 @@ impl Connection {
             let message = format!("{} is a standby server, which is read-only", self.url);
             return Err(LedgerError::Unavailable { message });
         }
-        let (fsync, synced) = (row.text("fsync")?, row.text("synced")?);
+        let fsync = row.text("fsync")?;
+        let synced = row.text("synced")?;
         if purpose == Purpose::Decide && (fsync != "on" || synced != "on") {
             let message = format!(
                 "the server does not sync commits: fsync is {fsync}, synchronous_commit is \
@@ -400,10 +401,8 @@ pub(super) fn explain(url: &PostgresUrl, error: &sqlx::Error) -> LedgerError {
             },
         };
     };
-    let (code, message) = (
-        database.code().unwrap_or_default().into_owned(),
-        database.message().to_owned(),
-    );
+    let code = database.code().unwrap_or_default().into_owned();
+    let message = database.message().to_owned();
     match (code.get(..2).unwrap_or_default(), code.as_str()) {
         // Wrong password, user or database, or missing permissions.
         ("28" | "3D", _) | (_, "42501") => cannot_open(message),

@@ -55,10 +55,8 @@ impl<D: Database> Queues for D {
     }
 
     async fn remove_delivered(&self, queue: &PipelineId, end: u64) -> Result<(), LedgerError> {
-        let (mut session, values) = (
-            self.begin(Work::Resolve(queue)).await?,
-            [queue.into(), number(end)?],
-        );
+        let mut session = self.begin(Work::Resolve(queue)).await?;
+        let values = [queue.into(), number(end)?];
         session
             .conn()
             .run(

@@ -26,7 +26,8 @@ pub(super) async fn if_requested(writes: &Slot, reads: &Slot) {
 }
 
 async fn erase(writes: &Slot, reads: &Slot) -> Result<(), LedgerError> {
-    let (mut session, failed) = (writes.connection().await?, |error| before_commit(&error));
+    let mut session = writes.connection().await?;
+    let failed = |error| before_commit(&error);
     if query("SELECT 1 FROM sqlite_schema WHERE name = 'padding'")
         .fetch_optional(session.conn())
         .await

@@ -242,7 +242,9 @@ pub(super) async fn checkpoint(conn: &mut SqliteConnection) -> Result<(), Ledger
             row.try_get::<i64, _>(at)
                 .map_err(|error| before_commit(&error))
         };
-        let (busy, logged, moved) = (number(0)?, number(1)?, number(2)?);
+        let busy = number(0)?;
+        let logged = number(1)?;
+        let moved = number(2)?;
         // Readers of the newest state are harmless. They only prevent truncation of the log.
         if busy == 0 || (logged >= 0 && moved == logged) {
             return Ok(());

@@ -137,7 +137,8 @@ async fn a_lost_answer_to_commit_is_told_apart_after_another_generation_came() {
 #[tokio::test]
 async fn a_decision_that_nobody_waited_for_is_found_made_or_can_still_be_made() {
     let (_folder, ledger) = ledger().await;
-    let (mut abandoned, mut polls) = (0, 0);
+    let mut abandoned = 0;
+    let mut polls = 0;
     for point in 0..200_u8 {
         let before = decisions(&ledger).await;
         let decision = draft(&ledger, point).await;

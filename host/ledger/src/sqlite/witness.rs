@@ -68,7 +68,8 @@ impl Witness {
 
     /// Records a pipeline's progress. A failure does not stop the pipeline, and is logged once.
     pub(super) async fn write(&self, pipeline: &PipelineId, mark: ProgressMark) {
-        let (witness, pipeline) = (self.clone(), pipeline.clone());
+        let witness = self.clone();
+        let pipeline = pipeline.clone();
         let written = tokio::task::spawn_blocking(move || witness.replace(pipeline, mark)).await;
         if let Ok(Err(error)) = written
             && !self.told.swap(true, Ordering::Relaxed)

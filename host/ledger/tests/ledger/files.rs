@@ -77,10 +77,8 @@ fn names(folder: &Path) -> BTreeSet<String> {
 /// would drop SQLite's locks on it.
 fn copy(from: &Path, to: &Path) {
     for end in ["", "-wal"] {
-        let (from, to) = (
-            format!("{}{end}", from.display()),
-            format!("{}{end}", to.display()),
-        );
+        let from = format!("{}{end}", from.display());
+        let to = format!("{}{end}", to.display());
         if Path::new(&from).exists() {
             assert!(
                 Command::new("cp")
@@ -465,7 +463,8 @@ async fn damage_is_named_by_what_does_not_fit() {
 async fn logged(path: &Path) -> (Vec<Decision>, Vec<PipelineFacts>) {
     let ledger = open(&path.with_extension("origin")).await;
     let mut host = Host::start(Arc::new(ledger)).await;
-    let (mut decisions, mut facts) = (Vec::new(), vec![host.facts().await]);
+    let mut decisions = Vec::new();
+    let mut facts = vec![host.facts().await];
     for _ in 0..40 {
         decisions.extend(host.run(1).await);
         facts.push(host.facts().await);
@@ -478,10 +477,8 @@ async fn logged(path: &Path) -> (Vec<Decision>, Vec<PipelineFacts>) {
 async fn a_torn_log_is_a_shorter_chain_and_never_half_a_decision() {
     let (folder, path) = folder();
     let (_, facts) = logged(&path).await;
-    let (file, log) = (
-        fs::read(&path).unwrap(),
-        fs::read(format!("{}-wal", path.display())).unwrap(),
-    );
+    let file = fs::read(&path).unwrap();
+    let log = fs::read(format!("{}-wal", path.display())).unwrap();
     assert!(log.len() > 100_000, "{}", log.len());
     let mut lengths = BTreeSet::new();
     let mut cases = TestRunner::deterministic();
@@ -532,7 +529,8 @@ async fn a_flipped_byte_in_the_file_never_shows_a_decision_that_was_not_made() {
     change(&path, "PRAGMA wal_checkpoint(TRUNCATE)").await;
     let file = fs::read(&path).unwrap();
     let flipped = folder.path().join("flipped.db");
-    let (mut noticed, mut harmless) = (0, 0);
+    let mut noticed = 0;
+    let mut harmless = 0;
     let mut cases = TestRunner::deterministic();
     for _ in 0..500 {
         let (at, bits) = (any::<prop::sample::Index>(), 1_u8..=255)

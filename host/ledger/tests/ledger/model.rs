@@ -320,7 +320,8 @@ fn answer_alike(cases: u32, other: impl AsyncFn(u32) -> Arc<dyn Ledger>) {
     // The histories are fixed, so that a failure is reproducible and points to a code change.
     let mut runner =
         TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
-    let (made, number) = (std::cell::Cell::new(0), std::cell::Cell::new(0));
+    let made = std::cell::Cell::new(0);
+    let number = std::cell::Cell::new(0);
     let result = runner.run(&steps(), |steps| {
         number.set(number.get() + 1);
         runtime.block_on(async {

@@ -69,7 +69,8 @@ impl Scene {
 
     /// Makes the call, and returns its answer in a form that can be compared between ledgers.
     async fn call(&self, ledger: &dyn Ledger, method: Method) -> Result<String, LedgerError> {
-        let (name, ours) = (pipeline(), Generation(2));
+        let name = pipeline();
+        let ours = Generation(2);
         let done = |()| "done".to_owned();
         match method {
             Method::TakeLease => ledger

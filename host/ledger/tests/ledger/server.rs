@@ -403,7 +403,8 @@ async fn a_server_that_lacks_what_this_host_has_decided_is_noticed_at_the_next_c
 async fn a_window_s_file_of_several_rows_is_completed_by_a_repeat_and_belongs_to_its_pipeline() {
     let url = new_url();
     let files = PostgresFiles::new(&url, PostgresLedger::open(&url, true).await.unwrap().0.id());
-    let (other, large) = ("other".parse().unwrap(), b"0123456".repeat(1_300_000));
+    let other = "other".parse().unwrap();
+    let large = b"0123456".repeat(1_300_000);
     files
         .create(&pipeline(), "a", &large[..8 << 20])
         .await

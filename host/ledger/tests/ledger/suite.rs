@@ -93,7 +93,8 @@ fn holder(id: &str) -> Holder {
 
 suite! {
     async fn only_the_holder_of_the_lease_writes_the_configurations_and_they_outlast_it(case: Case) {
-        let (ledger, first) = (case.open().await, holder("first"));
+        let ledger = case.open().await;
+        let first = holder("first");
         assert_eq!(ledger.configurations().await.unwrap(), None);
         ledger.take_lease(&first, None).await.unwrap();
         for history in [b"old", b"new"] {
@@ -107,7 +108,8 @@ suite! {
 
     async fn a_paused_pipeline_is_changed_only_by_the_holder_of_its_lease(case: Case) {
         let mut host = case.start().await;
-        let (running, command) = (holder("host"), holder("command"));
+        let running = holder("host");
+        let command = holder("command");
         host.ledger.take_lease(&running, None).await.unwrap();
         let of_command = case.open().await.for_paused(&pipeline());
         let is_not_paused = |answer| matches!(answer, Err(LedgerError::NotPaused { .. }));
@@ -137,7 +139,8 @@ suite! {
 
     async fn a_silent_command_loses_the_lease_of_a_paused_pipeline_and_writes_nothing_more(case: Case) {
         let ledger = case.start().await.ledger;
-        let (first, second) = (holder("first"), holder("second"));
+        let first = holder("first");
+        let second = holder("second");
         ledger.take_lease(&first, None).await.unwrap();
         ledger.pause(&pipeline()).await.unwrap();
         let of_first = ledger.for_paused(&pipeline());
@@ -342,7 +345,8 @@ suite! {
         ];
         let positions = |all: &[(&str, u64)]| weir_protocol::Positions::from_iter(all.iter().map(|(name, at)| (of(name), position(*at))));
         for (finished, to, table) in steps {
-            let (positions_now, rewound_to) = (positions(finished), to.map(Epoch));
+            let positions_now = positions(finished);
+            let rewound_to = to.map(Epoch);
             let finished = positions_now.keys().cloned().collect();
             let decision = weir_protocol::Decision { positions: positions_now, finished, rewound_to, snapshot: true, handles: Vec::new(), ..host.draft() };
             // The second call is that of a host whose answer was lost.
@@ -653,9 +657,11 @@ suite! {
     }
 
     async fn of_two_hosts_that_raise_at_once_one_succeeds(case: Case) {
-        let (one, two) = (case.open().await, case.open().await);
+        let one = case.open().await;
+        let two = case.open().await;
         for seen in 0..20 {
-            let (seen, manifest) = (Generation(seen), manifest());
+            let seen = Generation(seen);
+            let manifest = manifest();
             let name = pipeline();
             let (a, b) = tokio::join!(one.raise_generation(&name, seen, &manifest), two.raise_generation(&name, seen, &manifest));
             let (winner, loser) = if a.is_ok() { (a, b) } else { (b, a) };
@@ -665,8 +671,10 @@ suite! {
     }
 
     async fn a_second_host_is_refused_and_told_who_holds_the_lease(case: Case) {
-        let (one, two) = (case.open().await, case.open().await);
-        let (first, second) = (holder("first"), holder("second"));
+        let one = case.open().await;
+        let two = case.open().await;
+        let first = holder("first");
+        let second = holder("second");
         assert_eq!(one.take_lease(&first, None).await.unwrap(), LeaseAnswer::Taken);
         assert_eq!(one.take_lease(&first, None).await.unwrap(), LeaseAnswer::Taken);
         let LeaseAnswer::Held { holder, .. } = two.take_lease(&second, None).await.unwrap() else { panic!("it has two holders") };
@@ -682,8 +690,10 @@ suite! {
     }
 
     async fn a_holder_whose_counter_stands_still_is_replaced_and_one_that_beats_is_not(case: Case) {
-        let (one, two) = (case.open().await, case.open().await);
-        let (first, second) = (holder("first"), holder("second"));
+        let one = case.open().await;
+        let two = case.open().await;
+        let first = holder("first");
+        let second = holder("second");
         one.take_lease(&first, None).await.unwrap();
         let seen = two.take_lease(&second, None).await.unwrap();
         one.heartbeat(&first).await.unwrap();
@@ -754,10 +764,12 @@ suite! {
     }
 
     async fn a_holder_from_before_a_boot_is_replaced_after_two_heartbeats_of_silence(case: Case) {
-        let (one, two) = (case.open().await, case.open().await);
+        let one = case.open().await;
+        let two = case.open().await;
         let ours = Holder { machine_id: "template".to_owned(), boot_id: "now".to_owned(), ..holder("candidate") };
         let before = Holder { boot_id: "before".to_owned(), lease_ms: 1_000, ..ours.clone() };
-        let (dead, clone) = (Holder { id: "dead".to_owned(), ..before.clone() }, Holder { id: "clone".to_owned(), ..before });
+        let dead = Holder { id: "dead".to_owned(), ..before.clone() };
+        let clone = Holder { id: "clone".to_owned(), ..before };
         one.take_lease(&dead, None).await.unwrap();
         let since = std::time::Instant::now();
         assert_eq!(two.take_lease(&ours, None).await.unwrap(), LeaseAnswer::Taken);

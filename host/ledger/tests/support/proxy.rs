@@ -94,7 +94,8 @@ impl Proxy {
         let shared = plan.clone();
         let accepting = tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
-                let (server, plan) = (server.clone(), shared.clone());
+                let server = server.clone();
+                let plan = shared.clone();
                 tokio::spawn(async move {
                     if let Ok(server) = TcpStream::connect(&server).await {
                         // Otherwise each small message would wait for the acknowledgement of the

@@ -170,7 +170,8 @@ pub(super) fn by_lane(decision: &Decision) -> Result<BTreeMap<Lane, Holdings<'_>
             holdings.handles.insert(&transaction.sink, handle)
         };
         if let Some(before) = before {
-            let (one, other) = (&before.transaction.label, &transaction.label);
+            let one = &before.transaction.label;
+            let other = &transaction.label;
             broken(
                 "EO-6",
                 format!(

@@ -92,7 +92,8 @@ impl Account {
         state: &WindowState,
         change: &StateChange,
     ) -> Result<(), Violation> {
-        let (epoch, base) = (decision.epoch, self.state.clone().unwrap_or_default());
+        let epoch = decision.epoch;
+        let base = self.state.clone().unwrap_or_default();
         if change.base != base.files {
             return broken(
                 "EO-10",
@@ -124,11 +125,11 @@ impl Account {
             .iter()
             .filter(|handle| handle.transaction.lane.0 >= OUTPUT_LANES);
         let letters = of_readers.flat_map(|handle| &handle.dead_letters).count() as u64;
-        let (before, read) = (
-            if change.abandoned { 0 } else { base.held },
-            count(&change.read),
-        );
-        let (held, closed, late) = (state.held, change.closed, change.late);
+        let before = if change.abandoned { 0 } else { base.held };
+        let read = count(&change.read);
+        let held = state.held;
+        let closed = change.closed;
+        let late = change.late;
         if before.saturating_add(read)
             != [held, closed, late, letters]
                 .into_iter()
@@ -149,7 +150,8 @@ impl Account {
 
 /// Checks that the handles hold every row and every late record (EO-6).
 fn check_output(decision: &Decision, change: &StateChange) -> Result<(), Violation> {
-    let (epoch, lanes) = (decision.epoch, by_lane(decision)?);
+    let epoch = decision.epoch;
+    let lanes = by_lane(decision)?;
     for (lane, holdings) in &lanes {
         if let Err((sink, problem)) = holdings.check(&given([holdings])) {
             return broken(

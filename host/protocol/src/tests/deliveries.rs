@@ -178,7 +178,9 @@ mod rights {
 
     #[test]
     fn a_sweep_looks_as_far_ahead_and_back_as_a_generation_can_have_been() {
-        let (never, at_once, ever) = ([false, false], [false, true], [true, true]);
+        let never = [false, false];
+        let at_once = [false, true];
+        let ever = [true, true];
         for (delivery, base, expected) in [
             (Delivery::ExactlyOnce, 5, vec![(6, never), (7, never)]),
             // The next epoch is committed only when the one before is decided.

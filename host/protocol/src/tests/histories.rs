@@ -177,7 +177,8 @@ impl World {
         self.ledger.undecided_may_exist = true;
         self.monitor.observe(&Event::GenerationRaised(old.next()))?;
         let (state, _) = durable(self.ledger.clone()).recover().unwrap();
-        let (generation, debts) = (self.ledger.generation, self.ledger.debts.clone());
+        let generation = self.ledger.generation;
+        let debts = self.ledger.debts.clone();
         self.hosts[at] = Some(Host {
             generation,
             state,
@@ -280,7 +281,8 @@ impl World {
             routes: None,
         };
         let lanes = [(Lane(0), part)].into();
-        let (pipeline, manifest) = (&self.ledger.pipeline, &self.ledger.manifest);
+        let pipeline = &self.ledger.pipeline;
+        let manifest = &self.ledger.manifest;
         let mut decision = EpochDraft {
             pipeline,
             generation: host.generation,

@@ -109,7 +109,10 @@ fn the_largest_numbers_and_names_fit() {
 
 #[test]
 fn a_number_too_large_for_a_label_is_an_error_and_not_a_cut() {
-    let (generation, epoch, lane, attempt) = (Generation(1), Epoch(1), Lane(0), Attempt(1));
+    let generation = Generation(1);
+    let epoch = Epoch(1);
+    let lane = Lane(0);
+    let attempt = Attempt(1);
     for (generation, epoch, lane, attempt) in [
         (Generation(MAX_GENERATION + 1), epoch, lane, attempt),
         (generation, Epoch(MAX_EPOCH + 1), lane, attempt),

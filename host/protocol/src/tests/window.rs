@@ -24,10 +24,8 @@ fn sealed(
     lanes: Vec<(Lane, LaneEpoch)>,
     window: Option<WindowState>,
 ) -> Result<Option<Decision>, ProtocolError> {
-    let (state, lanes) = (
-        PipelineState::from_facts(facts).unwrap(),
-        lanes.into_iter().collect(),
-    );
+    let state = PipelineState::from_facts(facts).unwrap();
+    let lanes = lanes.into_iter().collect();
     EpochDraft {
         pipeline: &facts.pipeline,
         generation: facts.generation,

@@ -222,7 +222,8 @@ impl BatchBuilder {
 
     /// The batch. Its framing is bare, so its bytes do not depend on where batches are cut.
     pub fn finish(self, split: SplitId, first: u64) -> Batch {
-        let (count, values) = (self.values.count(), self.values.finish());
+        let count = self.values.count();
+        let values = self.values.finish();
         let mut batch = Batch::new(
             split,
             first,

@@ -92,7 +92,8 @@ impl Batch {
     /// its records end.
     pub fn without(&self, drop: impl Fn(u64) -> bool) -> Option<Vec<Self>> {
         let mut parts = Vec::new();
-        let (mut start, mut before) = (0, 0);
+        let mut start = 0;
+        let mut before = 0;
         for (first, count, _) in self.runs() {
             for index in (0..count)
                 .filter(|offset| drop(first + u64::from(*offset)))
@@ -152,10 +153,8 @@ fn start_of(ends: &[u32], index: u32) -> Option<u32> {
 
 /// The bytes of some values, if they are within `length`.
 pub(super) fn span(ends: &[u32], range: Range<u32>, length: usize) -> Option<Range<usize>> {
-    let (from, to) = (
-        start_of(ends, range.start)? as usize,
-        *ends.get(range.end.checked_sub(1)? as usize)? as usize,
-    );
+    let from = start_of(ends, range.start)? as usize;
+    let to = *ends.get(range.end.checked_sub(1)? as usize)? as usize;
     (from <= to && to <= length).then_some(from..to)
 }
 
@@ -262,13 +261,11 @@ mod tests {
 
     #[test]
     fn each_part_of_a_batch_with_gaps_keeps_its_numbers() {
-        let (whole, numbers) = (
-            Batch {
-                gaps: Some([(1, 20), (3, 30)].into()),
-                ..batch()
-            },
-            [10, 20, 21, 30],
-        );
+        let whole = Batch {
+            gaps: Some([(1, 20), (3, 30)].into()),
+            ..batch()
+        };
+        let numbers = [10, 20, 21, 30];
         assert!(
             whole
                 .runs()
@@ -289,10 +286,8 @@ mod tests {
             (30, 1, b"dddd\n")
         ]));
         for range in (0..4).flat_map(|start| (start + 1..=4).map(move |end| start..end)) {
-            let (part, expected) = (
-                whole.part(range.clone()).unwrap(),
-                range.map(|index| numbers[index as usize]),
-            );
+            let part = whole.part(range.clone()).unwrap();
+            let expected = range.map(|index| numbers[index as usize]);
             assert!(
                 (0..part.count)
                     .map(|index| part.number(index))

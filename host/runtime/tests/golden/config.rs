@@ -250,12 +250,10 @@ fn accepted(config: &Config) -> String {
                 .for_each(|warning| writeln!(text, "warning: {warning}").unwrap());
         }
         if let Some(config) = &settings.dead_letters {
-            let (after, share, window, most) = (
-                config.stop_after,
-                config.stop_at_share,
-                config.window,
-                config.narrow_at_most,
-            );
+            let after = config.stop_after;
+            let share = config.stop_at_share;
+            let window = config.window;
+            let most = config.narrow_at_most;
             writeln!(
                 text,
                 "dead letters: stop after {after}, at share {share:?}, window {window:?}, narrow \

@@ -114,10 +114,8 @@ impl Day {
     /// comes last. An era has 400 years.
     fn of(number: u64) -> Self {
         let since_march_of_year_0 = number + FIRST_DAY + 719_468;
-        let (era, day_of_era) = (
-            since_march_of_year_0 / 146_097,
-            since_march_of_year_0 % 146_097,
-        );
+        let era = since_march_of_year_0 / 146_097;
+        let day_of_era = since_march_of_year_0 % 146_097;
         let year_of_era =
             (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
         let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);

@@ -411,10 +411,8 @@ impl KafkaSourceConfig {
     }
 
     fn check_new_fields(&self) -> Result<(), Box<Contradiction>> {
-        let (fields, mut names) = (
-            self.metadata.parts(),
-            self.columns.iter().collect::<Vec<_>>(),
-        );
+        let fields = self.metadata.parts();
+        let mut names = self.columns.iter().collect::<Vec<_>>();
         if !fields.is_empty() && !matches!(self.decoded_format(), Format::Json | Format::Csv) {
             return Err(wrong(
                 "metadata",

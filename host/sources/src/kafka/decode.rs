@@ -67,10 +67,8 @@ pub(crate) struct Decoder {
 impl Decoder {
     /// Uses only the keys that describe values.
     pub(crate) fn new(config: &KafkaSourceConfig) -> Self {
-        let (fields, strips_prefix) = (
-            Fields::new(&config.metadata),
-            config.schema_prefix == SchemaPrefix::Strip,
-        );
+        let fields = Fields::new(&config.metadata);
+        let strips_prefix = config.schema_prefix == SchemaPrefix::Strip;
         Self {
             is_json: config.decoded_format() == Format::Json,
             skips_tombstones: config.tombstones == Tombstones::Skip,

@@ -48,12 +48,11 @@ pub(super) async fn probe(
                 .to_owned(),
         );
     }
-    let (expects_id, mut ids) = (
-        shared.config.schema_prefix == SchemaPrefix::Strip || registry.is_some(),
-        Vec::new(),
-    );
+    let expects_id = shared.config.schema_prefix == SchemaPrefix::Strip || registry.is_some();
+    let mut ids = Vec::new();
     for topic in topics {
-        let (name, asked) = (topic.name.clone(), topic.clone());
+        let name = topic.name.clone();
+        let asked = topic.clone();
         let id = shared
             .brokers
             .ask(move |cluster| first_schema_id(cluster, &asked, frames))
@@ -109,7 +108,8 @@ async fn group_warnings(
             .as_deref()
             .filter(|name| Some(*name) != start),
     ) {
-        let (group, partitions) = (name.to_owned(), partitions.clone());
+        let group = name.to_owned();
+        let partitions = partitions.clone();
         all.extend(
             match shared
                 .brokers
@@ -134,7 +134,8 @@ fn warnings(
     topic: &Topic,
     replay_within: Option<Duration>,
 ) -> Result<Vec<String>, Error> {
-    let (name, mut warnings) = (&topic.name, Vec::new());
+    let name = &topic.name;
+    let mut warnings = Vec::new();
     let settings = cluster.settings(Resource::Topic(name))?;
     for (policy, key) in [
         ("delete", "retention.ms"),

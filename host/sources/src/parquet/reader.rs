@@ -43,7 +43,8 @@ impl ParquetReader {
     ) -> Result<Self, SourceError> {
         let name = stored.entry.name.clone();
         let open = move |record| {
-            let (stored, split) = (stored.clone(), split.clone());
+            let stored = stored.clone();
+            let split = split.clone();
             RowReader::open(stored, split, &bytes, record, max_record, has_schema)
         };
         let mut rows = guarded(&name, || open(first))?;

@@ -56,7 +56,8 @@ impl SteppedReader {
         if end.is_none() {
             inner.span_gaps();
         }
-        let (chains, intake) = (source.chains.clone(), source.intake.clone());
+        let chains = source.chains.clone();
+        let intake = source.intake.clone();
         Self {
             inner,
             chains,

@@ -55,7 +55,8 @@ impl Every {
         let offset = zone.offset_ms(time);
         let mut local = self.local_bounds(time + offset);
         if local.end - local.start <= HOUR_MS {
-            let (start, end) = (local.start - offset, local.end - offset);
+            let start = local.start - offset;
+            let end = local.end - offset;
             return zone.change_between(start, time).unwrap_or(start)
                 ..zone.change_between(time, end).unwrap_or(end);
         }

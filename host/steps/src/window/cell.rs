@@ -273,7 +273,8 @@ fn small_billionths(json: &[u8]) -> Option<u64> {
     if json.len() > UNITS.len() {
         return None;
     }
-    let (mut digits, mut places) = (0, 0);
+    let mut digits = 0;
+    let mut places = 0;
     for (index, byte) in json.iter().enumerate() {
         match byte {
             b'0'..=b'9' => digits = digits * 10 + u64::from(byte - b'0'),

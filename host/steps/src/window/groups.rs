@@ -68,7 +68,8 @@ impl Groups {
 
     /// Removes the windows that start before `until`, and returns their rows.
     pub fn close(&mut self, window: &Window, until: i64) -> Closed {
-        let (mut rows, mut records) = (Rows::new(window), 0);
+        let mut rows = Rows::new(window);
+        let mut records = 0;
         for (start, table) in self.take_before(until).tables {
             rows.begin_window(start);
             for (key, group) in table.sorted() {

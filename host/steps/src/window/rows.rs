@@ -52,7 +52,8 @@ impl<'a> Rows<'a> {
     }
 
     pub(super) fn push(&mut self, key: &[u8], cells: &[Cell]) {
-        let (row, mut names) = (&mut self.row, self.names.iter());
+        let row = &mut self.row;
+        let mut names = self.names.iter();
         row.clone_from(&self.bounds);
         for (value, name) in key
             .split(|byte| *byte == KEY_END)

@@ -45,7 +45,8 @@ impl Total {
     }
 
     fn size(&self) -> Size {
-        let (high, low) = (self.high.cast_unsigned(), self.low);
+        let high = self.high.cast_unsigned();
+        let low = self.low;
         if self.high < 0 {
             Size {
                 high: !high,

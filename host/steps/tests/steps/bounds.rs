@@ -125,7 +125,8 @@ fn days_weeks_and_months_follow_the_zone() {
             ["1879-12-31T23:06:32Z", "1880-12-31T23:06:32Z"],
         ),
     ] {
-        let (window, [start, end]) = (zoned(zone, every), bounds);
+        let window = zoned(zone, every);
+        let [start, end] = bounds;
         let rows = add(&window, &JSON, &[format!(r#"{{"t":"{time}"}}"#)])
             .0
             .close(&window, i64::MAX)

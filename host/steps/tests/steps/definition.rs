@@ -174,11 +174,9 @@ fn times_are_read_in_their_zone_and_rounded_down() {
             expected
         );
     }
-    let (first, last, mut random) = (
-        -62_135_596_800_000,
-        253_402_300_799_999,
-        fastrand::Rng::with_seed(1),
-    );
+    let first = -62_135_596_800_000;
+    let last = 253_402_300_799_999;
+    let mut random = fastrand::Rng::with_seed(1);
     for time in (0..1000)
         .map(|_| random.i64(first..last))
         .chain([first, last])

@@ -85,7 +85,8 @@ impl Source for Log {
 #[async_trait]
 impl SplitReader for Log {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
-        let (record, mut batch) = (self.next_record(), BatchBuilder::default());
+        let record = self.next_record();
+        let mut batch = BatchBuilder::default();
         for value in self.records[self.next..]
             .iter()
             .take(limits.records as usize)
@@ -197,7 +198,8 @@ impl StepInstance for Each {
     }
 
     async fn apply(&mut self, records: &Column) -> Result<Passed, SourceError> {
-        let (mut values, mut passed) = (ColumnBuilder::default(), Passed::default());
+        let mut values = ColumnBuilder::default();
+        let mut passed = Passed::default();
         for (index, record) in (0..).zip(texts(records)) {
             let output = self.1(&record);
             passed.rejected.extend(output.is_none().then(|| Rejection {

@@ -186,10 +186,8 @@ async fn columns_must_fit_the_input() {
 
 #[test]
 fn records_are_counted_only_while_a_field_is_missing() {
-    let (missing, prize) = (
-        weir_steps::MissingFields::default(),
-        ["prize".to_owned()].into(),
-    );
+    let missing = weir_steps::MissingFields::default();
+    let prize = ["prize".to_owned()].into();
     missing.add(&prize, || 2);
     assert_eq!(missing.describe("format", 2).len(), 1);
     weir_steps::MissingFields::default()

@@ -55,7 +55,8 @@ fn expected(orders: &[Order]) -> Vec<String> {
         values.sort_by_key(|(second, _)| *second);
         let distinct = values.iter().map(|(_, cents)| cents).collect::<BTreeSet<_>>().len();
         let cents = || values.iter().map(|(_, cents)| *cents);
-        let (count, sum) = (values.len(), cents().reduce(|sum, more| sum + more));
+        let count = values.len();
+        let sum = cents().reduce(|sum, more| sum + more);
         let avg = sum.map_or("null".to_owned(), |sum| ((f64::from(sum) * 1e7 / count as f64).round() / 1e9).to_string());
         let [sum, min, max, first, last] = [sum, cents().min(), cents().max(), cents().next(), cents().next_back()].map(show);
         let [start, end] = [minute, minute + 1].map(|minute| format_time(minute * 60_000));
@@ -80,7 +81,8 @@ fn any_order_and_any_cut_into_lanes_epochs_and_restarts_give_the_same_rows() {
         let records: Vec<_> = orders.iter().map(|order| order.written(random)).collect();
         let (whole, _) = add(&window, &JSON, &records);
 
-        let (mut adder, mut first) = (Adder::new(window.clone().into(), &JSON, false).unwrap(), 0);
+        let mut adder = Adder::new(window.clone().into(), &JSON, false).unwrap();
+        let mut first = 0;
         let part = |records: &[String]| {
             let mut groups = Groups::default();
             adder.add(
@@ -135,12 +137,11 @@ fn any_order_and_any_cut_into_lanes_epochs_and_restarts_give_the_same_rows() {
 }
 
 fn damaged(sample: &str, seed: u64) -> Vec<u8> {
-    let (mut random, mut bytes) = (Rng::with_seed(seed), sample.as_bytes().to_vec());
+    let mut random = Rng::with_seed(seed);
+    let mut bytes = sample.as_bytes().to_vec();
     for _ in 0..random.u8(1..3) {
-        let (at, byte) = (
-            random.usize(..bytes.len()),
-            random.choice(*b"{}[]\",:\\ \t\n\x0c\x00\x1f\x7f\xff01-+.eEuab/"),
-        );
+        let at = random.usize(..bytes.len());
+        let byte = random.choice(*b"{}[]\",:\\ \t\n\x0c\x00\x1f\x7f\xff01-+.eEuab/");
         bytes.splice(
             at..at + random.usize(..2),
             byte.filter(|_| random.u8(..4) > 0),
@@ -169,7 +170,8 @@ fn a_record_reads_the_same_after_a_similar_one() {
 #[test]
 fn damaged_json_is_read_as_serde_json_reads_it() {
     let sample = r#""x":[0,-1.5e+3,true,false,null,{},[ ]], "a":{"b":"old"},"a" : {"c":{"b":1},"b":"long text, ü \"\\\u00e9\n"},"z":"" }"#;
-    let (window, mut valid) = (window(&[], &["last a.b"]), 0);
+    let window = window(&[], &["last a.b"]);
+    let mut valid = 0;
     for seed in 0..10_000 {
         let record = [br#"{"t":0,"#.as_slice(), &damaged(sample, seed)].concat();
         let found = results(&window, &JSON, &[&record]).concat();

@@ -109,7 +109,9 @@ async fn replay(
     records: u64,
     limits: BatchLimits,
 ) -> Vec<String> {
-    let (from, to, tail) = (Some(from.clone()), to.clone(), Hash::of(&[]));
+    let from = Some(from.clone());
+    let to = to.clone();
+    let tail = Hash::of(&[]);
     let slice = Slice {
         split: split(),
         from,
@@ -122,7 +124,8 @@ async fn replay(
         tail,
         content: None,
     };
-    let (mut reader, mut found) = (source.replay(&slice).await.unwrap(), Vec::new());
+    let mut reader = source.replay(&slice).await.unwrap();
+    let mut found = Vec::new();
     while found.len() < records as usize
         && let Some(more) = turn(reader.as_mut(), limits)
             .await
@@ -177,7 +180,8 @@ async fn restarts_and_replays_give_the_same_records_whatever_the_limits() {
         };
         let source = start(&records, &[words(), filter()], None).await;
         let mut reader = source.open(&split(), None).await.unwrap();
-        let (mut stops, mut found) = (vec![(reader.position(), 0)], Vec::new());
+        let mut stops = vec![(reader.position(), 0)];
+        let mut found = Vec::new();
         while let Some(more) = turn(reader.as_mut(), any_limits(random)).await {
             found.extend(more);
             stops.push((reader.position(), reader.next_record()));
@@ -237,10 +241,8 @@ async fn steps_can_be_added_edited_and_removed_between_starts() {
 #[tokio::test]
 async fn a_slice_from_before_the_steps_is_replayed_without_them() {
     let mut reader = open(&["a b"], &[], None).await;
-    let (from, found) = (
-        (reader.position(), 0),
-        rest(reader.as_mut(), limits(1)).await,
-    );
+    let from = (reader.position(), 0);
+    let found = rest(reader.as_mut(), limits(1)).await;
     let source = start(&["a b"], &[words()], None).await;
     assert_eq!(
         replay(source.as_ref(), &from, &reader.position(), 1, limits(1)).await,
@@ -311,7 +313,8 @@ async fn each_output_keeps_the_time_and_metadata_of_its_input() {
         r#"{"t":2,"long":"123456789", "a":0}"#,
         "{}",
     ];
-    let (mut reader, mut found) = (open(&records, &[filter(), words()], None).await, Vec::new());
+    let mut reader = open(&records, &[filter(), words()], None).await;
+    let mut found = Vec::new();
     for _ in 0..6 {
         let Read::Batch(batch) = reader.read(&limits(3)).await.unwrap() else {
             continue;

@@ -347,10 +347,8 @@ fn csv_fields_are_text_or_null() {
 
 #[test]
 fn a_rejected_record_changes_nothing() {
-    let (window, good) = (
-        window(&["k"], &["count", "last t", "sum v"]),
-        r#"{"t":1,"v":1}"#,
-    );
+    let window = window(&["k"], &["count", "last t", "sum v"]);
+    let good = r#"{"t":1,"v":1}"#;
     for (record, reason) in [
         ("NULL", "tombstone"),
         ("[]", "not a JSON object"),
@@ -391,7 +389,8 @@ fn a_rejected_record_changes_nothing() {
 
 #[test]
 fn a_record_is_late_exactly_if_its_window_closes() {
-    let (window, mut groups) = (Arc::new(window(&[], &["count"])), Groups::default());
+    let window = Arc::new(window(&[], &["count"]));
+    let mut groups = Groups::default();
     let times = [
         Ok((59_999, 0)),
         Ok((120_000, 0)),
@@ -502,10 +501,8 @@ fn the_durable_format_does_not_change() {
 
 #[test]
 fn first_and_last_of_version_0_2_0_go_on() {
-    let (window, seven) = (
-        window(&[], &["first v", "last v"]),
-        b"\x04\xc0\xa9\x07\x017",
-    );
+    let window = window(&[], &["first v", "last v"]);
+    let seven = b"\x04\xc0\xa9\x07\x017";
     let mut groups: Groups =
         postcard::from_bytes(&[[1, 0xc0, 0xa9, 7, 1, 0, 1, 2].as_slice(), seven, seven].concat())
             .unwrap();

@@ -82,7 +82,8 @@ fn publish(folder: &impl Folder, label: &Label, bytes: u64) -> Result<Verdict, E
 }
 
 fn enqueue(folder: &impl Folder, queue: &Queue, segment: &Segment) -> Result<Verdict, Error> {
-    let (label, stage) = (&segment.label, segment.label.stage());
+    let label = &segment.label;
+    let stage = segment.label.stage();
     let mut verdict = Verdict::AlreadyCommitted;
     if is_present(folder, &segment::records(&stage), segment.bytes)? {
         history::note(folder, label, [queue.path()])?;

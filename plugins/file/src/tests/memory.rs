@@ -211,7 +211,8 @@ impl Disk {
     /// Makes the changes in one folder durable. A rename belongs to the folder that it leads into.
     /// It also makes the earlier names of its file durable, because a file is never in two places.
     fn sync_folder(&mut self, folder: usize) {
-        let (mut durable, mut sources) = (Vec::new(), Vec::new());
+        let mut durable = Vec::new();
+        let mut sources = Vec::new();
         for change in std::mem::take(&mut self.pending).into_iter().rev() {
             let (Change::Add(key, _) | Change::Remove(key) | Change::Rename(_, key, _)) = &change;
             if key.0 == folder || sources.contains(key) {

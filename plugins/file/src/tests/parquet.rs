@@ -53,7 +53,8 @@ fn a_file_ends_only_behind_its_footer() {
         // Each batch is a row group, which Snappy makes much smaller than this.
         (json!({ "roll_bytes": 1000 }), &["orders-l.00000.parquet"]),
     ] {
-        let (folder, config) = (Memory::new(), parquet(keys));
+        let folder = Memory::new();
+        let config = parquet(keys);
         let mut writer = open(&config, Role::Writer, folder.clone());
         writer.begin("l").unwrap();
         for _ in 0..3 {

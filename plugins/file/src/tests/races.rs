@@ -59,10 +59,8 @@ fn race(start: &Memory, handle: &[u8], order: Vec<usize>) -> (Vec<String>, [Verd
         taken
     };
     let (mut taken, verdicts) = thread::scope(|scope| {
-        let (first, second) = (
-            scope.spawn(|| commit(FIRST)),
-            scope.spawn(|| commit(SECOND)),
-        );
+        let first = scope.spawn(|| commit(FIRST));
+        let second = scope.spawn(|| commit(SECOND));
         let reader = scope.spawn(read);
         (
             reader.join().unwrap(),
@@ -119,7 +117,8 @@ proptest::proptest! {
             (label, prepared.unwrap())
         };
         let both = thread::scope(|scope| {
-            let (first, second) = (scope.spawn(|| begin(FIRST)), scope.spawn(|| begin(SECOND)));
+            let first = scope.spawn(|| begin(FIRST));
+            let second = scope.spawn(|| begin(SECOND));
             [first.join().unwrap(), second.join().unwrap()]
         });
         folder.lose_power(|_| 0);

@@ -44,7 +44,8 @@ pub(super) fn write<F: Folder>(
     records: &[&str],
 ) -> Result<Vec<u8>, Error> {
     writer.begin(label)?;
-    let (text, ends) = (records.concat(), ends(records));
+    let text = records.concat();
+    let ends = ends(records);
     assert_eq!(
         writer.invoke(
             label,

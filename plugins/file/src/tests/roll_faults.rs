@@ -61,7 +61,8 @@ fn a_roll_that_crashes_at_any_step_is_finished_by_the_next() {
 
 #[test]
 fn a_segment_that_the_winner_did_not_copy_survives_a_crash_on_its_way_back() {
-    let (start, queue) = (queued().0, ".weir-queue/orders.archive");
+    let start = queued().0;
+    let queue = ".weir-queue/orders.archive";
     let segment = start.names_in(queue).unwrap().remove(0);
     let done = format!("{queue}/1.0.done");
     start.make_folder(&done).unwrap();
@@ -102,8 +103,10 @@ fn a_host_that_freezes_at_any_step_can_wake_up_at_any_step_of_its_successor() {
     for (frozen, reached) in
         (0..steps).flat_map(|frozen| (0..2 * steps).map(move |reached| (frozen, reached)))
     {
-        let (folder, taken) = (start.copy(), Arc::new(Mutex::new(Vec::new())));
-        let (successor, reader) = (folder.clone(), taken.clone());
+        let folder = start.copy();
+        let taken = Arc::new(Mutex::new(Vec::new()));
+        let successor = folder.clone();
+        let reader = taken.clone();
         let old = folder.frozen_at(frozen, move || {
             commit(CONFIG, &successor, "c", &RECORDS[3..]);
             roll(&successor.process(Plan::Crash(reached))).ok();
@@ -231,12 +234,15 @@ proptest! {
     fn a_history_of_crashes_power_losses_and_config_changes_shows_each_record_once(
         epochs in vec((0..5_usize, vec((0..20_u32, 0..90_u32, any::<Option<u64>>(), any::<bool>()), 0..4)), 1..8),
     ) {
-        let (folder, mut taken) = (Memory::new(), Vec::new());
+        let folder = Memory::new();
+        let mut taken = Vec::new();
         let records: Vec<_> = (0..2 * epochs.len()).map(|n| format!(r#"{{"k":{},"n":{n}}}"#, n % 3)).collect();
         let records: Vec<_> = records.iter().map(String::as_str).collect();
-        let (small, direct) = (CONFIG.replace("\"10m\"", "\"1m\",\"roll_bytes\":20"), CONFIG.replace("\"10m\"", "null"));
+        let small = CONFIG.replace("\"10m\"", "\"1m\",\"roll_bytes\":20");
+        let direct = CONFIG.replace("\"10m\"", "null");
         for (epoch, (config, crashes)) in epochs.into_iter().enumerate() {
-            let (config, label) = ([CONFIG, CONFIG, &small, &direct, ROLLING][config], format!("g-e{epoch}-l0"));
+            let config = [CONFIG, CONFIG, &small, &direct, ROLLING][config];
+            let label = format!("g-e{epoch}-l0");
             let handle = stage(config, &folder, &label, &records[2 * epoch..][..2]).unwrap();
             for (in_commit, in_tick, power, reader) in crashes {
                 committer(config, &folder.process(Plan::Crash(in_commit))).commit(&label, &handle).ok();

@@ -33,10 +33,9 @@ fn committed_epochs_appear_in_order_in_one_file_when_the_oldest_is_due() {
 #[test]
 fn a_csv_file_has_one_header_and_other_columns_get_another_file() {
     for (compression, suffix) in [("none", ""), ("gzip", ".gz"), ("zstd", ".zst")] {
-        let (folder, config) = (
-            Memory::new(),
-            config(json!({ "prefix": "{k}/o", "compression": compression, "roll_interval": "1m" })),
-        );
+        let folder = Memory::new();
+        let config =
+            config(json!({ "prefix": "{k}/o", "compression": compression, "roll_interval": "1m" }));
         for (label, column, row) in [
             ("a", "v", "x,1"),
             ("b", "v", "y,2"),
@@ -70,10 +69,8 @@ fn a_csv_file_has_one_header_and_other_columns_get_another_file() {
 
 #[test]
 fn roll_bytes_splits_a_roll() {
-    let (folder, config) = (
-        Memory::new(),
-        config(json!({ "roll_bytes": 4, "roll_interval": "1m" })),
-    );
+    let folder = Memory::new();
+    let config = config(json!({ "roll_bytes": 4, "roll_interval": "1m" }));
     ["1", "2", "3"]
         .iter()
         .for_each(|text| commit(&config, &folder, text, &[text]));
@@ -222,10 +219,8 @@ fn retries_on_a_full_disk_leave_no_copies() {
 
 #[test]
 fn a_segment_of_the_first_format_stays_readable() {
-    let (folder, layout) = (
-        Memory::new(),
-        br#"weir-segment-1 {"extension":"csv","compression":"none","roll_bytes":null}"#,
-    );
+    let folder = Memory::new();
+    let layout = br#"weir-segment-1 {"extension":"csv","compression":"none","roll_bytes":null}"#;
     let bytes = [
         &[layout.len() as u8, 0, 0, 0, 2, 0, 0, 0][..],
         layout,

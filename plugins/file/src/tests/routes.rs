@@ -258,10 +258,8 @@ fn values_stay_text() {
 
 #[test]
 fn csv_fields_are_found_by_the_header() {
-    let (template, columns) = (
-        Template::parse("{b}/{a}").unwrap(),
-        ["a".to_owned(), "b".to_owned()],
-    );
+    let template = Template::parse("{b}/{a}").unwrap();
+    let columns = ["a".to_owned(), "b".to_owned()];
     let mut router = Router::new(&template, None, Format::Csv, &columns).unwrap();
     for (row, expected) in [
         (&b"1,2\n"[..], "2/1"),

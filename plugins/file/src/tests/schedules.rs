@@ -171,7 +171,10 @@ proptest! {
         let config = if rolling { ROLLING } else { PLAIN };
         let folder = Memory::new();
         let handle = prepare(&mut open(config, Role::Writer, folder.clone()), "l", &["1\n", "2\n", "3\n"]).unwrap().handle;
-        let (mut read, mut begun, mut deleted, mut record_deleted) = (Vec::new(), false, false, false);
+        let mut read = Vec::new();
+        let mut begun = false;
+        let mut deleted = false;
+        let mut record_deleted = false;
         for event in events {
             match event {
                 Event::CommitterEnds(step) => {

@@ -27,10 +27,9 @@ fn prepared(config: &str) -> (Memory, Vec<u8>) {
 
 #[test]
 fn the_date_is_the_timestamp_or_else_the_clock_and_a_bad_one_rejects_only_its_record() {
-    let (folder, config) = (
-        Memory::new(),
-        config(json!({ "prefix": "dt=%F/o", "compression": "gzip", "extension": "log.gz" })),
-    );
+    let folder = Memory::new();
+    let config =
+        config(json!({ "prefix": "dt=%F/o", "compression": "gzip", "extension": "log.gz" }));
     let mut writer = open(&config, Role::Writer, folder.clone());
     writer.begin("l").unwrap();
     let rejected = writer
@@ -62,10 +61,8 @@ fn the_date_is_the_timestamp_or_else_the_clock_and_a_bad_one_rejects_only_its_re
 
 #[test]
 fn ten_years_by_day_fit_one_transaction_with_a_small_handle() {
-    let (folder, config) = (
-        Memory::new(),
-        config(json!({ "prefix": "%F-o", "time_field": "t" })),
-    );
+    let folder = Memory::new();
+    let config = config(json!({ "prefix": "%F-o", "time_field": "t" }));
     let records: Vec<_> = (0..7_300)
         .map(|n| json!({ "t": 1_000_000_000 + n % 3_650 * 86_400 }).to_string())
         .collect();
@@ -126,8 +123,9 @@ fn a_commit_that_crashes_at_any_step_can_be_repeated_and_an_abort_tells_the_trut
             &folder,
             |folder| committer(&config, &folder).commit("l", &handle).is_ok(),
             |after, step| {
-                let (case, aborted, read) =
-                    (format!("{config}, step {step}"), after.copy(), after.copy());
+                let case = format!("{config}, step {step}");
+                let aborted = after.copy();
+                let read = after.copy();
                 match committer(PLAIN, &aborted).abort("l") {
                     Ok(()) => {
                         assert_eq!(
@@ -182,7 +180,8 @@ fn a_deleted_file_a_wrong_folder_or_a_wrong_handle_is_never_a_success() {
     for config in modes() {
         let (start, handle) = prepared(&config);
         for name in start.names_in(".l.stage").unwrap() {
-            let (folder, path) = (start.copy(), format!(".l.stage/{name}"));
+            let folder = start.copy();
+            let path = format!(".l.stage/{name}");
             folder.remove(&path).unwrap();
             assert_eq!(
                 committer(&config, &folder).commit("l", &handle).unwrap(),
@@ -215,7 +214,8 @@ fn a_deleted_file_a_wrong_folder_or_a_wrong_handle_is_never_a_success() {
 #[test]
 fn an_older_ledger_is_a_conflict_with_any_config_after_readers_took_the_files() {
     for config in modes() {
-        let (folder, used) = (Memory::new(), ["g1-e7-l0", "g1-e65544-l0", "other"]);
+        let folder = Memory::new();
+        let used = ["g1-e7-l0", "g1-e65544-l0", "other"];
         used.iter()
             .for_each(|label| commit(&config, &folder, label, &RECORDS));
         assert_once(&folder, Vec::new(), &RECORDS.repeat(3), &config);
@@ -271,8 +271,10 @@ fn many_tiny_batches_take_no_more_steps_than_one() {
         json!({ "prefix": "{k}/o" }),
         json!({ "roll_interval": "1m" }),
     ] {
-        let (config, records) = (config(keys), [r#"{"k":1}"#, r#"{"k":2}"#].repeat(10_000));
-        let (whole, tiny) = (Memory::new(), Memory::new());
+        let config = config(keys);
+        let records = [r#"{"k":1}"#, r#"{"k":2}"#].repeat(10_000);
+        let whole = Memory::new();
+        let tiny = Memory::new();
         stage(&config, &whole, "a", &records).unwrap();
         let mut writer = open(&config, Role::Writer, tiny.clone());
         writer.begin("a").unwrap();

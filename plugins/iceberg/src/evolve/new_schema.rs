@@ -76,7 +76,9 @@ impl NewSchema {
                 json!({ "type": "list", "element-id": self.next_id(), "element-required": false, "element": self.kind(item) })
             }
             Domain::Map(value) => {
-                let (key_id, id, value) = (self.next_id(), self.next_id(), self.kind(value));
+                let key_id = self.next_id();
+                let id = self.next_id();
+                let value = self.kind(value);
                 json!({ "type": "map", "key-id": key_id, "key": "string", "value-id": id, "value-required": false, "value": value })
             }
             Domain::Struct(all) => {

@@ -210,14 +210,12 @@ fn check(draw: &mut Rng, kind: &str, transform: &str) -> usize {
     let (texts, models): (Vec<_>, Vec<_>) = (0..count)
         .map(|_| (draw.u8(..9) > 0).then(|| value(draw, kind)).unzip())
         .unzip();
-    let (world, width) = (
-        World::default(),
-        if ["truncate", "bucket"].contains(&transform) {
-            "3, "
-        } else {
-            ""
-        },
-    );
+    let world = World::default();
+    let width = if ["truncate", "bucket"].contains(&transform) {
+        "3, "
+    } else {
+        ""
+    };
     let properties = json!({ MERGE_FROM: "3", "write.metadata.metrics.default": draw.choice(["full", "truncate(2)"]) });
     let keys = json!({ "columns": { "id": "long", "v": kind }, "partition_by": [format!("{transform}({width}v)")], "properties": properties, "time_zone": "UTC" });
     let mut sink = open(&world, &keys).unwrap();
@@ -234,15 +232,13 @@ fn check(draw: &mut Rng, kind: &str, transform: &str) -> usize {
         world.state().manifests().len() <= 2,
         "{transform} of {kind}"
     );
-    let (state, result, mut bounded) = (
-        world.state(),
-        if ["identity", "truncate"].contains(&transform) {
-            kind
-        } else {
-            "int"
-        },
-        0,
-    );
+    let state = world.state();
+    let result = if ["identity", "truncate"].contains(&transform) {
+        kind
+    } else {
+        "int"
+    };
+    let mut bounded = 0;
     assert_eq!(state.ids().len(), count);
     for (manifest, file) in state.files() {
         let of_column = |map, key| {

@@ -18,14 +18,17 @@ fn retried<T>(mut call: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
 }
 
 fn run(seed: u64, ignores_requirements: bool) {
-    let (world, mut draw, mut attempts) = (World::default(), Rng::with_seed(seed), 0..);
+    let world = World::default();
+    let mut draw = Rng::with_seed(seed);
+    let mut attempts = 0..;
     world.state().chaos = Some(draw.fork());
     world.state().ignores_requirements = ignores_requirements;
     let commit = |transaction: &Transaction, handle: &[u8]| {
         retried(|| sink(&world).commit(transaction, handle)).unwrap()
     };
     let abort = |transaction: &Transaction| retried(|| sink(&world).abort(transaction));
-    let (mut id, mut settled) = (0, Vec::new());
+    let mut id = 0;
+    let mut settled = Vec::new();
     while id < TRANSACTIONS {
         let transaction = Transaction {
             label: format!("t{}", attempts.next().unwrap()),
@@ -44,14 +47,12 @@ fn run(seed: u64, ignores_requirements: bool) {
                 .retain(|location, _| !location.contains(&format!("/{}-", transaction.label))),
             _ => id += 1,
         }
-        let (verdict, lasting) = (
-            commit(&transaction, &handle),
-            if fate < 2 {
-                Verdict::Lost
-            } else {
-                Verdict::AlreadyCommitted
-            },
-        );
+        let verdict = commit(&transaction, &handle);
+        let lasting = if fate < 2 {
+            Verdict::Lost
+        } else {
+            Verdict::AlreadyCommitted
+        };
         assert!(
             verdict == lasting || verdict == Verdict::Committed && fate >= 2,
             "seed {seed}: {verdict:?}"
@@ -60,7 +61,8 @@ fn run(seed: u64, ignores_requirements: bool) {
 
         // A frozen host wakes up.
         let (old, handle, lasting) = draw.choice(&settled).unwrap();
-        let (verdict, is_conflict) = (commit(old, handle), abort(old).is_err());
+        let verdict = commit(old, handle);
+        let is_conflict = abort(old).is_err();
         let is_recent = old.epoch + 8 > id as u64 / 2;
         assert!(
             verdict == *lasting || verdict == Verdict::Unknown && !is_recent,

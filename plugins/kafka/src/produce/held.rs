@@ -93,7 +93,9 @@ impl Held {
             timestamps,
             routes,
         } = self;
-        let (count, keys, headers) = (ends.len() as u32, Some(&*keys), Some(&*headers));
+        let count = ends.len() as u32;
+        let keys = Some(&*keys);
+        let headers = Some(&*headers);
         let batch = Batch {
             count,
             framing: Framing::Bare,

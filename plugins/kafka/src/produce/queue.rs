@@ -79,10 +79,8 @@ impl Queue {
         producer: Producer,
     ) -> Result<PartitionProduceData, Error> {
         let (builder, count) = records.build(&self.indexes, self.log.limit);
-        let (plain_bytes, batch) = (
-            builder.size(),
-            builder.finish(records.codec, Some((producer, self.log.sequence())))?,
-        );
+        let plain_bytes = builder.size();
+        let batch = builder.finish(records.codec, Some((producer, self.log.sequence())))?;
         self.sent = (count, plain_bytes, batch.len());
         Ok(PartitionProduceData::default()
             .with_index(self.partition.index)

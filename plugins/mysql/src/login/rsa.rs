@@ -53,7 +53,8 @@ fn read_key(pem: &[u8]) -> Option<(BigUint, BigUint)> {
         .collect();
     let der = data_encoding::BASE64.decode(base64.as_bytes()).ok()?;
     let mut info = element(&mut Fields(&der))?;
-    let (_algorithm, bits) = (element(&mut info)?, element(&mut info)?);
+    let _algorithm = element(&mut info)?;
+    let bits = element(&mut info)?;
     let mut numbers = element(&mut Fields(bits.0.strip_prefix(&[0])?))?;
     let mut next = || element(&mut numbers).filter(|number| number.0.len() <= MAX_KEY_BYTES + 1);
     Some((

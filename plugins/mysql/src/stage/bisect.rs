@@ -63,7 +63,9 @@ impl<'a> Bisector<'a> {
             .in_each(|table| format!("select max({ORDER}) + 1 from {table}"))?
             .pop()
             .unwrap_or_default();
-        let (mut found, mut bytes, mut is_paused) = (Vec::new(), 0, false);
+        let mut found = Vec::new();
+        let mut bytes = 0;
+        let mut is_paused = false;
         let mut attempt = |numbers: Range<usize>| {
             is_paused =
                 !found.is_empty() && (Instant::now() >= self.deadline || bytes > MAX_REASON_BYTES);
@@ -102,7 +104,8 @@ impl<'a> Bisector<'a> {
 
     /// Tries the rejected records again. One may depend on a later record from another partition.
     fn retry(&mut self) -> Result<(), Error> {
-        let (Self { layout, stage, .. }, mut has_moved) = (&*self, true);
+        let Self { layout, stage, .. } = &*self;
+        let mut has_moved = true;
         let query = list(layout.tables(stage), ";", |table| {
             format!(
                 "select {ORDER} from {}",
@@ -131,7 +134,8 @@ impl<'a> Bisector<'a> {
             .copied()
             .filter(|number| (numbers.start + 1..numbers.end).contains(number));
         let ends: Vec<_> = barriers.chain([numbers.end]).collect();
-        let (mut start, mut before) = (numbers.start, format!("savepoint weir; {first}"));
+        let mut start = numbers.start;
+        let mut before = format!("savepoint weir; {first}");
         for ends in ends.chunks(if self.minds_warnings {
             1
         } else {

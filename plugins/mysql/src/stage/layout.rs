@@ -84,10 +84,8 @@ impl Layout {
             definition,
             ..
         } = target;
-        let (index, itself) = (
-            hazards::index_of(&mapping.key, uniques),
-            format!(" REFERENCES {} (", name(&config.keys.table)),
-        );
+        let index = hazards::index_of(&mapping.key, uniques);
+        let itself = format!(" REFERENCES {} (", name(&config.keys.table));
         let written = || mapping.columns().filter_map(|column| target.column(column));
         let guard = has_constraints.then(|| Guard {
             refused: refused::name(config, &list(written(), ", ", declaration)),
@@ -177,12 +175,10 @@ impl Layout {
             };
             format!("drop index {}, add {unique} ({columns})", name(index))
         };
-        let (key, mut changes) = (
-            names(&self.key),
-            Vec::from_iter(
-                self.has_order()
-                    .then(|| format!("add {ORDER} bigint not null")),
-            ),
+        let key = names(&self.key);
+        let mut changes = Vec::from_iter(
+            self.has_order()
+                .then(|| format!("add {ORDER} bigint not null")),
         );
         if self.keeps_all {
             changes.extend([
@@ -346,7 +342,8 @@ impl Layout {
             })
         };
         list(&columns, ", ", |&(place, column)| {
-            let ((old, mut new), mut lacks) = (sides(column), may_lack.then(|| lacks(place)));
+            let (old, mut new) = sides(column);
+            let mut lacks = may_lack.then(|| lacks(place));
             // Any assignment to a column disables its `ON UPDATE`, so the SQL imitates it.
             if let Some(decimals) = self.stamped.get(column)
                 && let Some(lacks) = lacks.take()

@@ -60,11 +60,9 @@ impl Layout {
         };
         let mut filter = format!("where {}", is_chosen("weir_new"));
         if self.has_hard_deletes() {
-            let (same_key, gone, new) = (
-                self.same_key("weir_gone", "weir_new"),
-                self.rank("weir_gone."),
-                self.rank("weir_new."),
-            );
+            let same_key = self.same_key("weir_gone", "weir_new");
+            let gone = self.rank("weir_gone.");
+            let new = self.rank("weir_new.");
             // Other rows may refer to this row, so skip it only once its delete is being applied.
             let has_come = list(numbers, "", |numbers| {
                 format!(
@@ -114,11 +112,9 @@ impl Layout {
                 )
             }
             Some(Deletes::Soft(mark)) if self.drops_marks() => {
-                let (mark, is_absent, same_key) = (
-                    name(mark),
-                    self.is_absent(target),
-                    self.same_key("weir_new", "weir_gone"),
-                );
+                let mark = name(mark);
+                let is_absent = self.is_absent(target);
+                let same_key = self.same_key("weir_new", "weir_gone");
                 format!(
                     "delete weir_gone from {rows} weir_gone left join {target} on {finds_row}
                      left join {rows} weir_new on {same_key} and weir_new.{ORDER} < \
@@ -137,13 +133,11 @@ impl Layout {
             None => (None, self.version.as_ref().map(|_| "true".to_owned())?),
             Some(Deletes::Hard) => (Some(deletes.clone()), "true".to_owned()),
             Some(Deletes::Soft(mark)) => {
-                let (mark, key, version) = (
-                    name(mark),
-                    names(&self.key),
-                    list(&self.version, "", |column| {
-                        format!(", max({0}) {0}", name(column))
-                    }),
-                );
+                let mark = name(mark);
+                let key = names(&self.key);
+                let version = list(&self.version, "", |column| {
+                    format!(", max({0}) {0}", name(column))
+                });
                 (
                     Some(format!(
                         "(select {key}{version} from {rows} where {mark} = 1 group by {key})"
@@ -163,7 +157,8 @@ impl Layout {
                 "not exists (select 1 from {rows} weir_new where {} and {is_row})",
                 self.same_key("weir_new", "weir_gone")
             );
-            let (is_absent, is_old) = (self.is_absent(target), self.is_old(target, "weir_gone"));
+            let is_absent = self.is_absent(target);
+            let is_old = self.is_old(target, "weir_gone");
             format!(
                 "select count(*), sum({is_absent} and {is_alone}), sum({is_old}) from {gone} {}",
                 met("weir_gone")

@@ -110,11 +110,9 @@ pub(super) fn report(db: &mut Connection, guard: &Guard, label: &str) -> Result<
 /// The SQL after `FROM` that selects the rejected records whose key has no later record that was
 /// applied. With `needs_whole`, a later record counts only if it has all columns.
 pub(super) fn latest(layout: &Layout, stage: &Names, table: &str, needs_whole: bool) -> String {
-    let (same_key, later, own) = (
-        layout.same_key("weir_later", "weir_own"),
-        layout.rank("weir_later."),
-        layout.rank("weir_own."),
-    );
+    let same_key = layout.same_key("weir_later", "weir_own");
+    let later = layout.rank("weir_later.");
+    let own = layout.rank("weir_own.");
     let conditions = list(
         layout.tables(stage).filter(|_| !layout.key.is_empty()),
         " ",

@@ -115,8 +115,10 @@ fn survives(number: &str) -> bool {
 fn as_read(number: &str) -> Option<f64> {
     let (digits, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let (mut exact, mut power) = (whole.parse::<u64>().ok()?, exponent.parse::<i64>().ok()?);
-    let (mut count, mut fraction) = (whole.len(), fraction.bytes().map(|digit| digit - b'0'));
+    let mut exact = whole.parse::<u64>().ok()?;
+    let mut power = exponent.parse::<i64>().ok()?;
+    let mut count = whole.len();
+    let mut fraction = fraction.bytes().map(|digit| digit - b'0');
     while exact < 1 << f64::MANTISSA_DIGITS
         && let Some(digit) = fraction.next()
     {

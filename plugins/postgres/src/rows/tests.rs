@@ -115,11 +115,9 @@ fn values_arrive_unchanged() {
 #[test]
 fn marks_in_numbers_count_only_as_the_key_says() {
     let with = |mark: &str| format!(r#""columns":{{"id":"id"}},"omit":["a","j"],{mark}"#);
-    let (none, comma, point) = (
-        with(""),
-        with(r#""decimal_mark":"comma","#),
-        with(r#""decimal_mark":"point","#),
-    );
+    let none = with("");
+    let comma = with(r#""decimal_mark":"comma","#);
+    let point = with(r#""decimal_mark":"point","#);
     for (keys, value, expected) in [
         (&comma, r#""-1.234.567,0""#, Ok("-1234567")),
         (&comma, "\"1\u{a0}234\"", Ok("1234")),

@@ -81,10 +81,8 @@ pub(super) fn move_fitting(
 /// [`REASON`] column. The copy has no checks, because one that depends on the time could refuse the
 /// update of that column.
 fn numbering(stage: &str, handle: &Handle, fit: &Fit) -> String {
-    let (mark, missing) = (
-        handle.deletes.is_some().then(|| MARK.to_owned()),
-        fit.lists_missing.then(|| MISSING.to_owned()),
-    );
+    let mark = handle.deletes.is_some().then(|| MARK.to_owned());
+    let missing = fit.lists_missing.then(|| MISSING.to_owned());
     let id = fit.has_ids.then(|| ID_COLUMN.to_owned());
     let columns = names(
         fit.pairs
@@ -95,10 +93,8 @@ fn numbering(stage: &str, handle: &Handle, fit: &Fit) -> String {
             .chain(&missing)
             .chain(&id),
     );
-    let (order, note) = (
-        if handle.key.is_empty() { "ctid" } else { ORDER },
-        fit.note.as_deref().map_or("null".into(), text),
-    );
+    let order = if handle.key.is_empty() { "ctid" } else { ORDER };
+    let note = fit.note.as_deref().map_or("null".into(), text);
     let version: String = handle
         .version
         .iter()

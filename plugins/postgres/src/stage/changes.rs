@@ -40,7 +40,8 @@ impl<'a> Changes<'a> {
         handle: &Handle,
         fit: &'a Fit,
     ) -> Result<Self, Error> {
-        let (stage, target) = (super::relation(&handle.label), config.relation());
+        let stage = super::relation(&handle.label);
+        let target = config.relation();
         let pair = |column: &String| fit.pairs.iter().find(|pair| pair.from == *column);
         let (keys, version): (Vec<_>, _) = (
             handle.key.iter().filter_map(pair).collect(),
@@ -120,12 +121,10 @@ impl<'a> Changes<'a> {
 
     /// Counts the changes, and those that will have no effect. Call it before the rows are moved.
     pub(super) fn effects(&self, db: &mut Connection, stage: &str) -> Result<Effects, Error> {
-        let (
-            Self {
-                target, key, order, ..
-            },
-            same,
-        ) = (self, self.same());
+        let Self {
+            target, key, order, ..
+        } = self;
+        let same = self.same();
         let is_stored = format!("exists (select from {target} stored where {same})");
         let is_old = format!(
             "exists (select from {target} stored where {same} and not {})",
@@ -182,7 +181,9 @@ impl<'a> Changes<'a> {
     /// With a version, an upsert skips outdated records. This query checks that it skipped no
     /// others.
     pub(super) fn are_stored(&self, live: &str) -> Option<String> {
-        let (version, target, same) = (self.version?, &self.target, self.same());
+        let version = self.version?;
+        let target = &self.target;
+        let same = self.same();
         let is_as_new = format!("stored.{} >= {}", name(&version.to), value(version));
         Some(format!(
             "select not exists (select from {live} record where not exists (select from {target} \
@@ -215,7 +216,8 @@ impl<'a> Changes<'a> {
         let Self {
             target, key, order, ..
         } = self;
-        let (mark, same) = (self.mark.filter(|_| self.has_deletes)?, self.same());
+        let mark = self.mark.filter(|_| self.has_deletes)?;
+        let same = self.same();
         let due = format!("{same} and {}", self.applies());
         let set: Vec<_> = self
             .version

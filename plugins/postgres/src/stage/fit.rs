@@ -67,7 +67,9 @@ pub(super) fn id(db: &mut Connection, table: &str) -> Result<i64, Error> {
 
 impl Fit {
     pub(super) fn find(db: &mut Connection, stage: &str, target: &str) -> Result<Self, Error> {
-        let (staged, now, id) = (columns(db, stage)?, columns(db, target)?, id(db, target)?);
+        let staged = columns(db, stage)?;
+        let now = columns(db, target)?;
+        let id = id(db, target)?;
         let comment: Option<String> =
             db.value(&format!("obj_description('{stage}'::regclass, 'pg_class')"))?;
         let note = comment
@@ -139,7 +141,9 @@ fn pair(db: &mut Connection, from: &Column, to: &Column) -> Result<Pair, Error> 
         to: to.name.clone(),
         ..Pair::default()
     };
-    let (column, old, new) = (name(&from.name), &from.kind, &to.kind);
+    let column = name(&from.name);
+    let old = &from.kind;
+    let new = &to.kind;
     if old == new {
         return Ok(pair);
     }
@@ -151,7 +155,8 @@ fn pair(db: &mut Connection, from: &Column, to: &Column) -> Result<Pair, Error> 
         ))?;
         Ok::<_, Error>(format!("{}::{to}", if is_direct { "" } else { "::text" }))
     };
-    let (cast, cast_back) = (cast(old, new)?, cast(new, old)?);
+    let cast_back = cast(new, old)?;
+    let cast = cast(old, new)?;
     // Values are compared as text, except that 1.5 equals 1.50, and `jsonb` normalises its text.
     let compared = match old {
         _ if old.starts_with("numeric") => "",

@@ -37,7 +37,8 @@ impl<'a> Mover<'a> {
         handle: &'a Handle,
         fit: &'a Fit,
     ) -> Result<Self, Error> {
-        let (stage, target) = (super::relation(&handle.label), config.relation());
+        let stage = super::relation(&handle.label);
+        let target = config.relation();
         if fit.dropped.iter().any(|column| handle.key.contains(column)) {
             return Err(
                 refused(format!("a column of `key` does not exist in {target}"))
@@ -213,10 +214,8 @@ impl<'a> Mover<'a> {
             .pairs
             .iter()
             .partition(|pair| self.handle.key.contains(&pair.from));
-        let (key, conflict) = (
-            names(&self.handle.key),
-            names(keys.iter().map(|pair| &pair.to)),
-        );
+        let key = names(&self.handle.key);
+        let conflict = names(keys.iter().map(|pair| &pair.to));
         let records_of = |key: &dyn Fn(&Pair) -> String| {
             let same: Vec<_> = keys
                 .iter()
@@ -224,10 +223,9 @@ impl<'a> Mover<'a> {
                 .collect();
             format!("from {rows} record where {}", same.join(" and "))
         };
-        let (of_latest, of_excluded) = (
-            records_of(&|pair| format!("latest.{}", name(&pair.from))),
-            records_of(&|pair| format!("excluded.{}{}", name(&pair.to), pair.cast_back)),
-        );
+        let of_latest = records_of(&|pair| format!("latest.{}", name(&pair.from)));
+        let of_excluded =
+            records_of(&|pair| format!("excluded.{}{}", name(&pair.to), pair.cast_back));
         let lacks =
             |row: &str, pair: &Pair| format!("({} = any({row}.{MISSING}))", text(&pair.from));
         let insert = self.insert(|pair| match name(&pair.from) {

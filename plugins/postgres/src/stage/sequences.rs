@@ -37,7 +37,8 @@ pub(crate) fn check(
         let Some(sequence) = kind.sequence.as_ref().filter(|_| is_plain) else {
             continue;
         };
-        let (column, id) = (name(column), text(sequence));
+        let column = name(column);
+        let id = text(sequence);
         let may = |right| format!("has_sequence_privilege({id}, '{right}')");
         let next = match db.value(&format!(
             "json_build_array({}, {})",

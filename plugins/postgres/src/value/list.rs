@@ -83,8 +83,11 @@ impl Rule {
             return self.write(list, out);
         }
         let is_text = matches!(self, Self::Characters(_) | Self::Bytes(_));
-        let (mut element, mut written, mut quoted) = (Vec::new(), Vec::new(), false);
-        let (mut bytes, mut start) = (list.iter().enumerate(), 0);
+        let mut element = Vec::new();
+        let mut written = Vec::new();
+        let mut quoted = false;
+        let mut bytes = list.iter().enumerate();
+        let mut start = 0;
         while let Some((at, byte)) = bytes.next() {
             match byte {
                 b'\\' if is_text => element.extend(bytes.next().map(|(_, byte)| byte)),

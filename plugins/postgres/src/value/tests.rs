@@ -5,11 +5,9 @@ use crate::table::Kind;
 
 /// The column `c`. A type may end in `range` and `[]`.
 fn column(name: &str, modifier: i32, keys: &str) -> Result<Type, Error> {
-    let (is_array, is_range, point) = (
-        name.ends_with("[]"),
-        name.contains("range"),
-        name.contains(',').then_some(','),
-    );
+    let is_array = name.ends_with("[]");
+    let is_range = name.contains("range");
+    let point = name.contains(',').then_some(',');
     let kind = Kind {
         base: name.replace("range", "").replace(['[', ']', ','], ""),
         is_array,
@@ -104,11 +102,9 @@ fn a_value_passes_only_if_the_server_keeps_it() -> Result<(), Error> {
 
 #[test]
 fn a_value_is_spelled_for_the_server_and_rounded_only_on_request() -> Result<(), Error> {
-    let (round, seconds, base64) = (
-        r#""round":["c"],"#,
-        r#""time_unit":"s","#,
-        r#""bytea":"base64","#,
-    );
+    let round = r#""round":["c"],"#;
+    let seconds = r#""time_unit":"s","#;
+    let base64 = r#""bytea":"base64","#;
     for (base, modifier, keys, value, expected) in [
         ("int4", -1, "", "3.0", Ok("3")),
         ("int4", -1, "", "-1.2e3", Ok("-1200")),

@@ -145,12 +145,11 @@ impl Files {
                 });
                 self.all.len() - 1
             });
-            let (file, mut rest) = (
-                self.all
-                    .get_mut(index)
-                    .ok_or_else(|| broken("a piece has no file"))?,
-                piece.bytes.as_slice(),
-            );
+            let file = self
+                .all
+                .get_mut(index)
+                .ok_or_else(|| broken("a piece has no file"))?;
+            let mut rest = piece.bytes.as_slice();
             self.tails_bytes -= file.tail.capacity();
             while !rest.is_empty() {
                 rest = file.fill_tail(rest, self.limits.part_bytes);
@@ -172,7 +171,8 @@ impl Files {
 impl File {
     /// Appends to the next part, and returns the bytes that do not fit.
     fn fill_tail<'a>(&mut self, bytes: &'a [u8], part_bytes: usize) -> &'a [u8] {
-        let (length, capacity) = (self.tail.len(), self.tail.capacity());
+        let length = self.tail.len();
+        let capacity = self.tail.capacity();
         let (piece, rest) = bytes.split_at(bytes.len().min(part_bytes - length));
         if length + piece.len() > capacity {
             // A file that has filled one part is likely to fill the next.

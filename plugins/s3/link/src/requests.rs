@@ -70,7 +70,8 @@ impl<T, P: Platform> Requests<T, P> {
         read: impl Fn(Result<T, Error>) -> Result<U, Error>,
         sign: &mut Sign<'_, T>,
     ) -> Result<Vec<U>, Error> {
-        let (mut requests, mut answers) = (Self::default(), Vec::new());
+        let mut requests = Self::default();
+        let mut answers = Vec::new();
         calls
             .enumerate()
             .for_each(|(index, call)| requests.add(index, call));

@@ -66,10 +66,12 @@ fn one_failed_request_is_repeated_whether_it_took_effect_or_not() {
 
 #[test]
 fn after_a_crash_at_any_request_another_instance_settles_the_transaction() {
-    let (records, mut ends) = (some_records(), [0, 0]);
+    let records = some_records();
+    let mut ends = [0, 0];
     for index in 0..count(&World::default(), |sink| super::deliver(sink, &records)) {
         for has_effect in [false, true] {
-            let (world, mut indexes) = (World::default(), 0..);
+            let world = World::default();
+            let mut indexes = 0..;
             let hook = move |_: &Request| match indexes.next().unwrap() {
                 next if next < index => Fate::Served,
                 next if next == index && has_effect => Fate::Unanswered,
@@ -129,7 +131,8 @@ fn a_committer_that_wakes_after_a_compaction_brings_nothing_back() {
         for lists_dead_uploads in [false, true] {
             let (world, handle) = World::prepared(&records);
             world.store().lists_dead_uploads = lists_dead_uploads;
-            let (other, same) = (world.clone(), handle.clone());
+            let other = world.clone();
+            let same = handle.clone();
             let overtake = move || {
                 assert_eq!(other.sink().commit(LABEL, &same), Ok(Committed));
                 assert_eq!(other.store().take_files(), 3);

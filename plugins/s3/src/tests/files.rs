@@ -68,10 +68,8 @@ fn a_wrong_key_is_refused_with_its_remedy() {
 
 #[test]
 fn values_stay_text_in_keys() {
-    let (world, values) = (
-        World::default(),
-        ["../x", "100%", "a b", "a&b=c", "a+b", "a/b", "ü"],
-    );
+    let world = World::default();
+    let values = ["../x", "100%", "a b", "a&b=c", "a+b", "a/b", "ü"];
     deliver(
         &mut world.sink(),
         &values.map(|value| json!({ "f": value }).to_string()),
@@ -114,13 +112,11 @@ fn a_date_is_in_its_zone_and_a_fixed_prefix_may_have_folders() {
 
 #[test]
 fn each_compressed_csv_file_has_its_header_and_no_content_encoding() {
-    let (world, input) = (
-        World::default(),
-        Input {
-            format: Format::Csv,
-            columns: vec!["id".into(), "f".into()],
-        },
-    );
+    let world = World::default();
+    let input = Input {
+        format: Format::Csv,
+        columns: vec!["id".into(), "f".into()],
+    };
     let setup = Setup {
         input,
         ..setup(&json!({ "compression": "gzip" }))
@@ -141,10 +137,9 @@ fn each_compressed_csv_file_has_its_header_and_no_content_encoding() {
         &["1,a", "2,b", "3,a"].map(String::from),
     );
     for (folder, rows) in [("a", "id,f\n1,a\n3,a\n"), ("b", "id,f\n2,b\n")] {
-        let (bytes, mut text) = (
-            world.store().objects[&format!("orders/f={folder}/part-l-1.00000.csv.gz")].clone(),
-            String::new(),
-        );
+        let bytes =
+            world.store().objects[&format!("orders/f={folder}/part-l-1.00000.csv.gz")].clone();
+        let mut text = String::new();
         flate2::read::MultiGzDecoder::new(&bytes[..])
             .read_to_string(&mut text)
             .unwrap();
@@ -154,10 +149,8 @@ fn each_compressed_csv_file_has_its_header_and_no_content_encoding() {
 
 #[test]
 fn a_file_is_the_same_for_every_size_of_its_parts() {
-    let (keys, records) = (
-        json!({ "format": "parquet", "columns": { "id": "string" } }),
-        records(1, 100),
-    );
+    let keys = json!({ "format": "parquet", "columns": { "id": "string" } });
+    let records = records(1, 100);
     let file = |part_bytes| {
         let world = World::default();
         deliver(
@@ -225,14 +218,14 @@ fn too_many_files_are_refused_and_leave_nothing() {
 /// Whatever the store has not received must still be in memory.
 #[test]
 fn a_backlog_of_thousands_of_folders_stays_within_the_buffer() {
-    let (world, records, received) = (World::default(), records(2000, 2), Rc::new(Cell::new(0)));
-    let (limits, counted) = (
-        Limits {
-            buffer_bytes: 20_000,
-            ..Limits::DEFAULT
-        },
-        received.clone(),
-    );
+    let world = World::default();
+    let records = records(2000, 2);
+    let received = Rc::new(Cell::new(0));
+    let limits = Limits {
+        buffer_bytes: 20_000,
+        ..Limits::DEFAULT
+    };
+    let counted = received.clone();
     let hook = move |request: &Request| {
         counted.set(
             counted.get()
@@ -244,10 +237,8 @@ fn a_backlog_of_thousands_of_folders_stays_within_the_buffer() {
         );
         Fate::Served
     };
-    let (mut sink, mut written) = (
-        world.try_open(&setup(&json!({})), limits, hook).unwrap().0,
-        0,
-    );
+    let mut sink = world.try_open(&setup(&json!({})), limits, hook).unwrap().0;
+    let mut written = 0;
     sink.begin(LABEL).unwrap();
     for batch in records.chunks(100) {
         sink.invoke(

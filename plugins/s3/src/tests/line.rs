@@ -106,7 +106,8 @@ impl Client for Line {
     }
 
     fn start(&self, call: &Call) -> Result<Travelling, TransportError> {
-        let (request, mut started) = (Rc::new(Request::of(call)), self.started.borrow_mut());
+        let request = Rc::new(Request::of(call));
+        let mut started = self.started.borrow_mut();
         started.retain(|request| request.strong_count() > 0);
         started.push(Rc::downgrade(&request));
         let parts = started

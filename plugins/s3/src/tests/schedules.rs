@@ -93,7 +93,8 @@ impl Schedule {
         self.dice().alive = (0..actors.len()).collect();
         self.pass_turn(&mut self.dice());
         let run = |index: usize, actor: Actor<'_>| {
-            let (_ending, schedule) = (Ending(self, index), self.clone());
+            let _ending = Ending(self, index);
+            let schedule = self.clone();
             drop(self.await_turn(self.dice(), index));
             let mut sink = self.world.hooked(move |_| schedule.before_request(index));
             actor(&mut sink)
@@ -145,15 +146,14 @@ fn commit(sink: &mut Opened, handle: &[u8]) -> Told {
 
 /// Plays one transaction to its end, checks it, and names that end.
 fn play(seed: u64) -> &'static str {
-    let (world, mut random) = (World::default(), fastrand::Rng::with_seed(seed));
+    let world = World::default();
+    let mut random = fastrand::Rng::with_seed(seed);
     world.store().lists_dead_uploads = random.bool();
     let records = records(random.usize(1..4), random.usize(1..6));
     // Only under `at-most-once` can an abort meet a commit.
-    let (is_swept, is_at_most_once, committers) = (
-        random.u32(..5) == 0,
-        random.u32(..5) == 0,
-        random.usize(1..4),
-    );
+    let is_swept = random.u32(..5) == 0;
+    let is_at_most_once = random.u32(..5) == 0;
+    let committers = random.usize(1..4);
     let [faults, reads, expiries] =
         [[0, 5, 20], [0, 0, 20], [0, 0, 4]].map(|chances| random.choice(chances).unwrap());
     let dice = Dice {
@@ -187,7 +187,8 @@ fn play(seed: u64) -> &'static str {
     };
     world.deliver(usize::MAX);
 
-    let (dice, shown) = (schedule.dice(), world.store().records());
+    let dice = schedule.dice();
+    let shown = world.store().records();
     let check =
         |holds: bool, rule: &str| assert!(holds, "seed {seed}: {rule}: {told:?}, {shown:?}");
     check(world.store().parts() == 0, "no part is left");

@@ -54,7 +54,8 @@ fn a_200_with_an_error_or_half_an_answer_completes_nothing() {
 fn a_commit_waits_for_a_slow_completion() {
     for (hidden_looks, code) in [(2, "NoSuchUpload"), (1, "InvalidPart")] {
         let (world, handle) = World::prepared(&records(1, 1));
-        let (other, mut looks) = (world.clone(), 0);
+        let other = world.clone();
+        let mut looks = 0;
         let hook = move |request: &Request| match request.action {
             Action::CompleteUpload => {
                 other.store().answer(request);
@@ -243,7 +244,8 @@ fn a_probe_changes_nothing_and_names_what_is_wrong() {
 
 #[test]
 fn a_transaction_outlasts_a_change_of_the_credentials_file() {
-    let (world, folder) = (World::default(), tempfile::tempdir().unwrap());
+    let world = World::default();
+    let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("credentials");
     let rotate = |key: &str| {
         std::fs::write(

@@ -88,13 +88,11 @@ fn a_record_has_the_columns_of_its_own_run() -> Result<(), Error> {
         headers: &[("h", None)],
         .."v".into()
     };
-    let (input, batches) = (
-        Input {
-            format: Format::Json,
-            columns: Vec::new(),
-        },
-        [batch("a", 0, ["u"]), batch("b", 0, [full])],
-    );
+    let input = Input {
+        format: Format::Json,
+        columns: Vec::new(),
+    };
+    let batches = [batch("a", 0, ["u"]), batch("b", 0, [full])];
     let part = Part::new(&input, &batches);
     let columns: Vec<_> = part
         .records()?

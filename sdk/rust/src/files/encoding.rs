@@ -142,10 +142,8 @@ impl Encoding for Text {
 
 impl File for Text {
     fn chunk(&mut self, buffer: Vec<u8>) -> Result<Vec<u8>, Error> {
-        let (header, chunk) = (
-            std::mem::take(&mut self.header),
-            pack(self.compression, buffer)?,
-        );
+        let header = std::mem::take(&mut self.header);
+        let chunk = pack(self.compression, buffer)?;
         Ok(if header.is_empty() {
             chunk
         } else {

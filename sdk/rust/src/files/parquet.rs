@@ -139,17 +139,16 @@ impl Encoding for Encoder {
         let inputs = RefCell::<Inputs>::default();
         let mut converter =
             Converter::new(Cells(&self.table, &inputs), &self.mapping).with_own_header()?;
-        let (mut row, mut rejections) = (Vec::new(), Vec::new());
+        let mut row = Vec::new();
+        let mut rejections = Vec::new();
         for (index, record) in batch.values()? {
             let reason = match cells::write_row(&mut row, |row| converter.append(record, row)) {
                 Ok(()) => {
-                    let (record, cells) = (
-                        record.unwrap_or_default(),
-                        Some(Row {
-                            bytes: &row,
-                            order: &self.order,
-                        }),
-                    );
+                    let record = record.unwrap_or_default();
+                    let cells = Some(Row {
+                        bytes: &row,
+                        order: &self.order,
+                    });
                     take(
                         index,
                         &Seen {

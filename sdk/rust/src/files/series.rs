@@ -102,15 +102,13 @@ impl Series {
         [first, second]: Parts<'_>,
         shared: &mut Shared<'_>,
     ) -> Result<(), Error> {
-        let (
-            before,
-            added,
-            ChunkSize {
-                due_bytes,
-                most_bytes,
-                most_records,
-            },
-        ) = (self.buffer.len(), first.len() + second.len(), shared.size);
+        let before = self.buffer.len();
+        let added = first.len() + second.len();
+        let ChunkSize {
+            due_bytes,
+            most_bytes,
+            most_records,
+        } = shared.size;
         shared.totals.begun_files += usize::from(added > 0 && !self.is_open());
         let capacity = self.buffer.capacity();
         if capacity - before < added {
@@ -170,13 +168,11 @@ impl Series {
         };
         self.file_bytes += bytes.len() as u64;
         self.records = 0;
-        let (number, is_last) = (
-            self.number,
-            must_end
-                || shared
-                    .roll_bytes
-                    .is_some_and(|limit| self.file_bytes >= limit),
-        );
+        let number = self.number;
+        let is_last = must_end
+            || shared
+                .roll_bytes
+                .is_some_and(|limit| self.file_bytes >= limit);
         if is_last {
             let end = file.end()?;
             #[cfg(feature = "parquet")]

@@ -25,7 +25,8 @@ pub(super) fn settings(prefix: &str, keys: &str) -> Result<Settings, Error> {
 }
 
 pub(super) fn write(writer: &mut Writer, records: &[impl AsRef<[u8]>]) -> Vec<Rejection> {
-    let (mut bytes, mut ends) = (Vec::new(), Vec::new());
+    let mut bytes = Vec::new();
+    let mut ends = Vec::new();
     for record in records {
         bytes.extend_from_slice(record.as_ref());
         ends.push(bytes.len() as u32);
@@ -124,10 +125,8 @@ fn without_records_there_is_no_file() {
 #[test]
 fn the_largest_buffers_make_room_and_their_files_go_on() {
     let mut writer = Writer::new(&settings("{k}", "").unwrap(), &JSON).unwrap();
-    let (large, small) = (
-        format!(r#"{{"k":"large","v":"{}"}}"#, "x".repeat(1000)),
-        r#"{"k":"small"}"#,
-    );
+    let large = format!(r#"{{"k":"large","v":"{}"}}"#, "x".repeat(1000));
+    let small = r#"{"k":"small"}"#;
     write(&mut writer, &[&large, small]);
     writer.shrink(1000).unwrap();
     assert_eq!(

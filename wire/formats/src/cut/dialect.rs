@@ -43,7 +43,8 @@ impl Dialect {
     /// RFC 4180 with the configured separator and NULL text.
     pub fn new(separator: u8, null: Option<&str>) -> Self {
         let null = null.map(|text| text.as_bytes().to_vec());
-        let (quoting, encoding) = (Quoting::Quotes, Encoding::Utf8);
+        let quoting = Quoting::Quotes;
+        let encoding = Encoding::Utf8;
         Self {
             separator,
             quoting,

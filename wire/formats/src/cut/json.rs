@@ -60,7 +60,8 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
         return Ok(cut);
     }
     let mut found = Values::new(limits.ends);
-    let (mut start, mut lines) = (0, 0);
+    let mut start = 0;
+    let mut lines = 0;
     let mut layout = None;
     for feed in memchr_iter(b'\n', fits) {
         let line = fits.get(start..feed).unwrap_or_default();
@@ -105,7 +106,8 @@ fn cut_block(whole: &[u8], limits: &CutLimits) -> Option<Cut> {
     if limits.ends || whole.len() > limits.record_bytes {
         return None;
     }
-    let (taken, count) = (whole.len(), block::count_records(whole, limits.records)?);
+    let taken = whole.len();
+    let count = block::count_records(whole, limits.records)?;
     Some(Cut {
         taken,
         lines: u64::from(count),

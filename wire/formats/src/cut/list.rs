@@ -55,7 +55,8 @@ pub(super) fn cut(window: Window<'_>, path: &[String], limits: &CutLimits) -> Re
     } else {
         0
     };
-    let (mut records, mut ends) = (batch_buffer(&[]), Vec::new());
+    let mut records = batch_buffer(&[]);
+    let mut ends = Vec::new();
     while ends.len() < limits.records as usize {
         taken = space(bytes, taken);
         let limit = limits.record_bytes.min(limits.bytes);
@@ -75,10 +76,8 @@ pub(super) fn cut(window: Window<'_>, path: &[String], limits: &CutLimits) -> Re
             Ok(_) | Err(_) => break,
         }
     }
-    let (lines, count) = (
-        line_feeds(bytes.get(..taken).unwrap_or(bytes)),
-        ends.len() as u32,
-    );
+    let lines = line_feeds(bytes.get(..taken).unwrap_or(bytes));
+    let count = ends.len() as u32;
     Ok(Cut {
         taken,
         lines,
@@ -201,7 +200,9 @@ fn next_inside<'a>(
 /// The first value, unchecked. It ends with its closing bracket, or else before a comma or a
 /// bracket.
 pub(super) fn value(bytes: &[u8]) -> Option<&[u8]> {
-    let (mut depth, mut is_text, mut is_escaped) = (0_usize, false, false);
+    let mut depth = 0_usize;
+    let mut is_text = false;
+    let mut is_escaped = false;
     for (at, byte) in bytes.iter().enumerate() {
         match byte {
             _ if is_escaped => is_escaped = false,
@@ -234,7 +235,9 @@ mod tests {
             longest: 50,
             ends: false,
         };
-        let (mut out, mut from, mut to) = (String::new(), 0, 0);
+        let mut out = String::new();
+        let mut from = 0;
+        let mut to = 0;
         while from < text.len() {
             to = text.len().min(to + step);
             let bytes = text.as_bytes().get(from..to).unwrap_or_default();

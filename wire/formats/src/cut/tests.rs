@@ -99,7 +99,9 @@ fn cut_all_by(
 ) -> Result<Vec<Vec<u8>>, Problem> {
     let mut cutter = new_cutter();
     let mut records = Vec::new();
-    let (mut offset, mut end, mut held) = (0, 0, 0);
+    let mut offset = 0;
+    let mut end = 0;
+    let mut held = 0;
     let mut blocks = schedule.blocks.iter().copied().cycle();
     let mut restarts = schedule.restarts.iter().copied().cycle();
     loop {

@@ -122,13 +122,11 @@ impl Rows {
         write_key: impl FnOnce(&mut Vec<u8>) -> Result<(), E>,
         out: &mut Vec<u8>,
     ) -> Result<Change<'_>, E> {
-        let (shaping, deletion) = (
-            &self.shaping,
-            Envelope {
-                op: Some(DELETE),
-                ..Envelope::default()
-            },
-        );
+        let shaping = &self.shaping;
+        let deletion = Envelope {
+            op: Some(DELETE),
+            ..Envelope::default()
+        };
         self.key.clear();
         self.value.clear();
         let (row, envelope) = match (value.filter(|value| !value.is_null()), self.events) {

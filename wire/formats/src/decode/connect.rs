@@ -97,7 +97,8 @@ impl Schemas {
     /// record with a third field is refused on this way, too.
     fn find<'a>(&self, record: &'a [u8]) -> Option<(usize, &'a [u8])> {
         let rest = record.strip_prefix(br#"{"schema":"#)?;
-        let (mut low, mut high) = (0, self.known.len());
+        let mut low = 0;
+        let mut high = self.known.len();
         // The standard library's search would compare the matching text, which is long, twice.
         while low < high {
             let middle = low.midpoint(high);
@@ -144,7 +145,8 @@ impl Schemas {
 /// The schema and the payload, in either order.
 fn split(record: &[u8]) -> Option<(&str, &str)> {
     let mut members = json::members(record).ok()?;
-    let ((first, one), (second, other)) = (members.next()?, members.next()?);
+    let (first, one) = members.next()?;
+    let (second, other) = members.next()?;
     match (&*first, &*second, members.next()) {
         ("schema", "payload", None) => Some((one, other)),
         ("payload", "schema", None) => Some((other, one)),
@@ -193,13 +195,11 @@ impl Type {
             .and_then(Json::as_array)
             .ok_or("a struct has no `fields`")?
         {
-            let (name, kind) = (
-                field
-                    .get("field")
-                    .and_then(Json::as_str)
-                    .ok_or("a field has no name")?,
-                Self::parse(field, bytes)?,
-            );
+            let name = field
+                .get("field")
+                .and_then(Json::as_str)
+                .ok_or("a field has no name")?;
+            let kind = Self::parse(field, bytes)?;
             fields.extend((!matches!(kind.0, Kind::Plain)).then(|| (name.to_owned(), kind)));
         }
         Ok(if fields.is_empty() {

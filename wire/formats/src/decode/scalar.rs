@@ -74,10 +74,8 @@ pub(super) fn write_decimal(
     if unscaled.len() > MAX_DECIMAL_BYTES {
         return Err("a decimal has more than 1,024 bytes");
     }
-    let (mut buffer, long) = (
-        itoa::Buffer::new(),
-        (unscaled.len() > 16).then(|| long_digits(unscaled, is_negative)),
-    );
+    let mut buffer = itoa::Buffer::new();
+    let long = (unscaled.len() > 16).then(|| long_digits(unscaled, is_negative));
     let short = || {
         unscaled
             .iter()
@@ -104,7 +102,8 @@ pub(super) fn write_scaled(
     if scale.unsigned_abs() > MAX_SCALE {
         return Err("a decimal has a scale beyond 16,383");
     }
-    let (digits, places) = (digits.as_bytes(), scale.unsigned_abs() as usize);
+    let digits = digits.as_bytes();
+    let places = scale.unsigned_abs() as usize;
     out.extend_from_slice(if is_negative { b"\"-" } else { b"\"" });
     if scale > 0 {
         let (whole, fraction) = digits.split_at(digits.len().saturating_sub(places));

@@ -111,7 +111,8 @@ fn read_plainly(
     null: Option<&str>,
 ) -> Vec<(Seen, FieldStats)> {
     let read_column = |column: &Vec<(String, bool)>| {
-        let (mut seen, mut stats) = (Seen::default(), FieldStats::default());
+        let mut seen = Seen::default();
+        let mut stats = FieldStats::default();
         for value in column {
             if is_csv && Some(cell(value).as_str()) != null {
                 stats.add_cell(&value.0);
@@ -135,7 +136,8 @@ fn read_in_two_pieces(table: &Table, is_csv: bool, reading: Reading, cut: usize)
         true => Guess::csv(&header()).with(reading),
         false => Guess::json().with(reading),
     };
-    let (mut first, mut second) = (new(), new());
+    let mut first = new();
+    let mut second = new();
     for row in 0..table[0].len() {
         let piece = if row < cut { &mut first } else { &mut second };
         piece.add(record(table, row, is_csv).as_bytes());

@@ -63,7 +63,8 @@ impl<'a> Cursor<'a> {
     /// Call it before each member or item. False passes the `closing` bracket.
     #[inline(always)]
     pub fn has_more(&mut self, closing: u8) -> Option<bool> {
-        let (mark, is_first) = (self.peek()?, std::mem::take(&mut self.has_entered));
+        let mark = self.peek()?;
+        let is_first = std::mem::take(&mut self.has_entered);
         if mark == closing || !is_first {
             (mark == closing || mark == b',').then(|| self.go_to(self.at + 1))?;
         }
@@ -74,7 +75,8 @@ impl<'a> Cursor<'a> {
     /// escapes.
     #[inline(always)]
     pub fn name(&mut self) -> Option<Cow<'a, str>> {
-        let (start, (inside, has_escapes)) = (self.at, self.written_name()?);
+        let start = self.at;
+        let (inside, has_escapes) = self.written_name()?;
         let end = start + inside.len() + 2;
         if has_escapes {
             self.text.get(start..end).map(unescaped)
@@ -86,7 +88,8 @@ impl<'a> Cursor<'a> {
     /// The same, but it gives the bytes between the quotes, and whether they have escapes.
     #[inline(always)]
     pub fn written_name(&mut self) -> Option<(&'a [u8], bool)> {
-        let (start, bytes) = (self.at + 1, self.text.as_bytes());
+        let start = self.at + 1;
+        let bytes = self.text.as_bytes();
         let (end, has_escapes) = string(bytes, (self.peek()? == b'"').then_some(start)?).ok()?;
         self.go_to(quick::behind(bytes, end, b':')?);
         Some((bytes.get(start..end - 1)?, has_escapes))
@@ -130,7 +133,8 @@ mod tests {
         let Some(bracket @ (b'{' | b'[')) = cursor.peek() else {
             return Some(cursor.value()?.0.parse().unwrap());
         };
-        let (mut items, mut members) = (Vec::new(), serde_json::Map::new());
+        let mut items = Vec::new();
+        let mut members = serde_json::Map::new();
         cursor.enter();
         while bracket == b'[' && cursor.has_more(b']')? {
             items.push(read(cursor)?);
@@ -162,11 +166,9 @@ mod tests {
                 ] {
                     let mut text = text.clone();
                     text.replace_range(at..at + removed, added);
-                    let (mut walker, mut skipper, expected) = (
-                        Cursor::new(&text),
-                        Cursor::new(&text),
-                        text.parse::<Value>().ok(),
-                    );
+                    let mut walker = Cursor::new(&text);
+                    let mut skipper = Cursor::new(&text);
+                    let expected = text.parse::<Value>().ok();
                     assert_eq!(
                         skipper.value().is_some() && skipper.passed() == text.len(),
                         expected.is_some(),

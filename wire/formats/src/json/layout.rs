@@ -57,10 +57,8 @@ impl<T> Layout<T> {
 
     fn push(&mut self, record: &[u8], gap: Range<usize>, mut note: Option<T>) {
         for start in gap.clone().step_by(PIECE_BYTES) {
-            let (rest, length) = (
-                record.get(start..).unwrap_or_default(),
-                PIECE_BYTES.min(gap.end - start),
-            );
+            let rest = record.get(start..).unwrap_or_default();
+            let length = PIECE_BYTES.min(gap.end - start);
             let text = rest
                 .first_chunk()
                 .copied()
@@ -119,10 +117,8 @@ mod tests {
     fn only_the_values_may_differ_for_names_of_any_length() {
         assert!(!fits(&Layout::default(), b""));
         for length in 0..3 * PIECE_BYTES {
-            let (mut layout, record) = (
-                Layout::default(),
-                format!(r#"{{"{0}":1, "b{0}" :1}} "#, "a".repeat(length)),
-            );
+            let mut layout = Layout::default();
+            let record = format!(r#"{{"{0}":1, "b{0}" :1}} "#, "a".repeat(length));
             layout.learn_members(
                 record.as_bytes(),
                 members(record.as_bytes()).unwrap().map(|(_, value)| value),

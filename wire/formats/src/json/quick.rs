@@ -28,7 +28,9 @@ pub fn is_value(bytes: &[u8]) -> bool {
 #[inline(never)]
 fn other_value(bytes: &[u8], start: usize) -> Option<(usize, bool)> {
     // `open` has a bit for each level, which is set for an object. One more bit lies above them.
-    let (mut at, mut open, mut is_plain) = (start, 1_u64, true);
+    let mut at = start;
+    let mut open = 1_u64;
+    let mut is_plain = true;
     loop {
         let (mut end, is_unusual) = match *bytes.get(at)? {
             b'"' => string(bytes, at + 1).ok()?,

@@ -19,10 +19,8 @@ pub fn iso_micros(text: &[u8]) -> Option<(i64, Option<Zone>)> {
     let seconds = ((i64::from(iso_days(date)?) * 24 + i64::from(hour)) * 60 + i64::from(minute))
         * 60
         + i64::from(second);
-    let (mut micros, mut worth) = (
-        seconds * 1_000_000,
-        [100_000, 10_000, 1000, 100, 10, 1].iter(),
-    );
+    let mut micros = seconds * 1_000_000;
+    let mut worth = [100_000, 10_000, 1000, 100, 10, 1].iter();
     if let [b'.', b'0'..=b'9', ..] = rest {
         rest = rest.get(1..)?;
         while let [digit @ b'0'..=b'9', after @ ..] = rest {

@@ -198,7 +198,8 @@ struct Rest<'a>(&'a [u8]);
 
 impl Rest<'_> {
     fn year_first(&mut self) -> Option<NaiveDate> {
-        let (year, mark) = (self.number(4)?, self.skip(b"-/."));
+        let year = self.number(4)?;
+        let mark = self.skip(b"-/.");
         let month = self.number(2)?;
         (self.skip(b"-/.") == mark).then_some(())?;
         NaiveDate::from_ymd_opt(year as i32, month, self.number(2)?)
@@ -214,7 +215,8 @@ impl Rest<'_> {
                 (month, self.number(2)?)
             }
             None => {
-                let (first, mark) = (self.number(2)?, self.skip(b"-/."));
+                let first = self.number(2)?;
+                let mark = self.skip(b"-/.");
                 match (self.name(&MONTHS), order) {
                     (Some(month), _) => (month, first),
                     (None, Some(Order::DayFirst)) if mark.is_some() => (self.number(2)?, first),
@@ -255,7 +257,8 @@ impl Rest<'_> {
     }
 
     fn clock(&mut self) -> Option<Clock> {
-        let (hour, mark) = (self.number(2)?, self.skip(b":"));
+        let hour = self.number(2)?;
+        let mark = self.skip(b":");
         let mut clock = Clock {
             hour,
             minute: self.number(2)?,

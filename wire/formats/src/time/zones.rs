@@ -46,10 +46,8 @@ impl TimeZone {
     /// they skip it, it is read by the offset before the change: a skipped 02:30 is 03:30.
     #[inline]
     pub fn to_utc(&self, local: i64) -> i64 {
-        let (before, after) = (
-            self.offset_ms(local - REACH_MS),
-            self.offset_ms(local + REACH_MS),
-        );
+        let before = self.offset_ms(local - REACH_MS);
+        let after = self.offset_ms(local + REACH_MS);
         let holds = |offset| self.offset_ms(local - offset) == offset;
         local
             - if before == after || holds(before) || !holds(after) {

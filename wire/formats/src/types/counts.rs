@@ -22,7 +22,8 @@ fn has_unit(kind: &Type) -> bool {
 /// Appends a record. `header` is that of CSV. One that cannot be read stays as it is, for its sink
 /// to reject.
 pub fn respell(record: &[u8], schema: &Schema, header: Option<&[String]>, out: &mut Vec<u8>) {
-    let (start, type_of) = (out.len(), |name: &str| schema.get(name)?.kind.as_ref());
+    let start = out.len();
+    let type_of = |name: &str| schema.get(name)?.kind.as_ref();
     let done = match header {
         Some(header) => row(record, header.iter().map(|name| type_of(name)), out),
         None => object(record, &type_of, out),
@@ -39,11 +40,9 @@ fn row<'t>(
     out: &mut Vec<u8>,
 ) -> Result<(), String> {
     for field in csv::fields(row) {
-        let (field, kind, start) = (
-            field?,
-            kinds.next().flatten().filter(|kind| has_unit(kind)),
-            out.len(),
-        );
+        let field = field?;
+        let kind = kinds.next().flatten().filter(|kind| has_unit(kind));
+        let start = out.len();
         match (field.as_deref().map(json::utf8).transpose()?, kind) {
             (None, _) => csv::write(&Value::Null, out),
             (Some(""), _) => {}

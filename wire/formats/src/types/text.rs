@@ -125,7 +125,8 @@ impl<'a> Rest<'a> {
     }
 
     fn fields(&mut self, depth: usize) -> Result<Type, String> {
-        let (mut fields, mut names) = (Vec::new(), BTreeSet::new());
+        let mut fields = Vec::new();
+        let mut names = BTreeSet::new();
         while fields.is_empty() || self.skip(',') {
             let name = self
                 .name()

@@ -63,10 +63,8 @@ fn a_number_becomes_a_time_only_in_its_own_unit() {
         ("c", "date(days)"),
         ("d", "time(s)"),
     ];
-    let (schema, mut out) = (
-        Schema::from_iter(types.map(|(name, kind)| Column::declare(name, kind).unwrap())),
-        Vec::new(),
-    );
+    let schema = Schema::from_iter(types.map(|(name, kind)| Column::declare(name, kind).unwrap()));
+    let mut out = Vec::new();
     counts::respell(
         br#"{"a":-1,"b":"60","c":"2024-02-29","d":86400,"e":1.50}"#,
         &schema,

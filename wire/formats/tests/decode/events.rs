@@ -9,11 +9,9 @@ const MISSING: &str = "__debezium_unavailable_value";
 
 /// The row, or else the outcome.
 fn row(events: Events, key: &str, value: Value) -> String {
-    let (mut rows, mut out, value) = (
-        Rows::new(events, key.starts_with('"').then(|| "id".to_owned())),
-        Vec::new(),
-        value.to_string(),
-    );
+    let mut rows = Rows::new(events, key.starts_with('"').then(|| "id".to_owned()));
+    let mut out = Vec::new();
+    let value = value.to_string();
     let write_key = |out: &mut Vec<u8>| {
         out.extend_from_slice(key.as_bytes());
         Ok::<(), String>(())
@@ -83,14 +81,10 @@ fn an_envelope_gives_a_row_or_says_which_key_would_read_it() {
 
 #[test]
 fn a_placeholder_of_any_type_never_reaches_a_row() {
-    let (base64, hex) = (
-        data_encoding::BASE64.encode(MISSING.as_bytes()),
-        data_encoding::HEXLOWER.encode(MISSING.as_bytes()),
-    );
-    let (map, uuid) = (
-        json!({ MISSING: MISSING }),
-        "b68a35a7-17ad-35b3-af2a-ae46edb4545a",
-    );
+    let base64 = data_encoding::BASE64.encode(MISSING.as_bytes());
+    let hex = data_encoding::HEXLOWER.encode(MISSING.as_bytes());
+    let map = json!({ MISSING: MISSING });
+    let uuid = "b68a35a7-17ad-35b3-af2a-ae46edb4545a";
     let large = json!("long text ".repeat(3));
     let forms = json!([
         MISSING,

@@ -35,10 +35,8 @@ fn from_avro(schema: impl ToString, bytes: &[u8]) -> Result<String, String> {
 
 /// The first call parses the schema, and the second finds it again. Both must agree.
 fn from_connect(schema: impl std::fmt::Display, payload: &str) -> Result<String, String> {
-    let (record, mut schemas) = (
-        format!(r#"{{"schema":{schema},"payload":{payload}}}"#),
-        connect::Schemas::default(),
-    );
+    let record = format!(r#"{{"schema":{schema},"payload":{payload}}}"#);
+    let mut schemas = connect::Schemas::default();
     let [first, second] =
         [(); 2].map(|()| text(schemas.open(record.as_bytes())?.ok_or("no envelope")?));
     assert_eq!(first.as_ref().ok(), second.as_ref().ok());
@@ -47,7 +45,8 @@ fn from_connect(schema: impl std::fmt::Display, payload: &str) -> Result<String,
 
 /// Avro's encoding of a number.
 fn long(number: i64) -> Vec<u8> {
-    let (mut bits, mut bytes) = ((number << 1 ^ number >> 63).cast_unsigned(), Vec::new());
+    let mut bits = (number << 1 ^ number >> 63).cast_unsigned();
+    let mut bytes = Vec::new();
     while bits >= 0x80 {
         bytes.push(bits as u8 | 0x80);
         bits >>= 7;

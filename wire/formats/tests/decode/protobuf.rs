@@ -159,18 +159,14 @@ fn debezium_s_envelope_becomes_a_row() {
         message Value { int64 id = 1; optional string note = 2; VariableScaleDecimal ratio = 3;
           message VariableScaleDecimal { int32 scale = 1; bytes value = 2; } }
         message Source { optional int64 txId = 1; } }";
-    let (schema, row) = (
-        parse(source).unwrap(),
-        [
-            number(1, 7),
-            sized(3, &[number(1, 2), sized(2, &[vec![0xff]])]),
-        ],
-    );
+    let schema = parse(source).unwrap();
+    let row = [
+        number(1, 7),
+        sized(3, &[number(1, 2), sized(2, &[vec![0xff]])]),
+    ];
     for (image, op) in [(2, "c"), (1, "d")] {
-        let (bytes, mut out) = (
-            [sized(image, &row), sized(4, &[op.into()])].concat(),
-            Vec::new(),
-        );
+        let bytes = [sized(image, &row), sized(4, &[op.into()])].concat();
+        let mut out = Vec::new();
         Rows::new(Events::Debezium, None)
             .write::<String>(Some(first(&schema, &bytes)), |_| Ok(()), &mut out)
             .unwrap();

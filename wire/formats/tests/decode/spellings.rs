@@ -73,10 +73,8 @@ fn decimals_are_strings_without_an_exponent() {
             "-340282366920938463463374607431768211456",
         ),
     ] {
-        let (parameters, expected) = (
-            json!({ "scale": scale.to_string() }),
-            Ok(format!("\"{expected}\"")),
-        );
+        let parameters = json!({ "scale": scale.to_string() });
+        let expected = Ok(format!("\"{expected}\""));
         assert_eq!(
             from_avro(
                 json!({ "type": "bytes", "connect.name": name, "connect.parameters": parameters }),
@@ -84,10 +82,8 @@ fn decimals_are_strings_without_an_exponent() {
             ),
             expected
         );
-        let (schema, base64) = (
-            json!({ "type": "bytes", "name": name, "parameters": parameters }),
-            json!(BASE64.encode(unscaled)),
-        );
+        let schema = json!({ "type": "bytes", "name": name, "parameters": parameters });
+        let base64 = json!(BASE64.encode(unscaled));
         assert_eq!(from_connect(&schema, &base64.to_string()), expected);
         assert_eq!(from_connect(&schema, numeric), expected);
         let variable = json!({ "type": "struct", "name": "io.debezium.data.VariableScaleDecimal" });
@@ -110,10 +106,8 @@ fn floats_are_as_short_as_possible() {
         ("1.0E30", "1e+30"),
         ("1.5E-9", "1.5e-9"),
     ] {
-        let (single, double) = (
-            java.parse::<f32>().unwrap().to_le_bytes(),
-            java.parse::<f64>().unwrap().to_le_bytes(),
-        );
+        let single = java.parse::<f32>().unwrap().to_le_bytes();
+        let double = java.parse::<f64>().unwrap().to_le_bytes();
         for (kind, bytes) in [("float", &single[..]), ("double", &double)] {
             assert_eq!(from_avro(json!(kind), bytes).unwrap(), expected);
             assert_eq!(

@@ -67,16 +67,20 @@ pub(super) fn convert(mut bytes: Bytes) -> Result<Batch, Error> {
 impl Message {
     /// `None` if the message is cut, or has a wrong checksum.
     fn take(bytes: &mut Bytes) -> Option<Self> {
-        let (offset, mut body) = (bytes.try_get_i64().ok()?, field(bytes)??);
-        let (checksum, mut found) = (body.try_get_u32().ok()?, flate2::Crc::new());
+        let offset = bytes.try_get_i64().ok()?;
+        let mut body = field(bytes)??;
+        let checksum = body.try_get_u32().ok()?;
+        let mut found = flate2::Crc::new();
         found.update(&body);
-        let (magic, attributes) = (body.try_get_u8().ok()?, body.try_get_u8().ok()?.into());
+        let magic = body.try_get_u8().ok()?;
+        let attributes = body.try_get_u8().ok()?.into();
         let timestamp = if magic == 0 {
             -1
         } else {
             body.try_get_i64().ok()?
         };
-        let (key, value) = (field(&mut body)?, field(&mut body)?);
+        let key = field(&mut body)?;
+        let value = field(&mut body)?;
         (found.sum() == checksum).then_some(Self {
             offset,
             magic,

@@ -52,7 +52,8 @@ impl Batch {
         let Some(mut front) = bytes.get(..LENGTH_END) else {
             return Ok(None);
         };
-        let (base_offset, length) = (front.get_i64(), front.get_u32() as usize);
+        let base_offset = front.get_i64();
+        let length = front.get_u32() as usize;
         if length > bytes.len() - LENGTH_END {
             return Ok(None);
         }
@@ -67,20 +68,22 @@ impl Batch {
             }
         }
         let mut unchecked = body.split_to(CHECKSUM_END).split_off(LENGTH_END);
-        let (leader_epoch, _magic, checksum) =
-            (unchecked.get_i32(), unchecked.get_u8(), unchecked.get_u32());
+        let leader_epoch = unchecked.get_i32();
+        let _magic = unchecked.get_u8();
+        let checksum = unchecked.get_u32();
         if super::checksum(&body) != checksum {
             return Err(Error::malformed(format!(
                 "the batch at offset {base_offset} has a wrong checksum"
             )));
         }
-        let (attributes, last_offset) = (
-            body.get_u16(),
-            base_offset.saturating_add(body.get_i32().into()),
-        );
-        let (base_timestamp, max_timestamp, producer_id) =
-            (body.get_i64(), body.get_i64(), body.get_i64());
-        let (_producer_epoch, _sequence, _count) = (body.get_i16(), body.get_i32(), body.get_i32());
+        let attributes = body.get_u16();
+        let last_offset = base_offset.saturating_add(body.get_i32().into());
+        let base_timestamp = body.get_i64();
+        let max_timestamp = body.get_i64();
+        let producer_id = body.get_i64();
+        let _producer_epoch = body.get_i16();
+        let _sequence = body.get_i32();
+        let _count = body.get_i32();
         Ok(Some(Self {
             base_offset,
             last_offset,
@@ -158,7 +161,9 @@ impl Batch {
             .base_offset
             .checked_add(varint(&mut rest)?)
             .filter(|offset| *offset <= self.last_offset)?;
-        let (key, value, count) = (field(&mut rest)?, field(&mut rest)?, varint(&mut rest)?);
+        let key = field(&mut rest)?;
+        let value = field(&mut rest)?;
+        let count = varint(&mut rest)?;
         let record = Record {
             offset,
             timestamp,
@@ -167,7 +172,8 @@ impl Batch {
             headers: rest,
         };
         for _ in 0..count {
-            let (_name, _value) = (field(&mut rest)??, field(&mut rest)?);
+            let _name = field(&mut rest)??;
+            let _value = field(&mut rest)?;
         }
         rest.is_empty().then_some(record)
     }

@@ -53,8 +53,8 @@ fn records_come_back_as_they_were_written_with_every_compression() {
         let records = batch.records().unwrap();
         let mut rest = &*records;
         for number in 0..count {
-            let (record, (time, key, value, headers)) =
-                (batch.record(&mut rest).unwrap(), sample(number));
+            let record = batch.record(&mut rest).unwrap();
+            let (time, key, value, headers) = sample(number);
             assert_eq!(
                 (record.offset, record.timestamp, record.key, record.value),
                 (number as i64, time, key.as_deref(), value.as_deref())
@@ -131,7 +131,8 @@ fn messages_from_before_kafka_0_11_are_read_with_their_offsets_and_times() {
         packed(1, Codec::Snappy, 0, 12, [0, 2]),
         packed(1, Codec::Lz4, LOG_APPEND_TIME as u8, 14, [0, 1]),
     ];
-    let (mut bytes, mut found) = (Bytes::from(log.concat()), Vec::new());
+    let mut bytes = Bytes::from(log.concat());
+    let mut found = Vec::new();
     while let Some(batch) = Batch::take(&mut bytes).unwrap() {
         let records = batch.records().unwrap();
         let mut rest = &*records;

@@ -52,10 +52,8 @@ impl Builder {
         if self.count == 0 {
             self.base_timestamp = timestamp;
         }
-        let (delay, index) = (
-            timestamp.wrapping_sub(self.base_timestamp),
-            i64::from(self.count),
-        );
+        let delay = timestamp.wrapping_sub(self.base_timestamp);
+        let index = i64::from(self.count);
         let (header_count, header_bytes) =
             headers
                 .clone()

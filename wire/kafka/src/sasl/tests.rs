@@ -161,7 +161,8 @@ fn an_answer_may_have_a_length_or_chunks_or_end_with_its_connection() {
          chunked\r\n\r\n3\r\n{\"a\r\n13\r\nccess_token\":\"a.b\"}\r\n0\r\n\r\n",
         "HTTP/1.0 200 OK\r\n\r\n{\"access_token\":\"a.b\"}",
     ] {
-        let (login, issuer) = (client(), script(&[answer, &issued("next", json!(60))]));
+        let login = client();
+        let issuer = script(&[answer, &issued("next", json!(60))]);
         assert_eq!(
             [
                 token(&login, &issuer).unwrap(),
@@ -249,10 +250,9 @@ fn an_issuers_failure_is_passing_or_lasting_and_shows_no_secret() {
 #[test]
 fn a_token_is_renewed_at_half_of_its_lifetime_and_outlives_a_failed_renewal() {
     let [(renewed, up), (kept, down)] = [2, 1].map(|answers| {
-        let (login, issuer) = (
-            client(),
-            script(&[issued("old", json!(2)).as_str(), &issued("new", json!(0))][..answers]),
-        );
+        let login = client();
+        let issuer =
+            script(&[issued("old", json!(2)).as_str(), &issued("new", json!(0))][..answers]);
         assert_eq!(token(&login, &issuer).unwrap(), "old");
         (login, issuer)
     });
@@ -271,7 +271,8 @@ fn a_token_is_renewed_at_half_of_its_lifetime_and_outlives_a_failed_renewal() {
 fn a_refused_token_is_not_shown_or_used_again_and_is_passing_once_a_login_has_worked() {
     let tokens =
         ["first-token", "second-token", "third-token"].map(|token| issued(token, json!(600)));
-    let (login, issuer) = (client(), script(&tokens.each_ref().map(String::as_str)));
+    let login = client();
+    let issuer = script(&tokens.each_ref().map(String::as_str));
     let first = refused(&login, &issuer);
     assert_eq!(token(&login, &issuer).unwrap(), "second-token");
     let second = refused(&login, &issuer);
@@ -285,7 +286,8 @@ fn a_refused_token_is_not_shown_or_used_again_and_is_passing_once_a_login_has_wo
 
 #[test]
 fn a_token_file_is_read_at_each_login_and_goes_out_with_the_extensions() {
-    let (folder, issuer) = (tempfile::tempdir().unwrap(), Script::default());
+    let folder = tempfile::tempdir().unwrap();
+    let issuer = Script::default();
     let login =
         login(json!({ "token_file": "token", "extensions": { "logicalCluster": "lkc-1" } }))
             .in_folder(folder.path());

@@ -53,7 +53,8 @@ fn read(transport: &impl Transport, key: &str, path: &Path) -> Result<String, Er
 /// The values of one section, by their names in lower case. A file in the style of `~/.aws/config`
 /// writes `[profile NAME]`.
 fn section<'a>(text: &'a str, profile: &str) -> BTreeMap<String, &'a str> {
-    let (mut values, mut is_inside) = (BTreeMap::new(), false);
+    let mut values = BTreeMap::new();
+    let mut is_inside = false;
     for line in text
         .lines()
         .map(str::trim)

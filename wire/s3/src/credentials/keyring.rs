@@ -49,7 +49,8 @@ impl Keyring {
         if let Some(old) = held.as_ref().filter(is_fresh) {
             return Ok((old.keys.clone(), old.serial));
         }
-        let (session, checked) = (login::session(source, transport), transport.now());
+        let session = login::session(source, transport);
+        let checked = transport.now();
         let held = match (session, held.as_mut()) {
             (Ok(login::Session { keys, ends }), old) => {
                 let left = |ends: SystemTime| {

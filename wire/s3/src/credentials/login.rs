@@ -47,15 +47,14 @@ pub(super) fn session(source: &Source, transport: &impl Transport) -> Result<Ses
             sts,
             region,
         } => {
-            let (keys, form) = (
-                session(base, transport)?.keys,
-                role_form(
-                    "AssumeRole",
-                    role_arn,
-                    external_id.as_deref().map(|id| ("ExternalId", id)),
-                ),
+            let keys = session(base, transport)?.keys;
+            let form = role_form(
+                "AssumeRole",
+                role_arn,
+                external_id.as_deref().map(|id| ("ExternalId", id)),
             );
-            let (hash, mut request) = (HEXLOWER.encode(&Sha256::digest(&form)), post(sts, form));
+            let hash = HEXLOWER.encode(&Sha256::digest(&form));
+            let mut request = post(sts, form);
             sign_for("sts", &mut request, &hash, &keys, region, transport.now());
             let advice = "Check `assume_role`, `external_id`, and the role's trust policy";
             Session::from_xml(

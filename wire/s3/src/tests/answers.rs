@@ -245,14 +245,12 @@ fn an_error_shows_no_secret_and_stays_short() {
 
 #[test]
 fn retries_pause_and_end() {
-    let (client, world) = (
-        client(json!({})),
-        World::answering([
-            refusal(500, "InternalError"),
-            response(429, ""),
-            object("x"),
-        ]),
-    );
+    let client = client(json!({}));
+    let world = World::answering([
+        refusal(500, "InternalError"),
+        response(429, ""),
+        object("x"),
+    ]);
     world
         .answers
         .borrow_mut()

@@ -79,7 +79,8 @@ fn a_file_gives_the_keys_of_one_profile() {
 
 #[test]
 fn a_file_is_read_each_minute_and_may_be_half_written() {
-    let (client, world) = (using(json!({ "file": "keys" })), World::default());
+    let client = using(json!({ "file": "keys" }));
+    let world = World::default();
     world.write("keys", &profile("A"));
     assert_eq!(signer(&client, &world), "A");
     world.write("keys", &profile("B"));
@@ -97,10 +98,8 @@ fn a_file_is_read_each_minute_and_may_be_half_written() {
 
 #[test]
 fn a_refusal_renews_the_keys_once() {
-    let (client, world) = (
-        using(json!({ "file": "keys" })),
-        World::answering([refusal(400, "ExpiredToken"), object("")]),
-    );
+    let client = using(json!({ "file": "keys" }));
+    let world = World::answering([refusal(400, "ExpiredToken"), object("")]);
     world.write("keys", &profile("A"));
     signer(&client, &world);
     world.write("keys", &profile("B"));

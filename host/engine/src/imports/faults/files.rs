@@ -120,7 +120,8 @@ fn marked(
     stream: FsResult<Resource<DynOutputStream>>,
 ) -> wasmtime::Result<Result<Resource<DynOutputStream>, ErrorCode>> {
     if let Ok(stream) = &stream {
-        let (faults, table) = (state.faults.clone(), state.ctx().table);
+        let faults = state.faults.clone();
+        let table = state.ctx().table;
         let mut counters = faults.counters();
         let parent = match counters.file_streams {
             Some(parent) => parent,

@@ -103,10 +103,8 @@ pub(super) async fn fail_write(
     bytes: &[u8],
     failure: WriteFailure,
 ) -> wasmtime::Result<io::Result<()>> {
-    let (output, is_cut) = (
-        state.ctx().table.get_mut(stream)?,
-        failure == WriteFailure::Cut,
-    );
+    let output = state.ctx().table.get_mut(stream)?;
+    let is_cut = failure == WriteFailure::Cut;
     if is_cut {
         // The connection ends next, whether this arrives or not.
         let _ = output
@@ -134,7 +132,8 @@ pub(super) async fn fail_write(
 
 /// After a failed write, the plugin reads only the suite's response, if there is one.
 fn replace_input(state: &mut State, stream: &Resource<DynInputStream>) -> wasmtime::Result<()> {
-    let (faults, table) = (state.faults.clone(), state.ctx().table);
+    let faults = state.faults.clone();
+    let table = state.ctx().table;
     let mut counters = faults.counters();
     match parent_of(table, stream, counters.failed.keys())
         .and_then(|socket| counters.failed.remove(&socket))

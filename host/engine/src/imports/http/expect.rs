@@ -33,7 +33,8 @@ impl Expectations {
             .get(EXPECT)
             .filter(|value| value.as_bytes().eq_ignore_ascii_case(b"100-continue"))?;
         let asked = Arc::new(Notify::new());
-        let (tell, was_silent) = (asked.clone(), self.was_silent.clone());
+        let tell = asked.clone();
+        let was_silent = self.was_silent.clone();
         hyper::ext::on_informational(request, move |response| {
             if response.status() == StatusCode::CONTINUE {
                 was_silent.store(false, Ordering::Relaxed);

@@ -46,7 +46,8 @@ where
     F: Future<Output = io::Result<T>> + Send + 'static,
 {
     let mut waiting = addresses.into_iter();
-    let (mut tries, mut failures) = (JoinSet::new(), Vec::new());
+    let mut tries = JoinSet::new();
+    let mut failures = Vec::new();
     loop {
         if let Some(address) = waiting.next() {
             let connecting = connect(address);

@@ -121,7 +121,8 @@ async fn a_body_dropped_with_its_instance_is_never_ended_cleanly() {
     for round in 0..50 {
         let fixture = Fixture::new().await;
         let (host, mut stream, sent) = body();
-        let (client, request) = (fixture.client.clone(), fixture.request(Method::PUT, sent));
+        let client = fixture.client.clone();
+        let request = fixture.request(Method::PUT, sent);
         let sending = tokio::spawn(async move { client.send(request, None).await.map(|_| ()) });
         let mut connection = fixture.accept().await;
         stream.write(Bytes::from_static(b"half of it\n")).unwrap();
@@ -467,7 +468,8 @@ async fn a_body_waits_for_100_continue_and_goes_to_a_silent_server_in_the_end() 
         let fixture = Fixture::new().await;
         let (_host, mut stream, sent) = body();
         stream.write(Bytes::from_static(b"the rows")).unwrap();
-        let (client, mut request) = (fixture.client.clone(), fixture.request(Method::PUT, sent));
+        let client = fixture.client.clone();
+        let mut request = fixture.request(Method::PUT, sent);
         request
             .headers_mut()
             .insert("expect", "100-Continue".parse().unwrap());

@@ -39,17 +39,15 @@ mod tests {
     #[test]
     fn only_another_lane_of_the_same_sink_is_silent() {
         let first = Origin::default();
-        let (second, other) = (
-            Origin {
-                lane: 1,
-                ..first.clone()
-            },
-            Origin {
-                lane: 1,
-                sink: "other".into(),
-                ..first.clone()
-            },
-        );
+        let second = Origin {
+            lane: 1,
+            ..first.clone()
+        };
+        let other = Origin {
+            lane: 1,
+            sink: "other".into(),
+            ..first.clone()
+        };
         assert_eq!(
             [&first, &second, &first, &other].map(|origin| origin.is_echo("a")),
             [false, true, false, false]

@@ -139,7 +139,9 @@ pub(super) async fn prepare(
     let has_failed = AtomicBool::new(false);
     let mut calls = Vec::new();
     for (sink, table, share, writer) in due {
-        let (records, read, has_failed) = (&records, &routes.read, &has_failed);
+        let records = &records;
+        let read = &routes.read;
+        let has_failed = &has_failed;
         calls.push(async move {
             let writer = writer.unwrap_or(WriterState::Unopened);
             if has_failed.load(Ordering::Relaxed) || given_up.load(Ordering::Relaxed) {

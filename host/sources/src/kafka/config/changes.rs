@@ -155,10 +155,8 @@ impl KafkaSourceConfig {
             "write `format: json`, without `validate`",
         )?;
         let has_row_keys = self.changes.and_then(Changes::events).is_some();
-        let (is_debezium, has_schema) = (
-            self.changes == Some(Changes::Debezium),
-            self.converts() && self.format != ValueFormat::Json,
-        );
+        let is_debezium = self.changes == Some(Changes::Debezium);
+        let has_schema = self.converts() && self.format != ValueFormat::Json;
         for (key, is_set, has_effect, needed) in [
             (
                 "key_field",

@@ -22,7 +22,8 @@ impl Converter<'_> {
         version: Option<i64>,
         out: &mut Vec<u8>,
     ) -> Result<Option<i64>, Refusal> {
-        let (context, decoder) = (self.context(), self.decoder);
+        let context = self.context();
+        let decoder = self.decoder;
         let buffers = &mut *self.buffers;
         let (Some(messages), Some(value)) = (&mut buffers.messages, record.value) else {
             return Err(NO_VALUE.to_owned().into());

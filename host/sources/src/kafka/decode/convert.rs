@@ -93,11 +93,9 @@ impl Buffers {
             .map(|events| Rows::new(events, config.key_field.clone()));
         rows.iter_mut()
             .for_each(|rows| rows.shaping = config.shaping());
-        let (keys, values, (row, key)) = (
-            Unpacker::new(config),
-            Unpacker::new(config),
-            Default::default(),
-        );
+        let keys = Unpacker::new(config);
+        let values = Unpacker::new(config);
+        let (row, key) = Default::default();
         config.converts().then_some(Self {
             keys,
             values,
@@ -176,7 +174,8 @@ impl<'a> Converter<'a> {
             described,
             remarked,
         } = &mut *self.buffers;
-        let (topic, rules) = (place.partition.topic.as_str(), reading.rules());
+        let topic = place.partition.topic.as_str();
+        let rules = reading.rules();
         let encoding = match (registry, config.format) {
             (Some(registry), _) => Encoding::Registry(Lookup {
                 registry,

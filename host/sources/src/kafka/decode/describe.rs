@@ -181,10 +181,9 @@ fn row(config: &KafkaSourceConfig, own: Schema, key: &[Column]) -> Vec<Column> {
     let Some(changes) = config.changes else {
         return all.filtered(|name| own.get(name).is_some()).into();
     };
-    let (shaping, joins_key) = (
-        config.shaping(),
-        changes == Changes::Upsert || config.whole_key == Some(true) || own.columns().is_empty(),
-    );
+    let shaping = config.shaping();
+    let joins_key =
+        changes == Changes::Upsert || config.whole_key == Some(true) || own.columns().is_empty();
     let kept = all.filtered(|name| {
         !name.is_empty() && shaping.name(name).is_some() && (joins_key || own.get(name).is_some())
     });

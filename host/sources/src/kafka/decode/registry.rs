@@ -177,9 +177,11 @@ impl Registry {
     }
 
     fn look_up(&self, wanted: Wanted) -> (Instant, watch::Receiver<Progress>) {
-        let ((sender, receiver), since) = (watch::channel(Progress::default()), Instant::now());
-        let (clients, schemas, timeout) =
-            (self.clients.clone(), self.schemas.clone(), self.timeout);
+        let (sender, receiver) = watch::channel(Progress::default());
+        let since = Instant::now();
+        let clients = self.clients.clone();
+        let schemas = self.schemas.clone();
+        let timeout = self.timeout;
         tokio::spawn(async move {
             for pause in std::iter::successors(Some(FIRST_PAUSE), |pause| {
                 Some(LONGEST_PAUSE.min(*pause * 2))

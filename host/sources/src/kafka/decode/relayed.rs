@@ -54,13 +54,11 @@ impl BatchDecoder {
         folder: &Path,
         wanted: Wanted,
     ) -> Result<Self, SourceError> {
-        let (decoder, registry) = (
-            Decoder {
-                describes: wanted.into(),
-                ..Decoder::new(&config)
-            },
-            Registry::of(&config, folder, Schemas::default())?,
-        );
+        let decoder = Decoder {
+            describes: wanted.into(),
+            ..Decoder::new(&config)
+        };
+        let registry = Registry::of(&config, folder, Schemas::default())?;
         Ok(Self {
             decoder,
             registry,
@@ -92,16 +90,15 @@ impl BatchDecoder {
         if !self.decoder.rewrites && batch.values().all(|value| self.passes(value)) {
             return Ok(None);
         }
-        let (mut place, wire) = (
-            KafkaPosition::at(
-                partition(name).ok_or_else(|| foreign(name))?,
-                batch.first.cast_signed(),
-            ),
-            as_fetched(batch, name)?,
+        let mut place = KafkaPosition::at(
+            partition(name).ok_or_else(|| foreign(name))?,
+            batch.first.cast_signed(),
         );
+        let wire = as_fetched(batch, name)?;
         let bytes = wire.records().map_err(coded)?;
-        let (mut records, mut values, mut decoded) =
-            (&bytes[..], ColumnBuilder::default(), Decoded::default());
+        let mut records = &bytes[..];
+        let mut values = ColumnBuilder::default();
+        let mut decoded = Decoded::default();
         place.version = version;
         for index in 0..batch.count {
             let mut record = wire.record(&mut records).map_err(coded)?;

@@ -41,12 +41,10 @@ pub(super) fn warn(
     topic: &str,
     value: Datum<'_>,
 ) {
-    let (shaping, creates) = (
-        config.shaping(),
-        describes
-            .get()
-            .is_some_and(|wanted| *wanted >= Wanted::Columns),
-    );
+    let shaping = config.shaping();
+    let creates = describes
+        .get()
+        .is_some_and(|wanted| *wanted >= Wanted::Columns);
     let lacks_name = config.metadata.record_name.is_none() && config.row_field().is_none();
     let ask = |kind: &str, text: String| {
         traps.suspect(

@@ -32,22 +32,21 @@ impl Decoder {
             reading: Reading::Test,
         };
         let topic = config.topics.first().cloned().unwrap_or_default();
-        let (mut place, mut done) = (
-            KafkaPosition::at(
-                Partition {
-                    topic,
-                    id: TopicId::default(),
-                    index: 0,
-                },
-                0,
-            ),
-            Rehearsed::default(),
+        let mut place = KafkaPosition::at(
+            Partition {
+                topic,
+                id: TopicId::default(),
+                index: 0,
+            },
+            0,
         );
+        let mut done = Rehearsed::default();
         let batch = samples_as_fetched(key, &values).map_err(coded)?;
         let records = batch.records().map_err(coded)?;
         let mut rest = &*records;
         while !rest.is_empty() {
-            let (record, mut out) = (batch.record(&mut rest).map_err(coded)?, Vec::new());
+            let record = batch.record(&mut rest).map_err(coded)?;
+            let mut out = Vec::new();
             if record.value.is_none() && (self.skips_tombstones || config.changes.is_none()) {
                 done.records
                     .extend((!self.skips_tombstones).then_some(None));

@@ -176,7 +176,8 @@ impl Unpacker {
                 .write(out)
                 .map_err(|why| format!("in its key, {why}"))?);
         }
-        let (key, start) = (decoder.without_prefix(key).unwrap_or(key), out.len());
+        let key = decoder.without_prefix(key).unwrap_or(key);
+        let start = out.len();
         for datum in self
             .connect
             .open(key)

@@ -191,7 +191,8 @@ async fn announce(shared: &Shared, group: &str) -> Result<(), SourceError> {
     if began.is_empty() {
         return Ok(());
     }
-    let (name, partitions) = (group.to_owned(), began.keys().cloned().collect::<Vec<_>>());
+    let name = group.to_owned();
+    let partitions = began.keys().cloned().collect::<Vec<_>>();
     let mut found = shared
         .brokers
         .ask_within(REPORT_LIMIT, move |cluster| {
@@ -255,10 +256,8 @@ pub(crate) fn committed(
         .with_group_id(text(group))
         .with_topics(Some(asked.collect()))
         .with_require_stable(version >= 7);
-    let (answer, mut found) = (
-        cluster.call(&coordinator, &request, version)?,
-        BTreeMap::new(),
-    );
+    let answer = cluster.call(&coordinator, &request, version)?;
+    let mut found = BTreeMap::new();
     check_group(answer.error_code, group)?;
     for topic in &answer.topics {
         for one in &topic.partitions {

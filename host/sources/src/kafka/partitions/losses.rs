@@ -73,11 +73,9 @@ fn out_of_range(cluster: &mut Client, wanted: &Fetch) -> Result<Loss, Error> {
             .copied()
             .ok_or_else(|| behind(wanted))
     };
-    let (start, stable, end) = (
-        ask(Moment::Earliest)?,
-        ask(Moment::Latest)?,
-        ask(Moment::End)?,
-    );
+    let start = ask(Moment::Earliest)?;
+    let stable = ask(Moment::Latest)?;
+    let end = ask(Moment::End)?;
     if start > *offset {
         let what = format!("Kafka has deleted the records before offset {start}");
         return Ok(Loss {
@@ -226,7 +224,8 @@ fn undecided(state: &State, (name, id): &Known) -> u64 {
 
 /// Fails unless a pattern in `may_vanish` covers each of these topics.
 pub(super) fn topics_are_gone(shared: &Shared, gone: &[(Known, Fate)]) -> Result<(), SourceError> {
-    let (state, mut lost) = (&mut *shared.state(), Vec::new());
+    let state = &mut *shared.state();
+    let mut lost = Vec::new();
     for (topic @ (name, id), fate) in gone {
         if matches!(fate, Fate::Hidden) || !shared.config.deletes_by_routine(name) {
             lost.push(topic.clone());

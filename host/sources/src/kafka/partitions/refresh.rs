@@ -41,15 +41,13 @@ type Found = Result<(Ends, Option<i64>), Error>;
 
 /// `is_first_run`: the ledger has no position of the pipeline.
 pub(crate) async fn first_refresh(shared: &Shared, is_first_run: bool) -> Result<(), SourceError> {
-    let (config, known) = (
-        &shared.config,
-        shared
-            .state()
-            .places
-            .values()
-            .map(|place| place.partition.topic.clone())
-            .collect::<Vec<_>>(),
-    );
+    let config = &shared.config;
+    let known = shared
+        .state()
+        .places
+        .values()
+        .map(|place| place.partition.topic.clone())
+        .collect::<Vec<_>>();
     let mut new = refresh_topics(shared).await?;
     // `start` also applies to a topic that the user has just added by name.
     new.retain(|_, partition| {
@@ -170,7 +168,8 @@ async fn watch_topics(shared: &Shared) -> Result<Infallible, SourceError> {
 /// Watches every partition of the topics to read, and returns those without a place.
 async fn refresh_topics(shared: &Shared) -> Result<BTreeMap<SplitId, Partition>, SourceError> {
     let found = topics::topics(shared).await?;
-    let (state, mut new) = (&mut *shared.state(), BTreeMap::new());
+    let state = &mut *shared.state();
+    let mut new = BTreeMap::new();
     let mut counts: BTreeMap<_, _> = found
         .iter()
         .map(|(topic, id)| ((topic.name.clone(), *id), topic.leaders.len() as i32))
@@ -190,10 +189,8 @@ async fn refresh_topics(shared: &Shared) -> Result<BTreeMap<SplitId, Partition>,
             id: *id,
             index,
         }) {
-            let (split, real) = (
-                SplitId::try_from(partition.split()).map_err(|_| foreign(&partition))?,
-                state.marks.real(&partition),
-            );
+            let split = SplitId::try_from(partition.split()).map_err(|_| foreign(&partition))?;
+            let real = state.marks.real(&partition);
             let watch = state
                 .watched
                 .entry(split.clone())

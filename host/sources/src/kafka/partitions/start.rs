@@ -118,7 +118,8 @@ async fn of_group(
     let remembered = |split: &SplitId| earlier.as_ref()?.offsets.get(split).copied();
     let mut committed = BTreeMap::new();
     if new.keys().any(|split| remembered(split).is_none()) {
-        let (group, partitions) = (name.to_owned(), new.values().cloned().collect::<Vec<_>>());
+        let group = name.to_owned();
+        let partitions = new.values().cloned().collect::<Vec<_>>();
         committed = shared
             .brokers
             .ask(move |cluster| {
@@ -199,7 +200,8 @@ fn check_and_tell(
     places: &BTreeMap<SplitId, i64>,
     ends: &BTreeMap<SplitId, i64>,
 ) -> Result<(), SourceError> {
-    let (mut given, mut left_out) = (Vec::new(), Vec::new());
+    let mut given = Vec::new();
+    let mut left_out = Vec::new();
     for (split, partition) in new {
         match (places.get(split), ends.get(split)) {
             (Some(offset), Some(end)) if offset > end => {

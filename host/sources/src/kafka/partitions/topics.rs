@@ -146,7 +146,8 @@ fn missing(
     known: &BTreeMap<Known, Partition>,
     listed: &BTreeMap<String, Topic>,
 ) -> BTreeMap<Known, Partition> {
-    let (mut state, mut missing) = (shared.state(), BTreeMap::new());
+    let mut state = shared.state();
+    let mut missing = BTreeMap::new();
     for (topic @ (name, id), real) in known {
         let is_listed = listed
             .get(name)

@@ -190,10 +190,8 @@ impl<'a> Columns<'a> {
 
     #[inline(never)]
     fn add_rewritten(&mut self, record: &Record<'_>, place: &mut KafkaPosition) -> Added {
-        let (mut scratch, mut version) = (
-            std::mem::take(&mut self.scratch),
-            self.decoder.version(record, place),
-        );
+        let mut scratch = std::mem::take(&mut self.scratch);
+        let mut version = self.decoder.version(record, place);
         let origin = Origin {
             record,
             partition: &place.partition,

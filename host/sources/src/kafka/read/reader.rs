@@ -102,22 +102,18 @@ impl KafkaReader {
 
     /// Reads from the last fetch.
     fn read_fetched(&mut self, limits: &BatchLimits) -> Result<Option<Read>, Obstacle> {
-        let (end, passes_all) = (
-            self.end().unwrap_or(i64::MAX),
-            matches!(
-                self.purpose,
-                Purpose::Replay {
-                    passes_all: true,
-                    ..
-                }
-            ),
+        let end = self.end().unwrap_or(i64::MAX);
+        let passes_all = matches!(
+            self.purpose,
+            Purpose::Replay {
+                passes_all: true,
+                ..
+            }
         );
-        let (
-            config,
-            Readers {
-                decoder, registry, ..
-            },
-        ) = (&self.shared.config, &*self.readers);
+        let config = &self.shared.config;
+        let Readers {
+            decoder, registry, ..
+        } = &*self.readers;
         let reading = if let Purpose::Replay { rules, .. } = self.purpose {
             Reading::Replay(rules)
         } else {
@@ -183,10 +179,8 @@ impl KafkaReader {
         } else {
             Read::Idle
         };
-        let (before, end) = (
-            self.place.offset,
-            self.end().or_else(|| self.shared.state().end(&self.split)),
-        );
+        let before = self.place.offset;
+        let end = self.end().or_else(|| self.shared.state().end(&self.split));
         if end == Some(before) {
             self.watch(|watch| watch.failed_fetch = None);
             return Ok(nothing);
@@ -218,7 +212,8 @@ impl KafkaReader {
 
     /// `None`: the answer is not here yet, and the lane should read other partitions meanwhile.
     async fn fetch(&mut self) -> Option<Result<Answer, SourceError>> {
-        let (follows, mut patience) = (self.end().is_none(), LANE_PATIENCE);
+        let follows = self.end().is_none();
+        let mut patience = LANE_PATIENCE;
         if follows && self.fetching.is_none() {
             let slow = self
                 .readers
@@ -372,7 +367,8 @@ impl KafkaReader {
 
     /// No broker knew the topic. That may pass.
     async fn without_topic(&mut self) -> Result<Read, SourceError> {
-        let (shared, partition) = (&*self.shared, &self.place.partition);
+        let shared = &*self.shared;
+        let partition = &self.place.partition;
         let is_gone = if self.end().is_some() {
             let real = shared.state().marks.real(partition);
             !matches!(

@@ -30,10 +30,8 @@ pub(super) async fn replay(cluster: &Cluster, keys: Value, first: &Run, second_r
     let (split, reader) = first.readers.first_key_value().unwrap();
     let mut to = KafkaPosition::decode(split, &reader.position()).unwrap();
     assert!(std::mem::replace(&mut to.second_rules, second_rules));
-    let (from, tail) = (
-        KafkaPosition::at(to.partition.clone(), 0).encode(),
-        weir_protocol::Hash::of(&[]),
-    );
+    let from = KafkaPosition::at(to.partition.clone(), 0).encode();
+    let tail = weir_protocol::Hash::of(&[]);
     let records = first.records.len() + first.undecodable.len();
     let gaps = to.offset as usize - records;
     let slice = json!({ "split": split, "from": from, "to": to.encode(), "first": 0, "records": records, "gaps": gaps, "bytes": 0, "tail": tail });
@@ -199,10 +197,8 @@ async fn a_placeholder_in_a_list_of_times_passes_only_in_a_repair_for_the_old_ve
 
 #[tokio::test]
 async fn a_missing_topic_is_waited_for_unless_a_restart_could_skip_its_rows() {
-    let (cluster, mut keys) = (
-        Cluster::start(1),
-        json!({ "format": "json", "changes": "debezium", "discover_every": "1s" }),
-    );
+    let cluster = Cluster::start(1);
+    let mut keys = json!({ "format": "json", "changes": "debezium", "discover_every": "1s" });
     let mut run = Run::new(&cluster, keys.clone(), &Ledger::default());
     run.until(|run| {
         run.source

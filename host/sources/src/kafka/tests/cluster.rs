@@ -136,10 +136,8 @@ fn reply<R: Request>(
     version: i16,
     answer: impl FnOnce(R) -> R::Response,
 ) -> Vec<u8> {
-    let (header, mut out) = (
-        RequestHeader::decode(&mut frame, R::header_version(version)).unwrap(),
-        Vec::new(),
-    );
+    let header = RequestHeader::decode(&mut frame, R::header_version(version)).unwrap();
+    let mut out = Vec::new();
     ResponseHeader::default()
         .with_correlation_id(header.correlation_id)
         .encode(&mut out, R::Response::header_version(version))
@@ -316,10 +314,8 @@ impl State {
                 .find(|(_, known)| known.id == *topic.topic_id.as_bytes());
             let name = by_id.map_or(topic.topic.as_str(), |(name, _)| name);
             let partitions = topic.partitions.iter().map(|one| {
-                let (answer, offset) = (
-                    PartitionData::default().with_partition_index(one.partition),
-                    one.fetch_offset,
-                );
+                let answer = PartitionData::default().with_partition_index(one.partition);
+                let offset = one.fetch_offset;
                 match self
                     .led_by(node, name, one.partition)
                     .and_then(|log| log.error.map_or(Ok(log), Err))
@@ -364,7 +360,8 @@ impl State {
         request: OffsetForLeaderEpochRequest,
     ) -> OffsetForLeaderEpochResponse {
         use offset_for_leader_epoch_response::*;
-        let (topic, one) = (&request.topics[0].topic, &request.topics[0].partitions[0]);
+        let topic = &request.topics[0].topic;
+        let one = &request.topics[0].partitions[0];
         let end = EpochEndOffset::default().with_end_offset(
             self.log(topic, one.partition)
                 .end_of_epoch(one.leader_epoch),

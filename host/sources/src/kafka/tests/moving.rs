@@ -75,10 +75,8 @@ async fn a_start_at_a_group_waits_for_its_members_and_a_rewind_uses_the_same_off
 
 #[tokio::test]
 async fn a_start_that_decides_nothing_does_not_keep_the_offsets_of_the_group() {
-    let (cluster, keys) = (
-        cluster_with(&[&["a", "b", "c"]]),
-        json!({ "start": { "group": "old" } }),
-    );
+    let cluster = cluster_with(&[&["a", "b", "c"]]);
+    let keys = json!({ "start": { "group": "old" } });
     commit(&cluster, 0, 1);
     let mut failed = Run::new(&cluster, keys.clone(), &Ledger::default());
     failed.source.discover(&Positions::new()).await.unwrap();

@@ -38,7 +38,8 @@ impl Registry {
             "schemas/ids/2",
             json!({ "schema": "{}", "schemaType": "JSON" }),
         );
-        let (script, mut silent) = (registry.script.clone(), Vec::new());
+        let script = registry.script.clone();
+        let mut silent = Vec::new();
         std::thread::spawn(move || {
             for mut client in listener.incoming().flatten() {
                 let head: Vec<String> = BufReader::new(&client)
@@ -46,10 +47,8 @@ impl Registry {
                     .map_while(Result::ok)
                     .take_while(|line| !line.is_empty())
                     .collect();
-                let (path, mut script) = (
-                    head[0].split(' ').nth(1).unwrap().to_owned(),
-                    script.lock().unwrap(),
-                );
+                let path = head[0].split(' ').nth(1).unwrap().to_owned();
+                let mut script = script.lock().unwrap();
                 let body = script.answers.get(&path).map(Value::to_string);
                 script.paths.push(path);
                 script.last_head = head;
@@ -110,16 +109,14 @@ async fn stop(cluster: &Cluster, keys: Value) -> SourceError {
 
 #[tokio::test]
 async fn each_record_is_read_with_its_own_schema_which_is_asked_for_once() {
-    let (cluster, registry) = (
-        cluster_with(&[&[
-            "\0\0\0\0\x01\x02",
-            "\0\0\0\0\x02{}",
-            "\0\0\0\0\x01",
-            "{}",
-            "\0\0\0\0\x02{",
-        ]]),
-        Registry::start(),
-    );
+    let cluster = cluster_with(&[&[
+        "\0\0\0\0\x01\x02",
+        "\0\0\0\0\x02{}",
+        "\0\0\0\0\x01",
+        "{}",
+        "\0\0\0\0\x02{",
+    ]]);
+    let registry = Registry::start();
     registry.serve(
         "schemas/guids/07070707-0707-0707-0707-070707070707",
         record("Top", "Middle", &["a/b c", "one"]),
@@ -172,7 +169,8 @@ async fn each_record_is_read_with_its_own_schema_which_is_asked_for_once() {
 
 #[tokio::test]
 async fn keys_are_read_like_values_or_as_json_or_text() {
-    let (cluster, registry) = (cluster_with(&[&[]]), Registry::start());
+    let cluster = cluster_with(&[&[]]);
+    let registry = Registry::start();
     let enveloped = br#"{"schema":{"type":"int32","name":"io.debezium.time.Date"},"payload":0}"#;
     for key in [
         &b"\0\0\0\0\x01\x02"[..],
@@ -212,10 +210,8 @@ async fn keys_are_read_like_values_or_as_json_or_text() {
 #[tokio::test]
 async fn a_registry_that_is_down_blocks_only_the_records_that_need_it() {
     for status in [503, 429, SILENT] {
-        let (cluster, registry) = (
-            cluster_with(&[&["\0\0\0\0\x01\x02"], &[]]),
-            Registry::start(),
-        );
+        let cluster = cluster_with(&[&["\0\0\0\0\x01\x02"], &[]]);
+        let registry = Registry::start();
         let mut run = Run::new(
             &cluster,
             registry.keys(json!({ "timeout": "1s" })),
@@ -249,7 +245,8 @@ async fn a_registry_that_is_down_blocks_only_the_records_that_need_it() {
 
 #[tokio::test]
 async fn only_an_outage_is_retried() {
-    let (cluster, registry) = (cluster_with(&[&["\0\0\0\0\x01\x02"]]), Registry::start());
+    let cluster = cluster_with(&[&["\0\0\0\0\x01\x02"]]);
+    let registry = Registry::start();
     for (status, is_outage) in [
         (408, true),
         (500, true),
@@ -311,7 +308,8 @@ async fn a_schema_that_cannot_be_used_stops_until_it_is_rejected() {
 
 #[tokio::test]
 async fn a_new_schema_may_reach_the_registry_after_its_first_record() {
-    let (cluster, registry) = (cluster_with(&[&["\0\0\0\0\x03\x02"]]), Registry::start());
+    let cluster = cluster_with(&[&["\0\0\0\0\x03\x02"]]);
+    let registry = Registry::start();
     let late = async {
         while registry.requests() == 0 {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -328,8 +326,10 @@ async fn a_new_schema_may_reach_the_registry_after_its_first_record() {
 
 #[tokio::test]
 async fn the_subject_finds_the_context_except_in_a_repair_for_the_old_version() {
-    let (cluster, registry) = (cluster_with(&[&["\0\0\0\0\x01\x02"]]), Registry::start());
-    let (mut linked, mut keys) = (record("Linked", "One", &["one"]), registry.keys(json!({})));
+    let cluster = cluster_with(&[&["\0\0\0\0\x01\x02"]]);
+    let registry = Registry::start();
+    let mut linked = record("Linked", "One", &["one"]);
+    let mut keys = registry.keys(json!({}));
     (linked["subject"], keys["registry"]["token"]) = (json!(":.far:t-value"), json!("abc\n"));
     registry.serve("schemas/ids/1?subject=t-value", linked);
     registry.serve(
@@ -358,13 +358,11 @@ async fn the_subject_finds_the_context_except_in_a_repair_for_the_old_version() 
 
 #[tokio::test]
 async fn other_frames_are_read_or_named() {
-    let (cluster, registry) = (
-        cluster_with(&[&[
-            "\0\0\0\0\0\0\0\0\x09\x02\x02c\x02",
-            "\x03\0sixteen bytes of id",
-        ]]),
-        Registry::start(),
-    );
+    let cluster = cluster_with(&[&[
+        "\0\0\0\0\0\0\0\0\x09\x02\x02c\x02",
+        "\x03\0sixteen bytes of id",
+    ]]);
+    let registry = Registry::start();
     let row =
         json!({ "type": "record", "name": "Row", "fields": [{ "name": "n", "type": "int" }] });
     let fields = json!([{ "name": "op", "type": "string" }, { "name": "after", "type": row }]);
@@ -402,10 +400,8 @@ async fn other_frames_are_read_or_named() {
 
 #[tokio::test]
 async fn the_next_server_is_asked_while_one_is_down() {
-    let (cluster, servers) = (
-        cluster_with(&[&["\0\0\0\0\x01\x02"]]),
-        [Registry::start(), Registry::start()],
-    );
+    let cluster = cluster_with(&[&["\0\0\0\0\x01\x02"]]);
+    let servers = [Registry::start(), Registry::start()];
     servers[0].fail(Some(503));
     servers[1].serve(
         "schemas/ids/1?subject=t-value",

@@ -165,10 +165,8 @@ async fn one_error_lists_every_partition_that_retention_overtook() {
 
 #[tokio::test]
 async fn a_pattern_in_may_vanish_covers_only_topics_that_were_read_to_their_last_known_end() {
-    let (cluster, keys) = (
-        cluster_with(&[&[]]),
-        json!({ "pattern": "day-.", "may_vanish": ["day-*"], "discover_every": "200ms" }),
-    );
+    let cluster = cluster_with(&[&[]]);
+    let keys = json!({ "pattern": "day-.", "may_vanish": ["day-*"], "discover_every": "200ms" });
     for name in ["day-1", "day-2", "day-3"] {
         cluster.state().create(name, 1);
         cluster.state().log(name, 0).write(&[name]);
@@ -229,10 +227,8 @@ const EVENT_HUBS: [(i16, i16); 5] = [(3, 5), (1, 6), (2, 7), (10, 1), (18, 0)];
 #[tokio::test]
 async fn positions_and_record_ids_stay_when_the_brokers_gain_topic_ids() {
     for versions in [REDPANDA, EVENT_HUBS] {
-        let (cluster, keys) = (
-            cluster_with(&[&["a"]]),
-            json!({ "pattern": "t|u", "group": "g" }),
-        );
+        let cluster = cluster_with(&[&["a"]]);
+        let keys = json!({ "pattern": "t|u", "group": "g" });
         cluster.state().create("u", 1);
         cluster.state().log("u", 0).write(&["b"]);
         cluster.state().highest = versions.into();

@@ -191,7 +191,8 @@ impl Decoupled {
             LabelState::Aborted => return Ok(EarlierAttempt::NotStored),
             _ => {}
         }
-        let (client, marker_loads) = (&mut self.client, &self.marker_loads);
+        let client = &mut self.client;
+        let marker_loads = &self.marker_loads;
         let is_empty = client.has_rows(deadline).map(|it| it == Some(false));
         if is_empty == Ok(true) {
             return Ok(EarlierAttempt::TableIsEmpty);

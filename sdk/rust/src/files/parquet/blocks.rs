@@ -33,7 +33,10 @@ pub(super) struct Blocks {
 impl Blocks {
     /// `order` is that of a row's cells. `None` if a row is cut short.
     pub(super) fn sort(mut bytes: Vec<u8>, table: &Table, order: &[Column]) -> Option<Self> {
-        let (mut sorter, mut parts, mut start, mut rows) = (Sorter::default(), Vec::new(), 0, 0);
+        let mut sorter = Sorter::default();
+        let mut parts = Vec::new();
+        let mut start = 0;
+        let mut rows = 0;
         while let Some(rest @ [_, ..]) = bytes.get_mut(start..) {
             let length = sorter.begin(rest)?;
             for column in order {
@@ -127,7 +130,8 @@ impl Sorter {
     /// often.
     #[inline(never)]
     fn take_fixed<const WIDTH: usize>(&mut self, block: &[u8]) -> Option<()> {
-        let (before, mut count) = (self.sorted.len(), 0);
+        let before = self.sorted.len();
+        let mut count = 0;
         self.definitions.resize(self.cells.len(), 0);
         self.sorted.resize(before + self.cells.len() * WIDTH, 0);
         let (values, _) = self.sorted.get_mut(before..)?.as_chunks_mut::<WIDTH>();

@@ -177,7 +177,8 @@ impl Cells<'_> {
         let width = column
             .width
             .filter(|width| *width <= 8 && (i32::try_from(number).is_ok() || *width > 4))?;
-        let (end, mut cell) = (out.len() + 1 + width, [PRESENT; 9]);
+        let end = out.len() + 1 + width;
+        let mut cell = [PRESENT; 9];
         cell[1..].copy_from_slice(&number.to_le_bytes());
         out.extend(cell);
         out.truncate(end);

@@ -47,18 +47,16 @@ pub(super) fn encode(
     blocks: &Blocks,
     index: usize,
 ) -> Result<Chunk> {
-    let (about, mut statistics, parts) = (
-        table.schema.column(column.place),
-        Statistics::new(*column),
-        blocks.column(index),
-    );
-    let (mut page, mut pages, mut dictionary) = (
-        OpenPage::default(),
-        Vec::new(),
-        Dictionary::new(column.width),
-    );
-    let (count, whole, mut is_numbered, mut numbered) =
-        (parts.len(), about.max_def_level() as u8, false, 0);
+    let about = table.schema.column(column.place);
+    let mut statistics = Statistics::new(*column);
+    let parts = blocks.column(index);
+    let mut page = OpenPage::default();
+    let mut pages = Vec::new();
+    let mut dictionary = Dictionary::new(column.width);
+    let count = parts.len();
+    let whole = about.max_def_level() as u8;
+    let mut is_numbered = false;
+    let mut numbered = 0;
     for (number, part) in (1..).zip(parts) {
         let nulls = part
             .definitions
@@ -129,7 +127,8 @@ impl OpenPage {
         keys: Option<usize>,
         codec: Compression,
     ) -> Result<CompressedPage> {
-        let (mut bytes, num_values) = (Vec::new(), self.definitions.len() as u32);
+        let mut bytes = Vec::new();
+        let num_values = self.definitions.len() as u32;
         runs::write_levels(
             self.repetitions.drain(..).as_slice(),
             about.max_rep_level(),
@@ -159,7 +158,8 @@ impl OpenPage {
         } else {
             Encoding::PLAIN
         };
-        let (def_level_encoding, rep_level_encoding) = (Encoding::RLE, Encoding::RLE);
+        let def_level_encoding = Encoding::RLE;
+        let rep_level_encoding = Encoding::RLE;
         compress(bytes, codec, |buf| Page::DataPage {
             buf,
             num_values,
@@ -179,7 +179,9 @@ fn has_repeats(column: &Column, plain: &[u8]) -> bool {
     {
         return false;
     }
-    let (mut seen, mut repeats, count) = (Interner::default(), 0, values().count());
+    let mut seen = Interner::default();
+    let mut repeats = 0;
+    let count = values().count();
     for value in values() {
         match seen.get(value) {
             Some(_) if (repeats + 1) * REPEAT_SHARE >= count => return true,
@@ -238,7 +240,9 @@ fn join(
             .map(|page| page.compressed_size() + HEADER_BYTES)
             .sum(),
     ));
-    let (mut entries, mut unpacked, mut dictionary_bytes) = (0, 0, None);
+    let mut entries = 0;
+    let mut unpacked = 0;
+    let mut dictionary_bytes = None;
     for page in pages {
         let is_dictionary = matches!(page.compressed_page(), Page::DictionaryPage { .. });
         let written = SerializedPageWriter::new(&mut out).write_page(page)?;
@@ -269,7 +273,8 @@ fn join(
         .into_iter()
         .fold(metadata, |metadata, stored| metadata.set_statistics(stored))
         .build()?;
-    let (bytes_written, rows_written) = (pages.len() as u64, rows as u64);
+    let bytes_written = pages.len() as u64;
+    let rows_written = rows as u64;
     let about = ColumnCloseResult {
         bytes_written,
         rows_written,

@@ -91,12 +91,10 @@ impl Follower {
         &mut self,
         schema: Option<&Schema>,
     ) -> Result<Option<Encoder>, Error> {
-        let (
-            schema,
-            Settings {
-                prefix, time_field, ..
-            },
-        ) = (schema.ok_or_else(|| refused(NO_COLUMNS))?, &self.settings);
+        let schema = schema.ok_or_else(|| refused(NO_COLUMNS))?;
+        let Settings {
+            prefix, time_field, ..
+        } = &self.settings;
         if !self.covered.insert(schema.id()) {
             return Ok(None);
         }

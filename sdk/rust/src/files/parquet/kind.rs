@@ -155,7 +155,8 @@ impl Kind {
             Self::Decimal {
                 precision, scale, ..
             } => {
-                let (precision, scale) = (precision.into(), scale.into());
+                let precision = precision.into();
+                let scale = scale.into();
                 field
                     .with_logical_type(Some(LogicalType::decimal(scale, precision)))
                     .with_precision(precision)

@@ -23,7 +23,8 @@ use crate::{Batch, Error, Framing};
 fn damaged(draw: &mut Rng, text: &str, letters: &[u8]) -> Vec<u8> {
     let mut bytes = text.as_bytes().to_vec();
     while draw.bool() && !bytes.is_empty() {
-        let (at, letter) = (draw.usize(..bytes.len()), *draw.choice(letters).unwrap());
+        let at = draw.usize(..bytes.len());
+        let letter = *draw.choice(letters).unwrap();
         bytes.splice(
             at..at + draw.usize(..2),
             (draw.u8(..4) > 0).then_some(letter),
@@ -98,7 +99,9 @@ fn a_quick_cell_is_the_plain_cell() {
         "1969-12-31 23:59:59.999999",
         "9999-12-31T12:30:00.5-01:30",
     ];
-    let (mut draw, inputs, mut compared) = (Rng::with_seed(48), RefCell::default(), [0; 10]);
+    let mut draw = Rng::with_seed(48);
+    let inputs = RefCell::default();
+    let mut compared = [0; 10];
     for keys in [
         "",
         r#","time_zone":"+05:45","time_unit":"ms""#,
@@ -113,8 +116,9 @@ fn a_quick_cell_is_the_plain_cell() {
             .map(|text| damaged(&mut draw, text, b"0123456789.,-+: TZ/\xff"))
         {
             for (_, column) in &table.columns {
-                let (cells, mut quick, mut plain) =
-                    (Cells(&table, &inputs), Vec::new(), Vec::new());
+                let cells = Cells(&table, &inputs);
+                let mut quick = Vec::new();
+                let mut plain = Vec::new();
                 if cells
                     .quick(column, Value::Text(&text), &mut quick)
                     .is_some()
@@ -140,16 +144,15 @@ fn a_quick_cell_is_the_plain_cell() {
 
 #[test]
 fn fields_in_any_order_give_the_row_or_the_reason_of_the_full_parser() {
-    let (mut draw, inputs) = (Rng::with_seed(48), RefCell::default());
+    let mut draw = Rng::with_seed(48);
+    let inputs = RefCell::default();
     for keys in [
         "",
         r#","unknown_fields":"ignore""#,
         r#","missing_fields":"reject""#,
     ] {
-        let (settings, records) = (
-            parquet("o", &format!("{COLUMNS}{keys}")),
-            Vec::from_iter((0..10_000).map(|_| record(&mut draw))),
-        );
+        let settings = parquet("o", &format!("{COLUMNS}{keys}"));
+        let records = Vec::from_iter((0..10_000).map(|_| record(&mut draw)));
         let encoder = Encoder::new(
             settings.table.as_ref().unwrap(),
             &settings.prefix,
@@ -157,12 +160,11 @@ fn fields_in_any_order_give_the_row_or_the_reason_of_the_full_parser() {
             &JSON,
         )
         .unwrap();
-        let (mut converter, mut taken) = (
-            Converter::new(Cells(&encoder.table, &inputs), &encoder.mapping),
-            0,
-        );
+        let mut converter = Converter::new(Cells(&encoder.table, &inputs), &encoder.mapping);
+        let mut taken = 0;
         for record in &records {
-            let (mut quick, mut plain) = (Vec::new(), Vec::new());
+            let mut quick = Vec::new();
+            let mut plain = Vec::new();
             let quick = converter.append(Some(record), &mut quick).map(|()| quick);
             assert_eq!(
                 quick,
@@ -193,10 +195,8 @@ fn a_remembered_stem_is_the_one_that_a_new_router_finds() {
             &JSON,
         )
         .unwrap();
-        let (mut router, records) = (
-            settings.router(&JSON).unwrap(),
-            Vec::from_iter((0..3000).map(|_| record(&mut draw))),
-        );
+        let mut router = settings.router(&JSON).unwrap();
+        let records = Vec::from_iter((0..3000).map(|_| record(&mut draw)));
         let rejections = with_batch(&records, |batch| {
             encoder.each_record(batch, &mut |_, seen, _| {
                 assert_eq!(
@@ -236,7 +236,8 @@ fn a_batch_of_lines_has_the_bytes_of_its_single_records() {
 }
 
 fn with_batch<T>(records: &[Vec<u8>], then: impl FnOnce(Batch<'_>) -> T) -> T {
-    let (mut bytes, mut ends) = (Vec::new(), Vec::new());
+    let mut bytes = Vec::new();
+    let mut ends = Vec::new();
     for record in records {
         bytes.extend(record);
         ends.push(bytes.len() as u32);
@@ -255,11 +256,9 @@ fn with_batch<T>(records: &[Vec<u8>], then: impl FnOnce(Batch<'_>) -> T) -> T {
 fn the_reader_of_the_parquet_crate_finds_each_value_in_runs_and_packed_bits() {
     let mut draw = Rng::with_seed(48);
     for count in (1..40).chain([503, 504, 505, 1024, 1025, 40_000]) {
-        let (mut number, most, change) = (
-            0,
-            1 << draw.u8(1..12),
-            if count > 2000 { 2 } else { draw.u8(1..30) },
-        );
+        let mut number = 0;
+        let most = 1 << draw.u8(1..12);
+        let change = if count > 2000 { 2 } else { draw.u8(1..30) };
         let mut row = |at: usize| {
             number = if draw.u8(..change) == 0 {
                 draw.i64(0..most + at as i64 * 9)

@@ -62,11 +62,9 @@ pub(super) fn write<N: Copy + PartialEq + Into<u32>>(
 
 /// The lowest bits come first, and zeros fill the last group.
 pub(super) fn pack<N: Copy + Into<u32>>(numbers: &[N], bits: u32, out: &mut Vec<u8>) {
-    let (end, mut word, mut used) = (
-        out.len() + numbers.len().div_ceil(GROUP) * bits as usize,
-        0_u64,
-        0,
-    );
+    let end = out.len() + numbers.len().div_ceil(GROUP) * bits as usize;
+    let mut word = 0_u64;
+    let mut used = 0;
     // A group of small numbers fits one word.
     let (groups, rest) = if bits <= u8::BITS {
         numbers.as_chunks::<GROUP>()

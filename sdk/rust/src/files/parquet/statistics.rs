@@ -210,7 +210,8 @@ struct ByWords<'a>(&'a [u8]);
 impl PartialOrd for ByWords<'_> {
     #[inline(always)]
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        let (mut own, mut other) = (self.0, other.0);
+        let mut own = self.0;
+        let mut other = other.0;
         while let Some((own_word, own_rest)) = own.split_first_chunk()
             && let Some((other_word, other_rest)) = other.split_first_chunk()
         {

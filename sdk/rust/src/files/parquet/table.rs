@@ -199,17 +199,18 @@ impl Table {
     /// Returns a table with the rules of this one, and with the fields of a table format such as
     /// Iceberg.
     pub(in crate::files) fn with_fields(&self, fields: &[Field]) -> Result<Self, Error> {
-        let (mut columns, mut trees, mut stored, mut defaults, mut place) =
-            (Vec::new(), Vec::new(), Vec::new(), BTreeMap::new(), 0);
+        let mut columns = Vec::new();
+        let mut trees = Vec::new();
+        let mut stored = Vec::new();
+        let mut defaults = BTreeMap::new();
+        let mut place = 0;
         for field @ Field {
             name, id, required, ..
         } in fields
         {
-            let (kind, may_round, unit) = (
-                field.kind().unwrap_or(Kind::Nested(trees.len())),
-                self.round.contains(name),
-                self.units.get(name).copied(),
-            );
+            let kind = field.kind().unwrap_or(Kind::Nested(trees.len()));
+            let may_round = self.round.contains(name);
+            let unit = self.units.get(name).copied();
             let column = Column {
                 place,
                 kind,

@@ -35,10 +35,13 @@ pub(super) fn find(bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) -> bool {
 
 #[inline(always)]
 fn find_with<S: Simd>(simd: S, bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) -> bool {
-    let (mut start, mut fields, mut has_returns) = (0, 1, false);
+    let mut start = 0;
+    let mut fields = 1;
+    let mut has_returns = false;
     // Carried from one vector to the next: all ones within quotes, and 1 if a quote may open at its
     // first byte.
-    let (mut within, mut may_open) = (0_u64, 1_u64);
+    let mut within = 0_u64;
+    let mut may_open = 1_u64;
     let single_line = if shape.multiline { 0 } else { u64::MAX };
     let mut vectors = bytes.as_chunks::<WIDTH>().0.iter();
     let mut offset = 0;

@@ -39,7 +39,8 @@ fn push_without_quotes(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) {
     let row_start = out.len();
     let mut copied = 0;
     if let Some(null) = dialect.null.as_deref() {
-        let (mut index, mut counted) = (0, 0);
+        let mut index = 0;
+        let mut counted = 0;
         for start in possible_nulls(row, separator, null) {
             let end = search::byte(row, start, separator);
             if !is_same(null, row.get(start..end).unwrap_or_default()) {
@@ -237,7 +238,8 @@ mod tests {
             let fields = Vec::from_iter(first.into_iter().chain(fields));
             let row = fields.join(separator).into_bytes();
             let dialect = Dialect { null_fields, ..Dialect::new(separator.as_bytes()[0], null) };
-            let (mut quick, mut general) = (b"a;b\n".to_vec(), b"a;b\n".to_vec());
+            let mut quick = b"a;b\n".to_vec();
+            let mut general = b"a;b\n".to_vec();
             push_row(&mut quick, &row, &dialect).unwrap();
             push_each_field(&mut general, &row, &dialect).unwrap();
             prop_assert_eq!(quick, general);

@@ -13,7 +13,8 @@ use super::rows::Row;
 
 /// Finds the end of the first row. At the end of a file, a row needs no line end.
 pub(super) fn row(bytes: &[u8], last: bool, dialect: &Dialect) -> Row {
-    let (mut length, mut fields) = (0, 1);
+    let mut length = 0;
+    let mut fields = 1;
     loop {
         length += field_length(
             bytes.get(length..).unwrap_or_default(),
@@ -105,7 +106,8 @@ pub(super) fn value<'a>(field: &'a [u8], dialect: &Dialect) -> Result<Cow<'a, [u
     if dialect.quoting == Quoting::None || !field.contains(&b'\\') {
         return Ok(field.into());
     }
-    let (mut value, mut rest) = (Vec::with_capacity(field.len()), field);
+    let mut value = Vec::with_capacity(field.len());
+    let mut rest = field;
     loop {
         let byte;
         (byte, rest) = match rest {

@@ -66,7 +66,9 @@ fn count_with<S: Simd>(simd: S, whole: &[u8], most: u32) -> Option<u32> {
     // The vectors in the middle are aligned. Those at both ends are copied, with a line feed before
     // the first byte and letters after the last.
     let front = CONTEXT + whole.as_ptr().addr().wrapping_add(CONTEXT).wrapping_neg() % WIDTH;
-    let (mut lines, mut is_ascii, mut at) = (0, true, 0);
+    let mut lines = 0;
+    let mut is_ascii = true;
+    let mut at = 0;
     while at < whole.len() {
         let length = ((whole.len() - at) / WIDTH * WIDTH).min(STRIDE);
         let mut padded = [b'x'; CONTEXT + 2 * WIDTH];
@@ -111,9 +113,12 @@ fn count_beginnings<S: Simd, const ASCII_ONLY: bool>(
     let first_low = u8x64::block_splat(u8x16::from_slice(simd, first_low));
     let second_high = u8x64::block_splat(u8x16::from_slice(simd, second_high));
     let zero = u8x64::splat(simd, 0);
-    let (mut lines, mut wrong, mut rest) = (zero, zero, window);
+    let mut lines = zero;
+    let mut wrong = zero;
+    let mut rest = window;
     while let Some(bytes) = rest.first_chunk::<{ CONTEXT + WIDTH }>() {
-        let (first, second) = (back(simd, bytes, 1)?, back(simd, bytes, 0)?);
+        let first = back(simd, bytes, 1)?;
+        let second = back(simd, bytes, 0)?;
         let begins = first.simd_eq(b'\n').select(!zero, zero);
         lines -= begins;
         wrong |= if ASCII_ONLY {

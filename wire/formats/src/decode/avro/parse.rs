@@ -184,15 +184,11 @@ impl Parser {
     }
 
     fn record(&mut self, json: &Json, name: &str) -> Result<Node, String> {
-        let (namespace, mut fields) = (
-            name.rsplit_once('.').map_or("", |(namespace, _)| namespace),
-            Vec::new(),
-        );
+        let namespace = name.rsplit_once('.').map_or("", |(namespace, _)| namespace);
+        let mut fields = Vec::new();
         for field in list(json, "fields")? {
-            let (name, comma) = (
-                string(part(field, "name")?)?,
-                if fields.is_empty() { "" } else { "," },
-            );
+            let name = string(part(field, "name")?)?;
+            let comma = if fields.is_empty() { "" } else { "," };
             let label = [comma.as_bytes(), &spelled(name), b":"].concat();
             let default = field.get("default").filter(|value| !value.is_null());
             if self.branch_field.as_deref() == Some(name) {
@@ -201,7 +197,8 @@ impl Parser {
                     quoted(name)
                 ));
             }
-            let (kind, unions) = (part(field, "type")?, self.silent_unions);
+            let kind = part(field, "type")?;
+            let unions = self.silent_unions;
             let node = self.node(kind, namespace)?;
             let remark = if self.silent_unions > unions {
                 Some(Remark::Branches)

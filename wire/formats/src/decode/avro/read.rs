@@ -69,7 +69,8 @@ impl<'a> Reader<'a> {
                 .choice(branches)?
                 .ok_or("a union has no such branch")?;
         }
-        let (input, out) = (&mut self.input, &mut *self.out);
+        let input = &mut self.input;
+        let out = &mut *self.out;
         match node {
             Node::Null => out.extend_from_slice(b"null"),
             Node::Boolean => match input.array()? {

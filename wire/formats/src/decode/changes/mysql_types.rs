@@ -36,7 +36,8 @@ impl MysqlType {
             .unwrap_or(("", rest));
         let is_unsigned = modifiers.to_ascii_lowercase().contains("unsigned");
         let mut numbers = arguments.split(',').map(|it| it.trim().parse::<i64>().ok());
-        let (length, scale) = (numbers.next().flatten(), numbers.next().flatten());
+        let length = numbers.next().flatten();
+        let scale = numbers.next().flatten();
         let name = name.to_ascii_lowercase();
         let kind = match name.as_str() {
             "int" | "integer" if is_unsigned => Type::Long,

@@ -11,10 +11,8 @@ use crate::types::{Column, Type};
 
 impl Schema {
     pub(in crate::decode) fn columns(&self, inside: Option<&str>) -> Vec<Column> {
-        let (root, walk) = (
-            self.text.parse::<Json>().unwrap_or_default(),
-            &mut Walk::default(),
-        );
+        let root = self.text.parse::<Json>().unwrap_or_default();
+        let walk = &mut Walk::default();
         match row(&root, inside) {
             None | Some(Json::Null) => Vec::new(),
             Some(row) if text(row, "/type") == "struct" => self.describe(row, walk),

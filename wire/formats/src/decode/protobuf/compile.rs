@@ -88,7 +88,8 @@ impl FileResolver for Files {
 
 /// The parser takes a stack frame for each level.
 fn is_too_deep(text: &str) -> bool {
-    let (mut letters, mut depth) = (text.chars(), 0_usize);
+    let mut letters = text.chars();
+    let mut depth = 0_usize;
     while let Some(letter) = letters.next() {
         let behind = |end: &str| {
             letters

@@ -147,7 +147,8 @@ impl Indexes {
 
     /// It gets its full name if the message has its short one twice.
     fn extension(&self, extension: &ExtensionDescriptor, choices: &Choices) -> Field {
-        let (message, short) = (extension.containing_message(), extension.name());
+        let message = extension.containing_message();
+        let short = extension.name();
         let is_taken = message.get_field_by_name(short).is_some()
             || message
                 .extensions()
@@ -174,7 +175,8 @@ impl Indexes {
     }
 
     fn plain(&self, name: &str, number: u32, declared: reflect::Kind, shape: Shape) -> Field {
-        let (number, kind) = (u64::from(number), self.kind(declared));
+        let number = u64::from(number);
+        let kind = self.kind(declared);
         Field {
             name: name.to_owned(),
             label: format!("{}:", serde_json::json!(name)).into(),

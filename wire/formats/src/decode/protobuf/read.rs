@@ -82,13 +82,12 @@ impl<'a> Reader<'a> {
         parts: Values,
         write: impl FnOnce(&mut Self, &'a Plan, Values) -> Step,
     ) -> Step {
-        let (plan, start) = (
-            self.schema
-                .messages
-                .get(message)
-                .ok_or("a message is not defined")?,
-            self.values.len(),
-        );
+        let plan = self
+            .schema
+            .messages
+            .get(message)
+            .ok_or("a message is not defined")?;
+        let start = self.values.len();
         self.depth += 1;
         if self.depth > MAX_DEPTH {
             return Err("it is nested more than 100 levels deep");
@@ -117,7 +116,8 @@ impl<'a> Reader<'a> {
     fn list(&mut self, plan: &Plan, mut input: Input<'a>) -> Step {
         while !input.0.is_empty() {
             let tag = input.varint()?;
-            let (number, value) = (tag >> 3, input.value(tag as u8 & 7)?);
+            let number = tag >> 3;
+            let value = input.value(tag as u8 & 7)?;
             let usual = number.checked_sub(1).ok_or("a field has the number 0")? as usize;
             let index = match plan.fields.get(usual) {
                 Some(field) if field.number == number => usual,
@@ -143,9 +143,8 @@ impl<'a> Reader<'a> {
     /// A member of a `oneof` clears all that came before it in other members.
     fn choose(&mut self, plan: &Plan, start: usize) {
         const CLEARED: u32 = u32::MAX;
-        let (own, oneof) = (self.values.split_at_mut(start).1, |value: &Value<'_>| {
-            plan.fields.get(value.field as usize)?.oneof
-        });
+        let own = self.values.split_at_mut(start).1;
+        let oneof = |value: &Value<'_>| plan.fields.get(value.field as usize)?.oneof;
         if own
             .iter()
             .filter_map(oneof)
@@ -331,7 +330,8 @@ impl<'a> Reader<'a> {
     /// The key becomes a string.
     #[inline(always)]
     fn entry(&mut self, kind: Kind, key: Value<'_>, value: impl FnOnce(&mut Self) -> Step) -> Step {
-        let (begin, quote) = (self.out.len(), (kind != Kind::String).then_some(b'"'));
+        let begin = self.out.len();
+        let quote = (kind != Kind::String).then_some(b'"');
         self.out.extend(quote);
         self.scalar(kind, key)?;
         self.out.extend(quote);
@@ -345,7 +345,8 @@ impl<'a> Reader<'a> {
 
     /// Sorts its entries by key. The last entry of a key counts.
     fn close_map(&mut self, OpenMap { start, outer }: OpenMap) {
-        let (own, written) = (self.entries.split_at_mut(outer).1, self.out.as_slice());
+        let own = self.entries.split_at_mut(outer).1;
+        let written = self.out.as_slice();
         let label = |&[begin, label, _]: &[usize; 3]| written.get(begin..label);
         if !own.is_sorted_by(|one, next| label(one) < label(next)) {
             own.sort_by_key(label);
@@ -364,7 +365,8 @@ impl<'a> Reader<'a> {
     }
 
     fn number(&mut self, number: Number, bits: u64) {
-        let (mut digits, out) = (itoa::Buffer::new(), &mut *self.out);
+        let mut digits = itoa::Buffer::new();
+        let out = &mut *self.out;
         let whole = match number {
             Number::Boolean => {
                 return out.extend_from_slice(if bits == 0 { b"false" } else { b"true" });

@@ -142,21 +142,20 @@ impl Client {
     }
 
     pub(super) fn schema(&self, wanted: &Wanted) -> Result<Schema, Problem> {
-        let (id, found) = (wanted.id, self.find(wanted)?);
+        let id = wanted.id;
+        let found = self.find(wanted)?;
         if found.rules.to_string().contains("\"ENCRYPT") {
             tracing::warn!(
                 "schema {id} has a rule that encrypts fields, and Weir passes them on encrypted"
             );
         }
-        let (kind, mut references) = (
-            found.kind.as_deref().unwrap_or("AVRO"),
-            References {
-                of: id,
-                seen: BTreeSet::new(),
-                texts: Vec::new(),
-                names: Vec::new(),
-            },
-        );
+        let kind = found.kind.as_deref().unwrap_or("AVRO");
+        let mut references = References {
+            of: id,
+            seen: BTreeSet::new(),
+            texts: Vec::new(),
+            names: Vec::new(),
+        };
         if kind == "JSON" {
             return Ok(Schema::Json);
         }
@@ -198,10 +197,8 @@ impl Client {
                      total",
                 ));
             }
-            let (subject, version) = (
-                utf8_percent_encode(&reference.subject, IN_PATH),
-                reference.version,
-            );
+            let subject = utf8_percent_encode(&reference.subject, IN_PATH);
+            let version = reference.version;
             let name = format!(
                 "version {version} of subject {subject}, which schema {} needs",
                 all.of
@@ -221,10 +218,8 @@ impl Client {
     }
 
     fn find(&self, Wanted { id, topic, is_key }: &Wanted) -> Result<Registered, Problem> {
-        let (name, part) = (
-            format!("schema {id}"),
-            if *is_key { "key" } else { "value" },
-        );
+        let name = format!("schema {id}");
+        let part = if *is_key { "key" } else { "value" };
         let of_apicurio = |kind: &str, number: &u64| {
             let root = self.base.split("/apis/").next().unwrap_or_default();
             let answer = self.get_under(

@@ -107,10 +107,8 @@ impl Shredder<'_> {
         let Shape::Leaf(column) = &node.shape else {
             return self.add_nested(node, cursor, levels);
         };
-        let ((written, is_plain), Buffers { entries, text, .. }) = (
-            cursor.value().ok_or_else(|| node.misfit())?,
-            &mut *self.buffers,
-        );
+        let (written, is_plain) = cursor.value().ok_or_else(|| node.misfit())?;
+        let Buffers { entries, text, .. } = &mut *self.buffers;
         match value_of(written, is_plain, column.kind == Kind::Json, text)
             .ok_or_else(|| node.blame(NOT_UNICODE))?
         {
@@ -126,7 +124,8 @@ impl Shredder<'_> {
         cursor: &mut Cursor<'_>,
         levels: Levels,
     ) -> Result<(), String> {
-        let (inside, mut count) = (levels.present(node), 0);
+        let inside = levels.present(node);
+        let mut count = 0;
         match (&node.shape, cursor.peek()) {
             (_, Some(b'n')) => {
                 cursor.value().ok_or_else(|| node.misfit())?;
@@ -143,7 +142,8 @@ impl Shredder<'_> {
                 }
             }
             (Shape::Map(pair), _) => {
-                let ([key, value], mut seen) = (&**pair, BTreeSet::new());
+                let [key, value] = &**pair;
+                let mut seen = BTreeSet::new();
                 for (name, written) in
                     node.entries(cursor.value().ok_or_else(|| node.misfit())?.0)?
                 {
@@ -177,7 +177,10 @@ impl Shredder<'_> {
         inside: Levels,
     ) -> Result<(), String> {
         self.buffers.structs += 1;
-        let (this, mut next, mut found, mut others) = (self.buffers.structs, 0, 0, Vec::new());
+        let this = self.buffers.structs;
+        let mut next = 0;
+        let mut found = 0;
+        let mut others = Vec::new();
         cursor.enter();
         while cursor.has_more(b'}').ok_or_else(|| node.misfit())? {
             // Fields usually come in their order.

@@ -50,7 +50,8 @@ impl<'a> Reader<'a> {
     /// False appends nothing. It then tries no other message of the record, so that no byte is read
     /// more than twice.
     pub(super) fn try_ordered(&mut self, message: usize, bytes: &'a [u8]) -> bool {
-        let (start, entries) = (self.out.len(), self.entries.len());
+        let start = self.out.len();
+        let entries = self.entries.len();
         self.is_ordered = self.is_ordered && self.ordered(message, bytes, self.depth + 1).is_some();
         if !self.is_ordered {
             self.out.truncate(start);
@@ -60,13 +61,12 @@ impl<'a> Reader<'a> {
     }
 
     fn ordered(&mut self, message: usize, bytes: &'a [u8], depth: usize) -> Option<()> {
-        let (plan, mut cursor) = (
-            self.schema
-                .messages
-                .get(message)
-                .filter(|_| depth <= MAX_DEPTH)?,
-            Cursor::new(bytes)?,
-        );
+        let plan = self
+            .schema
+            .messages
+            .get(message)
+            .filter(|_| depth <= MAX_DEPTH)?;
+        let mut cursor = Cursor::new(bytes)?;
         match plan.known {
             None => self.ordered_fields(plan, &mut cursor, depth)?,
             Some(known) if plan.has_oneof || known == WellKnown::Value => return None,
@@ -164,10 +164,8 @@ impl<'a> Reader<'a> {
         let map = self.open_map();
         while cursor.tag == tag {
             let mut own = Cursor::new(cursor.value()?.bytes)?;
-            let (name, content) = (
-                own.value_or_zero(key)?,
-                own.value_or_zero(value).filter(|_| own.tag == END)?,
-            );
+            let name = own.value_or_zero(key)?;
+            let content = own.value_or_zero(value).filter(|_| own.tag == END)?;
             self.entry(key.kind, name, |reader| {
                 reader
                     .ordered_value(value.kind, content, depth)
