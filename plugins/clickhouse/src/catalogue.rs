@@ -8,6 +8,9 @@ use weir_sdk::table::model;
 use weir_sdk::{Error, ErrorKind};
 
 use crate::config::{SETTINGS, TOKEN};
+use crate::ranges::TimeRanges;
+
+const NOT_CLICKHOUSE: &str = "the server does not respond like ClickHouse; check `url`";
 
 pub(crate) struct Catalogue(pub(crate) Http);
 
@@ -114,6 +117,20 @@ impl Catalogue {
         Ok(rows.into_iter().map(column).collect())
     }
 
+    /// If the user lacks SELECT on the table, the server's count of rows decides. That count
+    /// includes deleted rows until a merge removes them.
+    pub(crate) fn has_rows(&mut self, table: &Table) -> Result<bool, Error> {
+        let found = match self.run(&format!("SELECT 1 FROM {} LIMIT 1", table.relation())) {
+            Err(error) if error.kind == ErrorKind::Refused => self.run(&format!(
+                "SELECT 1 FROM system.tables WHERE database = {} AND name = {} AND total_rows > 0",
+                text(&table.database),
+                text(&table.name)
+            )),
+            found => found,
+        };
+        Ok(!found?.is_empty())
+    }
+
     /// The sink's settings that the server knows.
     pub(crate) fn settings(&mut self) -> Result<Vec<String>, Error> {
         let names = SETTINGS.map(|(name, _)| text(name)).join(", ");
@@ -128,9 +145,9 @@ impl Catalogue {
         })
     }
 
-    /// The zone in which the server reads a time without an offset, unless its column has a zone.
-    pub(crate) fn zone(&mut self) -> Result<Option<String>, Error> {
-        Ok(self.values("SELECT timezone() AS value")?.pop())
+    pub(crate) fn time_ranges(&mut self) -> Result<TimeRanges, Error> {
+        let row = self.rows(TimeRanges::QUERY)?.pop();
+        row.ok_or_else(|| refused(NOT_CLICKHOUSE))
     }
 
     /// The server's default for a setting of tables. `None` if the user may not read it.
@@ -171,7 +188,7 @@ impl Catalogue {
         let rows: Result<_, _> = serde_json::Deserializer::from_slice(&body)
             .into_iter()
             .collect();
-        rows.map_err(|_| refused("the server does not respond like ClickHouse; check `url`"))
+        rows.map_err(|_| refused(NOT_CLICKHOUSE))
     }
 }
 

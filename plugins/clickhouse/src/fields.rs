@@ -17,6 +17,7 @@ use weir_sdk::{Batch, Error, Format, Framing, Input, Rejection, warn};
 use crate::changes::ChangeRows;
 use crate::config::{Config, Missing};
 use crate::kind;
+use crate::ranges::TimeRanges;
 use crate::respell::{self, Respelling};
 use crate::row_binary::BinaryInsert;
 use crate::times::Times;
@@ -51,6 +52,7 @@ pub(crate) struct Fields {
     /// Present if the sink applies deletes.
     changes: Option<ChangeRows>,
     times: Times,
+    ranges: TimeRanges,
     /// Whether the batch that was checked last has a value that needs a [`Respelling`].
     needs_respelling: Cell<bool>,
 }
@@ -60,6 +62,7 @@ impl Fields {
         columns: Vec<Column>,
         changes: Option<ChangeRows>,
         times: Times,
+        ranges: TimeRanges,
         config: &Config,
     ) -> Self {
         let matcher =
@@ -69,6 +72,7 @@ impl Fields {
             matcher,
             changes,
             times,
+            ranges,
             needs_respelling: Cell::default(),
         }
     }
@@ -288,15 +292,26 @@ impl Fields {
                 return Err(format!("the field {name:?} appears twice"));
             }
             let Some(value) = value else { continue };
+            let mut is_valid = false;
             if fills {
                 let has_type = facts.get(place).is_some_and(|it| it.has_type);
                 let checked = check_value(config, column, &value, has_type);
+                is_valid = checked.is_ok();
                 faults.note(name, checked.map_err(|fault| fault.to_string()));
             }
-            match self.respelling(facts, place, &value, cell) {
-                Ok(None) => {}
-                Ok(Some(_)) => self.needs_respelling.set(true),
-                Err(why) => faults.note(name, Err(format!("column {name}: {why}"))),
+            let respelling = self.respelling(facts, place, &value, cell);
+            if matches!(respelling, Ok(Some(_))) {
+                self.needs_respelling.set(true);
+            }
+            let as_sent = respelling.and_then(|respelling| match respelling {
+                _ if !is_valid => Ok(()),
+                Some(Respelling::Times(new)) => {
+                    json::value(&new).map_or(Ok(()), |new| self.ranges.check(column, &new))
+                }
+                _ => self.ranges.check(column, &value),
+            });
+            if let Err(why) = as_sent {
+                faults.note(name, Err(format!("column {name}: {why}")));
             }
         }
         faults.finish()?;

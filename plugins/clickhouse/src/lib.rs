@@ -5,7 +5,8 @@
 //! server, `repeats` refuses a table that would double rows, and `fields` the records that it would
 //! change. `respell` rewrites the values that it would misread, and `changes` handles keys and
 //! deletes. `row_binary` is the fast way for ordinary JSON records, and `insert` chooses the way.
-//! `times` gives times their zone, `kind` maps its types to the SDK's model, and `ddl` creates and changes the table.
+//! `times` gives times their zone, and `ranges` checks that their columns can hold them. `kind` maps
+//! its types to the SDK's model, and `ddl` creates and changes the table.
 
 mod catalogue;
 mod changes;
@@ -14,6 +15,7 @@ mod ddl;
 mod fields;
 mod insert;
 mod kind;
+mod ranges;
 mod repeats;
 mod respell;
 mod row_binary;
@@ -73,11 +75,8 @@ impl ClickHouse {
         let Some(table) = table.filter(|it| !it.engine.ends_with("ReplacingMergeTree")) else {
             return Ok(None);
         };
-        let relation = table.relation();
-        let first_row = self
-            .catalogue
-            .run(&format!("SELECT 1 FROM {relation} LIMIT 1"))?;
-        Ok((!first_row.is_empty()).then(|| format!("the table {relation} already has rows")))
+        let has_rows = self.catalogue.has_rows(&table)?;
+        Ok(has_rows.then(|| format!("the table {} already has rows", table.relation())))
     }
 
     fn model(&mut self, table: &catalogue::Table) -> Result<Table, Error> {
@@ -101,7 +100,8 @@ impl ClickHouse {
         let relation = table.relation();
         let (config, setup) = (&self.config, &self.setup);
         let text_inserter = config.text_inserter(&relation, &settings, setup)?;
-        let times = Times::new(&config.time_zone, self.catalogue.zone()?.as_deref());
+        let ranges = self.catalogue.time_ranges()?;
+        let times = Times::new(&config.time_zone, Some(&ranges.server_zone));
         let mut binary = None;
         if self.binary_refusals < MAX_BINARY_REFUSALS
             && let Some(inserter) = config.binary_inserter(&relation, &settings, setup)?
@@ -114,7 +114,13 @@ impl ClickHouse {
             ));
         }
         Ok(KnownTable {
-            fields: Fields::new(columns, ChangeRows::new(config, &table), times, config),
+            fields: Fields::new(
+                columns,
+                ChangeRows::new(config, &table),
+                times,
+                ranges,
+                config,
+            ),
             table,
             text_inserter,
             binary,

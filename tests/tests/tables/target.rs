@@ -206,6 +206,12 @@ impl Target {
         }
     }
 
+    /// The `Date32` of ClickHouse 26.7 and earlier ends with the year 2299.
+    pub(super) fn has_narrow_dates(&self) -> bool {
+        matches!(self, Self::ClickHouse(_))
+            && CLICKHOUSE.sql("SELECT toDate32('9999-12-31')") != ["9999-12-31"]
+    }
+
     pub(super) fn rows(&self) -> Vec<Row> {
         let lines = match self {
             Self::Doris(table) => return table.rows(),

@@ -58,7 +58,8 @@ async fn check_with(kind: Kind, keys: &serde_json::Value) {
             (None, Some(reason)) if reason.contains(&column(of)) => "rejected",
             _ => "wrong",
         };
-        if found != outcome(cell, kind) {
+        let is_too_late = of == "date" && sent == "9999-12-31" && target.has_narrow_dates();
+        if found != outcome(if is_too_late { "rejected" } else { cell }, kind) {
             wrong.push(format!("{of} {value} is {found}: {stored:?}, {reason:?}"));
         }
     }

@@ -10,14 +10,12 @@ use weir_sdk::table::model::{Scalar, uuid};
 use weir_sdk::table::{number, zone};
 
 use crate::kind;
+use crate::ranges::{DATE_DAYS, DATE32_DAYS};
 
 /// The byte before each value of a Nullable type.
 pub(super) const NULL: u8 = 1;
 const NOT_NULL: u8 = 0;
 
-/// The days since 1970 that a `Date` holds, and those of a `Date32`: the years 1900 to 2299.
-const DATE_DAYS: RangeInclusive<i32> = 0..=65_535;
-const DATE32_DAYS: RangeInclusive<i32> = -25_567..=120_529;
 /// The seconds since 1970 that a `DateTime` holds in each time zone, and those that each
 /// `DateTime64` holds: the years 1901 to 2261.
 const DATE_TIME_SECONDS: RangeInclusive<i64> = 86_400..=4_290_000_000;

@@ -96,12 +96,14 @@ pub(crate) fn exception(answer: &Answer) -> Option<Exception> {
     })
 }
 
-/// Whether a parameter of a URL names a table, which an exception may then show. A table function
-/// can have a login.
+/// Whether an exception may show a parameter of a URL: the name of a table, or a setting whose value
+/// is a common word, such as `throw`. A table function can have a login.
 pub(crate) fn is_public(name: &str, value: &str) -> bool {
     let value = decode(value).to_ascii_lowercase();
-    name == "database"
-        || name == "query" && value.starts_with("insert into ") && !value.contains('\'')
+    matches!(
+        name,
+        "database" | "date_time_overflow_behavior" | "deduplicate_insert"
+    ) || name == "query" && value.starts_with("insert into ") && !value.contains('\'')
 }
 
 fn is_from_server(answer: &Answer) -> bool {
