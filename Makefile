@@ -170,7 +170,7 @@ test-postgres: ## Test the PostgreSQL ledger and sink
 test-mysql: ## Test the MySQL sink, on MySQL and MariaDB
 test-s3: ## Test the S3 client and sink, and Parquet
 test-iceberg: ## Test the Iceberg sink, on Iceberg's own catalog
-test-clickhouse: ## Test the ClickHouse and HTTP sinks on ClickHouse's engine
+test-clickhouse: ## Test the ClickHouse and HTTP sinks on ClickHouse
 test-kafka: ## Test the Kafka source and sink
 test-changes: ## Test change streams and their types, behind a real Debezium
 test-languages: ## Test the SDKs, new sinks, the examples, registries, and the page in a browser

@@ -15,8 +15,9 @@ SINKS := $(TESTED) ../../tests/sdk-guests/network-python ../../tests/sdk-guests/
 LIBRARIES := ../../tests/sdk-guests/libraries-python
 C_SCRIPTS := ../c/weir/scripts/strip-dwarf.py
 TYPED_SCRIPTS := $(addprefix ../../scripts/,browser.py claim-objects.py docs.py stamps.py suite_table.py suites.py) \
-	../../tests/confluent/serialize.py ../../tests/data/upgrade-0.3.0/webhook.py ../../tests/data/upgrade-0.6.0/spool.py ../../tests/iceberg/readers.py
-TEST_SCRIPTS := $(TYPED_SCRIPTS) ../../scripts/conda.py ../../scripts/parquet.py ../../tests/clickhouse ../../tests/debezium
+	../../tests/confluent/serialize.py ../../tests/data/upgrade-0.3.0/webhook.py ../../tests/iceberg/readers.py \
+	../../tests/data/upgrade-0.6.0/spool.py ../../tests/clickhouse
+TEST_SCRIPTS := $(TYPED_SCRIPTS) ../../scripts/conda.py ../../scripts/parquet.py ../../tests/debezium
 # This also finds the files that no list above has.
 ALL_OTHERS := ../../scripts ../../tests ../../guest-examples
 

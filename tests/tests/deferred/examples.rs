@@ -121,6 +121,20 @@ mod on_clickhouse {
         );
     }
 
+    #[tokio::test(flavor = "multi_thread")]
+    async fn clickhouse_stores_nothing_of_an_interrupted_body_with_or_without_gzip() {
+        let server = ClickHouse::start();
+        for keys in ["gzip: true, chunked:", "gzip: false, chunked:"] {
+            let project = through_http(&server);
+            edit(&project.join("weir.yaml"), "chunked:", keys);
+            project.write("orders.jsonl", orders::lines(200).await);
+            server.cut_bodies(3);
+            says(&project.run(0).await, &["broke"]);
+            let counts = server.sql("SELECT count(), uniqExact(id) FROM orders");
+            assert_eq!(counts, ["200\t200"], "{keys}");
+        }
+    }
+
     mod servers_long {
         use super::*;
 
@@ -147,7 +161,7 @@ mod on_clickhouse {
             let project = through_http(&server);
             server.sql("ALTER TABLE orders MODIFY SETTING non_replicated_deduplication_window = 0");
             project.crash_at("sink.send.after").await;
-            says(&project.run(0).await, &["`plugin: clickhouse`"]);
+            project.run(0).await;
             assert_eq!(
                 server.sql("SELECT count(), uniqExact(id) FROM orders"),
                 ["6\t3"]
@@ -163,7 +177,10 @@ mod on_clickhouse {
                     "{:?}",
                     weir(&project.join("weir.yaml"), &["check", "--connect"]).await
                 ),
-                &["ClickHouse ignores this idempotency key"],
+                &[
+                    "ClickHouse ignores this idempotency key",
+                    "`plugin: clickhouse`",
+                ],
             );
         }
     }

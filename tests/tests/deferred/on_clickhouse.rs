@@ -1,6 +1,7 @@
-//! The `clickhouse` sink on ClickHouse's engine.
+//! The `clickhouse` sink on ClickHouse's own HTTP handler.
 
 mod row_binary;
+mod users;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -130,7 +131,10 @@ async fn no_value_changes_in_silence() {
         (r#"{"id":null}"#, "`missing_fields: default`"),
         (r#"{"id":256}"#, "not an integer in the range"),
         (r#"{"id":4,"price":0.005}"#, "column price"),
-        (r#"{"id":5,"day":"1950-03-01"}"#, "Code: 321"),
+        (
+            r#"{"id":5,"day":"1950-03-01"}"#,
+            "outside the range of Date",
+        ),
         (r#"{"id":6,"day":"2026-02-30"}"#, "not a valid date"),
         (r#"{"id":7,"day":1772366400}"#, "a different time unit"),
         (r#"{"id":8,"at":1772366400}"#, "a different time unit"),
@@ -148,6 +152,7 @@ async fn no_value_changes_in_silence() {
             "the tuple lacks",
         ),
         (r#"{"id":13}"#, "lucky"),
+        (r#"{"id":14,"deep":[{"a, b":"x","m":{}}]}"#, "Code: 691"),
     ];
     let good = [
         r#"{"id":1,"price":"0.50","at":"2026-03-01T12:00:00+01:00"}"#,
@@ -163,7 +168,7 @@ async fn no_value_changes_in_silence() {
         ]
         .join("\n"),
     );
-    says(&project.run(0).await, &["13 of them dead letters"]);
+    says(&project.run(0).await, &["14 of them dead letters"]);
     assert_eq!(
         server.sql("SELECT * FROM t ORDER BY id"),
         [
@@ -194,18 +199,52 @@ async fn no_value_changes_in_silence() {
     assert_eq!(server.sql("SELECT price FROM t WHERE id = 0"), ["1"]);
 }
 
-/// One record in 10,000 is bad. Returns how many are dead letters.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_time_outside_the_range_of_its_column_is_rejected() {
+    let (server, project) = (ClickHouse::start(), Project::default());
+    // Each column has its first and its last value, and then the values beyond those.
+    #[rustfmt::skip]
+    let columns = [
+        ("Date", r#""1970-01-01"|"2149-06-06"|"1969-12-31"|"2149-06-07""#),
+        ("Date32", r#""1900-01-01"|"2299-12-31"|"1899-12-31"|"2300-01-01""#),
+        ("DateTime", r#"0|4294967295|"1970-01-01T00:59:59+01:00"|4294967296"#),
+        ("DateTime('Asia/Tokyo')", r#""1970-01-01 09:00:00"|"2106-02-07 15:28:15"|"1970-01-01 08:59:59"|"2106-02-07 15:28:16""#),
+        ("Array(Tuple(d Map(String, Date)))", r#"[{"d":{"a":"1970-01-01"}}]|[]|[{"d":{"a":"1969-12-31"}}]|[[{"a":"2149-06-07"}]]"#),
+    ];
+    let mut records = String::new();
+    server.sql(&format!("CREATE TABLE t (id UInt8) {ENGINE}"));
+    for (place, (sql, values)) in columns.iter().enumerate() {
+        server.sql(&format!("ALTER TABLE t ADD COLUMN c{place} {sql}"));
+        let record = |(value, id)| format!("{{\"id\":{id},\"c{place}\":{value}}}\n");
+        records.extend(values.split('|').zip(0..).map(record));
+    }
+    let keys = "max_records: 1, missing_fields: default";
+    configure(&project, &server, "json", 1000, keys);
+    project.write("in/a.jsonl", records);
+    says(&project.run(0).await, &["10 of them dead letters"]);
+    assert_eq!(server.sql("SELECT count(), max(id) FROM t"), ["10\t1"]);
+    for letter in dead_letters(&project) {
+        says(letter.reason(), &["outside the range"]);
+    }
+}
+
+/// One record in 10,000 is bad, and only the server can tell. Returns how many are dead letters.
 async fn load(records: u64, kills: u64) -> usize {
     let (server, project, mut moments) = (
         ClickHouse::start(),
         Project::default(),
         Moments::new("kills of the ClickHouse sink"),
     );
-    server.sql(&format!("CREATE TABLE t (id UInt64, day Date) {ENGINE}"));
+    server.sql(&format!(
+        "CREATE TABLE t (id UInt64, day Enum8('Monday' = 1)) {ENGINE}"
+    ));
     server.sql(&format!(
         "CREATE MATERIALIZED VIEW v {ENGINE} AS SELECT id FROM t"
     ));
-    server.drop_answers(if kills > 0 { 7 } else { 0 });
+    if kills > 0 {
+        server.drop_answers(7);
+        server.cut_bodies(11);
+    }
     let is_bad = |id: u64| id % 10_000 == 1234;
     let share = records / kills.max(1);
     configure(
@@ -223,11 +262,7 @@ async fn load(records: u64, kills: u64) -> usize {
         let line = |id| {
             format!(
                 "{{\"id\":{id},\"day\":\"{}\"}}\n",
-                if is_bad(id) {
-                    "9999-12-31"
-                } else {
-                    "2026-03-01"
-                }
+                if is_bad(id) { "Someday" } else { "Monday" }
             )
         };
         project.write(
