@@ -1,5 +1,9 @@
 //! The statements that create and change the table. Senders may run them at the same time.
 
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use weir_sdk::formats::Value;
 use weir_sdk::schema::{Clock, Type};
 use weir_sdk::table::ddl::Rules;
 use weir_sdk::table::model::{
@@ -9,8 +13,12 @@ use weir_sdk::{Error, Setup};
 
 use crate::catalogue::{name, text};
 use crate::config::Config;
+use crate::ranges::TimeRanges;
 use crate::repeats::GOOD_WINDOW;
 use crate::{changes, kind};
+
+/// The sink fills this before each migration, and its keeper's statements read it.
+pub(crate) type SharedRanges = Rc<RefCell<Option<TimeRanges>>>;
 
 struct Statements {
     /// The table's quoted name.
@@ -19,9 +27,10 @@ struct Statements {
     engine: String,
     /// The column that marks deletes, which the SDK does not list among those of a new table.
     marker: Option<String>,
+    ranges: SharedRanges,
 }
 
-pub(crate) fn keeper(config: &Config, setup: &Setup) -> Keeper {
+pub(crate) fn keeper(config: &Config, setup: &Setup, ranges: SharedRanges) -> Keeper {
     let relation = relation(config, "");
     let marker = config.deleted.field().map(str::to_owned);
     let rules = Rules {
@@ -43,6 +52,7 @@ pub(crate) fn keeper(config: &Config, setup: &Setup) -> Keeper {
         relation,
         engine: changes::engine(config),
         marker,
+        ranges,
     };
     Keeper::new(options, statements, setup)
 }
@@ -176,6 +186,8 @@ impl Target for Statements {
 
     /// Older parts compute the default when they are read, so the column must keep it.
     fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
+        let value = Value::Text(default.text().into());
+        self.ranges.borrow().as_ref()?.check(column, &value).ok()?;
         Some(format!(
             "ALTER TABLE {} ADD COLUMN IF NOT EXISTS {} DEFAULT {}",
             self.relation,
@@ -197,5 +209,29 @@ impl Target for Statements {
     /// The server converts much, such as an object into text.
     fn enforces(&self, _: &Type) -> bool {
         false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_default_is_set_only_if_the_server_can_hold_its_year() {
+        let column = kind::column("valid_to", "Date32");
+        let default = Constant::Time(Clock::Date, "9999-12-31".into());
+        for (year, is_set) in [(2299, false), (9999, true)] {
+            let row = serde_json::json!({
+                "server_zone": "UTC", "last_date32_year": year, "last_date_time64_year": 9999,
+            });
+            let statements = Statements {
+                relation: "t".into(),
+                engine: String::new(),
+                marker: None,
+                ranges: Rc::new(serde_json::from_value(row).ok().into()),
+            };
+            let statement = statements.add_with_default(&column, &default);
+            assert_eq!(statement.is_some(), is_set);
+        }
     }
 }

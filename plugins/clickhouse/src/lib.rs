@@ -42,6 +42,7 @@ struct ClickHouse {
     setup: Setup,
     catalogue: Catalogue,
     keeper: Keeper,
+    ranges: ddl::SharedRanges,
     /// From the last look at the table, until a request fails.
     ready: Option<KnownTable>,
     /// How often the server has refused a part in RowBinary, and then taken it as JSON.
@@ -151,6 +152,7 @@ impl Migrate for ClickHouse {
 
     fn migrate(&mut self, request: &Request) -> Result<Outcome, Error> {
         self.see()?;
+        self.ranges.replace(Some(self.catalogue.time_ranges()?));
         self.keeper
             .migrate(request, |sql| self.catalogue.run(sql).map(drop))
     }
@@ -186,9 +188,11 @@ impl DeferredSink for ClickHouse {
                 Ok::<_, Error>(table.wants_version(field, config.ddl.create))
             })?;
         }
+        let ranges = ddl::SharedRanges::default();
         let mut sink = Self {
             catalogue,
-            keeper: ddl::keeper(&config, setup),
+            keeper: ddl::keeper(&config, setup, ranges.clone()),
+            ranges,
             config,
             setup: setup.clone(),
             ready: None,

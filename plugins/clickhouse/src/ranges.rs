@@ -11,7 +11,7 @@ use weir_sdk::table::zone::ZoneOption;
 
 /// The days since 1970 that a `Date` holds.
 pub(crate) const DATE_DAYS: RangeInclusive<i32> = 0..=65_535;
-/// The years 1900 to 2299, which `Date32` and `DateTime64` hold on every supported server.
+/// The years 1900 to 2299, which `Date32` and `DateTime64` hold unless the server has extended them.
 pub(crate) const DATE32_DAYS: RangeInclusive<i32> = -25_567..=120_529;
 const MS_PER_DAY: i64 = 86_400_000;
 
