@@ -109,12 +109,13 @@ async fn one_answer_covers_all_files_that_were_lost_together_and_no_later_one() 
     }
 }
 
-/// Crashes with a pending commit, and then removes the sink's hidden files, as a cleaning job does.
+/// Crashes with a pending commit, and then removes the sink's unfinished files, as a cleaning job does.
 async fn lose_transaction(job: &Job, name: &str, records: &str) {
     job.write(name, records);
     job.project.crash_at("ledger.decide.after").await;
     for file in fs::read_dir(job.project.join("out")).unwrap().flatten() {
-        if file.file_name().to_string_lossy().starts_with('.') {
+        let name = file.file_name().into_string().unwrap();
+        if name.starts_with('.') && name != ".weir-folder" {
             fs::remove_file(file.path()).unwrap();
         }
     }

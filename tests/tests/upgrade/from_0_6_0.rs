@@ -86,7 +86,7 @@ async fn a_repair_accepts_the_values_that_were_not_checked() {
     let left = Left::unpack(VERSION, "unchecked", &[]);
     let doris = start_doris(&left, true).await;
     let log = left.finish().await;
-    says(&log, &["reads its records from the source again"]);
+    says(&log, &["its records have to be read again"]);
     let ids = rows(&doris, "orders")
         .into_iter()
         .map(|row| row["id"].clone());

@@ -31,7 +31,7 @@ async fn a_refused_plugin_does_not_delay_the_commits_of_other_sinks() {
         &project.join("plugins"),
         "p: { source: { file: { path: in.txt, format: lines } }, sinks: { \
          a: { plugin: mine, config: { directory: /out }, grant: { folders: { /out: ./own } } }, \
-         b: { plugin: file, config: { directory: ./other } } } }",
+         b: { plugin: file, config: { directory: ./other, prefix: b } } } }",
     );
     project.crash_at("ledger.decide.after").await;
     assert_eq!(files(&other).len(), 0);

@@ -10,7 +10,7 @@ use weir_records::{PluginError, Profile, codes};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_gets_no_gaps_unless_it_asks_for_them() {
-    for component in ["test-guests/profile.wasm", "guests/count-rust.wasm"] {
+    for component in ["test-guests/profile.wasm", "test-guests/faithless.wasm"] {
         let profile = profile(component, json!({ "directory": "/out" })).await;
         assert!(!profile.unwrap().gaps, "{component}");
     }

@@ -414,6 +414,7 @@ mod tests {
                 3,
                 RefusedRecord {
                     is_cut: true,
+                    stage: Stage::Undecoded,
                     ..value(b"\xff")
                 },
                 "no UTF-8",
@@ -449,9 +450,10 @@ mod tests {
             [
                 "{\"pipeline\":\"orders\",\"split\":\"file:1\",\"place\":\"in/a.jsonl\",\"record\"\
                  :3,\"value_base64\":\"/w==\",\"value_is_cut\":true,\"refusals\":[{\"reason\":\"\
-                 no UTF-8\"}]}\n",
+                 no UTF-8\",\"stage\":\"undecoded\"}]}\n",
                 "{\"pipeline\":\"orders\",\"split\":\"file:1\",\"place\":\"in/a.jsonl\",\"record\"\
-                 :4,\"value\":null,\"refusals\":[{\"reason\":\"nothing\"}]}\n",
+                 :4,\"value\":null,\"refusals\":[{\"reason\":\"nothing\",\"stage\":\
+                 \"after-steps\"}]}\n",
                 "{\"pipeline\":\"orders\",\"split\":\"file:1\",\"place\":\"in/a.jsonl\",\"record\"\
                  :17,\"value\":\"{\\\"id\\\":\\\"x\\\"}\",\"refusals\":[{\"sink\":\"doris\",\"\
                  reason\":\"not a number\"},{\"sink\":\"pg\",\"reason\":\"no\"}]}\n",
