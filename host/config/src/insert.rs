@@ -1,4 +1,4 @@
-//! Adds a pipeline to the text of a configuration, and leaves all other lines as they are.
+//! Adds a pipeline or a key to the text of a configuration, and leaves all other lines as they are.
 
 use serde_json::Value;
 
@@ -66,9 +66,62 @@ pub fn add_pipeline(text: &str, name: &str, block: &str) -> Result<String, NotAd
     }
 }
 
+/// The value at a path of keys, with its variables as they are written.
+pub fn value_at(text: &str, path: &[&str]) -> Option<Value> {
+    let root = yaml::parse(text, &mut Vec::new())?;
+    Some(
+        path.iter()
+            .try_fold(&root, |node, key| node.get(key))?
+            .to_json(),
+    )
+}
+
+/// Returns `text` with `line` in the mapping at `path`. The line sets `key`, and replaces an earlier
+/// line for it. Returns `None` unless each key of that mapping has a line of its own.
+pub fn set_key(text: &str, path: &[&str], key: &str, line: &str) -> Option<String> {
+    let root = yaml::parse(text, &mut Vec::new())?;
+    let mapping = path.iter().try_fold(&root, |node, key| node.get(key))?;
+    let old = mapping.entry(key);
+    let place = old.or(mapping.entries().last())?.key_location;
+    let line_end = if text.contains("\r\n") { "\r\n" } else { "\n" };
+    let line = format!(
+        "{}{line}{line_end}",
+        " ".repeat(place.column.saturating_sub(1))
+    );
+    let mut lines = Vec::from_iter(text.split_inclusive('\n'));
+    let index = place
+        .line
+        .checked_sub(1)
+        .filter(|index| *index < lines.len())?;
+    lines.splice(index..index + usize::from(old.is_some()), [line.as_str()]);
+    let new = lines.concat();
+
+    // Parse the result, to verify that the key is the only change.
+    let without_key = |text: &str| {
+        let mut all = value_at(text, &[])?;
+        let mapping = path
+            .iter()
+            .try_fold(&mut all, |value, key| value.get_mut(key))?;
+        let had_key = mapping.as_object_mut()?.remove(key).is_some();
+        Some((all, had_key))
+    };
+    (without_key(&new)? == (without_key(text)?.0, true)).then_some(new)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_key_is_added_or_replaced_only_on_a_line_of_its_own() {
+        let set = |text| set_key(text, &["a"], "x", "x: 2");
+        assert_eq!(
+            set("a:\n  x: 1\n  y: 1\n").as_deref(),
+            Some("a:\n  x: 2\n  y: 1\n")
+        );
+        assert_eq!(set("a:\n  y: 1").as_deref(), Some("a:\n  x: 2\n  y: 1"));
+        assert_eq!(set("a: { x: 1, y: 1 }\n"), None);
+    }
 
     #[test]
     fn a_pipeline_follows_the_last_one() {

@@ -189,6 +189,12 @@ pub trait Source: Send + Sync {
         None
     }
 
+    /// The number of lines, such as titles and footers, that the source has skipped since this
+    /// process began.
+    fn skipped_lines(&self) -> u64 {
+        0
+    }
+
     /// The offset and the lag of each partition, if the source has partitions. It must not wait.
     fn partitions(&self) -> Vec<PartitionLag> {
         Vec::new()

@@ -43,6 +43,7 @@ pub mod code {
         INIT_NOT_WRITTEN = "init-not-written", User, Never, "`weir init` cannot create its file or folder.";
         INIT_BAD_TARGET = "init-bad-target", User, Never, "`weir init` cannot use the URL of `--to`.";
         INIT_NO_TABLE = "init-no-table", User, Never, "`weir init` cannot infer a table from the source.";
+        INIT_QUESTION = "init-question", User, Never, "The source can be read in several ways, and `weir init` has no terminal on which to ask.";
         USAGE_BAD_NAME = "usage-bad-name", User, Never, "The name of a new project is invalid.";
         NEW_NOT_WRITTEN = "new-not-written", User, Never, "`weir new` cannot create the project.";
         NEW_NOT_UPDATED = "new-not-updated", User, Never, "`weir new --update` cannot replace the project's SDK.";

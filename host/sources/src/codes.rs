@@ -17,8 +17,8 @@ weir_protocol::codes! {
         "A record is longer than the size limit.",
         "Raise `max_record_bytes`, up to `32MiB`, or correct the file.";
     BAD_UTF8 = "source-bad-utf8", User, Never,
-        "A JSON line or a CSV header is not valid UTF-8.",
-        "Set the source's `encoding` to the file's encoding, such as `gb18030`, `big5`, `shift_jis`, `euc-kr` or `windows-1252`. `weir init` detects it, and shows a decoded line. If only this record is damaged, correct it.";
+        "A JSON line or a CSV row is not valid UTF-8.",
+        "Set the source's `encoding` to the file's encoding. The usual ones are `windows-1252` (Western European), `windows-1250` (Central European), `windows-1251` (Cyrillic), `gb18030` (simplified Chinese), `big5` (traditional Chinese), `shift_jis` (Japanese) and `euc-kr` (Korean). If only this record is damaged, correct it.";
     BAD_ENCODING = "source-bad-encoding", User, Never,
         "A file or a record is not in the encoding that `encoding` names.",
         "Set `encoding` to the file's actual encoding, and read files in other encodings with a separate pipeline. If only this record is damaged, correct it.";

@@ -37,8 +37,9 @@ use crate::objects::folder::FolderStore;
 use crate::objects::source::ObjectSource;
 use crate::tasks::blocking;
 use crate::text::contents::{Compression, Contents};
+use crate::text::encodings::is_about_encoding;
 use crate::text::header::{self, FirstRow};
-use crate::text::settings::{FirstSeparator, HeaderPolicy, ReadSettings};
+use crate::text::settings::{Findings, HeaderPolicy, ReadSettings};
 use crate::values::Size;
 use scan::decided::{DecidedPositions, update};
 use scan::reconciler::Discovery;
@@ -61,7 +62,6 @@ pub struct FileSource {
     watch: Option<FileWatch>,
     /// The first CSV row of an earlier run, which is used if no file has one.
     recalled: Option<FirstRow>,
-    first_separator: FirstSeparator,
 }
 
 impl FileSource {
@@ -79,12 +79,12 @@ impl FileSource {
                 config,
                 header: Arc::default(),
                 headers: HeaderPolicy::Equal,
+                findings: Findings::default(),
             }),
             scanner,
             decided: Arc::default(),
             watch: None,
             recalled: None,
-            first_separator: FirstSeparator::default(),
         })
     }
 
@@ -104,9 +104,9 @@ impl FileSource {
     async fn first_header(&self) -> Result<Option<FirstRow>, SourceError> {
         let settings = self.settings.clone();
         let scanner = self.scanner.clone();
-        let first_separator = self.first_separator.clone();
         blocking(move || {
             let config = &settings.config;
+            let mut undecoded = None;
             for path in scanner.paths()?.into_iter().filter(|path| path.is_file()) {
                 let contents = disk::open(&path).and_then(|file| {
                     let compression = Compression::of_file(&file, &path)?;
@@ -117,13 +117,13 @@ impl FileSource {
                     .and_then(|contents| header::first(&contents, &path, config, config.follow))
                 {
                     Ok(Some(header)) => {
-                        header::refuse_record(&header.names, config, &path)?;
-                        if let Some(warning) = header::warning(&header.names, config)
+                        header::require_header(&header.names, config, &path)?;
+                        if let Some(warning) = header::other_separator(&header.names, config)
                             && scanner.first_time(warning.clone())
                         {
                             tracing::warn!(file = %path.display(), "{warning}");
                         }
-                        first_separator.set(header.dialect.separator);
+                        settings.findings.set_separator(header.dialect.separator);
                         let columns = header::columns(&header.names, config, &path)?;
                         return Ok(Some((header.names, columns)));
                     }
@@ -133,10 +133,15 @@ impl FileSource {
                         if config.follow
                             && (error.code == codes::UNREADABLE
                                 || error.code == codes::COMPRESSED_BROKEN) => {}
+                    // The file may have been delivered before its sender changed the encoding. If
+                    // it was not, its reader reports the error.
+                    Err(error) if is_about_encoding(&error) => {
+                        undecoded = undecoded.or(Some(error))
+                    }
                     Err(error) => return Err(error),
                 }
             }
-            Ok(None)
+            undecoded.map_or(Ok(None), Err)
         })
         .await
     }
@@ -183,6 +188,10 @@ impl Source for FileSource {
 
     fn unread_bytes(&self) -> Option<u64> {
         self.scanner.unread_bytes(&self.decided)
+    }
+
+    fn skipped_lines(&self) -> u64 {
+        self.settings.findings.skipped_lines()
     }
 
     fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {
@@ -366,14 +375,13 @@ impl SourceKind for FileSourceConfig {
                 state.get(),
             )));
         }
-        Ok(Box::new(FileSource {
-            first_separator: state.get(),
-            ..FileSource::new(self.clone(), folder, lanes, state.get::<FileState>())?
-        }))
+        let mut source = FileSource::new(self.clone(), folder, lanes, state.get::<FileState>())?;
+        Arc::make_mut(&mut source.settings).findings = state.get();
+        Ok(Box::new(source))
     }
 
     fn separator(&self, state: &SourceState) -> Option<char> {
-        let detected = state.get::<FirstSeparator>().get();
+        let detected = state.get::<Findings>().separator();
         let separator = detected
             .filter(|_| self.detects_separator())
             .unwrap_or(self.dialect().separator);

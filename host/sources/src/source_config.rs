@@ -12,7 +12,7 @@ use crate::common::errors::stop;
 use crate::generate::GenerateSourceConfig;
 use crate::kafka::KafkaSourceConfig;
 use crate::kind::SourceKind;
-use crate::layout::FirstFile;
+use crate::layout::{FirstFile, Given};
 use crate::objects::config::S3SourceConfig;
 use crate::objects::folder::FolderStore;
 use crate::sample::FileSample;
@@ -138,9 +138,9 @@ impl FirstFile {
     /// Examines the first file of a `file` or `s3` source that is not empty. Only `encoding` and
     /// the keys that select files and members are used. A relative path starts at `folder`. This
     /// call blocks.
-    pub fn of(source: &SourceConfig, folder: &Path) -> Result<Self, SourceError> {
+    pub fn of(source: &SourceConfig, folder: &Path, given: Given) -> Result<Self, SourceError> {
         let (store, files) = source.store(folder)?;
-        Self::in_store(&store, files)
+        Self::in_store(&store, files, given)
     }
 }
 

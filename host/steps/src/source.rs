@@ -257,6 +257,10 @@ impl Source for Stepped {
         self.inner.lag()
     }
 
+    fn skipped_lines(&self) -> u64 {
+        self.inner.skipped_lines()
+    }
+
     fn unread_bytes(&self) -> Option<u64> {
         self.inner.unread_bytes()
     }

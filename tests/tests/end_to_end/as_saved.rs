@@ -102,7 +102,10 @@ async fn json_lines_arrive_whatever_program_saved_them() {
         ("UTF-16", utf16(&format!("\u{feff}{windows}"))),
         (
             "big-endian UTF-16",
-            unix.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            format!("\u{feff}{unix}")
+                .encode_utf16()
+                .flat_map(u16::to_be_bytes)
+                .collect(),
         ),
     ] {
         let (rows, written) = read("format: json", &data).await;

@@ -28,7 +28,7 @@ fn gb18030(text: &str) -> Vec<u8> {
     encoding_rs::GB18030.encode(text).0.into_owned()
 }
 
-fn zip(members: &[(&str, Vec<u8>)]) -> Vec<u8> {
+pub(super) fn zip(members: &[(&str, Vec<u8>)]) -> Vec<u8> {
     let mut archive = rawzip::ZipArchiveWriter::new(Vec::new());
     for (name, bytes) in members {
         let file = archive
@@ -99,7 +99,7 @@ async fn a_file_is_not_in_the_configured_encoding() {
     );
     says(
         &job.run(STOPPED).await,
-        &["source-bad-utf8", "`encoding: gb18030`"],
+        &["source-bad-utf8", "`gb18030` (simplified Chinese)"],
     );
     job.edit("weir.yaml", "header: true", "encoding: gb18030");
     let first = rows(1..=5).replace("東😀", "上海");

@@ -19,7 +19,12 @@ async fn a_wrong_kind_of_file_and_a_bad_record_are_named() {
         ("json", WORKBOOK.to_vec(), 5, "save the sheet as CSV"),
         ("csv", WORKBOOK.to_vec(), 5, "save the sheet as CSV"),
         ("json", pretty.into(), 5, "JSON that spans several lines"),
-        ("json", utf16(pretty), 5, "JSON that spans several lines"),
+        (
+            "json",
+            utf16(&format!("\u{feff}{pretty}")),
+            5,
+            "JSON that spans several lines",
+        ),
         ("json", list.into(), 0, "the first line is a JSON list"),
         (
             "json, validate: true",

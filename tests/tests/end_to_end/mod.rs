@@ -19,6 +19,7 @@ mod exports;
 mod first_minute;
 mod fixture;
 mod frozen_with_locks;
+mod init_questions;
 pub(crate) mod job;
 mod json_log;
 mod lanes;

@@ -21,11 +21,12 @@ const GEO_JSON: &str = r#"{"type":"FeatureCollection","features":[
 ],"bbox":[1,2,3,4]}"#;
 
 async fn init(project: &Project, source: &str, url: &str, name: &str) -> CommandEnd {
-    weir(
-        &project.join("weir.yaml"),
-        &["init", "--from", source, "--to", url, "--name", name],
-    )
-    .await
+    init_with(project, source, url, &["--name", name]).await
+}
+
+async fn init_with(project: &Project, source: &str, url: &str, flags: &[&str]) -> CommandEnd {
+    let arguments = [&["init", "--from", source, "--to", url], flags].concat();
+    weir(&project.join("weir.yaml"), &arguments).await
 }
 
 /// Returns the rows by their first column, and what `init` has said.
@@ -80,8 +81,8 @@ async fn check(kind: Kind) {
         says(&said, &["cannot parse the format of these values"]);
     } else {
         assert_eq!(
-            [cells("preis", "decimal"), cells("menge", "decimal")],
-            [["1234.5", "19.99"], ["1200", "-"]]
+            [cells("preis", "decimal"), cells("menge", "string")],
+            [["1234.5", "19.99"], ["1.200", "NA"]]
         );
         assert_eq!(cells("tag", "date"), ["2024-02-13", "2024-02-01"]);
     }
@@ -118,7 +119,14 @@ async fn check_later_files(kind: Kind) {
         let pattern = format!("{}/*.csv", project.folder("in").display());
         project.write("in/1.csv", STATEMENT.replace(',', separator));
         says(
-            &init(&project, &pattern, &url, name).await.stderr,
+            &init_with(
+                &project,
+                &pattern,
+                &url,
+                &["--name", name, "--footer", "skip"],
+            )
+            .await
+            .stderr,
             &["skip_lines", "footer", "null_columns", "ROW 3"],
         );
         project.run(0).await;
@@ -203,18 +211,12 @@ mod on_postgres {
             panic!("another target")
         };
         let file = project.write("订单202603.csv", GBK);
-        let arguments = [
-            "init",
-            "--from",
-            file.to_str().unwrap(),
-            "--to",
-            &url,
-            "--key",
-            "id",
-        ];
+        let flags = ["--key", "id", "--encoding", "gb18030"];
         says(
-            &weir(&project.join("weir.yaml"), &arguments).await.stderr,
-            &["1,北京", "订单*.csv"],
+            &init_with(&project, file.to_str().unwrap(), &url, &flags)
+                .await
+                .stderr,
+            &["北京", "订单*.csv"],
         );
         project.run(0).await;
         project.write("订单202603.csv", b"id,city\n1,\xc9\xcf\xba\xa3\n");
@@ -223,6 +225,38 @@ mod on_postgres {
             db.sql("select city from 订单202603 order by id"),
             ["上海", "上海", "广州", "深圳"]
         );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_key_can_follow_the_first_load_and_no_correction_undoes_a_later_file() {
+        let project = Project::default();
+        let target = Kind::Postgres.open(&project);
+        let (Target::Postgres(db), (url, _)) = (&target, target.url()) else {
+            panic!("another target")
+        };
+        let pattern = format!("{}/*.csv", project.folder("in").display());
+        let rows = || db.sql("select order_id || item || price from t order by order_id");
+        project.write("in/1.csv", "Order ID,item,price\n1,Desk,9\n2,Chiar,5\n");
+        init(&project, &pattern, &url, "t").await;
+        project.run(0).await;
+
+        let flags = ["--name", "t", "--key", "Order ID"];
+        let said = init_with(&project, &pattern, &url, &flags).await.stderr;
+        db.sql(said.split('`').nth(1).expect(&said));
+        project.write("in/1.csv", "Order ID,item,price\n1,Desk,9\n2,Chiar,6\n");
+        project.write("in/2.csv", "Order ID,item,price\n1,Desk,20\n");
+        project.run(0).await;
+        assert_eq!(rows(), ["1Desk20", "2Chiar6"]);
+
+        project.write("in/1.csv", "Order ID,item,price\n1,Desk,9\n2,Chair,6\n\n");
+        says(
+            &project.run(5).await,
+            &["would undo", "2.csv", "`weir reset`"],
+        );
+        let reset = weir(&project.join("weir.yaml"), &["reset", "t", "--yes"]).await;
+        assert_eq!(reset.code, Some(0), "{reset:?}");
+        project.run(0).await;
+        assert_eq!(rows(), ["1Desk20", "2Chair6"]);
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -251,9 +285,14 @@ mod on_postgres {
         };
         let file = project.write("a.csv", "id,note\n1,a\n2,b\nSource: the shop\n");
         says(
-            &init(&project, file.to_str().unwrap(), &url, "t")
-                .await
-                .stderr,
+            &init_with(
+                &project,
+                file.to_str().unwrap(),
+                &url,
+                &["--name", "t", "--footer", "skip"],
+            )
+            .await
+            .stderr,
             &["footer", "Source: the shop", "t.password"],
         );
 
@@ -293,6 +332,22 @@ mod on_postgres {
                 & 0o777,
             0o600
         );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn columns_with_the_same_plain_name_match_by_their_own_names() {
+        let project = Project::default();
+        let target = Kind::Postgres.open(&project);
+        let pattern = format!("{}/*.csv", project.folder("in").display());
+        project.write("in/1.csv", ",Price ($),Price (€)\n1,10,9\n");
+        init(&project, &pattern, &target.url().0, "t").await;
+        project.write("in/2.csv", ",Price (€),Price ($)\n2,18,20\n");
+        project.run(0).await;
+        let mut dollars = Vec::from_iter(target.rows().into_iter().map(|row| row["price"].clone()));
+        dollars.sort();
+        assert_eq!(dollars, ["10", "20"]);
+        project.write("in/3.csv", ",Price (£),Price (€)\n3,1,2\n");
+        says(&project.run(5).await, &["`Price (£)` the name `price`"]);
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -348,7 +403,7 @@ async fn a_refusal_writes_nothing_and_shows_no_password() {
         (
             b"a,b\n1,2\n3,4\n5,6\n7,8\n9,0\nx,y,z\nx,y,z\nx,y,z\n",
             "parquet:out",
-            ["init-no-table", "wider table"],
+            ["init-question", "--dead-letters"],
         ),
         (
             wide.as_bytes(),
@@ -359,6 +414,11 @@ async fn a_refusal_writes_nothing_and_shows_no_password() {
             b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\n\0",
             "parquet:out",
             ["source-wrong-kind", "save the sheet as CSV"],
+        ),
+        (
+            b"<table>\n<td>1,2</td>\n",
+            "parquet:out",
+            ["init-no-table", "HTML or XML"],
         ),
         (b"", "parquet:out", ["source-no-files", "has a row"]),
     ] {

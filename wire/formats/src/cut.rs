@@ -3,7 +3,7 @@
 //!
 //! Each format has a module: `lines`, `json`, `list` and `csv`. `document` finds a list in an
 //! object, `dialect` describes CSV variants, and `bad` locates undecodable records. `encoding`
-//! converts text to UTF-8, with the help of `utf16` and `transcoded`.
+//! converts text to UTF-8, with the help of `transcoded`.
 
 mod bad;
 mod csv;
@@ -14,7 +14,6 @@ mod json;
 mod lines;
 mod list;
 mod transcoded;
-mod utf16;
 
 #[cfg(test)]
 mod tests;
@@ -31,8 +30,6 @@ pub use encoding::Encoding;
 pub use list::{begins_joined, begins_list};
 
 use csv::CsvCutter;
-use encoding::Converted;
-use utf16::Decoded;
 
 /// How much one cut may take.
 #[derive(Clone, Copy, Debug)]
@@ -112,7 +109,7 @@ pub struct Problem {
 pub enum ProblemKind {
     /// The record is longer than `limit` bytes.
     TooLong { limit: usize },
-    /// The byte there is not UTF-8. With a named encoding: the record there has invalid bytes.
+    /// The record there has bytes that are invalid in its encoding.
     NotUtf8,
     /// The line that begins there is not one JSON value.
     NotJson { why: String },
@@ -190,12 +187,9 @@ impl Cutter {
         self.encoding
     }
 
-    /// Sets the encoding. The `lines` format takes only a named one, because its lines are raw
-    /// bytes otherwise.
+    /// Sets the encoding.
     pub fn set_encoding(&mut self, encoding: Encoding) {
-        if !matches!(self.format, Format::Lines) || matches!(encoding, Encoding::Named(_)) {
-            self.encoding = encoding;
-        }
+        self.encoding = encoding;
     }
 
     /// Sets the dialect that [`find_header`] detected.
@@ -233,10 +227,18 @@ impl Cutter {
             .encoding
             .convert(window.bytes, window.first, window.last)
         else {
-            return self.format.cut(window, limits);
+            return self.format.cut_utf8(window, limits);
         };
-        let text = decoded.text();
-        let cut = self.format.cut_converted(&decoded, window, limits);
+        let text = &decoded.text;
+        let converted = Window {
+            bytes: text,
+            first: false,
+            ..window
+        };
+        let cut = match decoded.first_invalid() {
+            None => self.format.cut(converted, limits),
+            Some(invalid) => self.format.cut_before(invalid, converted, limits),
+        };
         let cut = cut.map_err(|problem| Problem {
             at: decoded.outside(problem.at),
             ..problem
@@ -263,16 +265,11 @@ impl Cutter {
     /// Checks whether the window starts with the line end of a record that was taken without one at
     /// the end of the file. `grows`: more bytes may arrive.
     pub fn late_end(&self, window: &[u8], grows: bool) -> LateEnd {
-        let (text, width) = match self.encoding.utf16_order() {
-            None => (window.get(..2).unwrap_or(window).to_vec(), 1),
-            Some(big_endian) => (
-                Decoded::new(window.get(..4).unwrap_or(window), big_endian, false, false)
-                    .text
-                    .into_bytes(),
-                2,
-            ),
-        };
-        match (&self.format, text.as_slice()) {
+        let width = self.encoding.unit(b'\n').len();
+        let text = self
+            .encoding
+            .to_utf8(window.get(..2 * width).unwrap_or(window));
+        match (&self.format, &*text) {
             (Format::Csv(csv), [first, ..]) if csv.line_end() == *first => LateEnd::Here(width),
             (Format::Lines | Format::Json { .. } | Format::List { .. }, [b'\n', ..]) => {
                 LateEnd::Here(width)
@@ -286,29 +283,22 @@ impl Cutter {
     /// Returns how many bytes of the window belong to the current line, and whether the line ends
     /// there.
     pub fn rest_of_line(&self, window: &[u8], last: bool) -> (usize, bool) {
-        let line_end = self.format.line_end();
-        let end = match self.encoding.utf16_order() {
-            None => memchr::memchr(line_end, window).map(|end| end + 1),
-            Some(big_endian) => {
-                let unit = if big_endian {
-                    [0, line_end]
-                } else {
-                    [line_end, 0]
-                };
-                window
-                    .as_chunks()
-                    .0
-                    .iter()
-                    .position(|pair| *pair == unit)
-                    .map(|at| 2 * at + 2)
-            }
-        };
-        let whole_units = if self.encoding.utf16_order().is_none() || last {
-            window.len()
-        } else {
-            window.len() & !1
-        };
-        (end.unwrap_or(whole_units), end.is_some())
+        let unit = self.encoding.unit(self.format.line_end());
+        let end = memchr::memmem::find_iter(window, &unit).find(|at| at % unit.len() == 0);
+        match end {
+            Some(end) => (end + unit.len(), true),
+            None if last => (window.len(), false),
+            None => (window.len() - window.len() % unit.len(), false),
+        }
+    }
+
+    /// The offset at which the last line of `bytes` begins. That line may lack its line end.
+    pub fn last_line(&self, bytes: &[u8]) -> usize {
+        let unit = self.encoding.unit(self.format.line_end());
+        memchr::memmem::rfind_iter(bytes, &unit)
+            .map(|at| at + unit.len())
+            .find(|end| end % unit.len() == 0 && *end < bytes.len())
+            .unwrap_or_default()
     }
 }
 
@@ -330,22 +320,29 @@ impl Format {
         }
     }
 
-    /// Cuts the converted text of a window, up to the first record with invalid bytes. All offsets
-    /// in the result refer to that text.
-    fn cut_converted(
+    /// Cuts a window that needs no conversion. CSV rows must be UTF-8, except in the text format of
+    /// databases, which write the bytes of binary columns as they are.
+    fn cut_utf8(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
+        let cut = self.cut(window, limits);
+        let end = cut
+            .as_ref()
+            .map_or_else(|problem| problem.at, |cut| cut.taken);
+        let taken = window.bytes.get(..end).unwrap_or_default();
+        if matches!(self, Self::Csv(csv) if csv.is_text())
+            && let Err(error) = simdutf8::compat::from_utf8(taken)
+        {
+            return self.cut_before(error.valid_up_to(), window, limits);
+        }
+        cut
+    }
+
+    /// Cuts a window up to the record that has invalid bytes at the offset `invalid`.
+    fn cut_before(
         &mut self,
-        converted: &Converted<'_>,
-        window: Window<'_>,
+        invalid: usize,
+        whole: Window<'_>,
         limits: &CutLimits,
     ) -> Result<Cut, Problem> {
-        let whole = Window {
-            bytes: converted.text(),
-            first: false,
-            ..window
-        };
-        let Some(invalid) = converted.first_invalid() else {
-            return self.cut(whole, limits);
-        };
         let valid = Window {
             bytes: whole.bytes.get(..invalid).unwrap_or_default(),
             last: false,

@@ -44,9 +44,13 @@ pub struct Reading {
     /// Whether times without a zone stay as they are written. Otherwise one with a date counts as
     /// UTC, and one without is text.
     pub keeps_local_times: bool,
-    /// Whether the file has semicolons, which suggest decimal commas. Then `1.200` may mean 1200,
-    /// and a single `2,2` is a number.
-    pub has_semicolons: bool,
+    /// Whether the user has named the `date_order`. Otherwise each field must prove it.
+    pub is_order_given: bool,
+    /// Whether the user has named the `decimal_mark`. Otherwise each field must prove it.
+    pub is_mark_given: bool,
+    /// The separator of a CSV file, if it is no comma. The file may then have decimal commas, so
+    /// `1.200` may mean 1200. Between semicolons, a single `2,2` is a number.
+    pub separator: Option<char>,
 }
 
 /// Collects what the values of each field have in common. A record that cannot be read adds
@@ -241,6 +245,18 @@ impl Guess {
         )
     }
 
+    /// The word that means null in every CSV field, because all real text has quotes and this word
+    /// has none.
+    pub fn unquoted_null(&self) -> Option<&'static str> {
+        let all = || self.fields.iter().map(|field| &field.values);
+        let mut words = all().flat_map(|values| values.null_words());
+        let word = words.next()?;
+        let is_proven = words.all(|other| other == word)
+            && all().any(|values| values.has_quoted_text)
+            && !all().any(|values| values.has_unquoted_text);
+        is_proven.then_some(word)
+    }
+
     /// The names of the fields whose values are numbers, times or booleans, apart from words for
     /// null.
     pub fn typed_fields(&self) -> Vec<String> {
@@ -261,19 +277,17 @@ impl Guess {
 
 /// Decides the columns, given the name of each field and what its values have in common.
 fn columns_of(fields: &[(&str, Seen, &FieldStats)], reading: Reading) -> Vec<Column> {
-    let all_stats = || fields.iter().map(|(_, _, stats)| stats);
-    let has_commas = all_stats().any(|stats| stats.proves_decimal_commas(reading));
-    let has_points = all_stats().any(|stats| stats.has_decimal_points());
-    let doubts_points =
-        reading.decimal_mark.is_none() && (has_commas || reading.has_semicolons && !has_points);
+    let may_have_commas = reading.separator.is_some()
+        || fields
+            .iter()
+            .any(|(_, _, stats)| stats.proves_decimal_commas(reading));
     let column = |(name, seen, stats): &(&str, Seen, &FieldStats)| {
-        let is_doubted = doubts_points && stats.has_doubtful_points();
-        let kind = if is_doubted {
-            "string".to_owned()
-        } else {
-            seen.kind(reading)
+        let ambiguity = stats.ambiguity(reading, may_have_commas);
+        let kind = match ambiguity {
+            Some(_) => "string".to_owned(),
+            None => seen.kind(reading),
         };
-        let doubt = stats.doubt(reading).filter(|_| kind == "string");
+        let doubt = ambiguity.or_else(|| stats.missing_key(reading).filter(|_| kind == "string"));
         Column {
             name: (*name).to_owned(),
             kind,

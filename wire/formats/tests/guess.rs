@@ -151,11 +151,13 @@ const FOR_TABLES: Reading = Reading {
     decimal_mark: None,
     is_strict: false,
     keeps_local_times: true,
-    has_semicolons: false,
+    is_order_given: false,
+    is_mark_given: false,
+    separator: None,
 };
 
 #[test]
-fn one_field_settles_what_another_leaves_open() {
+fn each_field_proves_its_own_convention() {
     let none = Conventions::default();
     for (rows, conventions, kinds) in [
         (
@@ -180,7 +182,7 @@ fn one_field_settles_what_another_leaves_open() {
                 decimal_mark: Some(Mark::Comma),
                 ..none
             },
-            "decimal(18,2) long",
+            "decimal(18,2) string",
         ),
         (
             "1,234,567;1,200|3;4",
@@ -188,7 +190,7 @@ fn one_field_settles_what_another_leaves_open() {
                 decimal_mark: Some(Mark::Point),
                 ..none
             },
-            "long long",
+            "long string",
         ),
         (
             "1,5;555 123 456",
@@ -204,7 +206,7 @@ fn one_field_settles_what_another_leaves_open() {
                 date_order: Some(Order::DayFirst),
                 ..none
             },
-            "date date",
+            "date string",
         ),
         (
             "6/1/1930 22:00|6/30/1930 22:00",
@@ -233,6 +235,9 @@ fn what_is_ambiguous_stays_text() {
     for (rows, kinds) in [
         ("1|NA|?", "string"),
         ("1,200|3", "string"),
+        ("1.200|3", "string"),
+        ("2025.10|2025.1|2025.11", "string"),
+        ("12E3|4", "string"),
         ("2|2,2|0", "string"),
         ("19,99;3.14;1.200", "string double string"),
         ("01/02/2024", "string"),
@@ -246,12 +251,14 @@ fn what_is_ambiguous_stays_text() {
             "{rows}"
         );
     }
-    assert_eq!(with_conventions("1.200|3", FOR_TABLES).1, "double");
+    for rows in ["48.137|52.521", "3.10|3.1|3.05", "1e-05|1.2E3"] {
+        assert_eq!(with_conventions(rows, FOR_TABLES).1, "double", "{rows}");
+    }
     assert_eq!(
         with_conventions(
             "2|2,2|0",
             Reading {
-                has_semicolons: true,
+                separator: Some(';'),
                 ..FOR_TABLES
             }
         )
@@ -260,9 +267,9 @@ fn what_is_ambiguous_stays_text() {
     );
     assert_eq!(
         with_conventions(
-            "1.200|3",
+            "48.137|52.521",
             Reading {
-                has_semicolons: true,
+                separator: Some(';'),
                 ..FOR_TABLES
             }
         )

@@ -145,6 +145,10 @@ pub struct PipelineProgress {
     /// were any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub late_dropped: Option<u64>,
+    /// The lines, such as titles and footers, that the source has skipped since this process began,
+    /// if there were any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped_lines: Option<u64>,
     /// Restarts since this process began.
     pub restarts: u32,
     /// The last error, in one line.

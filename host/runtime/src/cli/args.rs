@@ -10,6 +10,7 @@ use weir_protocol::PipelineId;
 
 use super::flink::args::FlinkCommand;
 use super::init::names::Names;
+use super::init::questions::Answers;
 use super::init::source::SourceArg;
 use super::rewind::offsets::{self, OffsetArg};
 use crate::error::Exit;
@@ -260,13 +261,8 @@ pub(super) struct InitArgs {
     /// its key (upsert)
     #[arg(long, value_name = "COLUMNS", requires = "to", value_delimiter = ',')]
     pub(super) key: Vec<String>,
-    /// The character encoding of the files, such as gb18030. Default: detected
-    #[arg(long, value_name = "NAME", requires = "to")]
-    pub(super) encoding: Option<String>,
-    /// The members to read from a ZIP archive, such as '*.csv'. Default: the largest member, and
-    /// the others with the same columns
-    #[arg(long, value_name = "PATTERN", requires = "to")]
-    pub(super) members: Option<String>,
+    #[command(flatten)]
+    pub(super) answers: Answers,
     #[command(flatten)]
     pub(super) engine: EngineArgs,
 }

@@ -9,7 +9,9 @@
 //! | `password` | keeps the URL's password out of the configuration |
 //! | `pass` | reads the records of the source once, on all cores |
 //! | `inference` | turns that pass into the types of the fields |
-//! | `files`, `footer` | infer the keys of a `file` or `s3` source |
+//! | `files`, `members`, `table`, `footer` | infer the keys of a `file` or `s3` source |
+//! | `questions` | asks what the files do not prove |
+//! | `upsert` | adds `--key` to a pipeline that exists |
 //! | `parquet` | reconciles the schemas of Parquet files |
 //! | `names` | names the pipeline and its table |
 //! | `preview` | shows the first rows with their types |
@@ -21,15 +23,19 @@ mod database;
 mod files;
 mod footer;
 mod inference;
+mod members;
 pub(super) mod names;
 mod parquet;
 mod pass;
 mod password;
 mod preview;
+pub(super) mod questions;
 mod servers;
 mod skeleton;
 pub(super) mod source;
+mod table;
 mod target;
+mod upsert;
 mod yaml;
 
 use std::fs::{self, File};
@@ -71,10 +77,10 @@ pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure
              the generated file",
         ));
     }
-    if !args.key.is_empty() || args.encoding.is_some() || args.members.is_some() {
+    if !args.key.is_empty() || args.answers != Default::default() {
         return Err(target::unusable(
-            "`--key`, `--encoding` and `--members` work only if `--to` is a URL; remove them, and \
-             set these options in the generated file",
+            "`--key` and the flags that describe the files work only if `--to` is a URL; remove \
+             them, and set these options in the generated file",
         ));
     }
     let (text, out) = match args.from.as_ref().zip(args.to.as_ref()) {

@@ -235,8 +235,12 @@ fn print_counts(last: &Progress, output: Output) {
             .late_dropped
             .map(|late| format!(", {} dropped", counted(late, "late record")))
             .unwrap_or_default();
+        let skipped = pipeline
+            .skipped_lines
+            .map(|lines| format!(", {} skipped", counted(lines, "other line")))
+            .unwrap_or_default();
         output.tell(&format!(
-            "{id}: {}, {records} records read{letters}{late}, last checkpoint at epoch \
+            "{id}: {}, {records} records read{letters}{late}{skipped}, last checkpoint at epoch \
              {decided}",
             pipeline.state
         ));

@@ -48,7 +48,8 @@ pub struct FileSourceConfig {
     pub(crate) format: FileFormat,
     /// The character encoding of the files, such as `gb18030`, `big5`, `shift_jis`, `euc-kr` or
     /// `windows-1252`. Weir converts the text to UTF-8, and treats a record with invalid bytes as
-    /// an error. By default, Weir converts only UTF-16, and passes other bytes on unchanged.
+    /// an error. By default, a file must be UTF-8, or begin with the byte order mark of UTF-16. With
+    /// `format: lines`, Weir then passes all bytes on unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String", length(min = 1), extend("examples" = ["gb18030", "windows-1252"]))]
     pub(crate) encoding: Option<String>,
@@ -103,8 +104,8 @@ pub struct FileSourceConfig {
     #[serde(default)]
     pub(crate) skip_lines: u32,
     /// For `format: csv`: the lines below the table, such as a total, as one pattern or a list of
-    /// patterns. `*` matches any text. Weir skips a line only if it matches a pattern and is not a
-    /// valid row.
+    /// patterns. `*` matches any text. Weir skips matching lines only at the end of a file. For a
+    /// line that is a valid row, the pattern must have all its fields, as `Total,*,*` has.
     #[serde(default, skip_serializing_if = "Patterns::is_empty")]
     #[schemars(extend("examples" = ["Total*", "(* rows)"], "x-weir-write" = "write a pattern for the line, such as `\"Total*\"`, or a list of patterns"))]
     pub(crate) footer: Patterns,
@@ -179,7 +180,7 @@ pub struct FileSourceConfig {
     /// An operator's answers to the source's questions.
     #[serde(skip)]
     pub answers: AnsweredEvents,
-    /// Whether the source stops at a header that looks like a record. That is so in a pipeline
+    /// Whether the source stops at a header that looks like a record or a title. That is so in a pipeline
     /// whose configuration does not write `header` out.
     #[serde(skip)]
     pub doubts_header: bool,
@@ -475,17 +476,17 @@ impl FileSourceConfig {
             && (self.members.match_text(name) || self.members.match_text(file_name))
     }
 
-    /// Whether `footer` matches a line, which is given in the file's `encoding`.
-    pub(crate) fn is_footer(&self, line: &[u8], encoding: Encoding) -> bool {
-        if self.footer.is_empty() {
-            return false;
-        }
-        let text = encoding.to_utf8(line);
+    /// The patterns in `footer` that match a line, as it is or without its quotes.
+    pub(crate) fn footer_patterns(&self, line: &str) -> impl Iterator<Item = &String> {
+        let unquoted = line.replace('"', "");
+        let spellings = [line.trim().to_owned(), unquoted.trim().to_owned(), unquoted];
         // A stray quote may have joined a matching line with valid rows.
-        !text.contains(&b'\n')
-            && self
-                .footer
-                .match_text(String::from_utf8_lossy(&text).trim())
+        let is_one_line = !line.contains('\n');
+        self.footer.0.iter().filter(move |pattern| {
+            is_one_line
+                && Pattern::new(pattern)
+                    .is_ok_and(|pattern| spellings.iter().any(|text| pattern.matches(text)))
+        })
     }
 
     /// The configured part of the CSV dialect.

@@ -4,6 +4,8 @@ use weir_protocol::SplitId;
 use weir_protocol::question::{Question, SKIP};
 use weir_records::source::SourceError;
 
+use crate::codes;
+
 /// The choice that delivers data which may repeat earlier records.
 pub(crate) const READ: &str = "read";
 /// The most files that the message of one question describes.
@@ -36,6 +38,26 @@ pub(crate) fn about_replacement(event: String) -> Question {
             SKIP,
             "Weir skips the new contents, so any new or corrected records in them stay missing.",
         )
+}
+
+/// The error for a corrected file whose records would replace those of the `later` file. `what` says
+/// which file was replaced.
+pub(crate) fn undoes_later_file(what: &str, later: &str, event: String) -> SourceError {
+    let message = format!(
+        "{what}. Reading it again would undo what {later} has changed since. To load the correction \
+         and keep the newer values, run `weir reset`: the next run then upserts all files again, in \
+         order. If the files never share a key, write `ordered: false`"
+    );
+    let question = Question::about([event])
+        .choice(
+            READ,
+            "Weir delivers the new contents, which replace the rows of later files.",
+        )
+        .choice(
+            SKIP,
+            "Weir skips the new contents, so its corrections stay missing.",
+        );
+    SourceError::stop(codes::REPLACED, message).asking(question)
 }
 
 /// Fails with the first of these errors, if there are any. Its question also covers the other

@@ -15,7 +15,7 @@ use crate::codes;
 use crate::common::config::{FileFormat, FileSourceConfig, Replaced};
 use crate::common::errors::stop;
 use crate::common::pattern::natural_key;
-use crate::common::questions::{READ, about_replacement, ask_together};
+use crate::common::questions::{READ, about_replacement, ask_together, undoes_later_file};
 use crate::store::{ObjectEntry, gone, loss_event};
 use crate::tasks::blocking;
 
@@ -77,6 +77,8 @@ pub(super) struct ObjectCatalog {
     unread_bytes: u64,
     /// The name of one object that has a decided position.
     example: Option<String>,
+    /// With `ordered`: the last object of the listing that has a position.
+    last_delivered: Option<String>,
 }
 
 impl ObjectCatalog {
@@ -91,6 +93,7 @@ impl ObjectCatalog {
             seen_earlier: Some(Vec::new()),
             unread_bytes: 0,
             example: None,
+            last_delivered: None,
         }
     }
 
@@ -234,6 +237,10 @@ impl ObjectCatalog {
     ) -> Result<Vec<SplitId>, SourceError> {
         if self.config.ordered {
             listing.sort_by_cached_key(|entry| natural_key(entry.name.as_bytes()));
+            let mut names = listing.iter().map(|entry| &entry.name);
+            self.last_delivered = names
+                .rfind(|name| !self.newest(hash(name)).is_empty())
+                .cloned();
         }
         if !self.has_compared() {
             self.refuse_vanished(&listing, known, context)?;
@@ -510,7 +517,16 @@ impl ObjectCatalog {
         let replaced = match self.config.answers.choice(&event) {
             Some(READ) => Replaced::Read,
             Some(_) => Replaced::Ignore,
-            None => replaced,
+            None => match self
+                .last_delivered
+                .as_ref()
+                .filter(|last| **last != entry.name)
+            {
+                Some(later) if replaced == Replaced::Read && records > 0 => {
+                    return Err(undoes_later_file(&what, later, event));
+                }
+                _ => replaced,
+            },
         };
         match replaced {
             Replaced::Stop if records > 0 => {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use crate::store::ObjectStore;
 use crate::tasks::lock;
-use crate::text::settings::{FirstSeparator, ReadSettings};
+use crate::text::settings::ReadSettings;
 
 /// The store and the settings that all readers of one object source share.
 #[derive(Clone)]
@@ -15,7 +15,6 @@ pub(super) struct ReaderContext {
     pub(super) settings: Arc<ReadSettings>,
     pub(super) has_schemas: Arc<AtomicBool>,
     pub(super) warned: Arc<Mutex<BTreeSet<String>>>,
-    pub(super) first_separator: FirstSeparator,
     /// Whether the readers read records again that a checkpoint covers.
     pub(super) is_replay: bool,
 }

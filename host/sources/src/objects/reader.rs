@@ -23,6 +23,7 @@ use crate::tasks::{blocking, lock};
 use crate::text::blocks::BlockReader;
 use crate::text::checksum;
 use crate::text::contents::Compression;
+use crate::text::encodings::is_about_encoding;
 use crate::text::header::{self, FirstRow};
 use crate::text::marks::MarkHashes;
 use crate::text::progress::ReadProgress;
@@ -45,18 +46,21 @@ impl ReaderContext {
                 .and_then(|contents| header::first(&contents, stored.name(), config, false))
             {
                 Ok(Some(found)) => {
-                    header::refuse_record(&found.names, config, stored.name())?;
-                    if let Some(warning) = header::warning(&found.names, config) {
+                    header::require_header(&found.names, config, stored.name())?;
+                    if let Some(warning) = header::other_separator(&found.names, config) {
                         self.warn_once(format!("{}: {warning}", stored.entry.name));
                     }
-                    self.first_separator.set(found.dialect.separator);
+                    self.settings
+                        .findings
+                        .set_separator(found.dialect.separator);
                     let columns = header::columns(&found.names, config, stored.name())?;
                     return Ok(Some((found.names, columns)));
                 }
-                // An archived or deleted object may have been delivered long ago, so try the next
-                // one. If it was not delivered, its reader reports the error.
+                // An object that is archived, deleted or in an earlier encoding may have been
+                // delivered long ago. If it was not, its reader reports the error.
                 Err(error)
-                    if [codes::ARCHIVED, codes::OBJECT_GONE].contains(&error.code)
+                    if ([codes::ARCHIVED, codes::OBJECT_GONE].contains(&error.code)
+                        || is_about_encoding(&error))
                         && listing.last() != Some(&stored.entry) => {}
                 Ok(None) => {}
                 Err(error) => return Err(error),

@@ -26,7 +26,7 @@ use crate::kind::{Contradiction, SourceKind, SourceState};
 use crate::store::{self, ObjectEntry, ObjectStore};
 use crate::tasks::{blocking, interrupted, lock};
 use crate::text::header::{self, FirstRow};
-use crate::text::settings::{FirstSeparator, HeaderPolicy, ReadSettings};
+use crate::text::settings::{Findings, HeaderPolicy, ReadSettings};
 
 /// How long a listing may be overdue before the number of unread bytes counts as unknown.
 const LISTING_TIME: Duration = Duration::from_secs(60);
@@ -52,7 +52,7 @@ impl ObjectSource {
     pub(crate) fn new(
         config: FileSourceConfig,
         store: impl ObjectStore + 'static,
-        first_separator: FirstSeparator,
+        findings: Findings,
     ) -> Self {
         let settings = Arc::new(ReadSettings {
             config: FileSourceConfig {
@@ -61,13 +61,13 @@ impl ObjectSource {
             },
             header: Arc::default(),
             headers: HeaderPolicy::Equal,
+            findings,
         });
         let context = ReaderContext {
             store: Arc::new(store),
             settings,
             has_schemas: Arc::default(),
             warned: Arc::default(),
-            first_separator,
             is_replay: false,
         };
         Self {
@@ -172,6 +172,10 @@ impl Source for ObjectSource {
     fn decided(&self, positions: &Positions) {
         // The next discovery reports a position that cannot be decoded.
         let _ = self.catalog().merge_decided(positions);
+    }
+
+    fn skipped_lines(&self) -> u64 {
+        self.context.settings.findings.skipped_lines()
     }
 
     fn unread_bytes(&self) -> Option<u64> {

@@ -10,6 +10,7 @@ use rawzip::{
     ZipFileHeaderRecord, ZipLocator,
 };
 
+use crate::common::config::FileSourceConfig;
 use crate::common::errors::{of_store, unsupported};
 
 /// The stored bytes of a file or an object.
@@ -49,6 +50,8 @@ pub(super) struct Archive {
 #[derive(Debug)]
 pub(crate) struct Member {
     pub(crate) name: String,
+    /// The bytes of its name. Windows writes them in the encoding of the user's language.
+    raw_name: Vec<u8>,
     /// The offset of its first byte in the stream of all members.
     pub(crate) start: u64,
     /// The offset after its last byte.
@@ -58,14 +61,28 @@ pub(crate) struct Member {
     wayfinder: ZipArchiveEntryWayfinder,
 }
 
+impl Member {
+    /// Its name. A name that is not UTF-8 is read in the source's `encoding`.
+    pub(crate) fn name_in(&self, config: &FileSourceConfig) -> String {
+        let decoded = match str::from_utf8(&self.raw_name) {
+            Ok(_) => None,
+            Err(_) => config.encoding().decode_record(&self.raw_name),
+        };
+        decoded.map_or_else(
+            || self.name.clone(),
+            |name| String::from_utf8_lossy(&name).replace('\\', "/"),
+        )
+    }
+
+    /// Whether the source's `members` selects it.
+    pub(crate) fn is_selected(&self, config: &FileSourceConfig) -> bool {
+        config.takes_member(&self.name_in(config))
+    }
+}
+
 impl Archive {
-    /// Reads the directory of an archive of `size` bytes. `decode_name` converts a member's name,
-    /// whose encoding the format leaves open.
-    pub(super) fn open(
-        stored: StoredBytes,
-        size: u64,
-        decode_name: fn(&[u8]) -> String,
-    ) -> io::Result<Self> {
+    /// Reads the directory of an archive of `size` bytes.
+    pub(super) fn open(stored: StoredBytes, size: u64) -> io::Result<Self> {
         let mut buffer = vec![0; ENTRY_BYTES];
         let zip = ZipLocator::new()
             .locate_in_reader(stored, &mut buffer, size)
@@ -95,7 +112,8 @@ impl Archive {
             if stored_bytes > size {
                 return Err(damaged("its members overlap"));
             }
-            let name = decode_name(entry.file_path().as_bytes()).replace('\\', "/");
+            let raw_name = entry.file_path().as_bytes().to_vec();
+            let name = String::from_utf8_lossy(&raw_name).replace('\\', "/");
             if WORKBOOK_MEMBERS.contains(&name.as_str()) {
                 return Err(unsupported(WORKBOOK));
             }
@@ -109,6 +127,7 @@ impl Archive {
             let end = start.checked_add(entry.uncompressed_size_hint());
             members.push(Member {
                 name,
+                raw_name,
                 start,
                 end: end.ok_or_else(|| damaged("the sizes of its members are impossible"))?,
                 is_deflated: entry.compression_method() == CompressionMethod::Deflate,

@@ -5,7 +5,6 @@
 //! has one part for each member, and any other file is one part. Offsets count the bytes of all
 //! parts, so they do not depend on which members the source selects.
 
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::os::unix::fs::FileExt;
@@ -98,7 +97,7 @@ impl Contents {
         compression: Compression,
     ) -> io::Result<Self> {
         let archive = match compression {
-            Compression::Zip => Some(Arc::new(Archive::open(stored.clone(), size, decode_name)?)),
+            Compression::Zip => Some(Arc::new(Archive::open(stored.clone(), size)?)),
             Compression::None | Compression::Gzip | Compression::Zstd => None,
         };
         Ok(Self {
@@ -168,7 +167,7 @@ impl Contents {
         self.is_archive()
             && !self
                 .member_at(offset)
-                .is_some_and(|member| member.start < offset && config.takes_member(&member.name))
+                .is_some_and(|member| member.start < offset && member.is_selected(config))
     }
 
     /// The starts of the parts that the source reads. Fails if `members` selects none of an
@@ -180,7 +179,7 @@ impl Contents {
         let selected = self
             .members()
             .iter()
-            .filter(|member| config.takes_member(&member.name));
+            .filter(|member| member.is_selected(config));
         let starts = Vec::from_iter(selected.map(|member| member.start));
         match self
             .members()
@@ -201,33 +200,5 @@ impl Contents {
             Some(member) => format!("{} (member {:?})", path.display(), member.name).into(),
             None => path.to_owned(),
         }
-    }
-}
-
-/// Guesses the legacy encoding of bytes that are not UTF-8. They may end within a character.
-pub(super) fn guess_encoding(bytes: &[u8]) -> &'static encoding_rs::Encoding {
-    let mut detector = chardetng::EncodingDetector::new(chardetng::Iso2022JpDetection::Deny);
-    // A table repeats some values in every row. Each counts once, or one short word that happens to
-    // look Cyrillic would outweigh a Korean header. No legacy character contains these separators.
-    let mut seen = BTreeSet::new();
-    let fields = bytes.split_inclusive(|byte| b",;\t\r\n".contains(byte));
-    for field in fields.filter(|field| !field.is_ascii() && seen.insert(*field)) {
-        detector.feed(field, false);
-    }
-    match detector.guess(None, chardetng::Utf8Detection::Deny) {
-        // GBK is a subset of GB18030.
-        guess if guess == encoding_rs::GBK => encoding_rs::GB18030,
-        guess => guess,
-    }
-}
-
-/// Decodes a member's name. Windows writes it in the code page of the user's language.
-fn decode_name(name: &[u8]) -> String {
-    match str::from_utf8(name) {
-        Ok(name) => name.to_owned(),
-        Err(_) => guess_encoding(name)
-            .decode_without_bom_handling(name)
-            .0
-            .into_owned(),
     }
 }

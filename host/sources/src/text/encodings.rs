@@ -1,4 +1,4 @@
-//! Detects a file's encoding, and refuses a file that is evidently not in the configured one.
+//! Refuses a file that is evidently not in the configured encoding. Weir never guesses an encoding.
 //!
 //! Nearly every byte is valid in a legacy encoding, so UTF-8 text would be converted to garbage
 //! without any error. Legacy text, in turn, is almost never valid UTF-8 by chance.
@@ -9,50 +9,42 @@ use weir_formats::cut::Encoding;
 use weir_records::source::SourceError;
 
 use super::blocks::BlockReader;
-use super::contents::{Contents, guess_encoding};
+use super::contents::Contents;
 use crate::codes;
 use crate::common::errors::failed;
 
-/// The number of bytes from the first line with non-ASCII text on that a guess examines.
-const GUESSED_BYTES: usize = 64 * 1024;
-/// Text is damaged UTF-8, rather than legacy text, if it has this many valid non-ASCII characters
-/// for each invalid sequence.
-const VALID_PER_INVALID: usize = 4;
 /// The lowest byte that begins a UTF-8 character of three or four bytes.
 const WIDE_LEAD: u8 = 0xe0;
 
-/// Guesses the value for the source's key `encoding` from a file's first bytes, which may end
-/// within a character. Returns `None` for ASCII, UTF-8 and UTF-16, which need no such key.
-pub fn detect_encoding(beginning: &[u8]) -> Option<String> {
-    if encoding_rs::Encoding::for_bom(beginning).is_some()
-        || Encoding::of(beginning)? != Encoding::Utf8
-    {
-        return None;
-    }
-    let rest = from_first_non_ascii_line(beginning)?;
-    if valid_utf8(rest).is_some() {
-        return None;
-    }
-    let chunks = || rest.utf8_chunks();
-    let invalid = chunks().filter(|chunk| !chunk.invalid().is_empty()).count();
-    let valid = chunks()
-        .flat_map(|chunk| chunk.valid().chars())
-        .filter(|letter| !letter.is_ascii());
-    if valid.count() >= VALID_PER_INVALID * invalid {
-        return None;
-    }
-    let end = rest.iter().position(|byte| !byte.is_ascii())? + GUESSED_BYTES;
-    Some(
-        guess_encoding(rest.get(..end).unwrap_or(rest))
-            .name()
-            .to_ascii_lowercase(),
+/// The most characters of a line that a message shows.
+const SHOWN_CHARACTERS: usize = 80;
+
+/// Quotes the line of `bytes` that has the first byte which is not UTF-8.
+pub(super) fn invalid_line(bytes: &[u8]) -> String {
+    let mut lines = bytes.split(|byte| matches!(byte, b'\n' | b'\r'));
+    let line = lines.find(|line| str::from_utf8(line).is_err());
+    let line = String::from_utf8_lossy(line.unwrap_or_default());
+    let valid = line
+        .chars()
+        .take_while(|it| *it != char::REPLACEMENT_CHARACTER)
+        .count();
+    let shown = line
+        .chars()
+        .skip(valid.saturating_sub(SHOWN_CHARACTERS / 2));
+    format!("{:?}", String::from_iter(shown.take(SHOWN_CHARACTERS)))
+}
+
+/// Whether every second one of a file's first bytes is NUL, as in UTF-16 without a byte order mark.
+pub fn has_wide_start(first: &[u8]) -> bool {
+    matches!(
+        first,
+        [1..=255, 0, 1..=255, 0, ..] | [0, 1..=255, 0, 1..=255, ..]
     )
 }
 
-/// The bytes from the start of the first line that is not ASCII.
-fn from_first_non_ascii_line(bytes: &[u8]) -> Option<&[u8]> {
-    let first = bytes.iter().position(|byte| !byte.is_ascii())?;
-    bytes.get(memchr::memrchr(b'\n', bytes.get(..first)?).map_or(0, |feed| feed + 1)..)
+/// Whether an error says that a file is in another encoding than the source expects.
+pub(crate) fn is_about_encoding(error: &SourceError) -> bool {
+    [codes::BAD_UTF8, codes::BAD_ENCODING].contains(&error.code)
 }
 
 /// The bytes up to their last complete character, if they are UTF-8.
@@ -129,27 +121,27 @@ pub(super) fn refuse_utf8(
     Ok(())
 }
 
-/// Fails if a file's first bytes show another encoding than the one that the user named.
+/// Fails if a file's first bytes show another encoding than the configured one.
 pub(super) fn refuse_other_mark(
     first: &[u8],
     encoding: Encoding,
     path: &Path,
 ) -> Result<(), SourceError> {
-    let Encoding::Named(configured) = encoding else {
-        return Ok(());
-    };
-    let what = match encoding_rs::Encoding::for_bom(first) {
-        Some((marked, _)) if marked != configured => {
-            format!("it begins with the byte order mark of {}", marked.name())
+    match (encoding, encoding_rs::Encoding::for_bom(first)) {
+        (Encoding::Named(configured), Some((marked, _))) if marked != configured => {
+            let what = format!("it begins with the byte order mark of {}", marked.name());
+            Err(other_encoding(path, &what, configured))
         }
-        None if encoding.utf16_order().is_none()
-            && matches!(Encoding::of(first), Some(Encoding::Utf16 { .. })) =>
-        {
-            "its text is UTF-16".to_owned()
+        _ if encoding.utf16_order().is_none() && has_wide_start(first) => {
+            let message = format!(
+                "{} has a NUL in every second byte. If it is UTF-16 without a byte order mark, set \
+                 the source's `encoding` to `utf-16le`, or to `utf-16be` if the first byte is NUL",
+                path.display()
+            );
+            Err(SourceError::stop(codes::BAD_UTF8, message))
         }
-        _ => return Ok(()),
-    };
-    Err(other_encoding(path, &what, configured))
+        _ => Ok(()),
+    }
 }
 
 fn other_encoding(
@@ -161,27 +153,10 @@ fn other_encoding(
         codes::BAD_ENCODING,
         format!(
             "{} is not in {}, the source's `encoding`: {what}. Remove `encoding` if the files are \
-             now UTF-8 or UTF-16. Otherwise convert this file to that encoding, or skip it with \
+             now UTF-8, or have a byte order mark. Otherwise convert this file to that encoding, or skip it with \
              `exclude` and read it with a separate pipeline",
             path.display(),
             configured.name()
         ),
     )
-}
-
-/// Suggests an `encoding` for a file that is not UTF-8, with a decoded line by which the user can
-/// check the guess.
-pub(super) fn suggestion(beginning: &[u8]) -> Option<String> {
-    const SHOWN_CHARACTERS: usize = 60;
-    let name = detect_encoding(beginning)?;
-    let line = from_first_non_ascii_line(beginning)?
-        .split(|byte| matches!(byte, b'\n' | b'\r'))
-        .next()?;
-    let text = Encoding::named(&name)?.to_utf8(line);
-    let shown = String::from_iter(
-        String::from_utf8_lossy(&text)
-            .chars()
-            .take(SHOWN_CHARACTERS),
-    );
-    Some(format!("With `encoding: {name}`, it reads {shown:?}"))
 }

@@ -2,11 +2,11 @@
 
 use std::io;
 
-use weir_formats::cut::{Problem, ProblemKind, Quoting};
+use weir_formats::cut::{Encoding, Problem, ProblemKind, Quoting};
 use weir_records::source::SourceError;
 
-use super::header;
 use super::settings::ReadSettings;
+use super::{encodings, header};
 use crate::codes;
 use crate::common::config::Quote;
 use crate::common::errors::stop;
@@ -18,6 +18,7 @@ pub(super) fn problem(
     problem: &Problem,
     position: &FilePosition,
     window: &[u8],
+    encoding: Encoding,
     settings: &ReadSettings,
 ) -> SourceError {
     let config = &settings.config;
@@ -44,14 +45,17 @@ pub(super) fn problem(
                 ),
             )
         }
-        ProblemKind::NotUtf8 => match &config.encoding {
-            Some(name) => (
+        ProblemKind::NotUtf8 => match encoding {
+            Encoding::Named(named) => (
                 codes::BAD_ENCODING,
-                format!("this record has bytes that are not valid in {name}"),
+                format!(
+                    "this record has bytes that are not valid in {}",
+                    named.name()
+                ),
             ),
-            None => (
+            Encoding::Utf8 => (
                 codes::BAD_UTF8,
-                "this byte is not UTF-8, which `format: json` requires".to_owned(),
+                format!("the line {} is not UTF-8", encodings::invalid_line(window)),
             ),
         },
         ProblemKind::NoList { path } => {
@@ -130,8 +134,8 @@ fn wrong_field_count(found: usize, expected: usize, row: &[u8], settings: &ReadS
         "too many"
     };
     let first = if config.header { "header" } else { "first row" };
-    let hint = if let Some(warning) = header::warning(&settings.header, config) {
-        format!(": {warning}")
+    let hint = if let Some(doubt) = header::doubt(&settings.header, config) {
+        format!(": {doubt}")
     } else if settings.header.len() == 1 {
         ". If there is a title above the header, set `skip_lines`".to_owned()
     } else if matches!(config.dialect().quoting, Quoting::Backslashes)

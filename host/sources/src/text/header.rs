@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use weir_formats::Number;
 use weir_formats::cut::{Dialect, Header, HeaderFound, Problem, ProblemKind, find_header};
-use weir_formats::names::{Matcher, plain};
+use weir_formats::names::{Matcher, bare, plain};
+use weir_formats::time::{Order, Parts};
 use weir_records::source::SourceError;
 
 use super::blocks::BlockReader;
@@ -153,20 +155,44 @@ pub(crate) fn without_rows(
     ))
 }
 
-/// Returns a warning if the header suggests a wrong separator, or looks like a title or a record.
-pub(crate) fn warning(names: &[String], config: &FileSourceConfig) -> Option<String> {
-    let current = config.dialect().separator;
-    if let [name] = names {
-        let others = Separator::ALL.into_iter();
-        let other = others
-            .filter(|other| other.byte() != current)
-            .find(|other| name.contains(char::from(other.byte())))?;
-        return Some(format!(
-            "the first row is one field, `{}`. If it should be several, write `separator: {}`",
-            show(names, config),
-            other.written()
-        ));
-    }
+/// Says why the first row may not be the header, or may have another separator.
+pub(super) fn doubt(names: &[String], config: &FileSourceConfig) -> Option<String> {
+    other_separator(names, config).or_else(|| {
+        let what = unlike_header(names).filter(|_| config.header)?;
+        Some(format!(
+            "the first row is `{}`. {what}",
+            show(names, config)
+        ))
+    })
+}
+
+/// Returns a warning if the first row is one field that another separator would divide.
+pub(crate) fn other_separator(names: &[String], config: &FileSourceConfig) -> Option<String> {
+    let [name] = names else {
+        return None;
+    };
+    let other = Separator::ALL
+        .into_iter()
+        .filter(|other| other.byte() != config.dialect().separator)
+        .find(|other| name.contains(char::from(other.byte())))?;
+    Some(format!(
+        "the first row is one field, `{}`. If it should be several, write `separator: {}`",
+        show(names, config),
+        other.written()
+    ))
+}
+
+/// Returns advice if a row that should be a header looks like a record or a title.
+pub(crate) fn unlike_header(names: &[String]) -> Option<&'static str> {
+    let is_number = |name: &String| Number::parse(name.as_bytes()).is_some();
+    let is_value = |name: &String| {
+        let is_time = Parts::parse_in(name.as_bytes(), Some(Order::DayFirst)).is_some();
+        if is_number(name) {
+            name.contains('.')
+        } else {
+            is_time
+        }
+    };
     // Merged cells above the real header leave names with gaps between them. Empty columns at the
     // right are common, and mean nothing.
     let has_gaps = names
@@ -174,31 +200,25 @@ pub(crate) fn warning(names: &[String], config: &FileSourceConfig) -> Option<Str
         .skip_while(|name| !name.is_empty())
         .any(|name| !name.is_empty());
     let unnamed = names.iter().filter(|name| name.is_empty()).count();
-    if config.header && names.len() > 2 && unnamed * 2 + usize::from(has_gaps) > names.len() {
-        let shown = show(names, config);
-        return Some(format!(
-            "the header is `{shown}`, and {unnamed} columns have no name. If that line is a \
-             title, skip it with `skip_lines`"
-        ));
+    let is_title = unnamed + 1 == names.len() || (has_gaps && 2 * unnamed >= names.len());
+    if names.first().is_some_and(is_number) || names.iter().any(is_value) {
+        Some("If that is a record, write `header: false`")
+    } else {
+        (names.len() > 2 && is_title).then_some("If that is a title, skip it with `skip_lines`")
     }
-    None
 }
 
-/// Fails if the first row of the file at `path` is taken for its header, but looks like a record.
-pub(crate) fn refuse_record(
+/// Fails if the first row of the file at `path` is taken for its header, but does not look like one.
+pub(crate) fn require_header(
     names: &[String],
     config: &FileSourceConfig,
     path: &Path,
 ) -> Result<(), SourceError> {
-    let is_number = |name: &String| {
-        name.parse::<f64>().is_ok() && name.contains(|letter: char| letter.is_ascii_digit())
-    };
-    if !config.doubts_header || !names.first().is_some_and(is_number) {
+    let Some(advice) = unlike_header(names).filter(|_| config.doubts_header) else {
         return Ok(());
-    }
+    };
     let message = format!(
-        "the first row of {} is `{}`. If that is a record, write `header: false`. If it is the \
-         header, write `header: true`",
+        "the first row of {} is `{}`. {advice}. If it is the header, write `header: true`",
         path.display(),
         show(names, config)
     );
@@ -225,40 +245,13 @@ pub(super) fn adopt(
     if !settings.config.header || header.names == *settings.header {
         return Ok(settings.clone());
     }
-    let for_sinks = |names: &[String]| {
-        if settings.config.plain_names {
-            plain(names)
-        } else {
-            names.to_vec()
-        }
-    };
-    let first_names = for_sinks(&settings.header);
-    let first = Matcher::new(first_names.iter().map(String::as_str));
-    // A file that shares no name with the first has no header, or belongs to another table.
-    let is_related = || {
-        first
-            .pair(&for_sinks(&header.names))
-            .iter()
-            .any(Option::is_some)
-    };
-    if settings.headers == HeaderPolicy::Any && is_related() {
-        // A column keeps the spelling of the first file. Otherwise a Parquet sink would get the
-        // column twice.
-        let names = columns(&header.names, &settings.config, path)?;
-        let known = first
-            .pair_header(&names)
-            .into_iter()
-            .map(|index| first_names.get(index?));
-        let header = Vec::from_iter(
-            known
-                .zip(&names)
-                .map(|(known, own)| known.unwrap_or(own).clone()),
-        )
-        .into();
+    if settings.headers == HeaderPolicy::Any
+        && let Some(header) = names_in_first_file(header, settings, path)?
+    {
         return Ok(Arc::new(ReadSettings {
-            config: settings.config.clone(),
-            header,
+            header: header.into(),
             headers: HeaderPolicy::Own,
+            ..(**settings).clone()
         }));
     }
     let found = show(&header.names, &settings.config);
@@ -270,6 +263,50 @@ pub(super) fn adopt(
             path.display()
         ),
     ))
+}
+
+/// The sinks' names for the columns of a later file. A column that the first file has keeps its
+/// name from there, and the names in the two headers decide which columns those are. Returns `None`
+/// if the files share no column, because this one has no header or belongs to another table.
+fn names_in_first_file(
+    header: &Header,
+    settings: &ReadSettings,
+    path: &Path,
+) -> Result<Option<Vec<String>>, SourceError> {
+    let config = &settings.config;
+    let known = columns(&settings.header, config, path)?;
+    let own = columns(&header.names, config, path)?;
+    let originals = Matcher::new(settings.header.iter().map(String::as_str));
+    let places = match config.plain_names {
+        true => originals.pair(&header.names),
+        false => originals.pair_header(&header.names),
+    };
+    let is_related = originals.pair(&header.names).iter().any(Option::is_some);
+    let known_places = Matcher::new(known.iter().map(String::as_str));
+    let mut names = Vec::new();
+    for ((place, own), original) in places.into_iter().zip(own).zip(&header.names) {
+        // `plain_names` turns both `Price ($)` and `Price (€)` into `price`.
+        let namesake = known_places
+            .exact(&own)
+            .and_then(|it| settings.header.get(it));
+        if let Some(other) = namesake.filter(|it| place.is_none() && bare(it) != bare(original)) {
+            let message = format!(
+                "{}: `plain_names` gives the column `{original}` the name `{own}`, which the \
+                 column `{other}` of the first file has. If they are the same column, give it the \
+                 same name in both files. Otherwise rename it in this file",
+                path.display()
+            );
+            return Err(SourceError::stop(codes::CSV_HEADER, message));
+        }
+        // Unnamed columns have no name to match.
+        let place = place.filter(|_| !original.is_empty());
+        names.push(
+            place
+                .and_then(|place| known.get(place).cloned())
+                .unwrap_or(own),
+        );
+    }
+    Ok(is_related.then_some(names))
 }
 
 /// Finds the first row in a file's first bytes.
@@ -291,64 +328,67 @@ pub(super) fn find(
             config.max_record(),
         )
     };
-    let is_single = |found: &HeaderFound| matches!(found, HeaderFound::Header(header) if header.names.len() == 1);
-    let found = with(config.dialect().separator);
-    let is_doubtful = found.as_ref().map_or_else(
-        |problem| matches!(problem.kind, ProblemKind::OtherSeparator { .. }),
-        is_single,
-    );
-    if is_doubtful && config.detects_separator() {
-        // Accept another separator only if it is the only one that divides the header.
-        let mut others: Vec<_> = Separator::ALL
-            .iter()
-            .filter_map(|other| with(other.byte()).ok())
-            .filter(|one| !is_single(one))
-            .collect();
-        if others.contains(&HeaderFound::Open) {
-            return Ok(HeaderFound::Open);
-        }
-        let only = if others.len() == 1 {
-            others.pop()
-        } else {
-            None
+    let usual = with(config.dialect().separator);
+    if !config.detects_separator() {
+        return usual.map_err(|problem| explain(path, first, &problem, config));
+    }
+    let mut dividing = Vec::new();
+    for separator in Separator::ALL {
+        let header = match with(separator.byte()) {
+            Ok(HeaderFound::Open) => return Ok(HeaderFound::Open),
+            Ok(HeaderFound::Header(header)) if header.names.len() > 1 => header,
+            _ => continue,
         };
-        match only {
-            // A single column can have a separator in its name. Then the next row has only one
-            // field.
-            Some(HeaderFound::Header(header)) if found.is_ok() => {
-                let below = Dialect {
-                    skip_lines: (header.lines as u32).max(config.skip_lines.saturating_add(1)),
-                    ..header.dialect.clone()
-                };
-                match find_header(first, last, below, config.max_record()) {
-                    Ok(HeaderFound::Open) => return Ok(HeaderFound::Open),
-                    Ok(row) if is_single(&row) => {}
-                    Ok(_) | Err(_) => return Ok(HeaderFound::Header(header)),
-                }
-            }
-            Some(only) => return Ok(only),
-            None => {}
+        dividing.push((separator, header));
+    }
+    if matches!(&*dividing, [] | [(Separator::Comma, _)]) {
+        return usual.map_err(|problem| explain(path, first, &problem, config));
+    }
+    let mut fitting = Vec::new();
+    for (separator, header) in dividing {
+        let below = Dialect {
+            skip_lines: (header.lines as u32).max(config.skip_lines.saturating_add(1)),
+            ..header.dialect.clone()
+        };
+        let fields = match find_header(first, last, below, config.max_record()) {
+            Ok(HeaderFound::Open) => return Ok(HeaderFound::Open),
+            Ok(HeaderFound::Header(row)) => row.names.len(),
+            Ok(HeaderFound::Empty) | Err(_) => header.names.len(),
+        };
+        // A single column can have a separator in its name. Then the next row has only one field.
+        if fields > 1 {
+            fitting.push((fields == header.names.len(), separator, header));
         }
     }
-    found.map_err(|problem| explain(path, first, &problem, config))
+    if fitting.iter().any(|(is_exact, ..)| *is_exact) {
+        fitting.retain(|(is_exact, ..)| *is_exact);
+    }
+    match &*fitting {
+        [] => usual.map_err(|problem| explain(path, first, &problem, config)),
+        [(_, _, header)] => Ok(HeaderFound::Header(header.clone())),
+        [(_, one, _), (_, other, _), ..] => {
+            let message = format!(
+                "{}: two characters could separate the fields of the first rows. Write \
+                 `separator: {}` or `separator: {}`",
+                path.display(),
+                one.written(),
+                other.written()
+            );
+            Err(SourceError::stop(codes::CSV_HEADER, message))
+        }
+    }
 }
 
 /// The error for a bad header. `first` holds the file's first bytes.
 fn explain(path: &Path, first: &[u8], problem: &Problem, config: &FileSourceConfig) -> SourceError {
     let (code, what) = match &problem.kind {
-        ProblemKind::NotUtf8 => {
-            let (code, name) = match &config.encoding {
-                Some(name) => (codes::BAD_ENCODING, name.as_str()),
-                None => (codes::BAD_UTF8, "UTF-8"),
-            };
-            let hint = encodings::suggestion(first)
-                .filter(|_| config.encoding.is_none())
-                .map(|hint| format!(". {hint}"));
-            (
-                code,
-                format!("the header is not {name}{}", hint.unwrap_or_default()),
-            )
-        }
+        ProblemKind::NotUtf8 => match &config.encoding {
+            Some(name) => (codes::BAD_ENCODING, format!("the header is not {name}")),
+            None => {
+                let line = encodings::invalid_line(first);
+                (codes::BAD_UTF8, format!("the line {line} is not UTF-8"))
+            }
+        },
         ProblemKind::BadEscape => (
             codes::CSV_ESCAPE,
             "the header has a backslash that does not start a valid escape sequence".to_owned(),
@@ -388,21 +428,22 @@ fn explain(path: &Path, first: &[u8], problem: &Problem, config: &FileSourceConf
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::config::FileFormat;
 
     #[test]
-    fn a_title_and_merged_cells_above_the_header_are_doubted() {
-        let config = FileSourceConfig::new("x", FileFormat::Csv);
-        let is_doubted = |row: &str| {
-            warning(
-                &row.split(',').map(str::to_owned).collect::<Vec<_>>(),
-                &config,
-            )
-            .is_some()
-        };
-        assert_eq!(
-            ["Report,,,", "Details,,Values,", "id,name,,", ",id,name"].map(is_doubted),
-            [true, true, false, false]
-        );
+    fn a_title_merged_cells_and_a_record_are_no_header() {
+        let is_doubted =
+            |row: &str| unlike_header(&Vec::from_iter(row.split(',').map(str::to_owned))).is_some();
+        for row in [
+            "Report,,,",
+            "Details,,Values,",
+            "1,Ada",
+            "Rent,900.00",
+            "Rent,2026-03-14",
+        ] {
+            assert!(is_doubted(row), "{row}");
+        }
+        for row in ["id,name,,", "id,name,,,,", ",id,name", "country,1990,1991"] {
+            assert!(!is_doubted(row), "{row}");
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 mod checks;
 mod fetching;
+mod footer;
 mod members;
 
 use std::sync::Arc;
@@ -53,6 +54,8 @@ pub(crate) struct FileReader {
     bound: Option<u64>,
     /// Whether this is a CSV file whose header has not been read yet.
     wants_header: bool,
+    /// See [`PartLayout::misfit`].
+    misfit: Option<SourceError>,
     /// Why the last fetch returned no bytes, if it returned none.
     exhausted: Option<Exhausted>,
     /// The offset at which the current member of a ZIP archive begins, and otherwise 0.
@@ -82,8 +85,8 @@ enum ReaderInput {
 enum NextItem {
     Records(Cut),
     Undecodable(Bad, SourceError),
-    /// A line that is no valid record, and that the key `footer` matches.
-    Footer(Bad),
+    /// Lines that the key `footer` matches, with their length in bytes.
+    Footer(usize),
 }
 
 /// Why a fetch returned no bytes.
@@ -148,6 +151,7 @@ impl FileReader {
             is_complete: false,
             bound,
             wants_header: layout.wants_header,
+            misfit: layout.misfit,
             exhausted: None,
             part_start,
             is_between_members,
@@ -198,6 +202,9 @@ impl FileReader {
             if needs_bytes && self.exhausted.is_none() && !self.at_bound() {
                 self.fetch().await?;
             }
+            if let Some(misfit) = self.misfit.as_ref().filter(|_| !self.window().is_empty()) {
+                return Err(misfit.clone());
+            }
             if self.unconfirmed_encoding.is_some() {
                 self.confirm_encoding().await?;
             }
@@ -211,10 +218,9 @@ impl FileReader {
                     NextItem::Undecodable(bad, error) => {
                         return Ok(Read::Undecodable(self.hand_out_undecodable(&bad, error)));
                     }
-                    NextItem::Footer(bad) => {
+                    NextItem::Footer(length) => {
                         starved = false;
-                        self.take_bad(&bad);
-                        self.publish_position();
+                        self.skip_footer(length);
                     }
                     NextItem::Records(cut) => {
                         starved = cut.taken == 0;
@@ -336,11 +342,15 @@ impl FileReader {
         if first && !self.check_beginning(last)? {
             return Ok(NextItem::Records(Cut::default()));
         }
+        let rows = self.bytes_before_footer(last);
+        if rows == 0 && !self.window().is_empty() {
+            return self.at_footer(last, limits);
+        }
         let ReaderInput::Ready(blocks) = &self.blocks else {
             return Ok(NextItem::Records(Cut::default()));
         };
         let window = Window {
-            bytes: blocks.buffer.window(),
+            bytes: blocks.buffer.window().get(..rows).unwrap_or_default(),
             first,
             last,
             held: self.position.cursor.held_rows,
@@ -350,6 +360,7 @@ impl FileReader {
                 &problem,
                 &reader.shown_position(),
                 window.bytes,
+                reader.cutter.encoding(),
                 &reader.settings,
             )
         };
@@ -380,11 +391,8 @@ impl FileReader {
         );
         let line = window.bytes.get(bad.content.clone()).unwrap_or_default();
         let is_whole = !bad.is_cut && bad.ending != Ending::Later;
-        if bad.start == 0
-            && is_whole
-            && self.settings.config.is_footer(line, self.cutter.encoding())
-        {
-            return Ok(NextItem::Footer(bad));
+        if bad.start == 0 && is_whole && self.is_footer(line) {
+            return self.footer_among_rows(bad.end);
         }
         if bad.start == 0 && self.position.cursor.held_rows > 0 {
             return Ok(NextItem::Records(
@@ -507,6 +515,13 @@ impl FileReader {
         }
     }
 
+    /// Counts lines that are neither a header nor a record, for the summary of the run.
+    fn count_skipped(&self, lines: u64) {
+        if !self.tracker.is_replay() {
+            self.settings.findings.count_skipped(lines);
+        }
+    }
+
     /// Updates the position's hashes after a move, and publishes the position.
     fn publish_position(&mut self) {
         self.position.evidence.tail_hash = short_hash(&self.tail);
@@ -611,6 +626,7 @@ impl FileReader {
                         .config
                         .csv_cutter(found.dialect, &self.settings.header);
                     self.take(found.length, found.lines, Records::default());
+                    self.count_skipped(self.settings.config.skip_lines.into());
                     self.wants_header = false;
                     return Ok(None);
                 }

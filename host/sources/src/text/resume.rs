@@ -8,8 +8,10 @@ use weir_records::source::SourceError;
 
 use super::blocks::BlockReader;
 use super::contents::Contents;
+use super::encodings::is_about_encoding;
 use super::settings::ReadSettings;
 use super::{header, sniff};
+use crate::codes;
 use crate::common::config::{FileFormat, FileSourceConfig};
 use crate::common::errors::{failed, is_of_store};
 use crate::common::identity::MAX_HEAD_BYTES;
@@ -20,6 +22,9 @@ pub(crate) struct PartLayout {
     pub(super) cutter: Cutter,
     /// Whether the next bytes are the header of a CSV file.
     pub(super) wants_header: bool,
+    /// Why the part's header does not fit the configuration. That matters only if the part has
+    /// unread bytes, so options can change after a file was delivered.
+    pub(super) misfit: Option<SourceError>,
 }
 
 impl PartLayout {
@@ -29,6 +34,7 @@ impl PartLayout {
             settings: settings.clone(),
             cutter: settings.config.cutter(&settings.header),
             wants_header: settings.config.is_csv(),
+            misfit: None,
         }
     }
 
@@ -54,10 +60,20 @@ impl PartLayout {
         let start = contents.part_start(offset);
         if config.is_csv() && !is_at_start {
             layout.wants_header = false;
-            if let Some(header) = header::of_part(contents, start, path, config, false)? {
+            let adopted = header::of_part(contents, start, path, config, false).and_then(|found| {
+                let Some(header) = found else {
+                    return Ok(());
+                };
                 layout.settings =
                     header::adopt(&header, settings, &contents.show_part(path, start))?;
                 layout.cutter = config.csv_cutter(header.dialect, &layout.settings.header);
+                Ok(())
+            });
+            match adopted {
+                Err(error) if is_about_encoding(&error) || error.code == codes::CSV_HEADER => {
+                    layout.misfit = Some(error);
+                }
+                other => other?,
             }
         } else if config.format == FileFormat::Json && offset > 0 {
             detect_json(&mut layout.cutter, contents, start, config)
@@ -90,7 +106,7 @@ fn detect_json(
     cutter.set_encoding(
         config
             .encoding()
-            .or_detected(blocks.buffer.window())
+            .or_marked(blocks.buffer.window())
             .unwrap_or_default(),
     );
     if is_list {

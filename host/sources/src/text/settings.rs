@@ -1,5 +1,6 @@
 //! The settings with which the readers of one source cut their files.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use weir_records::schema::Header;
@@ -14,19 +15,33 @@ pub(crate) struct ReadSettings {
     /// The first row of a CSV source's first file, once it is known: the header, if there is one.
     pub(crate) header: Header,
     pub(crate) headers: HeaderPolicy,
+    pub(crate) findings: Findings,
 }
 
-/// The separator of a CSV source's first file, once it is known. Clones share the value.
+/// What a source has found in its files since the process began. Clones share the values.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct FirstSeparator(Arc<Mutex<Option<u8>>>);
+pub(crate) struct Findings {
+    separator: Arc<Mutex<Option<u8>>>,
+    skipped_lines: Arc<AtomicU64>,
+}
 
-impl FirstSeparator {
-    pub(crate) fn set(&self, separator: u8) {
-        *lock(&self.0) = Some(separator);
+impl Findings {
+    pub(crate) fn set_separator(&self, separator: u8) {
+        *lock(&self.separator) = Some(separator);
     }
 
-    pub(crate) fn get(&self) -> Option<u8> {
-        *lock(&self.0)
+    /// The separator of the first CSV file, once it is known.
+    pub(crate) fn separator(&self) -> Option<u8> {
+        *lock(&self.separator)
+    }
+
+    pub(super) fn count_skipped(&self, lines: u64) {
+        self.skipped_lines.fetch_add(lines, Ordering::Relaxed);
+    }
+
+    /// The number of lines that were neither a header nor a record.
+    pub(crate) fn skipped_lines(&self) -> u64 {
+        self.skipped_lines.load(Ordering::Relaxed)
     }
 }
 

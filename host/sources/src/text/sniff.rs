@@ -39,7 +39,10 @@ const NO_TEXT: [(&[u8], &str); 14] = [
     (b"Rar!\x1a", "it is a RAR archive. Unpack it"),
     (b"\x82SNAPPY", "it is a Snappy file. Decompress it"),
     (b"\xd0\xcf\x11\xe0", WORKBOOK),
-    (b"PAR1", "it is a Parquet file. Write `format: parquet`"),
+    (
+        b"PAR1",
+        "it is a Parquet file. Write `format: parquet`, and unpack the file if it is in an archive or compressed as a whole",
+    ),
     (b"Obj\x01", "it is an Avro file. Convert it to JSON lines"),
     (
         b"SQLite format 3\0",
@@ -62,7 +65,9 @@ pub(crate) fn no_text(beginning: &[u8]) -> Option<&'static str> {
     {
         return Some(what);
     }
-    let has_nul = first.contains(&0) && Encoding::of(first) == Some(Encoding::Utf8);
+    let is_utf16 =
+        Encoding::Utf8.or_marked(first) != Some(Encoding::Utf8) || encodings::has_wide_start(first);
+    let has_nul = first.contains(&0) && !is_utf16;
     if has_nul
         && beginning
             .get(TAR.0..)
@@ -125,7 +130,7 @@ pub(crate) fn is_list(beginning: &[u8], config: &FileSourceConfig) -> Option<boo
     if config.items.is_some() || !config.detects_lists() {
         return Some(config.items.is_some());
     }
-    let encoding = config.encoding().or_detected(beginning)?;
+    let encoding = config.encoding().or_marked(beginning)?;
     let within = |most: usize, begins: fn(&[u8]) -> Option<bool>| {
         let first = beginning.get(..most).unwrap_or(beginning);
         begins(&encoding.to_utf8(first)).or((first.len() == most).then_some(false))

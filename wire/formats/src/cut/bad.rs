@@ -46,7 +46,7 @@ impl Cutter {
             return self.format.bad_record(window, problem.at, problem, keep);
         };
         let inner = Window {
-            bytes: decoded.text(),
+            bytes: &decoded.text,
             first: false,
             ..window
         };

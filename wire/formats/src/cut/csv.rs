@@ -16,8 +16,8 @@ use std::ops::Range;
 pub use header::{Header, HeaderFound, find_header};
 
 use super::{
-    Cut, CutLimits, Dialect, Problem, ProblemKind, Records, Window, batch_buffer, line_feeds,
-    too_long,
+    Cut, CutLimits, Dialect, Problem, ProblemKind, Quoting, Records, Window, batch_buffer,
+    line_feeds, too_long,
 };
 use row::{has_padded_quote, push_row};
 use rows::{Row, Rows};
@@ -54,6 +54,10 @@ impl CsvCutter {
 
     pub(super) fn separator(&self) -> u8 {
         self.dialect.separator
+    }
+
+    pub(super) fn is_text(&self) -> bool {
+        self.dialect.quoting != Quoting::Backslashes
     }
 
     pub(super) fn line_end(&self) -> u8 {

@@ -21,7 +21,7 @@ pub struct Dialect {
     pub multiline: bool,
     /// Rows end in carriage returns alone, as the oldest Macintosh programs write them.
     pub returns: bool,
-    /// Named by the user, or detected from the first bytes.
+    /// Named by the user, or by a byte order mark.
     pub encoding: Encoding,
     /// Whether rows may end in one more separator than the header. The first row below the header
     /// decides that for the whole file, and it is `None` until that row is complete.
@@ -94,9 +94,10 @@ pub(super) fn ends_in_returns(bytes: &[u8], has_quotes: bool) -> bool {
             b'\n' if !quoted => return false,
             // `\r\r\n` is a line feed that was converted twice.
             b'\r' if !quoted => {
-                return bytes
-                    .get(at + 1)
-                    .is_some_and(|next| !matches!(next, b'\r' | b'\n'));
+                let mut rest = bytes.iter().skip(at);
+                return rest
+                    .find(|next| **next != b'\r')
+                    .is_some_and(|next| *next != b'\n');
             }
             _ => {}
         }

@@ -689,7 +689,6 @@ fn rows_are_the_same_whatever_program_saved_them() {
             format!("{plain},\n,\r\n,").into_bytes(),
         ),
         ("UTF-16 with a mark", utf16(&format!("\u{feff}{plain}"))),
-        ("UTF-16 without one", utf16(plain)),
     ] {
         assert_eq!(records(&csv(), &data), expected, "{case}");
     }

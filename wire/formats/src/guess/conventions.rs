@@ -1,5 +1,5 @@
 //! Finds the word for null, the decimal mark and the order of dates. One key serves all fields, so
-//! one field can settle what another leaves open, and two that disagree settle nothing.
+//! two fields that disagree settle nothing. A field that proves no convention itself stays text.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -16,6 +16,31 @@ const NULLS: [&str; 15] = [
     "NA", "NULL", "null", "N/A", "n/a", "#N/A", "NaN", "nan", "None", "?", "-", "--", ".", "..",
     "***",
 ];
+
+const NEEDS_MARK: &str = "the comma or point may be a decimal mark or a thousands separator; to load \
+    numbers, change this type, and give the sink `decimal_mark: comma` or `point`";
+const NEEDS_ORDER: &str = "the day or the month may come first; to load dates, change this type, \
+    and give the sink `date_order: dmy` or `mdy`";
+const NEEDS_STEP: &str =
+    "this sink cannot parse the format of these values; a `map` step can convert it";
+
+/// The bit for a fraction such as that of `3.9`.
+const ONE_DIGIT: u8 = 1;
+/// The bit for a fraction such as that of `3.10`.
+const TENS: u8 = 2;
+/// The bit for a fraction that no month or version has, such as that of `3.05` or `3.142`.
+const DECIMAL: u8 = 4;
+
+/// Classifies the digits after a point, to tell months and versions from numbers.
+#[inline]
+fn fraction_kind(fraction: &[u8]) -> u8 {
+    match fraction {
+        [_] => ONE_DIGIT,
+        [b'1' | b'2', b'0'] => TENS,
+        [b'1'..=b'5', b'1'..=b'9'] => 0,
+        _ => DECIMAL,
+    }
+}
 
 /// The word for a missing value that a cell has, if it has one.
 #[inline]
@@ -42,6 +67,10 @@ pub(super) struct FieldStats {
     has_empty_cell: bool,
     has_values: bool,
     has_point: bool,
+    has_comma: bool,
+    has_integer: bool,
+    /// The kinds of digits that stand after a point, as the bits that [`fraction_kind`] returns.
+    fractions: u8,
     /// The number of cells with a comma, minus the number of cells without one.
     comma_lead: i64,
     is_plain_number: bool,
@@ -60,6 +89,9 @@ impl Default for FieldStats {
             has_empty_cell: false,
             has_values: false,
             has_point: false,
+            has_comma: false,
+            has_integer: false,
+            fractions: 0,
             comma_lead: 0,
             is_plain_number: true,
             is_comma_number: true,
@@ -80,8 +112,10 @@ impl FieldStats {
             self.words.insert(word);
         } else {
             let is_integer = cell.bytes().all(|byte| byte.is_ascii_digit());
-            self.has_point |= cell.contains('.');
-            self.comma_lead += if cell.contains(',') { 1 } else { -1 };
+            let fraction = cell
+                .split_once('.')
+                .map(|(_, fraction)| fraction.as_bytes());
+            self.add_marks(fraction, cell.contains(','));
             self.is_plain_number =
                 self.is_plain_number && Number::parse(cell.trim_ascii().as_bytes()).is_some();
             self.is_comma_number =
@@ -105,8 +139,7 @@ impl FieldStats {
         let has_point = number.mark == Some(Mark::Point);
         let has_comma = number.mark == Some(Mark::Comma);
         let may_have_thousands = number.size_with_thousands().is_some();
-        self.has_point |= has_point;
-        self.comma_lead += if has_comma { 1 } else { -1 };
+        self.add_marks(has_point.then_some(number.fraction), has_comma);
         self.is_plain_number &= !has_comma;
         self.is_comma_number &= !has_point || may_have_thousands;
         self.is_point_number &= !has_comma || may_have_thousands;
@@ -129,6 +162,16 @@ impl FieldStats {
         }
     }
 
+    /// Notes the marks of a CSV cell. `fraction` is the text after its point.
+    #[inline]
+    fn add_marks(&mut self, fraction: Option<&[u8]>, has_comma: bool) {
+        self.has_point |= fraction.is_some();
+        self.has_comma |= has_comma;
+        self.has_integer |= fraction.is_none() && !has_comma;
+        self.fractions |= fraction.map_or(0, fraction_kind);
+        self.comma_lead += if has_comma { 1 } else { -1 };
+    }
+
     fn add_no_number(&mut self) {
         self.is_plain_number = false;
         self.is_comma_number = false;
@@ -149,6 +192,9 @@ impl FieldStats {
         self.has_empty_cell |= other.has_empty_cell;
         self.has_values |= other.has_values;
         self.has_point |= other.has_point;
+        self.has_comma |= other.has_comma;
+        self.has_integer |= other.has_integer;
+        self.fractions |= other.fractions;
         self.comma_lead += other.comma_lead;
         self.is_plain_number &= other.is_plain_number;
         self.is_comma_number &= other.is_comma_number;
@@ -176,7 +222,7 @@ impl FieldStats {
     /// Whether the field proves that commas are decimal separators. A few values such as `2,2`
     /// among integers prove nothing, because they may be lists.
     pub(super) fn proves_decimal_commas(&self, reading: Reading) -> bool {
-        self.has_decimal_commas() && (reading.has_semicolons || self.comma_lead > 0)
+        self.has_decimal_commas() && (reading.separator == Some(';') || self.comma_lead > 0)
     }
 
     /// Whether the field has a number such as `19.99` or `1,234,567`.
@@ -184,37 +230,52 @@ impl FieldStats {
         self.is_point_number && !self.is_comma_number
     }
 
-    /// Whether the field's values have points that could all be thousands separators.
-    pub(super) fn has_doubtful_points(&self) -> bool {
-        self.has_point && self.is_comma_number && self.is_point_number
+    /// Says why the field must stay text, if its values can be read in two ways. `may_have_commas`
+    /// says that the file may come from a country that writes a point between thousands.
+    pub(super) fn ambiguity(
+        &self,
+        reading: Reading,
+        may_have_commas: bool,
+    ) -> Option<&'static str> {
+        let doubts_point = self.has_point && (may_have_commas || self.has_integer);
+        let has_two_marks =
+            self.is_comma_number && self.is_point_number && (self.has_comma || doubts_point);
+        let has_two_orders = self.is_day_first && self.is_month_first && !self.is_plain_time;
+        if self.is_plain_number && self.fractions == ONE_DIGIT | TENS && !reading.is_mark_given {
+            Some("as numbers, values such as 2025.1 and 2025.10 would be equal")
+        } else if has_two_marks && !reading.is_mark_given {
+            Some(if reading.is_strict {
+                NEEDS_STEP
+            } else {
+                NEEDS_MARK
+            })
+        } else if has_two_orders && !reading.is_order_given && !reading.is_strict {
+            Some(NEEDS_ORDER)
+        } else {
+            None
+        }
     }
 
-    /// For a field that stays text, returns advice on the configuration key that would give it a
-    /// type.
-    pub(super) fn doubt(&self, reading: Reading) -> Option<&'static str> {
-        let has_marks = !self.is_plain_number && (self.is_comma_number || self.is_point_number)
-            || self.has_doubtful_points();
-        let has_order = !self.is_plain_time && (self.is_day_first || self.is_month_first);
-        match (
-            has_marks && reading.decimal_mark.is_none(),
-            has_order && reading.date_order.is_none(),
-        ) {
+    /// For a field that stays text, names the key without which the sink cannot parse its values.
+    pub(super) fn missing_key(&self, reading: Reading) -> Option<&'static str> {
+        let needs_mark = !self.is_plain_number
+            && (self.is_comma_number || self.is_point_number)
+            && reading.decimal_mark.is_none();
+        let needs_order = !self.is_plain_time
+            && (self.is_day_first || self.is_month_first)
+            && reading.date_order.is_none();
+        match (needs_mark, needs_order) {
             (false, false) => None,
-            _ if reading.is_strict => Some(
-                "this sink cannot parse the format of these values; a `map` step can convert it",
-            ),
+            _ if reading.is_strict => Some(NEEDS_STEP),
             (true, _) if self.has_decimal_commas() => Some(
                 "the numbers have a decimal comma; to load them as numbers, change this type, and \
                  give the sink `decimal_mark: comma`",
             ),
             (true, _) => Some(
-                "the comma or point may be a decimal mark or a thousands separator; to load \
-                 numbers, change this type, and give the sink `decimal_mark: comma` or `point`",
+                "the numbers have thousands separators; to load them as numbers, change this \
+                 type, and give the sink `decimal_mark: point`",
             ),
-            (false, true) => Some(
-                "the day or the month may come first; to load dates, change this type, and give \
-                 the sink `date_order: dmy` or `mdy`",
-            ),
+            (false, true) => Some(NEEDS_ORDER),
         }
     }
 

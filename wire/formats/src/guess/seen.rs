@@ -183,7 +183,10 @@ impl Seen {
                 cell.trim_ascii()
             })),
         };
-        match number.filter(|number| Number::parse(number.as_bytes()).is_some()) {
+        // `12E3` is more likely a code than a number, which has a point or a signed exponent.
+        let is_code =
+            cell.contains(['e', 'E']) && cell.bytes().all(|it| it.is_ascii_alphanumeric());
+        match number.filter(|number| !is_code && Number::parse(number.as_bytes()).is_some()) {
             Some(number) if is_number(&number) => self.add_number(&number),
             Some(_) => self.add_class(Class::Code),
             None if is_boolean(cell) => self.add_class(Class::Boolean),
@@ -330,8 +333,8 @@ impl Seen {
             .filter(|_| self.class == Class::Mixed && !self.has_other_text)
         {
             return Some(format!(
-                "the only text is {word:?}; if that means no value, set `null: {word:?}` at the \
-                 source, and guess again"
+                "the only text is {word:?}; the source's option `null` can make that mean no value, \
+                 but only where it has no quotes"
             ));
         }
         let note = match self.class {

@@ -160,7 +160,8 @@ proptest! {
         cut in 0..7_usize,
         [is_csv, is_strict, keeps_local_times, has_semicolons] in any::<[bool; 4]>(),
     ) {
-        let first = Reading { is_strict, keeps_local_times, has_semicolons, ..Reading::default() };
+        let separator = has_semicolons.then_some(';');
+        let first = Reading { is_strict, keeps_local_times, separator, ..Reading::default() };
         let mut guess = read_in_two_pieces(&table, is_csv, first, cut);
         let plainly = read_plainly(&table, is_csv, first, None);
         let stats = Vec::from_iter(plainly.iter().map(|(_, stats)| stats));

@@ -75,7 +75,7 @@ pub(super) fn is_time_in_some_order(text: &str) -> bool {
 pub(super) struct PlainNumber<'a> {
     text: &'a [u8],
     whole: &'a [u8],
-    fraction: &'a [u8],
+    pub(super) fraction: &'a [u8],
     /// The mark between `whole` and `fraction`. An integer has none.
     pub(super) mark: Option<Mark>,
 }

@@ -18,6 +18,9 @@ type Alternatives = Option<Box<[Seen; 3]>>;
 #[derive(Default)]
 pub(super) struct FieldValues {
     pub(super) stats: FieldStats,
+    /// Whether a CSV cell has ordinary text in quotes, and whether one has it without.
+    pub(super) has_quoted_text: bool,
+    pub(super) has_unquoted_text: bool,
     /// The values whose type depends on no convention.
     common: Seen,
     by_mark: Alternatives,
@@ -51,7 +54,11 @@ impl FieldValues {
             Usual::Boolean => self.common.add_value(&Value::Boolean(cell), reading),
             Usual::Date => self.common.add_date(reading),
             Usual::Timestamp { has_zone } => self.common.add_timestamp(*has_zone),
-            Usual::Text => self.common.add_text_cells(cell.as_bytes(), 1),
+            Usual::Text => {
+                self.has_quoted_text |= has_quotes;
+                self.has_unquoted_text |= !has_quotes;
+                self.common.add_text_cells(cell.as_bytes(), 1);
+            }
         }
         self.stats.add_usual_cell(&usual);
     }
@@ -161,12 +168,19 @@ impl FieldValues {
         }
     }
 
+    /// The words for null that CSV cells have without quotes.
+    pub(super) fn null_words(&self) -> impl Iterator<Item = &'static str> {
+        self.null_words.iter().map(|(word, _)| *word)
+    }
+
     pub(super) fn declare(&mut self, kind: &str) {
         self.common.declare(kind);
     }
 
     pub(super) fn merge(&mut self, other: &Self) {
         self.stats.merge(&other.stats);
+        self.has_quoted_text |= other.has_quoted_text;
+        self.has_unquoted_text |= other.has_unquoted_text;
         self.common.merge(&other.common);
         merge_alternatives(&mut self.by_mark, &other.by_mark);
         merge_alternatives(&mut self.by_order, &other.by_order);

@@ -18,17 +18,18 @@ use super::files::FileSource;
 use super::inference::Inference;
 use super::password::PasswordSource;
 use super::preview::Preview;
+use super::questions::{Answers, Undecided};
 use super::source::{SourceArg, path_for_config, topic_url};
-use super::target::{KEY, PASSWORD, TargetUrl, UrlHint, unknown_scheme, unusable};
+use super::target::{PASSWORD, TargetUrl, UrlHint, unknown_scheme, unusable};
 use super::yaml::{YamlEntry, YamlValue};
-use super::{argument, database, load_sink, not_written};
+use super::{argument, database, load_sink, not_written, upsert};
 use crate::cli::Failure;
 use crate::cli::args::InitArgs;
 use crate::cli::output::Output;
 use crate::error::{Exit, code};
 
 /// The longest column name that PostgreSQL keeps.
-const MAX_COLUMN_BYTES: usize = 63;
+pub(super) const MAX_COLUMN_BYTES: usize = 63;
 
 pub(super) async fn init(
     args: &InitArgs,
@@ -40,9 +41,7 @@ pub(super) async fn init(
     let names = args.name.clone().unwrap_or_else(|| source.names());
     let name = names.pipeline.clone();
     let old = read_if_there(file)?;
-    // Refuse a name that is already taken now, before the slow read of the source.
-    with_pipeline(file, old.as_deref(), &YamlEntry::new(&name, 0))?;
-
+    let mut answers = args.answers.clone();
     let target = TargetUrl::parse(url);
     let plugin = match load_sink(file, target.sink(), &args.engine).await {
         Err(Failure::Coded {
@@ -63,6 +62,15 @@ pub(super) async fn init(
             "this sink only appends rows; remove `--key`, or choose PostgreSQL, MySQL or Doris",
         ));
     }
+    if let Some(old) = &old
+        && let Some(changed) = upsert::add_key(old, &name, args, source, target.sink(), &hint)
+    {
+        write(file, &changed.text, true).map_err(|error| not_written(file, &error))?;
+        changed.report(file, &name, output);
+        return Ok(Exit::Done);
+    }
+    // Refuse a name that is already taken now, before the slow read of the source.
+    with_pipeline(file, old.as_deref(), &YamlEntry::new(&name, 0))?;
     let grant = grant(&target, &hint, &mut config)?;
     let named = Reach::of(&plugin)
         .unwrap_or_default()
@@ -74,10 +82,33 @@ pub(super) async fn init(
     let is_strict = ["date_order", "decimal_mark"]
         .iter()
         .any(|key| schema.pointer(&format!("/properties/{key}")).is_none());
+    let date_order = answers.date_order.as_deref();
+    let decimal_mark = answers.decimal_mark.as_deref();
+    if is_strict && date_order.or(decimal_mark).is_some() {
+        return Err(unusable(
+            "this sink reads only ISO dates and plain numbers; remove `--date-order` and `--decimal-mark`",
+        ));
+    }
     let reading = Reading {
+        date_order: date_order.map(|it| {
+            if it == "dmy" {
+                Order::DayFirst
+            } else {
+                Order::MonthFirst
+            }
+        }),
+        decimal_mark: decimal_mark.map(|it| {
+            if it == "comma" {
+                Mark::Comma
+            } else {
+                Mark::Point
+            }
+        }),
+        is_order_given: date_order.is_some(),
+        is_mark_given: decimal_mark.is_some(),
         is_strict,
         keeps_local_times: true,
-        ..Reading::default()
+        separator: None,
     };
     let mut each = None;
     let mut inference = match source.topic_pattern() {
@@ -94,7 +125,13 @@ pub(super) async fn init(
             each = Some(pattern);
             Inference::with_schemas(source, reading)
         }
-        None => infer(args, source, &hint, reading).await?,
+        None => loop {
+            match infer(args, &answers, source, &hint, reading).await {
+                Ok(inference) => break inference,
+                Err(Undecided::Questions(questions)) => answers.ask(&questions)?,
+                Err(Undecided::Error(error)) => return Err(not_read(error)),
+            }
+        },
     };
     config.extend(keys_for_records(args, &hint, &inference)?);
     let preview = std::mem::take(&mut inference.preview);
@@ -114,7 +151,19 @@ pub(super) async fn init(
         YamlEntry::block("config", keys),
     ];
     sink.extend(grant);
-    let pipeline = pipeline_entry((&name, each), inference, sink, &mut folders);
+    let dead_letter = answers.dead_letters.then(|| {
+        let folder = format!("./rejected/{name}");
+        let keys = vec![
+            YamlEntry::new("plugin", "file"),
+            YamlEntry::new("config", json!({ "directory": folder, "prefix": name })),
+        ];
+        folders.push(folder);
+        YamlEntry {
+            note: inference.bad_records.take(),
+            ..YamlEntry::block("dead_letter", keys)
+        }
+    });
+    let pipeline = pipeline_entry((&name, each), inference, sink, dead_letter);
     let text = with_pipeline(file, old.as_deref(), &pipeline)?;
 
     for folder in folders.iter().map(|folder| file.with_file_name(folder)) {
@@ -129,19 +178,17 @@ pub(super) async fn init(
     Ok(Exit::Done)
 }
 
-/// Assembles the pipeline from the source, its types and the keys of the sink. If some records
-/// cannot be decoded, it adds a sink for dead letters, and adds that sink's folder to `folders`.
+/// Assembles the pipeline from the source, its types and the keys of the sink.
 fn pipeline_entry(
     (name, each): (&str, Option<YamlEntry>),
     inference: Inference,
     sink: Vec<YamlEntry>,
-    folders: &mut Vec<String>,
+    dead_letter: Option<YamlEntry>,
 ) -> YamlEntry {
     let Inference {
         source,
         columns,
         basis,
-        bad_records,
         lanes,
         ..
     } = inference;
@@ -162,47 +209,31 @@ fn pipeline_entry(
         "sinks",
         vec![YamlEntry::block("out", sink)],
     ));
-    if let Some(bad) = bad_records {
-        let folder = format!("./rejected/{name}");
-        let keys = vec![
-            YamlEntry::new("plugin", "file"),
-            YamlEntry::new("config", json!({ "directory": folder, "prefix": name })),
-        ];
-        lines.push(
-            YamlEntry::block("dead_letter", keys)
-                .with_note(format!("{bad}. Such records go to {folder}")),
-        );
-        folders.push(folder);
-    }
+    lines.extend(dead_letter);
     YamlEntry::block(name, lines)
 }
 
 /// Reads the source, and infers its settings and types.
 async fn infer(
     args: &InitArgs,
+    answers: &Answers,
     source: &SourceArg,
     hint: &UrlHint,
     reading: Reading,
-) -> Result<Inference, Failure> {
+) -> Result<Inference, Undecided> {
     let file = args.config.path();
     let folder = folder_of(file);
-    let files = |kind, mut keys: Vec<YamlEntry>| {
-        let given = [("encoding", &args.encoding), ("members", &args.members)];
-        keys.extend(
-            given
-                .into_iter()
-                .filter_map(|(key, value)| Some(YamlEntry::new(key, value.as_deref()?))),
-        );
-        FileSource {
-            kind,
-            keys,
-            folder,
-            reading,
-            allows_other_headers: hint.other_headers.is_some(),
-            is_upsert: !args.key.is_empty(),
-        }
+    let files = |kind, keys| FileSource {
+        kind,
+        keys,
+        folder,
+        reading,
+        allows_other_headers: hint.other_headers.is_some(),
+        is_upsert: !args.key.is_empty(),
+        answers,
+        questions: Vec::new(),
     };
-    let inference = match source {
+    match source {
         SourceArg::Files(pattern) => {
             files(
                 "file",
@@ -213,10 +244,14 @@ async fn infer(
         }
         SourceArg::Objects(url) => files("s3", super::bucket::keys(url)).infer().await,
         SourceArg::Topic { brokers, topic } => {
-            Inference::of_topic(&topic_url(brokers, topic), folder, reading).await
+            let inference =
+                Inference::of_topic(&topic_url(brokers, topic), folder, reading).await?;
+            match inference.question(answers) {
+                Some(question) => Err(Undecided::Questions(vec![question])),
+                None => Ok(inference),
+            }
         }
-    };
-    inference.map_err(not_read)
+    }
 }
 
 fn folder_of(file: &Path) -> &Path {
@@ -305,9 +340,12 @@ fn sink_keys(
             },
         )
     });
-    keys.extend(order.into_iter().chain(mark).map(|line| {
-        line.with_note("some values can only be read this way; the option applies to every column")
-    }));
+    keys.extend(
+        order
+            .into_iter()
+            .chain(mark)
+            .map(|line| line.with_note("this option applies to every column that is not text")),
+    );
 
     // A CSV source renames its fields itself, so only JSON needs a mapping in the sink.
     if inference.is_json
@@ -372,16 +410,7 @@ fn keys_for_records(
         }
     };
     let key = args.key.iter().map(find).collect::<Result<Vec<_>, _>>()?;
-    for (name, value) in hint.upsert.iter().flatten().filter(|_| !key.is_empty()) {
-        keys.insert(
-            name.clone(),
-            if value == KEY {
-                json!(key)
-            } else {
-                value.clone()
-            },
-        );
-    }
+    keys.extend(upsert::sink_keys(hint, &key));
     Ok(keys)
 }
 

@@ -1,24 +1,24 @@
-//! Infers the keys of a `file` or `s3` source. The files are read once. They are read again only if
-//! they turn out to need a key that changes how they are cut into records, such as `footer`.
+//! Infers the keys of a `file` or `s3` source. It writes only what the files prove, and collects a
+//! question for the rest. Until a question is answered, its likeliest answer stands in, so that the
+//! user sees all questions at once.
 
 use std::path::Path;
 
 use regex_lite::Regex;
 use serde_json::json;
 use weir_records::source::{MAX_RECORD_BYTES, SourceError};
-use weir_sources::layout::{FirstFile, Header, Layout, Table};
+use weir_sources::layout::{FirstFile, Given, Layout, Table};
 use weir_sources::sample::FileSample;
 use weir_sources::{SourceConfig, codes};
 use weir_steps::guess::Reading;
-use weir_steps::names::plain;
 
 use super::inference::{Inference, no_table, parse};
+use super::members;
 use super::pass::{InferencePass, cores};
 use super::preview::shorten;
+use super::questions::{Answer, Answers, Footer, Question, Undecided};
+use super::table::{table_keys, table_questions};
 use super::yaml::{YamlEntry, YamlValue, values};
-
-/// The most members of a ZIP archive whose columns are compared.
-const MAX_COMPARED_MEMBERS: usize = 50;
 
 /// One lane loads fewer bytes of records than this in a moment.
 const MIN_BYTES_FOR_LANES: u64 = 32 << 20;
@@ -36,25 +36,37 @@ pub(super) struct FileSource<'a> {
     /// Whether the sink accepts CSV files with different headers.
     pub(super) allows_other_headers: bool,
     pub(super) is_upsert: bool,
+    pub(super) answers: &'a Answers,
+    pub(super) questions: Vec<Question>,
 }
 
 impl FileSource<'_> {
-    pub(super) async fn infer(mut self) -> Result<Inference, SourceError> {
+    pub(super) async fn infer(mut self) -> Result<Inference, Undecided> {
+        // An error may follow from a wrong stand-in for an answer, so the questions come first.
+        let inference = self.infer_with_stand_ins().await;
+        if self.questions.is_empty() {
+            Ok(inference?)
+        } else {
+            Err(Undecided::Questions(self.questions))
+        }
+    }
+
+    async fn infer_with_stand_ins(&mut self) -> Result<Inference, SourceError> {
+        self.offer_pattern();
+        for (key, value) in [
+            ("encoding", &self.answers.encoding),
+            ("members", &self.answers.members),
+        ] {
+            self.keys
+                .extend(value.as_deref().map(|value| YamlEntry::new(key, value)));
+        }
         if (self.has("encoding") || self.has("members"))
             && let Some(wrong) = self.config(None)?.kind().contradiction(self.folder)
         {
             return Err(no_table(format!("{}; {}", wrong.message, wrong.help)));
         }
-        self.offer_pattern();
         let first = self.first_file()?;
-        let table = if let Layout::Csv(table) = &first.layout {
-            Some(table)
-        } else {
-            None
-        };
-        self.reading.has_semicolons = table.is_some_and(|table| table.separator == ';');
-        self.keys.extend(layout_keys(&first));
-        self.add_encoding(&first.sample);
+        let table = self.add_layout(&first)?;
         if !first.folders.is_empty() {
             self.keys.push(
                 YamlEntry::new("metadata", json!({ "folders": first.folders }))
@@ -62,34 +74,16 @@ impl FileSource<'_> {
             );
         }
         let mut pass = self.first_pass(table).await?;
-        if let Some(Table {
-            separator,
-            first_row,
-            ..
-        }) = table
-        {
-            if let Some(line) = pass.trailing.wider_table(*separator, first_row.len()) {
-                return Err(no_table(format!(
-                    "the file has a second, wider table, which begins with {:?}. Save the table \
-                     that you want in a file of its own",
-                    shorten(line, 60)
-                )));
-            }
-            if let Some(footer) = pass.trailing.key(*separator) {
-                self.keys.push(footer);
-                pass = self.read().await?;
-            }
+        if self.add_footer(&mut pass) {
+            pass = self.read(table).await?;
         }
         self.add_conventions(&mut pass);
         let lanes = self.lanes(&pass).await?;
-        if self.is_upsert {
-            self.keys.push(YamlEntry::new("ordered", true));
-            self.keys.push(YamlEntry::new("replaced", "read"));
-        } else {
-            self.keys.push(YamlEntry::new("replaced", "stop"));
-        }
-        let source = YamlEntry::block("source", vec![YamlEntry::block(self.kind, self.keys)]);
+        self.keys.extend(order_keys(self.is_upsert));
+        let keys = std::mem::take(&mut self.keys);
+        let source = YamlEntry::block("source", vec![YamlEntry::block(self.kind, keys)]);
         let inference = pass.into_inference(source, table.is_none(), self.reading)?;
+        self.questions.extend(inference.question(self.answers));
         Ok(Inference { lanes, ..inference })
     }
 
@@ -126,12 +120,14 @@ impl FileSource<'_> {
         self.keys.iter().any(|entry| entry.key == key)
     }
 
-    async fn read(&self) -> Result<InferencePass, SourceError> {
+    async fn read(&self, table: Option<&Table>) -> Result<InferencePass, SourceError> {
+        let config = self.config(None)?;
         InferencePass::of_files(
-            &self.config(None)?,
+            &config,
             self.folder,
             self.reading,
             self.allows_other_headers,
+            table,
         )
         .await
     }
@@ -149,69 +145,93 @@ impl FileSource<'_> {
         }
     }
 
-    /// Examines the first file. If it is a ZIP archive with several tables, this adds `members` to
-    /// select the largest one.
+    /// Examines the first file, and asks about its members and its encoding.
     fn first_file(&mut self) -> Result<FirstFile, SourceError> {
-        let first = FirstFile::of(&self.config(None)?, self.folder)?;
-        let members = &first.sample.members;
-        let Some((largest, _)) = members
-            .iter()
-            .max_by_key(|(_, size)| *size)
-            .filter(|_| members.len() > 1 && !self.has("members"))
-        else {
-            return Ok(first);
+        let given = Given {
+            separator: self.answers.separator,
+            skip_lines: self.answers.skip_lines,
         };
-        let examine = |name: &str| {
-            FirstFile::of(&self.config(Some(("members", &escape(name))))?, self.folder)
+        let examine = |source: &Self, members: Option<&str>| {
+            let config = source.config(members.map(|pattern| ("members", pattern)))?;
+            FirstFile::of(&config, source.folder, given)
         };
-        let main = examine(largest)?;
-        let extension = largest
-            .rfind('.')
-            .and_then(|dot| largest.get(dot..))
-            .unwrap_or_default();
-        let siblings = Vec::from_iter(members.iter().filter(|(name, _)| name.ends_with(extension)));
-        let are_alike = siblings.iter().take(MAX_COMPARED_MEMBERS).all(|(name, _)| {
-            examine(name).is_ok_and(|other| is_same_table(&main.layout, &other.layout))
-        });
-        if are_alike && siblings.len() == members.len() {
-            return Ok(first);
+        let mut first = examine(self, None)?;
+        if !self.has("members")
+            && let Some((question, pattern)) = members::question(&first.sample.members, |pattern| {
+                examine(self, Some(pattern))
+            })
+        {
+            self.questions.push(question);
+            self.keys.push(YamlEntry::new("members", pattern));
+            first = examine(self, None)?;
         }
-        let pattern = if are_alike {
-            format!("*{}", escape(extension))
-        } else {
-            pattern_for_dates(largest).unwrap_or_else(|| escape(largest))
-        };
-        let names = Vec::from_iter(members.iter().map(|(name, _)| name.as_str())).join(", ");
-        self.keys
-            .push(YamlEntry::new("members", pattern).with_note(format!(
-                "the archive has {}; to load another member, pass `--members`",
-                shorten(&names, 300)
-            )));
-        Ok(main)
+        if !first.sample.is_parquet && self.ask_encoding(&first.sample.text) {
+            first = examine(self, None)?;
+        }
+        Ok(first)
     }
 
-    /// Adds the encoding of `sample`, with a line by which the user can check it.
-    fn add_encoding(&mut self, sample: &FileSample) {
-        if let Some(encoding) = sample.encoding.as_deref().filter(|_| !self.has("encoding")) {
-            let line = shorten(sample.decoded_line.as_deref().unwrap_or_default(), 80);
-            self.keys
-                .push(YamlEntry::new("encoding", encoding).with_note(format!(
-                    "as {encoding}, a line reads {line:?}; if that is garbled, pass the right \
-                     name with `--encoding`"
+    /// Asks for the encoding if `text` is not UTF-8, and the user has named none. Returns whether
+    /// it did.
+    fn ask_encoding(&mut self, text: &[u8]) -> bool {
+        let asked = Question::about_encoding(text).filter(|_| !self.has("encoding"));
+        asked.is_some_and(|(question, stand_in)| {
+            self.questions.push(question);
+            self.keys.push(YamlEntry::new("encoding", stand_in));
+            true
+        })
+    }
+
+    /// Adds the keys that describe the layout of the first file, and returns its table if it is CSV.
+    fn add_layout<'a>(&mut self, first: &'a FirstFile) -> Result<Option<&'a Table>, SourceError> {
+        let json = YamlEntry::new("format", "json");
+        match &first.layout {
+            Layout::JsonLines => self.keys.extend([json, YamlEntry::new("validate", true)]),
+            Layout::JsonList => self.keys.extend([json, YamlEntry::new("detect", true)]),
+            Layout::JsonDocument { items } => {
+                let ignored = match first.ignored_fields().join(", ") {
+                    names if names.is_empty() => names,
+                    names => format!(", including {}", shorten(&names, 200)),
+                };
+                let items = YamlEntry::new("items", items.as_str()).with_note(format!(
+                    "each item of this list becomes a row; the rest of the document is \
+                     ignored{ignored}. For one row per document, replace this option with \
+                     `detect: true`, and correct `types`"
+                ));
+                self.keys.extend([json, items]);
+            }
+            Layout::Parquet => self.keys.push(YamlEntry::new("format", "parquet")),
+            Layout::NoTable(what) => {
+                return Err(no_table(format!(
+                    "{} is no table: {what}",
+                    first.sample.name
                 )));
+            }
+            Layout::Csv(table) => {
+                self.reading.separator = Some(table.separator).filter(|it| *it != ',');
+                self.questions
+                    .extend(table_questions(table, &first.sample, self.answers));
+                self.keys.extend(table_keys(table, self.answers));
+                return Ok(Some(table));
+            }
         }
+        Ok(None)
     }
 
     /// Reads the files, and adds the keys without which they cannot be read.
     async fn first_pass(&mut self, table: Option<&Table>) -> Result<InferencePass, SourceError> {
-        let mut pass = self.read().await;
-        // The first file may have been plain ASCII.
-        if first_error_code(&pass) == Some(codes::BAD_UTF8) && !self.has("encoding") {
-            let judge = |sample: FileSample| sample.encoding.is_some().then_some(sample);
-            if let Some(sample) = FileSample::find(&self.config(None)?, self.folder, judge)? {
-                self.add_encoding(&sample);
-                pass = self.read().await;
+        let mut pass = self.read(table).await;
+        // The beginning of the first file may have been plain ASCII.
+        let undecoded = match &pass {
+            Ok(pass) => pass.undecoded.clone(),
+            Err(error) if error.code == codes::BAD_UTF8 => {
+                let judge = |it: FileSample| Question::about_encoding(&it.text).map(|_| it.text);
+                FileSample::find(&self.config(None)?, self.folder, judge)?
             }
+            Err(_) => None,
+        };
+        if undecoded.is_some_and(|text| self.ask_encoding(&text)) {
+            pass = self.read(table).await;
         }
         if table.is_some_and(|table| table.separator == '\t')
             && first_error_code(&pass) == Some(codes::CSV_QUOTE)
@@ -223,31 +243,66 @@ impl FileSource<'_> {
                 ),
                 YamlEntry::new("escape", "none"),
             ]);
-            pass = self.read().await;
+            pass = self.read(table).await;
         }
         if first_error_code(&pass) == Some(codes::RECORD_TOO_LONG) {
             self.keys.push(YamlEntry::new(
                 "max_record_bytes",
                 format!("{}MiB", MAX_RECORD_BYTES >> 20),
             ));
-            pass = self.read().await;
+            pass = self.read(table).await;
         }
-        pass.map_err(|error| {
-            if error.code == codes::BAD_UTF8 {
-                no_table(error.message)
-            } else {
-                error
+        pass
+    }
+
+    /// Decides about the lines that `pass` has found below the tables. Returns whether it has added
+    /// the key `footer`.
+    fn add_footer(&mut self, pass: &mut InferencePass) -> bool {
+        let footers = &pass.footers;
+        let Some(line) = footers.lines.first() else {
+            return false;
+        };
+        let are_dead_letters = self.answers.dead_letters && footers.valid_lines == 0;
+        match self.answers.footer {
+            Some(Footer::Skip) => {
+                let note = format!(
+                    "lines at the end, such as {:?}, are not loaded",
+                    shorten(line, 60)
+                );
+                self.keys
+                    .push(YamlEntry::new("footer", footers.patterns.clone()).with_note(note));
+                return true;
             }
-        })
+            None if !are_dead_letters => {
+                let what = "A file ends with lines that differ from its rows. Are they a footer, such as a total?";
+                let mut load = vec![Answer::Footer(Footer::Load)];
+                load.extend((footers.bad_lines > 0).then_some(Answer::DeadLetters));
+                self.questions.push(
+                    Question::new(what, &footers.lines)
+                        .choice(
+                            &[Answer::Footer(Footer::Skip)],
+                            "yes; skip such lines at the end of each file",
+                        )
+                        .choice(&load, "no; they are records"),
+                );
+                pass.bad_records -= footers.bad_lines;
+            }
+            Some(Footer::Load) | None => {}
+        }
+        false
     }
 
     /// Applies the conventions that `pass` has found, to the source's keys and to the pass itself.
     fn add_conventions(&mut self, pass: &mut InferencePass) {
-        let Some(word) = pass.apply_conventions(&mut self.reading).null else {
+        let likeliest = pass.apply_conventions(&mut self.reading).null;
+        let everywhere = pass.guess.unquoted_null();
+        let Some(word) = everywhere.or(likeliest) else {
             return;
         };
-        if word.is_empty() {
-            self.keys.push(YamlEntry::new("null", ""));
+        if word.is_empty() || everywhere.is_some() {
+            let columns = Vec::from_iter(pass.guess.columns().into_iter().map(|it| it.name));
+            pass.guess.set_null(word, &columns);
+            self.keys.push(YamlEntry::new("null", word));
             pass.first_records.set_null(word, None);
             return;
         }
@@ -275,101 +330,23 @@ impl FileSource<'_> {
     }
 }
 
-fn is_same_table(one: &Layout, other: &Layout) -> bool {
-    match (one, other) {
-        (Layout::Csv(one), Layout::Csv(other)) if one.header == Header::Missing => {
-            one.first_row.len() == other.first_row.len()
-        }
-        (Layout::Csv(one), Layout::Csv(other)) => one.first_row == other.first_row,
-        _ => one == other,
+/// The keys that say in which order the files are read, and what happens to a changed one.
+pub(super) fn order_keys(is_upsert: bool) -> Vec<YamlEntry> {
+    match is_upsert {
+        true => vec![
+            YamlEntry::new("ordered", true),
+            YamlEntry::new("replaced", "read"),
+        ],
+        false => vec![YamlEntry::new("replaced", "stop")],
     }
 }
 
-/// The pattern that matches only `name`.
-fn escape(name: &str) -> String {
-    name.chars()
-        .map(|letter| {
-            if "*?[]".contains(letter) {
-                format!("[{letter}]")
-            } else {
-                letter.into()
-            }
-        })
-        .collect()
-}
-
 /// The path with `*` for the dates in its file name. `None` if it has no date, or is a pattern.
-fn pattern_for_dates(path: &str) -> Option<String> {
+pub(super) fn pattern_for_dates(path: &str) -> Option<String> {
     let dates = Regex::new(r"((19|20)\d\d[-_.年]?[01]\d([-_.月T]?\d\d)*[月日]?)+").ok()?;
     let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
     (dates.is_match(name) && !path.contains(['*', '?', '[']))
         .then(|| format!("{folder}{}", dates.replace_all(name, "*")))
-}
-
-/// The source's keys that describe the layout of its first file.
-fn layout_keys(first: &FirstFile) -> Vec<YamlEntry> {
-    let json = YamlEntry::new("format", "json");
-    let Table {
-        separator,
-        skip_lines,
-        first_row,
-        header,
-    } = match &first.layout {
-        Layout::JsonLines => return vec![json, YamlEntry::new("validate", true)],
-        Layout::JsonList => return vec![json, YamlEntry::new("detect", true)],
-        Layout::JsonDocument { items } => {
-            let ignored = match first.ignored_fields().join(", ") {
-                names if names.is_empty() => names,
-                names => format!(", including {}", shorten(&names, 200)),
-            };
-            return vec![
-                json,
-                YamlEntry::new("items", items.as_str()).with_note(format!(
-                    "each item of this list becomes a row; the rest of the document is \
-                     ignored{ignored}. For one row per document, replace this option with \
-                     `detect: true`, and correct `types`"
-                )),
-            ];
-        }
-        Layout::Parquet => return vec![YamlEntry::new("format", "parquet")],
-        Layout::Csv(table) => table,
-    };
-    let format = YamlEntry::new("format", if *separator == '\t' { "tsv" } else { "csv" });
-    let doubt = "Weir assumes that the first row is the header; if it is a record, set `header: \
-                 false` and `columns`";
-    let mut keys = vec![if *header == Header::Assumed {
-        format.with_note(doubt)
-    } else {
-        format
-    }];
-    if !",\t".contains(*separator) {
-        let written = if *separator == ' ' {
-            "space".to_owned()
-        } else {
-            separator.to_string()
-        };
-        keys.push(YamlEntry::new("separator", written));
-    }
-    if *skip_lines > 0 {
-        keys.push(
-            YamlEntry::new("skip_lines", *skip_lines).with_note(
-                "these first lines look like a title or comments, so they are not loaded",
-            ),
-        );
-    }
-    if *header == Header::Missing {
-        keys.push(
-            YamlEntry::new("header", false)
-                .with_note("the first row looks like a record, not like a header"),
-        );
-        keys.push(YamlEntry::new(
-            "columns",
-            plain(&vec![String::new(); first_row.len()]),
-        ));
-    } else if plain(first_row) != *first_row {
-        keys.push(YamlEntry::new("plain_names", true));
-    }
-    keys
 }
 
 /// The error code of a pass that failed, or else the code of its first undecodable record.

@@ -12,6 +12,7 @@ use weir_steps::guess::{Column, Reading};
 
 use super::pass::{InferencePass, MAX_BYTES};
 use super::preview::Preview;
+use super::questions::{Answers, Question};
 use super::yaml::YamlEntry;
 use crate::error::code;
 
@@ -36,7 +37,7 @@ pub(super) struct Inference {
     /// A phrase that says which records the types were inferred from, such as "from all 12
     /// records".
     pub(super) basis: String,
-    /// Describes the records that cannot be decoded, if there are some.
+    /// Describes the records that cannot be loaded, if there are some.
     pub(super) bad_records: Option<String>,
     /// The pipeline's key `lanes`, if several lanes would be faster.
     pub(super) lanes: Option<YamlEntry>,
@@ -58,6 +59,15 @@ impl Inference {
             bad_records: None,
             lanes: None,
         }
+    }
+
+    /// The question about the bad records, if there are some and the user has not answered it.
+    pub(super) fn question(&self, answers: &Answers) -> Option<Question> {
+        let unanswered = self
+            .bad_records
+            .as_deref()
+            .filter(|_| !answers.dead_letters);
+        unanswered.map(Question::about_bad_records)
     }
 
     /// Infers the types of a Kafka topic from a sample of up to [`TOPIC_RECORDS`] records. `url` is
@@ -114,13 +124,7 @@ impl InferencePass {
         is_json: bool,
         reading: Reading,
     ) -> Result<Inference, SourceError> {
-        let bad_records = self.first_bad.map(|first| {
-            format!(
-                "{} cannot be decoded; the first error is: {}",
-                counted(self.bad_records, "record"),
-                first.to_string().trim_end_matches('.')
-            )
-        });
+        let bad_records = self.describe_bad_records();
         if self.bad_records > self.records
             && let Some(bad) = &bad_records
         {
@@ -140,9 +144,14 @@ impl InferencePass {
                 .map(|column| (column, true))
                 .collect(),
         };
-        if all.is_empty() && self.schemas.is_none() {
+        if (all.is_empty() || self.records == 0) && self.schemas.is_none() {
             return Err(no_table(
                 "the source has no record with fields; each must be a JSON object or a CSV row",
+            ));
+        }
+        if self.repeated_headers > 0 && all.iter().all(|(column, _)| column.kind == "string") {
+            return Err(no_table(
+                "a row repeats the header, and would be loaded as a record; remove such rows",
             ));
         }
         let records = counted(self.records, "record");

@@ -11,12 +11,13 @@ use weir_records::schema::{Header, Schema, Wanted};
 use weir_records::source::{Source, SourceError, Undecodable};
 use weir_records::{Batch, Format};
 use weir_service::sample::{self, Sample};
-use weir_service::units::grouped;
+use weir_service::units::counted;
+use weir_sources::layout::{self, Table};
 use weir_sources::{SourceConfig, codes};
+use weir_steps::csv;
 use weir_steps::guess::{Conventions, Guess, Reading};
-use weir_steps::json;
 
-use super::footer::TrailingLines;
+use super::footer::{Footers, KEPT_LINES};
 use super::inference::no_table;
 use super::parquet::FileSchemas;
 use super::preview::FirstRecords;
@@ -42,7 +43,13 @@ pub(super) struct InferencePass {
     first_header: Option<Header>,
     pub(super) has_other_headers: bool,
     pub(super) first_records: FirstRecords,
-    pub(super) trailing: TrailingLines,
+    pub(super) footers: Footers,
+    /// The names in the CSV header, as the file has them. Empty unless the file proves a header.
+    names: Vec<String>,
+    /// The number of rows that repeat those names. They count as bad records.
+    pub(super) repeated_headers: u64,
+    /// The first record that is not UTF-8. The pass ends there.
+    pub(super) undecoded: Option<Vec<u8>>,
     pub(super) splits: usize,
     pub(super) records: u64,
     pub(super) bytes: u64,
@@ -68,7 +75,7 @@ impl InferencePass {
             match record {
                 Ok(None) => {}
                 Ok(Some(record)) => {
-                    pass.count(record, None)?;
+                    pass.count(record, None);
                     pass.guess.add(record);
                     pass.check_width()?;
                 }
@@ -83,6 +90,7 @@ impl InferencePass {
         folder: &Path,
         reading: Reading,
         allows_other_headers: bool,
+        table: Option<&Table>,
     ) -> Result<Self, SourceError> {
         let mut source = config.kind().open(folder, 1, &Default::default())?;
         let input = source.prepare().await?;
@@ -98,6 +106,12 @@ impl InferencePass {
             first_header,
             ..Self::default()
         };
+        if let Some(table) = table {
+            pass.footers.separator = table.separator;
+            if table.header == layout::Header::Found {
+                pass.names.clone_from(&table.first_row);
+            }
+        }
         // The progress bar is drawn only on a terminal.
         let bar = ProgressBar::no_length();
         if let Ok(style) =
@@ -134,7 +148,7 @@ impl InferencePass {
         {
             let mut reader = Some(open(split).await?);
             while reader.is_some() {
-                if self.bytes >= MAX_BYTES {
+                if self.bytes >= MAX_BYTES || self.undecoded.is_some() {
                     return Ok(());
                 }
                 self.add(sample::next_batch(&mut reader).await?)?;
@@ -144,7 +158,7 @@ impl InferencePass {
                 }
                 show_progress(self.bytes);
             }
-            self.trailing.end_file();
+            self.footers.end_file();
         }
         // Only Parquet splits can be left here. Each gives its first batch, for its schema.
         let first_batch = async |split| {
@@ -183,17 +197,29 @@ impl InferencePass {
     fn add_batch(&mut self, batch: Batch) -> Result<(), SourceError> {
         let header = batch.header.clone().or_else(|| self.first_header.clone());
         self.has_other_headers |= header != self.first_header;
-        for record in batch.values().flatten() {
-            self.count(record, header.as_ref())?;
+        let mut repeats = Vec::new();
+        for (index, record) in batch.values().flatten().enumerate() {
+            if self.is_header(record) {
+                repeats.push(index);
+                continue;
+            }
+            self.count(record, header.as_ref());
+            if header.is_some() && index + KEPT_LINES >= batch.count as usize {
+                self.footers.add(record, true);
+            }
         }
+        self.repeated_headers += repeats.len() as u64;
+        self.bad_records += repeats.len() as u64;
         if let Some((schemas, schema)) = self.schemas.as_mut().zip(batch.schema.as_deref()) {
             add_with_schema(schemas, schema, &batch);
             return Ok(());
         }
         let mut guess = new_guess(header.as_ref(), self.reading);
         self.running.push_back(tokio::task::spawn_blocking(move || {
-            for record in batch.values().flatten() {
-                guess.add(record);
+            for (index, record) in batch.values().flatten().enumerate() {
+                if repeats.binary_search(&index).is_err() {
+                    guess.add(record);
+                }
                 if guess.width() > MAX_FIELDS {
                     break;
                 }
@@ -227,31 +253,54 @@ impl InferencePass {
         )))
     }
 
-    fn count(&mut self, record: &[u8], header: Option<&Header>) -> Result<(), SourceError> {
-        if json::utf8(record).is_err() {
-            let message = format!(
-                "record {} is not UTF-8; pass its encoding with `--encoding`, such as \
-                 windows-1252, gb18030, shift_jis or big5",
-                grouped(self.records + self.bad_records + 1)
-            );
-            return Err(SourceError::stop(codes::BAD_UTF8, message));
-        }
-        self.trailing.add_valid();
+    /// Whether a CSV row repeats the header.
+    fn is_header(&self, record: &[u8]) -> bool {
+        let row = record.strip_prefix(b"\"").unwrap_or(record);
+        let cells = || {
+            csv::split(csv::without_line_end(record))
+                .map_while(Result::ok)
+                .filter_map(csv::decode)
+        };
+        self.names
+            .first()
+            .is_some_and(|first| row.starts_with(first.as_bytes()))
+            && cells().eq(self.names.iter().map(String::as_bytes))
+    }
+
+    fn count(&mut self, record: &[u8], header: Option<&Header>) {
         self.first_records.add(record, header);
         self.records += 1;
         self.bytes += record.len() as u64 + 1;
-        Ok(())
     }
 
     fn count_bad(&mut self, bad: &Undecodable) {
         self.bad_records += 1;
-        self.trailing.add_bad(&bad.bytes);
+        if self.first_header.is_some() {
+            self.footers.add(&bad.bytes, false);
+        }
+        if bad.error.code == codes::BAD_UTF8 {
+            self.undecoded
+                .get_or_insert_with(|| [&bad.bytes, b"\n".as_slice()].concat());
+        }
         self.first_bad
             .get_or_insert_with(|| SourceError::stop(bad.error.code, bad.error.message.clone()));
     }
 
+    /// Describes the records that cannot be loaded, if there are some.
+    pub(super) fn describe_bad_records(&self) -> Option<String> {
+        let first = match &self.first_bad {
+            Some(error) if self.bad_records > self.repeated_headers => {
+                error.message.trim_end_matches('.')
+            }
+            _ => "a row repeats the header",
+        };
+        let records = counted(self.bad_records, "record");
+        (self.bad_records > 0)
+            .then(|| format!("{records} cannot be loaded; the first error is: {first}"))
+    }
+
     /// Returns the conventions that this pass has found, such as the order of dates and the word
-    /// for null, and stores them in `reading`. If the sink has no keys for dates and decimals, only
+    /// for null, and stores those in `reading` that the user has not named. If the sink has no keys for dates and decimals, only
     /// the word for null is kept.
     pub(super) fn apply_conventions(&mut self, reading: &mut Reading) -> Conventions {
         let found = self.guess.conventions();
@@ -263,8 +312,8 @@ impl InferencePass {
         } else {
             found
         };
-        reading.date_order = conventions.date_order;
-        reading.decimal_mark = conventions.decimal_mark;
+        reading.date_order = reading.date_order.or(conventions.date_order);
+        reading.decimal_mark = reading.decimal_mark.or(conventions.decimal_mark);
         self.guess = std::mem::take(&mut self.guess).with(*reading);
         conventions
     }

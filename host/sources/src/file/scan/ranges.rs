@@ -22,7 +22,7 @@ const SEARCHED_BYTES: usize = 64 * 1024;
 pub(super) fn has_lines(first: &[u8], config: &FileSourceConfig) -> bool {
     let encoding = match config.format {
         FileFormat::Lines => Some(config.encoding()),
-        _ => config.encoding().or_detected(first),
+        _ => config.encoding().or_marked(first),
     };
     encoding.is_some_and(|encoding| encoding.utf16_order().is_none())
         && sniff::is_list(first, config) != Some(true)

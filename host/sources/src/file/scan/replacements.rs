@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ffi::OsStr;
+use std::path::Path;
 
 use weir_records::source::SourceError;
 
@@ -11,14 +12,15 @@ use super::finished::has_delivered_bytes;
 use super::found::FoundFile;
 use super::known::KnownFile;
 use super::lookup::FileLookup;
-use super::names::{is_derived, same_end};
+use super::names::{before_rotation, is_derived, same_end};
 use super::rank::{Ambiguity, FileLocation, MatchRank};
 use super::reconciler::Reconciler;
 use crate::codes;
 use crate::common::config::{FileSourceConfig, Identity, Replaced};
 use crate::common::errors::{failed, stop};
 use crate::common::identity::short_hash;
-use crate::common::questions::{READ, about_replacement};
+use crate::common::pattern::natural_key;
+use crate::common::questions::{READ, about_replacement, undoes_later_file};
 
 /// So many bytes at its end tell whether a file has only grown since its question.
 const SAMPLE_BYTES: u64 = 64 * 1024;
@@ -216,12 +218,26 @@ impl Reconciler<'_> {
         Ok(true)
     }
 
+    /// With `ordered`: the path of a delivered file whose name sorts after that of a found file.
+    /// A rotated log counts under the name that it had before, because it is the older file.
+    fn delivered_after(&self, found_index: usize) -> Option<String> {
+        let key = |path: &Path| natural_key(before_rotation(path).as_os_str().as_encoded_bytes());
+        let found = self.scan.found.get(found_index);
+        let own = key(&found.filter(|_| self.scan.scanner.config.ordered)?.path);
+        let positions = self.scan.known.iter().filter_map(KnownFile::last);
+        positions
+            .map(|last| &last.position)
+            .find(|it| it.cursor.record > 0 && key(it.path()) > own)
+            .map(|it| it.path.clone())
+    }
+
     /// Asks about a file that has replaced one with `records` delivered records, skips it, or
     /// leaves it to be read as a new file.
     fn apply_replaced(&mut self, found_index: usize, records: u64, event: &str) {
         let scanner = self.scan.scanner;
         let config = &scanner.config;
         let saw_rotation = self.scan.saw_rotation;
+        let later = self.delivered_after(found_index);
         let Some(found) = self.scan.found.get_mut(found_index) else {
             return;
         };
@@ -235,6 +251,12 @@ impl Reconciler<'_> {
                 found.skip(size, config.follow);
             }
             return;
+        }
+        if let Some(later) = later.filter(|_| config.replaced == Some(Replaced::Read)) {
+            let event = format!("{event}{}", found.state());
+            return self
+                .unanswered
+                .push(undoes_later_file(&what, &later, event));
         }
         match (config.replaced, config.identity) {
             (Some(Replaced::Read), _) | (None, Identity::File) => {

@@ -1,10 +1,8 @@
-//! Tests of the key `encoding`, and of the detection of encodings.
+//! Tests of the key `encoding`, and of files that need it.
 
 use serde_json::json;
 
 use super::*;
-use crate::layout::{FirstFile, Layout};
-use crate::sample::detect_encoding;
 
 pub(super) fn encode(name: &str, text: &str) -> Vec<u8> {
     let (bytes, _, has_errors) = encoding_rs::Encoding::for_label(name.as_bytes())
@@ -31,22 +29,10 @@ const TEXTS: [(&str, &str); 7] = [
     ("windows-1251", "номер,город\n1,Москва\n2,Новосибирск\n"),
 ];
 
-#[test]
-fn a_word_in_every_row_does_not_outweigh_the_header() {
-    let text = format!(
-        "번호,도시,평균기온,최고기온\n{}",
-        "1,서울,13.5,20.7\n".repeat(3000)
-    );
-    let detected = detect_encoding(&encode("euc-kr", &text));
-    assert_eq!(detected.as_deref(), Some("euc-kr"));
-}
-
 #[tokio::test]
-async fn each_encoding_is_detected_and_arrives_as_utf8() {
+async fn each_encoding_arrives_as_utf8() {
     for (name, text) in TEXTS {
         let bytes = encode(name, text);
-        assert_eq!(detect_encoding(&bytes).as_deref(), Some(name));
-        assert_eq!(detect_encoding(text.as_bytes()), None);
         let mut folder = Folder::with_keys(json!({ "format": "csv", "encoding": name }));
         folder.limits.records = 1;
         folder.write("in", bytes);
@@ -147,38 +133,42 @@ async fn a_header_that_is_not_utf8_names_the_key_that_reads_it() {
     assert_error(
         &folder.refused().await,
         codes::BAD_UTF8,
-        &["`encoding: gb18030`", "编号,城市"],
+        &["`encoding`", "`gb18030` (simplified Chinese)"],
     );
     folder.config.encoding = Some("gb18030".to_owned());
     assert_eq!(folder.read().await.unwrap().len(), 4);
 }
 
-#[test]
-fn a_sample_is_unpacked_and_decoded_even_if_the_file_begins_with_ascii() {
-    let folder = Folder::new(FileFormat::Csv);
-    let text = format!(
-        "id;city\n{}2;北京\n3;上海\n4;广州\n5;深圳\n",
-        "1;x\n".repeat(200_000)
-    );
-    folder.write(
-        "in.zip",
-        archives::zip(&[("a.csv", &encode("gbk", &text)), ("b.txt", b"x")]),
-    );
-    let first = FirstFile::of(&folder.config.clone().into(), folder.dir.path()).unwrap();
-    assert!(matches!(first.layout, Layout::Csv(table) if table.separator == ';'));
-    let sample = first.sample;
-    assert_eq!(sample.encoding.as_deref(), Some("gb18030"));
-    assert_eq!(sample.decoded_line.as_deref(), Some("2;北京"));
-    assert_eq!(
-        (sample.member.as_deref(), sample.members.len()),
-        (Some("a.csv"), 2)
+#[tokio::test]
+async fn a_row_that_is_not_utf8_is_a_bad_record_that_shows_its_line() {
+    let mut folder = Folder::new(FileFormat::Csv);
+    folder.write("in", b"a,b\n1,x\n2,\xa35\n3,y\n");
+    assert_error(
+        &folder.refused().await,
+        codes::BAD_UTF8,
+        &["line 3", "\"2,\u{fffd}5\""],
     );
 }
 
-#[test]
-fn one_damaged_byte_does_not_make_utf8_another_encoding() {
-    assert_eq!(
-        detect_encoding(&["北京,上海\n".as_bytes(), b"\xff,x\n"].concat()),
-        None
+#[tokio::test]
+async fn utf16_needs_a_byte_order_mark_or_its_name() {
+    let mut folder = Folder::new(FileFormat::Csv);
+    folder.write(
+        "in",
+        Vec::from_iter("a,b\n1,é\n".encode_utf16().flat_map(u16::to_le_bytes)),
     );
+    assert_error(&folder.refused().await, codes::BAD_UTF8, &["`utf-16le`"]);
+    folder.config.encoding = Some("utf-16le".to_owned());
+    assert_eq!(folder.read().await.unwrap(), ["1,é"]);
+}
+
+#[tokio::test]
+async fn the_name_of_a_member_is_read_in_the_encoding_of_the_source() {
+    let mut folder = Folder::with_keys(json!({ "encoding": "windows-1252", "members": "ä*" }));
+    let mut archive = archives::zip(&[("?.txt", b"x"), ("b.txt", b"y")]);
+    for at in Vec::from_iter(memchr::memmem::find_iter(&archive, b"?.txt")) {
+        archive[at] = 0xe4;
+    }
+    folder.write("in.zip", archive);
+    assert_eq!(folder.read().await.unwrap(), ["x"]);
 }

@@ -55,17 +55,33 @@ async fn blanks_after_a_closing_quote_are_dropped() {
 }
 
 #[tokio::test]
-async fn a_footer_is_skipped_only_if_it_matches_and_is_no_row() {
-    let keys = json!({ "format": "csv", "footer": ["Total*", "(* rows)"] });
+async fn a_footer_is_skipped_only_at_the_end_of_its_file() {
+    let keys = json!({ "format": "csv", "footer": ["Total*", "(* rows)", "Sum,*"] });
     let bad = codes::CSV_FIELDS.text;
     for (text, expected) in [
         ("a,b\n1,x\n,\nTotal: 1\n(1 rows)", vec!["1,x"]),
         ("a,b\n1,x\n2,y\n", vec!["1,x", "2,y"]),
-        ("a,b\n1,x\nTotal,SA\n", vec!["1,x", "Total,SA"]),
+        (
+            "a,b\nTotal,SA\nSum,1\n1,x\n",
+            vec!["Total,SA", "Sum,1", "1,x"],
+        ),
+        ("a,b\n1,x\n\"Sum\",\"1\"\r\n,\n\n", vec!["1,x"]),
+        ("a,b\n1,\"x\n\"\nTotal\n", vec!["1,\"x\n\""]),
         ("a,b\n1,x\n2\n", vec!["1,x", bad]),
         ("a,b\nTotal,\"x\n1,y\n2\",z\n", vec![bad]),
     ] {
         assert_eq!(read(keys.clone(), text).await, expected, "{text:?}");
+    }
+    for (text, advice) in [
+        ("a,b\n1,x\nTotal,SA\n", "such as \"Total,*\""),
+        (
+            "a,b\n1,x\nTotal\n2,y\n",
+            "line 3: `footer` matches \"Total\"",
+        ),
+    ] {
+        let mut folder = Folder::with_keys(keys.clone());
+        folder.write("in", text);
+        assert_error(&folder.refused().await, codes::CSV_FIELDS, &[advice]);
     }
     let keys = json!({ "format": "csv", "encoding": "gbk", "footer": "共*笔记录" });
     assert_eq!(

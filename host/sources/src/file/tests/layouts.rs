@@ -25,13 +25,27 @@ async fn each_header_tells_its_separator_also_when_reading_resumes() {
 }
 
 #[tokio::test]
-async fn a_doubtful_header_and_a_configured_layout_stay_as_they_are() {
+async fn of_two_separators_the_first_row_must_prove_one() {
+    let mut folder = detecting(FileFormat::Csv);
+    for text in ["a;b|c\n1;2|3\n", "sum;tax, net\n1;2,5\n"] {
+        folder.write("in", text);
+        assert_error(
+            &folder.refused().await,
+            codes::CSV_HEADER,
+            &["`separator: \";\"`"],
+        );
+    }
+    folder.write("in", "sum;tax, net\n1;2\n");
+    assert_eq!(folder.read().await.unwrap(), ["1,2"]);
+}
+
+#[tokio::test]
+async fn a_configured_layout_stays_as_it_is() {
     let mut named = detecting(FileFormat::Csv);
     let mut separated = detecting(FileFormat::Csv);
     named.config.columns = vec!["line".to_owned()];
     separated.config.separator = Some(serde_json::from_str("\",\"").unwrap());
     for (mut folder, header) in [
-        (detecting(FileFormat::Csv), "a;b|c"),
         (Folder::new(FileFormat::Csv), "a;b"),
         (named, "a;b"),
         (separated, "a;b"),

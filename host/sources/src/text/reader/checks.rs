@@ -14,7 +14,7 @@ use crate::text::encodings::{self, Utf8Evidence};
 use crate::text::{explain, sniff};
 
 impl FileReader {
-    /// Detects the encoding, and refuses a file that does not match the format. Returns false if
+    /// Obeys a byte order mark, and refuses a file that does not match the format. Returns false if
     /// more bytes are needed.
     pub(super) fn check_beginning(&mut self, last: bool) -> Result<bool, SourceError> {
         let window = self.window();
@@ -36,7 +36,7 @@ impl FileReader {
             FileFormat::Json => {
                 sniff::require_text(window, &self.settings.config, path)?;
                 let Some(encoding) = configured
-                    .or_detected(window)
+                    .or_marked(window)
                     .or(last.then_some(Encoding::Utf8))
                 else {
                     return Ok(false);

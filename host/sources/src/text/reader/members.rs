@@ -7,6 +7,7 @@ use weir_formats::cut::{CutLimits, Records};
 use weir_records::source::{Read, SourceError};
 
 use super::FileReader;
+use crate::common::config::is_hidden_member;
 use crate::common::position::{FilePosition, ReadCursor};
 use crate::text::encodings;
 use crate::text::resume::PartLayout;
@@ -28,8 +29,15 @@ impl FileReader {
     /// Consumes the bytes before the next selected member, and prepares to cut it. Returns false at
     /// the end of the archive.
     async fn enter_member(&mut self) -> Result<bool, SourceError> {
+        // Whether the buffered bytes belong to a member that `members` leaves out.
+        let mut is_counted = false;
         loop {
-            let skipped = self.blocks().await?.buffer.window().len();
+            let window = self.blocks().await?.buffer.window();
+            let skipped = window.len();
+            if is_counted {
+                let lines = memchr::memchr_iter(b'\n', window).count();
+                self.count_skipped(lines as u64);
+            }
             self.take(skipped, 0, Records::default());
             let ReadCursor { offset, record, .. } = self.position.cursor;
             let settings = self.source_settings.clone();
@@ -37,7 +45,8 @@ impl FileReader {
             let Some(member) = blocks.contents.member_at(offset) else {
                 return Ok(false);
             };
-            let is_selected = member.start == offset && settings.config.takes_member(&member.name);
+            let is_selected = member.start == offset && member.is_selected(&settings.config);
+            is_counted = !is_selected && !is_hidden_member(&member.name);
             blocks.member_end = Some(member.end);
             if !is_selected {
                 self.fetch().await?;
@@ -47,6 +56,7 @@ impl FileReader {
             self.settings = layout.settings;
             self.cutter = layout.cutter;
             self.wants_header = layout.wants_header;
+            self.misfit = None;
             self.unconfirmed_encoding = encodings::legacy(settings.config.encoding());
             self.position.cursor = ReadCursor {
                 offset,

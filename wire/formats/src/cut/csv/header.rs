@@ -38,7 +38,7 @@ pub fn find_header(
     dialect: Dialect,
     limit: usize,
 ) -> Result<HeaderFound, Problem> {
-    let encoding = match dialect.encoding.or_detected(bytes) {
+    let encoding = match dialect.encoding.or_marked(bytes) {
         Some(encoding) => encoding,
         None if last => Encoding::Utf8,
         None => return Ok(HeaderFound::Open),
@@ -55,7 +55,7 @@ pub fn find_header(
         };
         return find((bytes, mark), last, dialect, limit);
     };
-    let found = find((decoded.text(), 0), last, dialect, limit);
+    let found = find((&decoded.text, 0), last, dialect, limit);
     match found.map_err(|problem| Problem {
         at: decoded.outside(problem.at),
         ..problem
