@@ -13,7 +13,7 @@
 //! | `source_config` | | lists the kinds of source |
 //! | `file` | `open` | opens a split of a local text file at its position |
 //! | | `scan` | decides which file on disk belongs to which split, through rotations and edits |
-//! | `layout` | `table`, `cells` | find a file's format, separator and header, for `weir init` alone |
+//! | `layout` | | finds a file's format, separator and header, for `weir init` alone |
 //! | `sample` | | reads and decodes the beginning of a file, for `weir init` alone |
 //! | `objects` | `source` | is the source for buckets, for Parquet files and for files with `metadata` |
 //! | | `catalog` | decides which objects must be read |

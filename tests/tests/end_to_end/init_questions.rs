@@ -29,7 +29,7 @@ impl Loaded {
                 &asked.stderr.replace('\'', ""),
                 &[&["init-question"], choices].concat(),
             );
-            assert!(asked.code == Some(2) && !config.exists(), "{asked:?}");
+            assert!(asked.code == Some(8) && !config.exists(), "{asked:?}");
             arguments.extend(choices.iter().flat_map(|choice| choice.split(' ')));
         }
         let end = weir(&config, &arguments).await;

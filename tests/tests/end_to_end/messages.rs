@@ -41,8 +41,8 @@ async fn a_wrong_kind_of_file_and_a_bad_record_are_named() {
         (
             "csv",
             "Report,,\nid,name,price\n1,a,2\n".into(),
-            0,
-            "If that line is a title",
+            5,
+            "If that is a title",
         ),
         (
             "json, validate: true",

@@ -76,13 +76,13 @@ async fn check(kind: Kind) {
     if kind == Kind::ClickHouse {
         assert_eq!(
             [cells("preis", "string"), cells("menge", "string")],
-            [["1.234,50", "19,99"], ["1.200", "NA"]]
+            [["1.234,50", "19,99"], ["1.200", "-"]]
         );
         says(&said, &["cannot parse the format of these values"]);
     } else {
         assert_eq!(
             [cells("preis", "decimal"), cells("menge", "string")],
-            [["1234.5", "19.99"], ["1.200", "NA"]]
+            [["1234.5", "19.99"], ["1.200", "-"]]
         );
         assert_eq!(cells("tag", "date"), ["2024-02-13", "2024-02-01"]);
     }

@@ -43,12 +43,12 @@ async fn a_refused_plugin_does_not_delay_the_commits_of_other_sinks() {
         "Weir 0.6.0",
         "weir new --update",
     ];
-    says(&project.run(2).await, &advice);
+    says(&project.run(3).await, &advice);
     assert_eq!(sorted_lines(files(&other)), sorted_lines([input.clone()]));
     assert_eq!(files(&own).len(), 0);
 
     // Only the refused sink has a pending commit now, so the next attempt begins no generation.
-    let log = project.run(2).await;
+    let log = project.run(3).await;
     assert!(!log.contains("generation raised"), "{log}");
 
     project.write("plugins/mine.wasm", current);

@@ -271,11 +271,16 @@ fn header_of(first: &[String], below: &[&[String]]) -> Header {
             return false;
         };
         let evidence = Evidence::about(row, rest);
+        let typed = typed_columns(rest);
+        // A row of units may name only one, but it has no number or date.
+        let is_units =
+            *index == 0 && typed > 1 && !row.iter().any(|it| CellKind::of(it).is_value());
+        let least = if is_units { 1 } else { row.len() };
         rest.len() > 1
             && *row != first
+            && typed > 0
             && evidence.record == 0
-            && evidence.header > row.len()
-            && typed_columns(rest) > 0
+            && evidence.header > least
     };
     let evidence = Evidence::about(first, below);
     match (0..MAX_HEADER_ROWS - 1).rfind(is_header) {
@@ -397,6 +402,7 @@ mod tests {
             ("Ada,Bern\nGrace,Oslo\n", (',', 0, Unproven)),
             ("0,1,2\n5,3,4\n9,8,7\n", (',', 0, Unproven)),
             ("time,heat\ns,K\n1,2.5\n2,3.5\n", (',', 0, Several(2))),
+            ("id,a,b\n,$,\n1,2.5,x\n2,3.5,y\n", (',', 0, Several(2))),
             ("day,a,b\n1,2,3,4\n5,6,7,8\n", (',', 0, Misfit)),
         ] {
             let found = table(text).map(|it| (it.separator, it.skip_lines, it.header));

@@ -283,7 +283,7 @@ impl Answers {
                  one choice for each question.\n\n{}",
                 shown.join("\n\n")
             ),
-            exit: Exit::Usage,
+            exit: Exit::NotPossible,
         })
     }
 }
