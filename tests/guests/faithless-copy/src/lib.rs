@@ -205,7 +205,7 @@ impl Store {
             let has_failed = !self.has(Breach::DoesNotAwaitTasks)
                 && self.ask(&format!("await\t{task}"))? == "failed";
             return if has_failed {
-                Err(error(ErrorKind::BadData, &"the task has failed"))
+                Err(error(ErrorKind::BadData, "the task has failed"))
             } else {
                 Ok(Vec::new())
             };

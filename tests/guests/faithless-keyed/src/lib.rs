@@ -92,7 +92,7 @@ impl Guest for Component {
         CONFIG.with(|config| {
             let config = config
                 .get()
-                .ok_or_else(|| error(ErrorKind::Broken, &"called before open"))?;
+                .ok_or_else(|| error(ErrorKind::Broken, "called before open"))?;
             config
                 .put_all(&label, &batch)
                 .map_err(|found| error(ErrorKind::Unavailable, &found))

@@ -74,7 +74,7 @@ impl Guest for Component {
     fn begin(Transaction { label, .. }: Transaction, _repair: bool) -> Result<(), Error> {
         match config()?.tell("state", &label)?.as_str() {
             "unknown" => Ok(()),
-            _ => Err(error(ErrorKind::Conflict, &"the label is taken")),
+            _ => Err(error(ErrorKind::Conflict, "the label is taken")),
         }
     }
 
@@ -122,7 +122,7 @@ impl Guest for Component {
         let config = config()?;
         match (config.tell("abort", &label), config.breach) {
             (Ok(state), _) if state == "committed" => {
-                Err(error(ErrorKind::Conflict, &"it is committed"))
+                Err(error(ErrorKind::Conflict, "it is committed"))
             }
             (Err(failed), Some(Breach::ConflictOnErrors)) => Err(Error {
                 kind: ErrorKind::Conflict,
@@ -185,5 +185,5 @@ impl Config {
 fn config() -> Result<Config, Error> {
     CONFIG
         .with(|config| config.get().copied())
-        .ok_or_else(|| error(ErrorKind::Broken, &"called before open"))
+        .ok_or_else(|| error(ErrorKind::Broken, "called before open"))
 }
