@@ -55,11 +55,25 @@ def main() -> None:
     options = texts(b"plugin", b"http", b"format", b"json", b"config.url", sys.argv[1].encode())
     options += texts(b"config.max_records", b"25")
     ends = numbers(len(lines), *itertools.accumulate(map(len, lines)))
-    with subprocess.Popen(["weir", "worker"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as worker:
+    with subprocess.Popen(
+        ["weir", "worker"], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as worker:
         ask(worker, 1, numbers(1))
-        ask(worker, 2, b"\0" + texts(b"orders", b"out") + numbers(0, 1) + b"\0" + numbers(4) + options + b"\1")
-        ask(worker, 3, struct.pack("<Q", 1) + texts(b"orders-writer-e1-l0", b"orders-writer-e1-l0-d"))
-        ask(worker, 4, texts(b"", b"") + bytes(8) + b"\x08" + texts(b"".join(lines)) + ends + numbers(0))
+        ask(
+            worker,
+            2,
+            b"\0" + texts(b"orders", b"out") + numbers(0, 1) + b"\0" + numbers(4) + options + b"\1",
+        )
+        ask(
+            worker,
+            3,
+            struct.pack("<Q", 1) + texts(b"orders-writer-e1-l0", b"orders-writer-e1-l0-d"),
+        )
+        ask(
+            worker,
+            4,
+            texts(b"", b"") + bytes(8) + b"\x08" + texts(b"".join(lines)) + ends + numbers(0),
+        )
         _, rest = split_text(ask(worker, 5, b"")[5:])
         sys.stdout.buffer.write(split_text(rest)[0])
 
