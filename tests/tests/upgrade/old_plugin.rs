@@ -47,9 +47,9 @@ async fn a_refused_plugin_does_not_delay_the_commits_of_other_sinks() {
     assert_eq!(sorted_lines(files(&other)), sorted_lines([input.clone()]));
     assert_eq!(files(&own).len(), 0);
 
-    // Only the refused sink has a pending commit now, so the next attempt begins no generation.
+    // Only the refused sink has a pending commit now, so the next attempt leaves the ledger alone.
     let log = project.run(3).await;
-    assert!(!log.contains("generation raised"), "{log}");
+    assert_eq!(log.matches("a plugin is refused").count(), 1, "{log}");
 
     project.write("plugins/mine.wasm", current);
     project.run(0).await;

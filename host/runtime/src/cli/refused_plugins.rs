@@ -3,7 +3,7 @@
 //! A refused plugin is an error in the configuration, so no pipeline starts. But the targets of the
 //! other sinks may expire their prepared transactions before the operator has rebuilt that plugin.
 
-use weir_config::{Config, Draft};
+use weir_config::{Config, Draft, SinkConfig};
 use weir_engine::Plugin;
 use weir_protocol::{PipelineId, PipelineState};
 
@@ -65,15 +65,22 @@ async fn with_pending_commits(
         return Ok(Vec::new());
     };
     let mut owing = Vec::new();
-    for id in config.pipelines.keys() {
+    for (id, pipeline) in &config.pipelines {
         let Some(facts) = reader.peek(id).await.map_err(ledger_failure)? else {
             continue;
         };
         let state = PipelineState::from_facts(&facts).map_err(ledger_failure)?;
+        let is_usable = |sink: &SinkConfig| !refused.contains(&sink.plugin);
+        // The sinks of dead letters and of routed tables are not listed under their ids.
+        let others_are_usable = pipeline
+            .dead_letter
+            .iter()
+            .chain(pipeline.templates.values())
+            .any(is_usable);
         let mut sinks = state
             .unconfirmed()
-            .filter_map(|handle| facts.manifest.sink(&handle.transaction.sink));
-        if sinks.any(|sink| !refused.contains(&sink.plugin)) {
+            .map(|handle| pipeline.sinks.get(&handle.transaction.sink));
+        if sinks.any(|sink| sink.map_or(others_are_usable, is_usable)) {
             owing.push(id.clone());
         }
     }

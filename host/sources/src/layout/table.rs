@@ -79,6 +79,11 @@ impl SampleRow {
         })
     }
 
+    /// Whether the row has `width` fields, and values in most of them.
+    fn fills(&self, width: usize) -> bool {
+        self.fields.len() == width && 2 * self.filled() > width
+    }
+
     fn has_value(&self) -> bool {
         self.fields
             .iter()
@@ -162,19 +167,20 @@ impl Trial {
 /// Finds a table of `width` columns that has a header above numbers or times. Returns the index of
 /// the header and the number of rows. Unless that width `is_common`, the rows must be adjacent.
 fn headed_table(rows: &[SampleRow], width: usize, is_common: bool) -> Option<(usize, usize)> {
-    let start = rows
-        .iter()
-        .position(|row| row.fields.len() == width && 2 * row.filled() > width)?;
-    let (first, rest) = rows.get(start..)?.split_first()?;
-    let below = fitting(
-        rest.iter().take_while(|row| is_common || row.fits(width)),
-        width,
-    );
-    let has_names =
-        typed_columns(&below) > 0 && Evidence::about(&first.fields, &below).proves_header();
-    // Two adjacent lines of a single column can each contain a comma by chance.
-    let is_chance = !is_common && width == 2 && below.len() < rest.len();
-    (has_names && !is_chance).then_some((start, 1 + below.len()))
+    let full = rows.iter().enumerate().filter(|(_, row)| row.fills(width));
+    // A line of a title, such as a balance, can have as many fields as the header.
+    full.take(MAX_HEADER_ROWS).find_map(|(start, first)| {
+        let rest = rows.get(start + 1..)?;
+        let below = fitting(
+            rest.iter().take_while(|row| is_common || row.fits(width)),
+            width,
+        );
+        let has_names =
+            typed_columns(&below) > 0 && Evidence::about(&first.fields, &below).proves_header();
+        // Two adjacent lines of a single column can each contain a comma by chance.
+        let is_chance = !is_common && width == 2 && below.len() < rest.len();
+        (has_names && !is_chance).then_some((start, 1 + below.len()))
+    })
 }
 
 impl Table {
@@ -220,8 +226,9 @@ impl Table {
             separator: best.separator.into(),
             other_separator,
             skip_lines: skipped + if start > 0 { first.lines_before } else { 0 },
-            may_skip_rows: start > 0
-                && (header == Header::Missing || above.windows(3).any(is_table)),
+            may_skip_rows: (start > 0 && header == Header::Missing)
+                || above.iter().any(|row| row.fills(best.width))
+                || above.windows(3).any(is_table),
             first_row: first.fields.clone(),
             row_ends: rows.iter().map(|row| skipped + row.lines_to_end).collect(),
             header,
@@ -419,6 +426,10 @@ mod tests {
                 (Some(' '), false),
             ),
             ("1;2,5\n2;3,5\n", (None, false)),
+            (
+                "Saldo;1,5;EUR\nTag;Text;Betrag\n1.3.2026;a;-9,00\n14.3.2026;b;2,00\n",
+                (None, true),
+            ),
             (
                 "2026-03-01,,\n2026-03-02,a,1.50\n2026-03-03,b,2.50\n",
                 (None, true),

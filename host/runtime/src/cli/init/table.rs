@@ -41,16 +41,22 @@ pub(super) fn table_questions(
                 .choice(&[Answer::SkipLines(0)], "no; the table begins with them"),
         );
     }
+    let lines_of = |rows: usize| {
+        table
+            .row_ends
+            .iter()
+            .take(rows)
+            .max()
+            .copied()
+            .unwrap_or(rows)
+    };
     let one = "the first row has the names of the columns";
     let none = "the first row is a record";
     questions.extend(match table.header {
         Header::Misfit => {
             let what = "The first row has another number of fields than the rows below it. Correct \
                         that row, or leave it out:";
-            let flags = [
-                Answer::SkipLines(*table.row_ends.first().unwrap_or(&1)),
-                Answer::HeaderRows(0),
-            ];
+            let flags = [Answer::SkipLines(lines_of(1)), Answer::HeaderRows(0)];
             Some(
                 Question::new(what, first_rows(3))
                     .choice(&flags, "skip the first row, and number the columns"),
@@ -68,6 +74,10 @@ pub(super) fn table_questions(
                 .choice(
                     &[Answer::HeaderRows(rows)],
                     format!("{one}, and row {} is the first record", rows + 1),
+                )
+                .choice(
+                    &[Answer::SkipLines(lines_of(rows - 1)), Answer::HeaderRows(1)],
+                    format!("row {rows} has the names of the columns, below a title"),
                 )
                 .choice(
                     &[Answer::HeaderRows(1)],
