@@ -82,7 +82,7 @@ async fn a_label_that_doris_may_have_forgotten_stops_the_pipeline() {
             assert_eq!(job.column("id"), stored);
             let command = log
                 .split('`')
-                .rfind(|quoted| quoted.starts_with("weir resolve orders"))
+                .rfind(|it| it.starts_with("weir resolve orders") && it.ends_with("committed"))
                 .expect(&log)
                 .replace("committed", truth);
             job.command(
