@@ -167,9 +167,12 @@ impl Trial {
 /// Finds a table of `width` columns that has a header above numbers or times. Returns the index of
 /// the header and the number of rows. Unless that width `is_common`, the rows must be adjacent.
 fn headed_table(rows: &[SampleRow], width: usize, is_common: bool) -> Option<(usize, usize)> {
-    let full = rows.iter().enumerate().filter(|(_, row)| row.fills(width));
+    let full = || rows.iter().enumerate().filter(|(_, row)| row.fills(width));
     // A line of a title, such as a balance, can have as many fields as the header.
-    full.take(MAX_HEADER_ROWS).find_map(|(start, first)| {
+    let titles = full()
+        .take(MAX_HEADER_ROWS)
+        .take_while(|(_, row)| row.has_value());
+    full().take(titles.count() + 1).find_map(|(start, first)| {
         let rest = rows.get(start + 1..)?;
         let below = fitting(
             rest.iter().take_while(|row| is_common || row.fits(width)),
