@@ -111,7 +111,7 @@ async fn each_unknown_schema_is_a_question_and_its_records_become_dead_letters()
     let registry = Registry::start(None).with_recorded();
     let [out, refused] = ["out", "refused"].map(|name| stream.project.folder(name));
     let source = registry.keys();
-    let sink = "plugin: file, config: { directory: ./out }";
+    let sink = "plugin: file, config: { directory: ./out, prefix: out }";
     stream.configure_with(&source, sink, letters::TO_FOLDER);
     let mut rows = Vec::new();
     for (round, id) in [(1, 200), (2, 201)] {

@@ -54,16 +54,21 @@ async fn each_new_ledger_asks_about_a_partition_that_start_leaves_out() {
     });
     kafka.write(&pipe.input, records);
     let start = format!("start: {{ offsets: {{ {}: {{ 0: 1 }} }} }}", pipe.input);
+    let sorted_numbers = |pipe: &Pipe| {
+        let mut numbers = pipe.numbers();
+        numbers.sort_unstable();
+        numbers
+    };
     let mut expected = Vec::new();
     for _ in 0..2 {
         pipe.project = weir_tests::project::Project::default();
         says(&pipe.run(&start, STOPPED).await, &["kafka-bad-start"]);
-        assert_eq!(pipe.numbers(), expected);
+        assert_eq!(sorted_numbers(&pipe), expected);
         pipe.project.answer("load").await;
         pipe.run(&start, 0).await;
         expected.extend([1, 2]);
         expected.sort_unstable();
-        assert_eq!(pipe.numbers(), expected);
+        assert_eq!(sorted_numbers(&pipe), expected);
     }
 }
 

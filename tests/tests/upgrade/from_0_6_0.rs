@@ -160,8 +160,8 @@ mod on_kafka {
                     assert_eq!(&row[field], expected, "{row}");
                 }
             }
-            let history = weir(&left.config, &["migration", "p", "--table", "t0"]).await;
-            says(&history.stdout, &["note", "at"]);
+            let migration = weir(&left.config, &["migration", "p"]).await;
+            says(&migration.stderr, &["no migration waits", "no difference"]);
         }
     }
 }
