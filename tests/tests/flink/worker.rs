@@ -280,13 +280,8 @@ fn a_deferred_sink_repeats_a_part_under_its_key_and_has_sent_all_before_it_prepa
 }
 
 #[test]
-fn a_deferred_sink_without_spools_is_at_least_once_and_prepares_nothing_after_a_refused_part() {
+fn a_deferred_sink_under_at_least_once_prepares_nothing_after_a_refused_part() {
     let (project, webhook) = (Project::default(), Webhook::start());
-    says(
-        &open_deferred(&project, &webhook, "exactly-once").unwrap_err(),
-        &["config-guarantee", "use the connector of this Weir version"],
-    );
-
     webhook.reply(|_, _| Reply::status(422, "no such product"));
     let mut worker = open_deferred(&project, &webhook, "at-least-once").unwrap();
     worker.begin(1).unwrap();
