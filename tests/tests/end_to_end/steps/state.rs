@@ -61,7 +61,9 @@ async fn each_removal_of_a_window_with_future_records_needs_an_answer() {
     let pipeline = Pipeline::new(JSON, COUNT);
     let with_window = fs::read_to_string(pipeline.project.join("weir.yaml")).unwrap();
     let step = with_window.lines().find(|line| line.contains("- window"));
-    let without_window = with_window.replace(step.unwrap(), "      - format: json");
+    let without_window = with_window
+        .replace(step.unwrap(), "      - format: json")
+        .replace("    time:", "    # time:");
     for year in [2101, 2102] {
         pipeline.project.write("weir.yaml", &with_window);
         pipeline.append(
@@ -72,7 +74,9 @@ async fn each_removal_of_a_window_with_future_records_needs_an_answer() {
         pipeline.project.write("weir.yaml", &without_window);
         pipeline.ends(&["run"], 5, &["window-changed"]).await;
         pipeline.project.answer("discard").await;
+        pipeline.project.write("weir.yaml", &with_window);
         pipeline.succeeds(&["close", "orders"]).await;
+        pipeline.project.write("weir.yaml", &without_window);
         pipeline.succeeds(&["run"]).await;
     }
     assert_eq!(pipeline.lines("out"), [""; 0]);
