@@ -62,6 +62,10 @@ pub(crate) struct Config {
     /// not arrive together. Deletes then do not cascade.
     #[serde(default)]
     pub(crate) ignore_foreign_keys: bool,
+    /// For `upsert`: let keys share a row if their column's collation treats them as equal, such as
+    /// `a` and `A`. By default, the sink rejects a record whose key finds the row of another key.
+    #[serde(default)]
+    pub(crate) keys_by_collation: bool,
     /// The time zone that defaults and triggers see.
     #[serde(default)]
     pub(crate) defaults_zone: Zone,

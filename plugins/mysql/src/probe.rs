@@ -7,7 +7,6 @@ use weir_sdk::{Error, Role, Setup, schema, warn};
 use crate::config::Config;
 use crate::rows::Rows;
 use crate::session::Session;
-use crate::sql::name;
 use crate::table::catalogue::Definition;
 use crate::table::{self, Table, hazards};
 use crate::{ddl, labels, rights, stage};
@@ -40,7 +39,6 @@ pub(crate) fn check(
         counter.check(&table.definition, 0)?;
     }
     if setup.lane == 0 {
-        warn_of_collations(&table, ddl::exact_collation(db.server.is_mariadb()));
         if let Some(Deletes::Soft(mark)) = &table.mapping.deletes
             && table
                 .column(mark)
@@ -58,35 +56,4 @@ pub(crate) fn check(
         })?;
     }
     Ok(grant)
-}
-
-/// Warns if distinct keys could share a row. Most collations ignore case or trailing spaces, and a
-/// source usually does not.
-fn warn_of_collations(table: &Table, exact: &str) {
-    for column in table
-        .mapping
-        .key
-        .iter()
-        .filter_map(|column| table.column(column))
-        .filter(|column| column.kind.base != "enum" && column.kind.sql() != ddl::UUID)
-    {
-        let alike = match &column.kind.collation {
-            collation if collation.ends_with("_ci") => "a and A",
-            collation
-                if column.kind.base == "varchar"
-                    && !["_0900_", "_nopad_"]
-                        .iter()
-                        .any(|word| collation.contains(word)) =>
-            {
-                "'a' and 'a '"
-            }
-            _ => continue,
-        };
-        warn!(
-            "the key column {} has the collation {}, so the keys {alike} share one row; to keep \
-             them apart, change the collation to {exact}",
-            name(&column.name),
-            column.kind.collation
-        );
-    }
 }

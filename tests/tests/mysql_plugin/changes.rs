@@ -133,7 +133,7 @@ async fn an_upsert_keeps_the_numbers_and_the_omitted_values_of_its_rows(flavor: 
     let columns = "id int auto_increment primary key, mail varchar(9) unique, visits int default \
                    0, size int, twice int as (2 * size)";
     for missing in ["reject", "default"] {
-        let mut rig = rig(&db, columns, json!({ "mode": "upsert", "key": ["mail"], "omit": ["visits"], "missing_fields": missing })).await;
+        let mut rig = rig(&db, columns, json!({ "mode": "upsert", "key": ["mail"], "keys_by_collation": true, "omit": ["visits"], "missing_fields": missing })).await;
         db.sql(&format!(
             "insert into {} (id, mail, visits) values (7, 'a', 3)",
             rig.config["table"].as_str().unwrap()

@@ -17,6 +17,7 @@ use super::{on_both, rig};
 on_both!(
     an_unknown_error_blames_a_row_only_if_others_pass,
     a_unique_value_passes_between_keys_but_changes_no_other_row,
+    keys_that_the_collation_treats_as_equal_never_share_a_row,
     foreign_keys_cost_only_the_rows_that_they_refuse,
     a_delete_in_a_tree_waits_for_earlier_moves,
     a_long_search_at_the_commit_goes_on_in_the_next_call,
@@ -80,6 +81,49 @@ async fn a_unique_value_passes_between_keys_but_changes_no_other_row(flavor: Fla
             ),
             (AlreadyCommitted, rows.into(), aside.into())
         );
+    }
+}
+
+async fn keys_that_the_collation_treats_as_equal_never_share_a_row(flavor: Flavor) {
+    let write = |id: &str, n: u32| json!({ "id": id, "n": n, "__deleted": false }).to_string();
+    let remove = |id: &str| json!({ "id": id, "__deleted": true }).to_string();
+    let keys = json!({ "mode": "upsert", "deleted": "__deleted" });
+    for (column, other) in [
+        ("varchar(9)", "A"),
+        ("char(9)", "á"),
+        ("varchar(9) collate utf8mb4_bin", "a "),
+    ] {
+        let db = flavor.database();
+        let columns = format!("id {column} primary key, n int");
+        let mut rig = rig(&db, &columns, keys.clone()).await;
+        let other_refused = vec![format!("{other}|0")];
+        for (records, row, refused_rows) in [
+            (
+                vec![write("a", 1), write(other, 2)],
+                "a|1".to_owned(),
+                other_refused.clone(),
+            ),
+            (vec![write(other, 3)], "a|1".to_owned(), other_refused),
+            (vec![write("a", 4), remove(other)], "a|4".to_owned(), vec![]),
+            (
+                vec![remove("a"), write(other, 5)],
+                format!("{other}|5"),
+                vec![],
+            ),
+            (
+                vec![remove(other), remove("a"), write("b", 6)],
+                "b|6".to_owned(),
+                vec![],
+            ),
+        ] {
+            rig.next_epoch();
+            rig.write(&records, &[]).await;
+            assert_eq!(
+                (rig.commit().await, rig.rows(), refused(&db)),
+                (AlreadyCommitted, vec![row], refused_rows),
+                "{column}: {records:?}"
+            );
+        }
     }
 }
 

@@ -157,7 +157,8 @@ async fn each_unsafe_table_is_named(flavor: Flavor) {
     says(
         &check(&db.sink(&upsert), true).await,
         &[
-            "a and A share one row",
+            "treats some different keys as equal",
+            "`keys_by_collation: true`",
             flavor.choose("utf8mb4_0900_bin", "utf8mb4_nopad_bin"),
         ],
     );

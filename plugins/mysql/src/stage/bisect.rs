@@ -14,7 +14,8 @@ use super::moves::OTHER_ROW;
 use super::{Names, refused};
 use crate::error;
 use crate::session::Session;
-use crate::sql::{list, text};
+use crate::sql::{list, names, text};
+use crate::table::hazards;
 
 /// The search pauses when the collected rejection reasons exceed this size.
 const MAX_REASON_BYTES: usize = 8 << 20;
@@ -158,15 +159,26 @@ impl<'a> Bisector<'a> {
                     "",
                     |[_, number, words]| error::reason(&words, &number),
                 ),
-                Err(error) if error.words.contains(OTHER_ROW) => {
-                    "a row with another key has the same value in a unique index".to_owned()
-                }
+                Err(error) if error.words.contains(OTHER_ROW) => self.other_row_reason(),
                 Err(error) if error.blames_a_row() => error.reason(),
                 Err(error) => return Err(error.into()),
             };
             return self.db.run("rollback to weir").map(|_| Some(reason));
         }
         Ok(None)
+    }
+
+    /// The reason for rejecting a record that would have changed the row of another key.
+    fn other_row_reason(&self) -> String {
+        let reason = "a row with another key has the same value in a unique index";
+        if self.layout.inexact_key.is_empty() {
+            return reason.to_owned();
+        }
+        format!(
+            "{reason}. The collation of {} may treat the two keys as equal, such as `a` and `A`: {}",
+            names(&self.layout.inexact_key),
+            hazards::collation_advice(self.db.server.is_mariadb())
+        )
     }
 
     fn mark(&mut self, found: &[(usize, String)]) -> Result<(), Error> {

@@ -33,6 +33,10 @@ pub(crate) struct Layout {
     pub(super) columns: Vec<String>,
     /// The upsert key's columns, in the order of their index. It is empty in `mode: staged`.
     pub(super) key: Vec<String>,
+    /// The key's columns whose collation could take one key for another, so that the SQL compares
+    /// their bytes too. The [`Guard`] then rejects such a row. Handles of Weir 0.6.0 lack this.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) inexact_key: Vec<String>,
     pub(super) index: String,
     pub(super) version: Option<String>,
     pub(super) deletes: Option<Deletes>,
@@ -106,6 +110,9 @@ impl Layout {
         Self {
             columns: mapping.columns().cloned().collect(),
             key: index.map(|index| index.columns.clone()).unwrap_or_default(),
+            inexact_key: hazards::inexact_key_columns(config, target)
+                .map(|column| column.name.clone())
+                .collect(),
             index: index.map(|index| index.name.clone()).unwrap_or_default(),
             version: config.keys.version.clone(),
             deletes: mapping.deletes.clone(),
@@ -150,9 +157,21 @@ impl Layout {
     }
 
     pub(super) fn same_key(&self, one: &str, other: &str) -> String {
-        list(&self.key, " and ", |column| {
+        // The comparison by collation lets the server use the key's index.
+        let by_collation = list(&self.key, " and ", |column| {
             format!("{one}.{0} = {other}.{0}", name(column))
-        })
+        });
+        // A migration may give the target another character set than the staging table.
+        let bytes = |table: &str, column: &str| {
+            format!(
+                "cast(convert({table}.{} using utf8mb4) as binary)",
+                name(column)
+            )
+        };
+        let by_bytes = list(&self.inexact_key, "", |column| {
+            format!(" and {} = {}", bytes(one, column), bytes(other, column))
+        });
+        format!("{by_collation}{by_bytes}")
     }
 
     pub(super) fn columns_of_delete(&self) -> impl Iterator<Item = &String> {
@@ -238,9 +257,15 @@ impl Layout {
             let guard = list(&self.guard, "", |_| {
                 format!("{ID_COLUMN} {ID_TYPE}, {REASON} {REASON_TYPE}, key ({ORDER}),")
             });
+            // The delete of one key must not replace the delete of another.
+            let primary_key = if self.inexact_key.is_empty() {
+                key
+            } else {
+                format!("{key}, {ORDER}")
+            };
             sql.push(format!(
                 "create table {deletes} ({columns}, {ORDER} bigint not null, {guard} primary key \
-                 ({key})) engine = InnoDB"
+                 ({primary_key})) engine = InnoDB"
             ));
         }
         sql

@@ -9,6 +9,7 @@ use super::Table;
 use super::catalogue::{Column, Definition, Unique, json_check};
 use crate::config::Config;
 use crate::connection::Connection;
+use crate::ddl;
 use crate::session::Session;
 use crate::sql::{name, text};
 
@@ -28,7 +29,15 @@ pub(super) fn constraints(
         uniques,
         ..
     } = table;
-    let mut found = Vec::from_iter(
+    let mut found = Vec::from_iter(inexact_key_columns(config, table).map(|column| {
+        format!(
+            "the collation {} of {} treats some different keys as equal ({})",
+            column.kind.collation,
+            name(&column.name),
+            collation_advice(db.server.is_mariadb())
+        )
+    }));
+    found.extend(
         other_indexes(uniques, columns, &mapping.key, |column| {
             mapping.defaulted.contains(column)
         })
@@ -49,6 +58,40 @@ pub(super) fn constraints(
     }
     found.truncate(MAX_NAMED);
     Ok(found)
+}
+
+/// The key columns in which different values could find the same row, unless the user accepts that.
+/// Most collations ignore case, accents or trailing spaces, and a source usually does not.
+pub(crate) fn inexact_key_columns<'a>(
+    config: &Config,
+    table: &'a Table,
+) -> impl Iterator<Item = &'a Column> {
+    let is_inexact = |Column { kind, .. }: &&Column| {
+        let is_binary = kind.collation.ends_with("_bin");
+        let keeps_spaces = kind.collation.contains("_0900_") || kind.collation.contains("_nopad_");
+        match kind.base.as_str() {
+            // A CHAR column stores no trailing spaces, and a UUID is the same in either case.
+            "char" => !is_binary && kind.sql() != ddl::UUID,
+            "varchar" => !(is_binary && keeps_spaces),
+            _ => false,
+        }
+    };
+    let key = table
+        .mapping
+        .key
+        .iter()
+        .filter(|_| !config.keys_by_collation);
+    key.filter_map(|column| table.column(column))
+        .filter(is_inexact)
+}
+
+/// The two ways to accept keys that a column's collation treats as equal.
+pub(crate) fn collation_advice(is_mariadb: bool) -> String {
+    format!(
+        "to give each key its own row, change the collation to {}; to let such keys share a row, \
+         set `keys_by_collation: true`",
+        ddl::exact_collation(is_mariadb)
+    )
 }
 
 /// Fails if a staged commit into this table could fail for ever.
