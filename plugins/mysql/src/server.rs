@@ -20,6 +20,13 @@ pub(crate) struct Server {
     pub(crate) is_behind_proxy: bool,
 }
 
+/// Why XA transactions are unsafe on a server.
+pub(crate) struct XaHazard {
+    pub(crate) cause: String,
+    /// The change to the server that removes the cause, if any. The advice to stage follows it.
+    remedy: &'static str,
+}
+
 impl Server {
     pub(crate) fn get(&self, name: &str) -> &str {
         self.variables.get(name).map_or("", String::as_str)
@@ -45,22 +52,24 @@ impl Server {
             .lt(oldest)
     }
 
-    /// Why `mode: prepared` is unsafe here, with the start of a remedy.
-    pub(crate) fn against_xa(&self) -> Option<String> {
-        Some(match self.is_mariadb() {
-            true if self.is_on("log_bin") => {
-                "after a crash, MariaDB's binary log can repeat or lose XA transactions;".into()
-            }
-            false if self.is_before([8, 0, 30]) => format!(
-                "XA is not crash-safe in MySQL {}; upgrade to 8.0.30, or",
-                self.get("version")
+    /// Why `mode: prepared` is unsafe here, if it is.
+    pub(crate) fn against_xa(&self) -> Option<XaHazard> {
+        let (cause, remedy) = match self.is_mariadb() {
+            true if self.is_on("log_bin") => (
+                "after a crash, MariaDB's binary log can repeat or lose XA transactions".into(),
+                "",
             ),
-            _ if self.get("xa_detach_on_prepare") == "OFF" => "the server's xa_detach_on_prepare \
-                                                               is OFF, so only the writer could \
-                                                               commit; turn it on, or"
-                .into(),
+            false if self.is_before([8, 0, 30]) => (
+                format!("XA is not crash-safe in MySQL {}", self.get("version")),
+                "upgrade to 8.0.30, or ",
+            ),
+            _ if self.get("xa_detach_on_prepare") == "OFF" => (
+                "the server's xa_detach_on_prepare is OFF, so only the writer could commit".into(),
+                "turn it on, or ",
+            ),
             _ => return None,
-        })
+        };
+        Some(XaHazard { cause, remedy })
     }
 
     /// Warns about risks that the sink cannot rule out.
@@ -135,7 +144,9 @@ impl Server {
                 "the server's binlog_format is STATEMENT; set it to ROW".into(),
             ),
             self.against_xa()
-                .map(|why| (!config.stages(), format!("{why} {USE_STAGING}")))
+                .map(|XaHazard { cause, remedy }| {
+                    (!config.stages(), format!("{cause}; {remedy}{USE_STAGING}"))
+                })
                 .unwrap_or_default(),
             lazy_data,
             (has_log && lazy_log.0, lazy_log.1),

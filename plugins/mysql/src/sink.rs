@@ -74,10 +74,8 @@ impl Sink {
         // A committer must finish pending transactions whatever the input, the server's settings and
         // the table are, so it checks none of them.
         if setup.role != Role::Committer {
-            if let Some(why) = sink.in_session(|db, _| Ok(db.server.against_xa()))? {
-                sink.config
-                    .keys
-                    .stage_by_default(setup, why.split(';').next().unwrap_or_default());
+            if let Some(hazard) = sink.in_session(|db, _| Ok(db.server.against_xa()))? {
+                sink.config.keys.stage_by_default(setup, &hazard.cause);
             }
             // A running pipeline waits at a read-only server, because a fail-over may be under way.
             let is_final =

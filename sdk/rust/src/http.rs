@@ -109,6 +109,16 @@ pub enum TransportError {
         /// How the connection or the response failed.
         why: String,
     },
+    /// A success response arrived before the whole request was sent. The request may have taken
+    /// effect.
+    #[error(
+        "the connection to {authority} broke: the server responded before it had received the \
+         whole request"
+    )]
+    EarlyAnswer {
+        /// The server's host and port.
+        authority: String,
+    },
     /// No response arrived in time. The request may have taken effect.
     #[error("{authority} did not respond within {after_ms} ms")]
     TimedOut {
@@ -122,14 +132,14 @@ pub enum TransportError {
 impl TransportError {
     /// Whether the server answered before it had the whole request.
     pub fn is_early_answer(&self) -> bool {
-        matches!(self, Self::Broken { why, .. } if why == WasiClient::TOO_EARLY)
+        matches!(self, Self::EarlyAnswer { .. })
     }
 
     /// Whether the server certainly has not seen the request.
     pub fn nothing_sent(&self) -> bool {
         match self {
             Self::NotGranted { .. } | Self::Malformed { .. } | Self::Unreachable { .. } => true,
-            Self::Broken { .. } | Self::TimedOut { .. } => false,
+            Self::Broken { .. } | Self::EarlyAnswer { .. } | Self::TimedOut { .. } => false,
         }
     }
 }

@@ -31,10 +31,14 @@ impl From<io::Error> for Error {
 #[cfg(feature = "http")]
 impl From<crate::http::TransportError> for Error {
     fn from(error: crate::http::TransportError) -> Self {
-        use crate::http::TransportError::{Broken, Malformed, NotGranted, TimedOut, Unreachable};
+        use crate::http::TransportError::{
+            Broken, EarlyAnswer, Malformed, NotGranted, TimedOut, Unreachable,
+        };
         match error {
             NotGranted { .. } | Malformed { .. } => refused(error),
-            Unreachable { .. } | Broken { .. } | TimedOut { .. } => unavailable(error),
+            Unreachable { .. } | Broken { .. } | EarlyAnswer { .. } | TimedOut { .. } => {
+                unavailable(error)
+            }
         }
     }
 }

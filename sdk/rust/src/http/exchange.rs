@@ -161,7 +161,13 @@ impl Exchange {
             .map(|reading| self.broken(&reading.unfinished(why)))
     }
 
-    pub(super) fn broken(&self, why: &str) -> TransportError {
+    pub(super) fn early_answer(&self) -> TransportError {
+        TransportError::EarlyAnswer {
+            authority: self.authority.clone(),
+        }
+    }
+
+    fn broken(&self, why: &str) -> TransportError {
         TransportError::Broken {
             authority: self.authority.clone(),
             why: why.to_owned(),

@@ -10,9 +10,6 @@ use super::{Answer, Body, Call, Client, Flight, Method, Request, TransportError}
 pub struct WasiClient;
 
 impl WasiClient {
-    /// The text of the error for a success response that arrives before the whole request was sent.
-    pub const TOO_EARLY: &str = "the server responded before it had received the whole request";
-
     /// Like [`Client::send`], for a retry that the server may recognize by its idempotency key.
     /// Such a server need not read the body, so an early success response is accepted.
     pub fn repeat(&self, call: &Call) -> Result<Answer, TransportError> {
@@ -139,7 +136,7 @@ impl WasiFlight {
             Some(answer)
                 if answer.status < 300 && !self.is_repeat && self.exchange.writable().is_some() =>
             {
-                Err(self.exchange.broken(WasiClient::TOO_EARLY))
+                Err(self.exchange.early_answer())
             }
             answer => Ok(answer),
         }

@@ -439,6 +439,7 @@ pub(crate) fn transport_error(error: &TransportError) -> Error {
         }
         TransportError::Unreachable { .. }
         | TransportError::Broken { .. }
+        | TransportError::EarlyAnswer { .. }
         | TransportError::TimedOut { .. } => unavailable(error.to_string()),
     }
 }
