@@ -21,9 +21,6 @@ pub const LOAD: &str = "load";
 /// The choice that accepts a risk which a question names.
 pub const ACCEPT: &str = "accept";
 
-/// The first words of [`Question::instructions`].
-pub const INSTRUCTIONS_BEGIN: &str = "\n  Answer the question";
-
 /// The event that a pipeline is new to its ledger, although something shows an earlier run. One
 /// answer covers all kinds of evidence, and all tables of a pattern or a route.
 const EARLIER_RUN: &str = "earlier run";
@@ -142,7 +139,7 @@ impl Question {
             format!("\n  * `weir resolve {pipeline} {id} --as {name}`: {effect}")
         });
         format!(
-            "{INSTRUCTIONS_BEGIN} {id} with one of these commands:{}",
+            "\n  Answer the question {id} with one of these commands:{}",
             String::from_iter(lines)
         )
     }

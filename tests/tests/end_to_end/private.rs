@@ -61,3 +61,27 @@ async fn a_remote_admin_server_quotes_no_record_unless_that_is_asked_for() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_remote_admin_server_shows_the_choices_of_a_question() {
+    let job = Job::new(JSON, OUT, "");
+    job.write("in/a", "{\"id\":1}\n");
+    job.run(0).await;
+    job.write("in/a", "{\"id\":2}\n");
+    // The second pipeline keeps the host running.
+    let more = "  other: { source: { generate: { rate: 1 } }, sinks: { o: { plugin: file, config: \
+                { directory: dead, prefix: o } } } }\n\
+                admin: { listen: '127.0.0.1:0', remote: true }\n";
+    job.write("weir.yaml", job.read("weir.yaml") + more);
+    let mut host = Host::start(&job.config, &[]);
+    let address = host.admin().await;
+    host.runs_until("the pipeline has stopped", async || {
+        get(&address, "/health").0 != 200
+    })
+    .await;
+    for path in ["/pipelines/p", "/health", "/api/v1/status"] {
+        let (_, body) = get(&address, path);
+        assert!(body.contains("show_values"), "{body}");
+        assert!(body.contains("weir resolve p q-"), "{body}");
+    }
+}

@@ -319,6 +319,7 @@ impl Settling {
                         transaction,
                         plugin_codes::PLUGIN_UNAVAILABLE,
                         &format!("aborting transaction {label} fails; see the log"),
+                        String::new(),
                     );
                     clock::sleep(backoff.pause()).await;
                 }
@@ -374,11 +375,12 @@ impl Settling {
     fn report(&self, code: Code, message: &str, question: Option<&Question>) {
         let transaction @ Transaction { sink, label, .. } = &self.handle.transaction;
         let instructions = question.map(|it| it.instructions(&self.context.pipeline));
-        let error = format!("{message}{}", instructions.unwrap_or_default());
+        let instructions = instructions.unwrap_or_default();
+        let error = format!("{message}{instructions}");
         self.context
             .committers
             .commit_errors
-            .failed(transaction, code, &error);
+            .failed(transaction, code, message, instructions);
         tracing::warn!(
             %sink,
             %label,

@@ -110,7 +110,7 @@ impl Supervisor {
                 tracing::error!(pipeline = %self.id, code = stop.code.text, "{}", stop.message);
                 self.publisher.update(|progress| {
                     progress.state = PipelineState::Stopped;
-                    progress.failed(stop);
+                    self.show_error(progress, stop);
                 });
             }
         }
@@ -378,7 +378,8 @@ impl Supervisor {
             "{}; committing or aborting the open transactions before the pipeline ends",
             stop.message
         );
-        self.publisher.update(|progress| progress.failed(&stop));
+        self.publisher
+            .update(|progress| self.show_error(progress, &stop));
         if let Err(error) = self.settle().await {
             tracing::warn!(
                 pipeline = %self.id,
@@ -409,6 +410,15 @@ impl Supervisor {
         }
         let asked = questions::ask(&*ledger, &self.id, settings, &mut stop).await;
         Err(asked.map_or_else(Stop::from_ledger, |()| stop))
+    }
+
+    /// Shows a stop as the pipeline's last error, with the commands that answer its question.
+    fn show_error(&self, progress: &mut PipelineProgress, stop: &Stop) {
+        progress.failed(stop);
+        if let Some(question) = &stop.question {
+            let owner = questions::owner(question, &self.id, &self.pipeline.settings);
+            progress.instructions = question.instructions(owner);
+        }
     }
 
     /// Raises one generation and runs it.

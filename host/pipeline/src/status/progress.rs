@@ -153,6 +153,10 @@ pub struct PipelineProgress {
     pub restarts: u32,
     /// The last error, in one line.
     pub note: Option<String>,
+    /// The commands that answer the last error's question, or nothing if it has none. `note` has
+    /// them too, but it may have to be hidden.
+    #[serde(skip)]
+    pub instructions: String,
     /// The code of the last error, and when that error last happened.
     #[serde(skip)]
     pub last_error: Option<(Code, Instant)>,
@@ -225,6 +229,7 @@ impl PipelineProgress {
     pub(crate) fn note_error(&mut self, code: Code, note: String) {
         self.history.add_error(code, note.clone());
         self.note = Some(note);
+        self.instructions.clear();
         self.last_error = Some((code, clock::now()));
     }
 

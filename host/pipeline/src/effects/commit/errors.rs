@@ -5,7 +5,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::{Code, Fault, Label, SinkId, Transaction};
 
-type Errors = BTreeMap<(SinkId, Label), (Code, String)>;
+type Errors = BTreeMap<(SinkId, Label), CommitError>;
+
+/// Why the commit of a transaction fails.
+#[derive(Clone, Debug)]
+pub(crate) struct CommitError {
+    pub(crate) code: Code,
+    /// The message, which ends with `instructions`.
+    pub(crate) note: String,
+    /// The commands that answer the error's question, or nothing if it has none.
+    pub(crate) instructions: String,
+}
 
 /// The newest error of each transaction whose commit fails. Cheap to clone.
 #[derive(Clone, Debug, Default)]
@@ -18,24 +28,26 @@ impl CommitErrors {
         &self,
         Transaction { sink, label, .. }: &Transaction,
         code: Code,
-        error: &str,
+        message: &str,
+        instructions: String,
     ) {
-        self.lock().insert(
-            (sink.clone(), label.clone()),
-            (
-                code,
-                format!(
-                    "sink {sink} cannot commit the transactions of a completed checkpoint: {error}"
-                ),
-            ),
+        let note = format!(
+            "sink {sink} cannot commit the transactions of a completed checkpoint: \
+             {message}{instructions}"
         );
+        let error = CommitError {
+            code,
+            note,
+            instructions,
+        };
+        self.lock().insert((sink.clone(), label.clone()), error);
     }
 
     pub(crate) fn answered(&self, Transaction { sink, label, .. }: &Transaction) {
         self.lock().remove(&(sink.clone(), label.clone()));
     }
 
-    pub(crate) fn first(&self) -> Option<(Code, String)> {
+    pub(crate) fn first(&self) -> Option<CommitError> {
         self.lock().values().next().cloned()
     }
 
@@ -43,8 +55,8 @@ impl CommitErrors {
     pub(crate) fn refusals(&self) -> BTreeMap<SinkId, String> {
         self.lock()
             .iter()
-            .filter(|(_, (code, _))| code.fault != Fault::Target)
-            .map(|((sink, _), (_, note))| (sink.clone(), note.clone()))
+            .filter(|(_, error)| error.code.fault != Fault::Target)
+            .map(|((sink, _), error)| (sink.clone(), error.note.clone()))
             .collect()
     }
 

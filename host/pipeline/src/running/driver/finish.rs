@@ -27,7 +27,7 @@ impl Driver<'_> {
                 .committers
                 .commit_errors
                 .first()
-                .is_some_and(|(code, _)| code != weir_records::codes::PLUGIN_UNAVAILABLE)
+                .is_some_and(|error| error.code != weir_records::codes::PLUGIN_UNAVAILABLE)
         };
         let gives_way =
             self.context.shutdown.has_successor() && self.undecided() == 0 && is_refused();

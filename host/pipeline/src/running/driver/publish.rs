@@ -58,10 +58,11 @@ impl Driver<'_> {
         });
         progress.update(|progress| {
             progress.state = self.shown_state();
-            if let Some((code, note)) = committers.commit_errors.first()
+            if let Some(error) = committers.commit_errors.first()
                 && self.purpose == GenerationPurpose::Run
             {
-                progress.note_error(code, note);
+                progress.note_error(error.code, error.note);
+                progress.instructions = error.instructions;
             }
             progress.set_refusals(committers.commit_errors.refusals());
             progress.records += read.records;

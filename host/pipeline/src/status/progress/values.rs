@@ -1,8 +1,6 @@
 //! Removes the texts that can quote the values of records from the progress, for an admin server
 //! that other machines can reach.
 
-use weir_protocol::question::INSTRUCTIONS_BEGIN;
-
 use super::Progress;
 
 /// What stands in place of a hidden message.
@@ -17,21 +15,40 @@ impl Progress {
             let history = &mut pipeline.history;
             let letters = history.dead_letters.iter_mut();
             let refusals = letters.flat_map(|(_, letter)| &mut letter.refusals);
-            let timed = pipeline
-                .failing_timers
-                .values_mut()
-                .chain(pipeline.refusals.values_mut());
+            let timers = pipeline.failing_timers.values_mut();
             let texts = refusals
                 .map(|refusal| &mut refusal.reason)
                 .chain(history.errors.iter_mut().map(|error| &mut error.message))
-                .chain(timed.map(|(_, message)| message))
-                .chain(pipeline.failing_sends.values_mut())
-                .chain(&mut pipeline.note);
+                .chain(timers.map(|(_, message)| message))
+                .chain(pipeline.failing_sends.values_mut());
             for text in texts {
-                // Only Weir's own text follows the last such line of a message that has a question.
-                let question = text.rfind(INSTRUCTIONS_BEGIN).unwrap_or(text.len());
-                text.replace_range(..question, HIDDEN);
+                HIDDEN.clone_into(text);
+            }
+            let of_commits = pipeline.refusals.values_mut().map(|(_, message)| message);
+            for text in of_commits.chain(&mut pipeline.note) {
+                *text = format!("{HIDDEN}{}", pipeline.instructions);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use weir_protocol::PipelineId;
+
+    use super::super::PipelineProgress;
+    use super::*;
+
+    #[test]
+    fn a_value_that_looks_like_a_question_is_hidden() {
+        let id: PipelineId = "p".parse().unwrap();
+        let pipeline = PipelineProgress {
+            note: Some("bad value\n  Answer the question secret".into()),
+            ..PipelineProgress::default()
+        };
+        let mut progress = Progress::default();
+        progress.pipelines.insert(id.clone(), pipeline);
+        progress.hide_values();
+        assert_eq!(progress.pipelines[&id].note.as_deref(), Some(HIDDEN));
     }
 }
