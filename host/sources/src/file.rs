@@ -117,7 +117,6 @@ impl FileSource {
                     .and_then(|contents| header::first(&contents, &path, config, config.follow))
                 {
                     Ok(Some(header)) => {
-                        header::require_header(&header.names, config, &path)?;
                         if let Some(warning) = header::other_separator(&header.names, config)
                             && scanner.first_time(warning.clone())
                         {
@@ -349,7 +348,6 @@ impl SourceKind for FileSourceConfig {
             bytes: &line,
             first: false,
             last: true,
-            held: 0,
         };
         let cut = cutter
             .cut(window, &limits)

@@ -16,7 +16,9 @@ use crate::common::config::FileSourceConfig;
 use crate::objects::fields::folders;
 use crate::sample::FileSample;
 use crate::store::ObjectStore;
+pub use crate::text::reader::MAX_FOOTER_LINES;
 pub use cells::CellKind;
+pub use glob::Pattern;
 pub use table::{Given, Header, Table};
 
 /// The maximum number of rows that are examined.

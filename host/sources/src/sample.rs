@@ -12,7 +12,7 @@ use crate::common::errors::{failed, wrong_kind};
 use crate::store::{ObjectStore, StoredObject};
 use crate::text::blocks::BlockReader;
 use crate::text::contents::Contents;
-pub use crate::text::encodings::has_wide_start;
+pub use crate::text::encodings::{excerpt, has_wide_start};
 use crate::text::sniff;
 
 /// The number of bytes at the start of a file that a sample has.

@@ -55,8 +55,6 @@ pub struct Window<'a> {
     pub first: bool,
     /// No more bytes follow the window.
     pub last: bool,
-    /// The number of separator-only rows before the window that have not been emitted.
-    pub held: u64,
 }
 
 /// The result of a cut. If `taken` is 0, the window has no complete record yet.
@@ -74,9 +72,8 @@ pub struct Cut {
     pub ends: Option<Vec<u32>>,
     /// The cutter added a line feed that the file lacks.
     pub unterminated: bool,
-    /// Separator-only rows that were consumed but held back. They become records only if a row with
-    /// values follows.
-    pub held: u64,
+    /// Consumed lines that have no value, and so are no records.
+    pub skipped: u64,
 }
 
 /// The bytes of records.
@@ -135,6 +132,8 @@ pub enum ProblemKind {
 pub struct Cutter {
     format: Format,
     encoding: Encoding,
+    /// Whether the last window had bytes that are not UTF-8. The next one probably has too.
+    expects_invalid: bool,
 }
 
 /// Cuts one format.
@@ -163,6 +162,7 @@ impl Cutter {
         Self {
             format: Format::Lines,
             encoding: Encoding::Utf8,
+            expects_invalid: false,
         }
     }
 
@@ -179,6 +179,7 @@ impl Cutter {
         Self {
             encoding: dialect.encoding,
             format: Format::Csv(Box::new(CsvCutter::new(fields, dialect))),
+            ..Self::lines()
         }
     }
 
@@ -227,7 +228,7 @@ impl Cutter {
             .encoding
             .convert(window.bytes, window.first, window.last)
         else {
-            return self.format.cut_utf8(window, limits);
+            return self.cut_utf8(window, limits);
         };
         let text = &decoded.text;
         let converted = Window {
@@ -254,11 +255,27 @@ impl Cutter {
         })
     }
 
-    /// Emits held separator-only rows as records, up to the limits.
-    pub fn held_rows(&self, held: u64, limits: &CutLimits) -> Cut {
-        match &self.format {
-            Format::Csv(csv) => csv.held_rows(held, limits),
-            Format::Lines | Format::Json { .. } | Format::List { .. } => Cut::default(),
+    /// Cuts a window that needs no conversion. CSV rows must be UTF-8, except in the text format of
+    /// databases, which write the bytes of binary columns as they are.
+    fn cut_utf8(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
+        if !matches!(&self.format, Format::Csv(csv) if csv.is_text()) {
+            return self.format.cut(window, limits);
+        }
+        let error_before = |end: usize| {
+            simdutf8::compat::from_utf8(window.bytes.get(..end).unwrap_or(window.bytes)).err()
+        };
+        // Otherwise each of many bad rows would cost the cut of a whole batch.
+        if self.expects_invalid
+            && let Some(error) = error_before(limits.bytes).filter(|it| it.error_len().is_some())
+        {
+            return self.format.cut_before(error.valid_up_to(), window, limits);
+        }
+        let cut = self.format.cut(window, limits);
+        let error = error_before(cut.as_ref().map_or_else(|it| it.at, |cut| cut.taken));
+        self.expects_invalid = error.is_some();
+        match error {
+            Some(error) => self.format.cut_before(error.valid_up_to(), window, limits),
+            None => cut,
         }
     }
 
@@ -318,22 +335,6 @@ impl Format {
             Self::List { path } => list::cut(window, path, limits),
             Self::Csv(csv) => csv.cut(window, limits),
         }
-    }
-
-    /// Cuts a window that needs no conversion. CSV rows must be UTF-8, except in the text format of
-    /// databases, which write the bytes of binary columns as they are.
-    fn cut_utf8(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
-        let cut = self.cut(window, limits);
-        let end = cut
-            .as_ref()
-            .map_or_else(|problem| problem.at, |cut| cut.taken);
-        let taken = window.bytes.get(..end).unwrap_or_default();
-        if matches!(self, Self::Csv(csv) if csv.is_text())
-            && let Err(error) = simdutf8::compat::from_utf8(taken)
-        {
-            return self.cut_before(error.valid_up_to(), window, limits);
-        }
-        cut
     }
 
     /// Cuts a window up to the record that has invalid bytes at the offset `invalid`.
@@ -409,6 +410,6 @@ fn unterminated(record: &[u8], taken: usize, lines: u64, ends: bool) -> Cut {
         records: Records::Copied(copy),
         ends,
         unterminated: true,
-        held: 0,
+        skipped: 0,
     }
 }

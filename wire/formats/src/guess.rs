@@ -16,8 +16,8 @@ use std::ops::Range;
 use crate::json::{Layout, quick};
 use crate::time::Order;
 use crate::{Mark, csv, json};
-pub use conventions::Conventions;
-use conventions::FieldStats;
+pub use conventions::{Conventions, null_word};
+use conventions::{FieldStats, NEEDS_MARK, NEEDS_ORDER};
 use seen::Seen;
 use values::FieldValues;
 
@@ -30,6 +30,18 @@ pub struct Column {
     pub kind: String,
     /// Why it has this type, if that may surprise.
     pub note: Option<String>,
+}
+
+impl Column {
+    /// Whether it is text only because its values do not prove their decimal mark.
+    pub fn needs_decimal_mark(&self) -> bool {
+        self.note.as_deref() == Some(NEEDS_MARK)
+    }
+
+    /// Whether it is text only because its values do not prove the order of day and month.
+    pub fn needs_date_order(&self) -> bool {
+        self.note.as_deref() == Some(NEEDS_ORDER)
+    }
 }
 
 /// How the sink is going to read the values.

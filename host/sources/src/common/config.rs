@@ -109,6 +109,12 @@ pub struct FileSourceConfig {
     #[serde(default, skip_serializing_if = "Patterns::is_empty")]
     #[schemars(extend("examples" = ["Total*", "(* rows)"], "x-weir-write" = "write a pattern for the line, such as `\"Total*\"`, or a list of patterns"))]
     pub(crate) footer: Patterns,
+    /// For `format: csv`: the valid rows that Weir skips anywhere in a file, such as subtotals, as
+    /// one pattern or a list of patterns. A pattern has the file's separator between its fields, and
+    /// `*` matches any text within one field.
+    #[serde(default, skip_serializing_if = "Patterns::is_empty")]
+    #[schemars(extend("examples" = ["*,Subtotal,*"], "x-weir-write" = "write a pattern for the row, such as `\"*,Subtotal,*\"`, or a list of patterns"))]
+    pub(crate) exclude_rows: Patterns,
     /// For `format: csv`: whether the first row of each file contains the column names. With
     /// `false`, the first row is an ordinary record.
     #[serde(default = "yes")]
@@ -180,8 +186,8 @@ pub struct FileSourceConfig {
     /// An operator's answers to the source's questions.
     #[serde(skip)]
     pub answers: AnsweredEvents,
-    /// Whether the source stops at a header that looks like a record or a title. That is so in a pipeline
-    /// whose configuration does not write `header` out.
+    /// Whether the source stops at a header that looks like a record or a title. That is so in a
+    /// pipeline whose configuration does not write `header` out.
     #[serde(skip)]
     pub doubts_header: bool,
 }
@@ -268,11 +274,13 @@ impl Patterns {
         self.0.is_empty()
     }
 
+    pub(crate) fn compiled(&self) -> impl Iterator<Item = Pattern> {
+        self.0.iter().filter_map(|text| Pattern::new(text).ok())
+    }
+
     /// Whether one of the patterns matches all of `text`. Wildcards also match a `/`.
     fn match_text(&self, text: &str) -> bool {
-        self.0
-            .iter()
-            .any(|pattern| Pattern::new(pattern).is_ok_and(|pattern| pattern.matches(text)))
+        self.compiled().any(|pattern| pattern.matches(text))
     }
 }
 
@@ -390,6 +398,7 @@ impl FileSourceConfig {
             escape: None,
             skip_lines: 0,
             footer: Patterns::default(),
+            exclude_rows: Patterns::default(),
             header: true,
             columns: Vec::new(),
             plain_names: false,
@@ -474,19 +483,6 @@ impl FileSourceConfig {
         let file_name = name.rsplit('/').next().unwrap_or(name);
         !is_hidden_member(name)
             && (self.members.match_text(name) || self.members.match_text(file_name))
-    }
-
-    /// The patterns in `footer` that match a line, as it is or without its quotes.
-    pub(crate) fn footer_patterns(&self, line: &str) -> impl Iterator<Item = &String> {
-        let unquoted = line.replace('"', "");
-        let spellings = [line.trim().to_owned(), unquoted.trim().to_owned(), unquoted];
-        // A stray quote may have joined a matching line with valid rows.
-        let is_one_line = !line.contains('\n');
-        self.footer.0.iter().filter(move |pattern| {
-            is_one_line
-                && Pattern::new(pattern)
-                    .is_ok_and(|pattern| spellings.iter().any(|text| pattern.matches(text)))
-        })
     }
 
     /// The configured part of the CSV dialect.

@@ -46,7 +46,11 @@ impl FileSourceConfig {
                  `utf-8`",
             );
         }
-        for (key, patterns) in [("members", &self.members), ("footer", &self.footer)] {
+        for (key, patterns) in [
+            ("members", &self.members),
+            ("footer", &self.footer),
+            ("exclude_rows", &self.exclude_rows),
+        ] {
             if let Some(pattern) = patterns
                 .0
                 .iter()
@@ -73,6 +77,7 @@ impl FileSourceConfig {
             ("quote", self.quote.is_some()),
             ("skip_lines", self.skip_lines > 0),
             ("footer", !self.footer.is_empty()),
+            ("exclude_rows", !self.exclude_rows.is_empty()),
             ("header", !self.header),
             ("columns", !self.columns.is_empty()),
             ("plain_names", self.plain_names),

@@ -46,8 +46,8 @@ pub(crate) struct ReadCursor {
     /// Whether the offset is inside an oversized record. The reader then skips the bytes up to the
     /// next line feed.
     pub(crate) in_oversized_record: bool,
-    /// The number of CSV rows just before the offset that consist only of separators. They become
-    /// records only if a row with values follows.
+    /// The separator-only rows that Weir 0.6.0 had held back at this offset. Reading ignores the
+    /// number, but a stored position must keep its bytes.
     pub(crate) held_rows: u64,
     /// Whether the file is compressed and has been read to its end.
     pub(crate) decompressed_to_end: bool,

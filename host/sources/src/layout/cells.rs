@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use weir_formats::Number;
+use weir_formats::guess::null_word;
 use weir_formats::names::plain;
 use weir_formats::time::{Order, Parts};
 
@@ -38,7 +39,8 @@ impl CellKind {
             && !text.starts_with(char::is_alphabetic)
             && text.contains(['.', ',', '$', '€', '£', '¥']);
         match text {
-            "" | "NA" | "N/A" | "NULL" | "null" | "-" | "?" => Self::Empty,
+            "" => Self::Empty,
+            _ if null_word(text).is_some() => Self::Empty,
             _ if !text.contains(|it: char| it.is_ascii_digit()) => Self::Text,
             _ if text.parse::<i128>().is_ok() => Self::Integer,
             _ if Number::parse(text.replace(',', ".").as_bytes()).is_some() => Self::Amount,

@@ -228,7 +228,7 @@ impl Table {
         Some(Layout::Csv(Self {
             separator: best.separator.into(),
             other_separator,
-            skip_lines: skipped + if start > 0 { first.lines_before } else { 0 },
+            skip_lines: skipped + first.lines_before,
             may_skip_rows: (start > 0 && header == Header::Missing)
                 || above.iter().any(|row| row.fills(best.width))
                 || above.windows(3).any(is_table),
@@ -335,11 +335,14 @@ fn rows(text: &[u8], is_whole: bool, separator: u8) -> Vec<SampleRow> {
             };
         let (row, below) = rest.split_at(length.min(rest.len()));
         let lines_to_end = lines_before + memchr::memchr_iter(line_end, row).count();
-        rows.push(SampleRow {
-            lines_before,
-            lines_to_end,
-            fields,
-        });
+        // A run skips rows of separators as it skips empty lines.
+        if fields.len() == 1 || fields.iter().any(|field| !field.is_empty()) {
+            rows.push(SampleRow {
+                lines_before,
+                lines_to_end,
+                fields,
+            });
+        }
         lines_before = lines_to_end;
         rest = below;
     }
@@ -387,6 +390,7 @@ mod tests {
                 (',', 3, Found),
             ),
             ("Report;;\n;;\nid;a;b\n1;2;3\n", (';', 2, Found)),
+            (";;\nid;a;b\n;;\n1;2;3\n", (';', 1, Found)),
             ("region,2025,2024\nNZ,1,2\n", (',', 0, Found)),
             (
                 "A\nB\nC\nD\nday,payee,sum\n2026-03-01,a,1.50\nEnd\n",

@@ -46,7 +46,6 @@ impl ReaderContext {
                 .and_then(|contents| header::first(&contents, stored.name(), config, false))
             {
                 Ok(Some(found)) => {
-                    header::require_header(&found.names, config, stored.name())?;
                     if let Some(warning) = header::other_separator(&found.names, config) {
                         self.warn_once(format!("{}: {warning}", stored.entry.name));
                     }

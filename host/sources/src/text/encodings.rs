@@ -17,21 +17,30 @@ use crate::common::errors::failed;
 const WIDE_LEAD: u8 = 0xe0;
 
 /// The most characters of a line that a message shows.
-const SHOWN_CHARACTERS: usize = 80;
+const SHOWN_CHARACTERS: usize = 60;
 
 /// Quotes the line of `bytes` that has the first byte which is not UTF-8.
 pub(super) fn invalid_line(bytes: &[u8]) -> String {
     let mut lines = bytes.split(|byte| matches!(byte, b'\n' | b'\r'));
     let line = lines.find(|line| str::from_utf8(line).is_err());
-    let line = String::from_utf8_lossy(line.unwrap_or_default());
-    let valid = line
-        .chars()
-        .take_while(|it| *it != char::REPLACEMENT_CHARACTER)
-        .count();
-    let shown = line
-        .chars()
-        .skip(valid.saturating_sub(SHOWN_CHARACTERS / 2));
-    format!("{:?}", String::from_iter(shown.take(SHOWN_CHARACTERS)))
+    format!("{:?}", excerpt(line.unwrap_or_default()))
+}
+
+/// The part of the first line around its first invalid byte, or else around its first character that
+/// is not ASCII.
+pub fn excerpt(bytes: &[u8]) -> String {
+    let text = String::from_utf8_lossy(bytes);
+    let line = text.lines().next().unwrap_or_default().chars();
+    let invalid = line
+        .clone()
+        .position(|it| it == char::REPLACEMENT_CHARACTER);
+    let first = invalid.or_else(|| line.clone().position(|it| !it.is_ascii()));
+    let shown = line.skip(
+        first
+            .unwrap_or_default()
+            .saturating_sub(SHOWN_CHARACTERS / 2),
+    );
+    shown.take(SHOWN_CHARACTERS).collect()
 }
 
 /// Whether every second one of a file's first bytes is NUL, as in UTF-16 without a byte order mark.

@@ -21,12 +21,15 @@ use crate::common::errors::{failed, stop};
 
 /// Maximum number of header characters in a message.
 const SHOWN: usize = 200;
+/// The bytes below a header that are searched for values in its unnamed columns.
+const SEARCHED_BYTES: usize = 16 * 1024;
 
 /// The fields of the first CSV row, and the column names for the sinks.
 pub(crate) type FirstRow = (Vec<String>, Vec<String>);
 
 /// Reads the first row of a CSV file, or of the first member of an archive that has one. Returns
-/// `None` if there are no rows, or if the file `grows` and the row is still incomplete.
+/// `None` if there are no rows, or if the file `grows` and the row is still incomplete. Fails if the
+/// row is taken for the header, but does not look like one.
 pub(crate) fn first(
     contents: &Contents,
     path: &Path,
@@ -39,6 +42,14 @@ pub(crate) fn first(
     {
         let grows = grows && !contents.is_archive();
         if let Some(header) = of_part(contents, start, path, config, grows)? {
+            if config.doubts_header && unlike_header(&header.names).is_some() {
+                let io = |error| failed(path, &error);
+                let mut blocks = BlockReader::of_part(contents, start).map_err(io)?;
+                while blocks.buffer.window().len() < header.length + SEARCHED_BYTES
+                    && blocks.fetch_more().map_err(io)?
+                {}
+                require_header(&header, blocks.buffer.window(), config, path)?;
+            }
             return Ok(Some(header));
         }
     }
@@ -208,13 +219,39 @@ pub(crate) fn unlike_header(names: &[String]) -> Option<&'static str> {
     }
 }
 
-/// Fails if the first row of the file at `path` is taken for its header, but does not look like one.
-pub(crate) fn require_header(
-    names: &[String],
+/// Fails if `header` looks like a record or a title. A title has values below its empty fields, so
+/// a header may have unnamed columns that are empty in `first`, the file's first bytes.
+fn require_header(
+    header: &Header,
+    first: &[u8],
     config: &FileSourceConfig,
     path: &Path,
 ) -> Result<(), SourceError> {
-    let Some(advice) = unlike_header(names).filter(|_| config.doubts_header) else {
+    let dialect = Dialect {
+        skip_lines: 0,
+        ..header.dialect.clone()
+    };
+    let below = first.get(header.length..).unwrap_or_default();
+    let mut rest = below.get(..SEARCHED_BYTES).unwrap_or(below);
+    let mut rows = Vec::new();
+    while let Ok(HeaderFound::Header(row)) = find_header(rest, true, dialect.clone(), usize::MAX) {
+        rest = rest.get(row.length..).unwrap_or_default();
+        rows.push(row.names);
+    }
+    let is_unused = |index: usize| {
+        !rows.is_empty()
+            && rows
+                .iter()
+                .all(|row| row.get(index).is_none_or(String::is_empty))
+    };
+    let names = &header.names;
+    let used = names
+        .iter()
+        .enumerate()
+        .filter(|(index, name)| !(name.is_empty() && is_unused(*index)));
+    let used = Vec::from_iter(used.map(|(_, name)| name.clone()));
+    let advice = unlike_header(names).filter(|_| used.len() > 1 && used.contains(&String::new()));
+    let Some(advice) = unlike_header(&used).or(advice) else {
         return Ok(());
     };
     let message = format!(

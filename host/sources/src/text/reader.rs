@@ -1,6 +1,7 @@
 //! Reads one file block by block, cuts each block into records, and returns them without a copy.
 
 mod checks;
+mod excluded;
 mod fetching;
 mod footer;
 mod members;
@@ -31,6 +32,8 @@ use crate::codes;
 use crate::common::identity::short_hash;
 use crate::common::losses::unread;
 use crate::common::position::{FilePosition, ReadCursor};
+
+pub use footer::MAX_FOOTER_LINES;
 
 /// Reads one file in order.
 pub(crate) struct FileReader {
@@ -64,6 +67,8 @@ pub(crate) struct FileReader {
     is_between_members: bool,
     /// The configured legacy encoding, as long as the file may still turn out to be UTF-8.
     unconfirmed_encoding: Option<&'static encoding_rs::Encoding>,
+    /// The compiled patterns of the key `footer`.
+    footer: Vec<glob::Pattern>,
 }
 
 /// A file that is ready to be read at a split's position.
@@ -141,6 +146,7 @@ impl FileReader {
             tracker,
             grows: settings.config.follow && !position.evidence.compressed,
             unconfirmed_encoding: encodings::legacy(settings.config.encoding()),
+            footer: settings.config.footer.compiled().collect(),
             source_settings: settings,
             settings: layout.settings,
             blocks,
@@ -180,14 +186,7 @@ impl FileReader {
                 .bound
                 .is_some_and(|bound| self.position.cursor.offset >= bound)
             {
-                // More rows follow this range, so the held rows are records.
-                let held = if self.tracker.range().to.is_some() {
-                    self.position.cursor.held_rows
-                } else {
-                    0
-                };
-                let batch = self.hand_out(self.cutter.held_rows(held, &limits))?;
-                return Ok(batch.map_or_else(|| self.end(), Read::Batch));
+                return Ok(self.end());
             }
             if starved && self.at_bound() {
                 self.cross_bound()?;
@@ -353,7 +352,6 @@ impl FileReader {
             bytes: blocks.buffer.window().get(..rows).unwrap_or_default(),
             first,
             last,
-            held: self.position.cursor.held_rows,
         };
         let explained = |reader: &Self, problem| {
             explain::problem(
@@ -393,12 +391,6 @@ impl FileReader {
         let is_whole = !bad.is_cut && bad.ending != Ending::Later;
         if bad.start == 0 && is_whole && self.is_footer(line) {
             return self.footer_among_rows(bad.end);
-        }
-        if bad.start == 0 && self.position.cursor.held_rows > 0 {
-            return Ok(NextItem::Records(
-                self.cutter
-                    .held_rows(self.position.cursor.held_rows, limits),
-            ));
         }
         if bad.start == 0 {
             return Ok(NextItem::Undecodable(bad, explained(self, problem)));
@@ -461,17 +453,23 @@ impl FileReader {
     }
 
     /// Consumes a cut, and returns a batch if the cut has records.
-    fn hand_out(&mut self, cut: Cut) -> Result<Option<Batch>, SourceError> {
-        let bytes = self.take(cut.taken, cut.lines, cut.records);
-        if cut.taken > 0 || cut.count > 0 {
+    fn hand_out(&mut self, mut cut: Cut) -> Result<Option<Batch>, SourceError> {
+        let mut bytes = self.take(cut.taken, cut.lines, cut.records);
+        if cut.taken > 0 {
             self.position.cursor.unterminated = cut.unterminated;
-            self.position.cursor.held_rows = cut.held;
-        }
-        if cut.count == 0 {
-            return Ok(None);
         }
         if cut.lines > cut.count.into() {
             self.refuse_joined_rows(&bytes, cut.ends.as_deref().unwrap_or_default())?;
+        }
+        self.count_skipped(cut.skipped);
+        if let Some(ends) = &mut cut.ends
+            && !self.settings.config.exclude_rows.is_empty()
+        {
+            bytes = self.without_excluded_rows(&bytes, ends);
+            cut.count = ends.len() as u32;
+        }
+        if cut.count == 0 {
+            return Ok(None);
         }
         let first = self.position.cursor.record;
         self.position.cursor.record += u64::from(cut.count);
@@ -517,7 +515,7 @@ impl FileReader {
 
     /// Counts lines that are neither a header nor a record, for the summary of the run.
     fn count_skipped(&self, lines: u64) {
-        if !self.tracker.is_replay() {
+        if lines > 0 && !self.tracker.is_replay() {
             self.settings.findings.count_skipped(lines);
         }
     }
@@ -626,12 +624,15 @@ impl FileReader {
                         .config
                         .csv_cutter(found.dialect, &self.settings.header);
                     self.take(found.length, found.lines, Records::default());
-                    self.count_skipped(self.settings.config.skip_lines.into());
+                    self.count_skipped(found.skipped);
                     self.wants_header = false;
                     return Ok(None);
                 }
                 // The position stays at the beginning, so that a header written later is found.
-                HeaderFound::Empty => return Ok(Some(self.end())),
+                HeaderFound::Empty => {
+                    self.count_skipped(self.lines_backwards().count() as u64);
+                    return Ok(Some(self.end()));
+                }
                 HeaderFound::Open if ended => return self.nothing_left().map(Some),
                 HeaderFound::Open => self.fetch().await?,
             }

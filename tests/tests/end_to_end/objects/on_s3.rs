@@ -118,6 +118,26 @@ async fn a_corrected_object_goes_on_and_one_with_other_delivered_records_stops()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_corrected_object_never_undoes_a_later_one() {
+    let bucket = Store::MinIo.bucket();
+    let keys = json!({ "format": "json", "ordered": true, "replaced": "read" });
+    let job = Job::new(&source(bucket.config("in/"), &keys), OUT, "");
+    bucket.put("in/day-9", orders(1..=2));
+    bucket.put("in/day-10", orders(3..=4));
+    job.delivers(&orders(1..=4)).await;
+    bucket.put("in/day-10", orders(5..=6));
+    job.delivers(&orders(1..=6)).await;
+    bucket.put("in/day-9", orders(7..=8));
+    says(
+        &job.run(STOPPED).await,
+        &["source-replaced", "would undo", "in/day-10"],
+    );
+    assert_eq!(job.lines("out"), sorted(&orders(1..=6)));
+    job.project.answer("read").await;
+    job.delivers(&orders(1..=8)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_object_that_cannot_be_read_is_named_and_arrives_later() {
     let cases = [
         (403, "InvalidObjectState", "source-archived"),

@@ -117,8 +117,7 @@ async fn a_rejection_names_its_cause() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_map_leaves_out_the_unnamed_columns_of_a_spreadsheet() {
-    let source = CSV.replace("format: csv", "format: csv, header: true");
-    let pipeline = Pipeline::with_vrl(&source, "steps: [map: .id = to_int!(.id)]").await;
+    let pipeline = Pipeline::with_vrl(CSV, "steps: [map: .id = to_int!(.id)]").await;
     pipeline.append("a", "id,,\n1,,\n");
     pipeline.succeeds(&["run"]).await;
     assert_eq!(pipeline.lines("out"), [r#"{"id":1}"#]);

@@ -1,8 +1,8 @@
 //! Cuts RFC 4180 rows, also with other separators or line ends; `row` normalizes them for the
 //! sinks. A quoted field may contain line feeds, so csv-core decides where a row ends. A carriage
-//! return before the final line feed is removed. Empty lines are skipped. So are separator-only
-//! rows after the last row with values, which spreadsheets often leave. `unquoted` has the rules
-//! for files without quoting, where those rows count, and `trailing` those for an extra separator.
+//! return before the final line feed is removed. Empty lines are skipped, and so are the
+//! separator-only rows that spreadsheets write for them. `unquoted` has the rules for files without
+//! quoting, where those rows count, and `trailing` those for an extra separator.
 
 mod header;
 mod regular;
@@ -82,18 +82,18 @@ impl CsvCutter {
             );
         }
         let mut found = Taken::default();
-        let mut held = window.held;
         let mut start = 0;
         while found.ends.len() < limits.records as usize {
-            if held == 0 {
-                start = self.take_regular(&mut found, bytes, start, limits);
-                if found.ends.len() == limits.records as usize {
-                    break;
-                }
+            start = self.take_regular(&mut found, bytes, start, limits);
+            if found.ends.len() == limits.records as usize {
+                break;
             }
             // Without quotes, an empty line is the only way to write one empty field.
             if self.fields > 1 || self.dialect.has_quotes() {
-                start += blank_lines(bytes.get(start..).unwrap_or_default(), &self.dialect);
+                let rest = bytes.get(start..).unwrap_or_default();
+                let blank = rest.get(..blank_lines(rest, &self.dialect)).unwrap_or(rest);
+                found.skipped += bytecount::count(blank, self.line_end()) as u64;
+                start += blank.len();
             }
             let rest = bytes.get(start..).unwrap_or_default();
             if rest.is_empty() || rest == b"\r" && !window.last {
@@ -113,6 +113,8 @@ impl CsvCutter {
             let found_row = self
                 .rows
                 .next(reach, window.last && reach.len() == rest.len());
+            let line_end = self.line_end();
+            let is_terminated = |length: usize| rest.get(length.wrapping_sub(1)) == Some(&line_end);
             let (length, row) = match found_row {
                 Row::Open { .. } if line.is_some() => {
                     return Err(Problem {
@@ -122,31 +124,22 @@ impl CsvCutter {
                 }
                 Row::Whole { length, fields } => {
                     let row = self.content(rest.get(..length).unwrap_or(rest));
-                    if fields == 1 && self.fields > 1 && row.iter().all(u8::is_ascii_whitespace) {
+                    if self.is_empty(row, fields) {
+                        found.skipped += 1;
+                        found.unterminated =
+                            row.contains(&self.dialect.separator) && !is_terminated(length);
                         start += length;
                         continue;
                     }
                     (length, self.check_fields(row, fields, start)?)
                 }
                 Row::Open { quoted } if found.ends.is_empty() => {
-                    return self.open_row(window, (start, held), quoted, limits);
+                    check_open_row(window, start, quoted, limits)?;
+                    break;
                 }
                 Row::Open { .. } => break,
             };
-            let terminated = rest.get(length.wrapping_sub(1)) == Some(&self.line_end());
-            if self.is_bare(row) {
-                held += 1;
-                found.unterminated = !terminated;
-                start += length;
-                continue;
-            }
-            if held > 0 {
-                held = self.add_held(&mut found, bytes, held, limits);
-                if held > 0 {
-                    break;
-                }
-                continue;
-            }
+            let terminated = is_terminated(length);
             let is_plain = !self
                 .normalize(row)
                 .map_err(|kind| Problem { at: start, kind })?;
@@ -175,7 +168,7 @@ impl CsvCutter {
             found.unterminated = !terminated;
             start += length;
         }
-        Ok(found.into_cut(bytes, start, held))
+        Ok(found.into_cut(bytes, start))
     }
 
     /// Writes a row to `written` in the form that the sinks take. Returns false if the row goes to
@@ -243,74 +236,18 @@ impl CsvCutter {
         start + taken
     }
 
-    /// Emits held separator-only rows as records, up to the limits.
-    pub(super) fn held_rows(&self, held: u64, limits: &CutLimits) -> Cut {
-        let mut found = Taken::default();
-        let held = self.add_held(&mut found, &[], held, limits);
-        found.into_cut(&[], 0, held)
-    }
-
-    /// Adds held rows, and returns how many remain.
-    fn add_held(&self, found: &mut Taken, window: &[u8], held: u64, limits: &CutLimits) -> u64 {
-        let mut row = Vec::new();
-        // A row without quotes and backslashes cannot be refused.
-        let _ = push_row(
-            &mut row,
-            &vec![self.dialect.separator; self.fields.saturating_sub(1)],
-            &self.dialect,
-        );
-        let mut left = held;
-        while left > 0
-            && found.ends.len() < limits.records as usize
-            && found.length() + row.len() < limits.bytes
-        {
-            found.add_written(window, &row);
-            left -= 1;
-        }
-        left
-    }
-
-    /// Whether the row contains only separators.
-    fn is_bare(&self, row: &[u8]) -> bool {
-        self.dialect.has_quotes()
-            && self.fields > 1
-            && row.len() == self.fields - 1
-            && row.iter().all(|byte| *byte == self.dialect.separator)
+    /// Whether a row of `fields` fields has only white space, or only separators.
+    fn is_empty(&self, row: &[u8], fields: usize) -> bool {
+        self.fields > 1
+            && match fields {
+                1 => row.iter().all(u8::is_ascii_whitespace),
+                _ => self.dialect.has_quotes() && row.len() == fields - 1,
+            }
     }
 
     /// A row without its end.
     pub(super) fn content<'a>(&self, row: &'a [u8]) -> &'a [u8] {
         content(row, &self.dialect)
-    }
-
-    /// Handles a row that does not end in the window.
-    fn open_row(
-        &self,
-        window: Window<'_>,
-        (start, held): (usize, u64),
-        quoted: bool,
-        limits: &CutLimits,
-    ) -> Result<Cut, Problem> {
-        let rest = window.bytes.get(start..).unwrap_or_default();
-        if let Some(problem) = too_long(rest, limits, false) {
-            return Err(Problem {
-                at: start,
-                ..problem
-            });
-        }
-        if window.last && quoted {
-            return Err(Problem {
-                at: start,
-                kind: ProblemKind::OpenQuote,
-            });
-        }
-        let lines = line_feeds(window.bytes.get(..start).unwrap_or_default());
-        Ok(Cut {
-            taken: start,
-            lines,
-            held,
-            ..Cut::default()
-        })
     }
 
     /// The length of the first row including its line end, if the row ends within `bytes`.
@@ -347,6 +284,22 @@ impl CsvCutter {
     }
 }
 
+/// Fails if the row at `start`, which does not end in the window, can never become a record.
+fn check_open_row(
+    window: Window<'_>,
+    start: usize,
+    quoted: bool,
+    limits: &CutLimits,
+) -> Result<(), Problem> {
+    let rest = window.bytes.get(start..).unwrap_or_default();
+    let kind = match too_long(rest, limits, false) {
+        Some(problem) => problem.kind,
+        None if window.last && quoted => ProblemKind::OpenQuote,
+        None => return Ok(()),
+    };
+    Err(Problem { at: start, kind })
+}
+
 /// The rows found so far. They are a range of the window until a gap forces a copy.
 #[derive(Default)]
 struct Taken {
@@ -354,6 +307,7 @@ struct Taken {
     copied: Option<Vec<u8>>,
     ends: Vec<u32>,
     unterminated: bool,
+    skipped: u64,
 }
 
 impl Taken {
@@ -401,7 +355,7 @@ impl Taken {
         self.ends.push(copy.len() as u32);
     }
 
-    fn into_cut(self, window: &[u8], taken: usize, held: u64) -> Cut {
+    fn into_cut(self, window: &[u8], taken: usize) -> Cut {
         let lines = line_feeds(window.get(..taken).unwrap_or(window));
         let records = match self.copied {
             Some(copy) => Records::Copied(copy),
@@ -414,7 +368,7 @@ impl Taken {
             records,
             ends: Some(self.ends),
             unterminated: self.unterminated,
-            held,
+            skipped: self.skipped,
         }
     }
 }

@@ -92,6 +92,7 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
             taken: start,
             lines,
             count: found.count,
+            skipped: lines - u64::from(found.count),
             records,
             ends,
             ..Cut::default()
@@ -127,6 +128,7 @@ fn without_feed(window: Window<'_>, validate: bool, limits: &CutLimits) -> Resul
     if ends_here && is_blank(bytes) {
         return Ok(Cut {
             taken: bytes.len(),
+            skipped: 1,
             ..Cut::default()
         });
     }

@@ -246,7 +246,6 @@ mod tests {
                     bytes,
                     first: from == 0,
                     last: to == text.len(),
-                    held: 0,
                 },
                 path,
                 &limits,

@@ -67,9 +67,9 @@ fn model(format: FileFormat, data: &[u8]) -> Vec<Vec<u8>> {
             let stripped = records
                 .into_iter()
                 .map(|row| row.strip_suffix(b"\r").map(<[u8]>::to_vec).unwrap_or(row));
-            let mut rows: Vec<_> = stripped.filter(|row| !row.is_empty()).collect();
-            while rows.pop_if(|row| *row == b",,").is_some() {}
-            rows
+            stripped
+                .filter(|row| row.iter().any(|byte| *byte != b','))
+                .collect()
         }
     }
 }
@@ -101,7 +101,6 @@ fn cut_all_by(
     let mut records = Vec::new();
     let mut offset = 0;
     let mut end = 0;
-    let mut held = 0;
     let mut blocks = schedule.blocks.iter().copied().cycle();
     let mut restarts = schedule.restarts.iter().copied().cycle();
     loop {
@@ -109,7 +108,6 @@ fn cut_all_by(
             bytes: &data[offset..end],
             first: offset == 0,
             last: end == data.len(),
-            held,
         };
         let last = window.last;
         let cut = cutter
@@ -146,7 +144,6 @@ fn cut_all_by(
             start = record_end as usize;
         }
         offset += cut.taken;
-        held = cut.held;
         if cut.taken == 0 && cut.count == 0 && last {
             assert_eq!(offset, data.len(), "everything was taken");
             return Ok(records);
@@ -340,7 +337,6 @@ fn whole(bytes: &[u8]) -> Window<'_> {
         bytes,
         first: true,
         last: true,
-        held: 0,
     }
 }
 
@@ -635,7 +631,6 @@ fn records(dialect: &Dialect, data: &[u8]) -> Vec<String> {
         bytes: &data[header.length..],
         first: false,
         last: true,
-        held: 0,
     };
     let cut = cutter.cut(window, &limits).unwrap();
     assert_eq!(cut.taken, window.bytes.len());
@@ -700,16 +695,22 @@ fn rows_are_the_same_whatever_program_saved_them() {
 }
 
 #[test]
-fn rows_of_separators_count_where_a_row_with_values_follows() {
-    assert_eq!(
-        records(&csv(), b"a,b\n,\n1,2\n,\n,\n3,4\n,\n"),
-        [",", "1,2", ",", ",", "3,4"]
-    );
-    let dialect = Dialect {
-        null: Some(Vec::new()),
-        ..csv()
-    };
-    assert_eq!(records(&dialect, b"a,b\n,\n1,\n,\n"), ["\\N,\\N", "1,\\N"]);
+fn lines_without_a_value_are_counted_and_are_no_records() {
+    for (mut cutter, text, expected) in [
+        (
+            Cutter::csv(csv(), 2),
+            ",\n1,2\n\r\n \n,,,\r\n\"\",\n\n,",
+            (2, 6),
+        ),
+        (Cutter::csv(csv(), 2), "\n\n1,\"\n\n\"\n", (1, 2)),
+        (Cutter::csv(tsv(Quoting::None), 2), "\t\n\n", (1, 1)),
+        (Cutter::json(false), "\n1\n \n2\n", (2, 2)),
+    ] {
+        let cut = cutter
+            .cut(whole(text.as_bytes()), &limits(200, 100, false))
+            .unwrap();
+        assert_eq!((cut.count, cut.skipped), expected, "{text:?}");
+    }
 }
 
 fn tsv(quoting: Quoting) -> Dialect {

@@ -27,7 +27,6 @@ fn read(mut cutter: Cutter, file: &[u8], step: usize) -> Vec<Found> {
             bytes,
             first: from == 0,
             last: to == file.len(),
-            held: 0,
         };
         match cutter.cut(window, &limits) {
             Ok(cut) if cut.taken == 0 => {

@@ -17,9 +17,9 @@ const NULLS: [&str; 15] = [
     "***",
 ];
 
-const NEEDS_MARK: &str = "the comma or point may be a decimal mark or a thousands separator; to load \
+pub(super) const NEEDS_MARK: &str = "the comma or point may be a decimal mark or a thousands separator; to load \
     numbers, change this type, and give the sink `decimal_mark: comma` or `point`";
-const NEEDS_ORDER: &str = "the day or the month may come first; to load dates, change this type, \
+pub(super) const NEEDS_ORDER: &str = "the day or the month may come first; to load dates, change this type, \
     and give the sink `date_order: dmy` or `mdy`";
 const NEEDS_STEP: &str =
     "this sink cannot parse the format of these values; a `map` step can convert it";
@@ -44,7 +44,7 @@ fn fraction_kind(fraction: &[u8]) -> u8 {
 
 /// The word for a missing value that a cell has, if it has one.
 #[inline]
-pub(super) fn null_word(cell: &str) -> Option<&'static str> {
+pub fn null_word(cell: &str) -> Option<&'static str> {
     NULLS.into_iter().find(|word| *word == cell)
 }
 
@@ -241,7 +241,7 @@ impl FieldStats {
         let has_two_marks =
             self.is_comma_number && self.is_point_number && (self.has_comma || doubts_point);
         let has_two_orders = self.is_day_first && self.is_month_first && !self.is_plain_time;
-        if self.is_plain_number && self.fractions == ONE_DIGIT | TENS && !reading.is_mark_given {
+        if self.is_plain_number && self.fractions == ONE_DIGIT | TENS {
             Some("as numbers, values such as 2025.1 and 2025.10 would be equal")
         } else if has_two_marks && !reading.is_mark_given {
             Some(if reading.is_strict {

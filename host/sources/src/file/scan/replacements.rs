@@ -50,6 +50,9 @@ impl Reconciler<'_> {
         if !pairs.is_empty() {
             self.lookup = FileLookup::of(&self.scan);
         }
+        let last = (scanner.config.ordered && !pairs.is_empty())
+            .then(|| self.last_delivered())
+            .flatten();
         for (found_index, known_index) in pairs {
             let (Some(known_file), Some(found)) = (
                 self.scan.known.get(known_index),
@@ -88,7 +91,7 @@ impl Reconciler<'_> {
                 && self.open(found_index)?
                 && !self.awaits_restore(found_index)?
             {
-                self.apply_replaced(found_index, records, &event);
+                self.apply_replaced(found_index, records, &event, last.as_deref());
             }
             self.scan.limit_open_files(found_index);
         }
@@ -218,26 +221,28 @@ impl Reconciler<'_> {
         Ok(true)
     }
 
-    /// With `ordered`: the path of a delivered file whose name sorts after that of a found file.
-    /// A rotated log counts under the name that it had before, because it is the older file.
-    fn delivered_after(&self, found_index: usize) -> Option<String> {
-        let key = |path: &Path| natural_key(before_rotation(path).as_os_str().as_encoded_bytes());
-        let found = self.scan.found.get(found_index);
-        let own = key(&found.filter(|_| self.scan.scanner.config.ordered)?.path);
+    /// The path of the delivered file whose name sorts last.
+    fn last_delivered(&self) -> Option<String> {
         let positions = self.scan.known.iter().filter_map(KnownFile::last);
         positions
             .map(|last| &last.position)
-            .find(|it| it.cursor.record > 0 && key(it.path()) > own)
+            .filter(|it| it.cursor.record > 0)
+            .max_by_key(|it| order_key(it.path()))
             .map(|it| it.path.clone())
     }
 
     /// Asks about a file that has replaced one with `records` delivered records, skips it, or
-    /// leaves it to be read as a new file.
-    fn apply_replaced(&mut self, found_index: usize, records: u64, event: &str) {
+    /// leaves it to be read as a new file. With `ordered`, `last` is the last delivered file.
+    fn apply_replaced(
+        &mut self,
+        found_index: usize,
+        records: u64,
+        event: &str,
+        last: Option<&str>,
+    ) {
         let scanner = self.scan.scanner;
         let config = &scanner.config;
         let saw_rotation = self.scan.saw_rotation;
-        let later = self.delivered_after(found_index);
         let Some(found) = self.scan.found.get_mut(found_index) else {
             return;
         };
@@ -252,11 +257,10 @@ impl Reconciler<'_> {
             }
             return;
         }
+        let later = last.filter(|last| order_key(Path::new(last)) > order_key(&found.path));
         if let Some(later) = later.filter(|_| config.replaced == Some(Replaced::Read)) {
             let event = format!("{event}{}", found.state());
-            return self
-                .unanswered
-                .push(undoes_later_file(&what, &later, event));
+            return self.unanswered.push(undoes_later_file(&what, later, event));
         }
         match (config.replaced, config.identity) {
             (Some(Replaced::Read), _) | (None, Identity::File) => {
@@ -347,4 +351,9 @@ impl FoundFile {
             self.is_ignored = true;
         }
     }
+}
+
+/// A rotated log sorts under the name that it had before, because it is the older file.
+fn order_key(path: &Path) -> Vec<u8> {
+    natural_key(before_rotation(path).as_os_str().as_encoded_bytes())
 }

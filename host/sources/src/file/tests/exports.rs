@@ -91,6 +91,71 @@ async fn a_footer_is_skipped_only_at_the_end_of_its_file() {
 }
 
 #[tokio::test]
+async fn a_followed_file_has_its_footer_wherever_it_ends() {
+    let keys = json!({ "format": "csv", "follow": true, "footer": ["Sum,*", "End"] });
+    let mut folder = Folder::with_keys(keys);
+    folder.write("in", "a,b\n1,x\nSum,1\nEn");
+    assert_eq!(folder.read().await.unwrap(), ["1,x"]);
+    for (more, expected) in [
+        ("d\n", vec![]),
+        ("2,y\nSum,3\nSu", vec!["2,y"]),
+        ("san,z\nEnd\n", vec!["Sum,3", "Susan,z"]),
+    ] {
+        folder.append("in", more);
+        assert_eq!(folder.read().await.unwrap(), expected, "{more:?}");
+    }
+}
+
+#[tokio::test]
+async fn excluded_rows_are_valid_rows_that_match_field_by_field() {
+    let rows = ["*;Sum*;", "Start"];
+    let keys = json!({ "format": "csv", "separator": ";", "null": "", "exclude_rows": rows });
+    let text = "a;b;c\nStart;;9\n1;\"Sum 1\";\n\"2;Sum\";x;\n3;Sum;4\nStart\n;;\n4; Sum;";
+    assert_eq!(
+        read(keys, text).await,
+        ["\"2;Sum\",x,\\N", "3,Sum,4", codes::CSV_FIELDS.text]
+    );
+}
+
+#[tokio::test]
+async fn every_line_is_a_header_or_a_record_or_is_counted() {
+    let keys = json!({ "format": "csv", "skip_lines": 1, "footer": "End", "exclude_rows": "Sum" });
+    for line_end in ["\n", "\r\n", "\r"] {
+        let folder = Folder::with_keys(keys.clone());
+        let text = "Title\nsep=,\n\na,b\n,\n1,x\n\nSum,1\n2,y\n,\n\nEnd\n\nEnd";
+        folder.write("in-1", text.replace('\n', line_end));
+        folder.write("in-2", "Title\n\n");
+        let mut run = folder.start().await.unwrap();
+        assert_eq!(
+            texts(&run.read(&folder.known).await.unwrap()),
+            ["1,x", "2,y"]
+        );
+        assert_eq!(run.source.skipped_lines(), 11 + 2, "{line_end:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_rows_tell_a_header_with_unnamed_columns_from_a_title() {
+    let mut folder = Folder::new(FileFormat::Csv);
+    folder.config.doubts_header = true;
+    for text in [
+        "Report,,\nMarch,,\nid,a,b\n",
+        "Report,,\nid,a,\n",
+        "Report,,\n",
+        "1,,\n2,,\n",
+    ] {
+        folder.write("in", text);
+        assert_error(
+            &folder.refused().await,
+            codes::CSV_HEADER,
+            &["`header: true`"],
+        );
+    }
+    folder.write("in", "id,,\n1,,\n");
+    assert_eq!(folder.read().await.unwrap(), ["1,,"]);
+}
+
+#[tokio::test]
 async fn json_objects_need_nothing_between_them() {
     let long = format!("{{\"a\":\"{}}}{{\"}}", "x".repeat(300_000));
     let objects = [&*long, "{\"a\":1}", "{}"];

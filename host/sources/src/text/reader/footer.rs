@@ -8,7 +8,7 @@ use super::{Exhausted, FileReader, NextItem};
 use crate::codes;
 
 /// The most lines that a footer has, apart from empty ones.
-const MAX_FOOTER_LINES: usize = 100;
+pub const MAX_FOOTER_LINES: usize = 100;
 
 impl FileReader {
     /// The text of a line, without its line end.
@@ -19,14 +19,25 @@ impl FileReader {
             .to_owned()
     }
 
+    /// The patterns in `footer` that match a line, as it is or without its quotes.
+    fn footer_patterns(&self, line: &str) -> impl Iterator<Item = &str> {
+        let unquoted = line.replace('"', "");
+        let spellings = [line.trim().to_owned(), unquoted.trim().to_owned(), unquoted];
+        // A stray quote may have joined a matching line with valid rows.
+        let is_one_line = !line.contains('\n');
+        self.footer
+            .iter()
+            .filter(move |it| is_one_line && spellings.iter().any(|text| it.matches(text)))
+            .map(glob::Pattern::as_str)
+    }
+
     /// Whether `footer` matches a line.
     pub(super) fn is_footer(&self, line: &[u8]) -> bool {
-        let config = &self.settings.config;
-        !config.footer.is_empty() && config.footer_patterns(&self.text_of(line)).next().is_some()
+        !self.footer.is_empty() && self.footer_patterns(&self.text_of(line)).next().is_some()
     }
 
     /// The lines of the window, each with its offset, from the last to the first.
-    fn lines_backwards(&self) -> impl Iterator<Item = (usize, &[u8])> {
+    pub(super) fn lines_backwards(&self) -> impl Iterator<Item = (usize, &[u8])> {
         let mut rest = self.window();
         std::iter::from_fn(move || {
             let (before, line) = rest.split_at(self.cutter.last_line(rest));
@@ -97,14 +108,15 @@ impl FileReader {
         let text = self.text_of(line);
         let separator = char::from(self.cutter.separator().unwrap_or(b','));
         let between = self.settings.header.len().saturating_sub(1);
-        let mut patterns = self.settings.config.footer_patterns(&text).peekable();
-        let is_vague =
-            patterns.peek().is_some() && patterns.all(|it| it.matches(separator).count() < between);
+        let most = self
+            .footer_patterns(&text)
+            .map(|it| it.matches(separator).count())
+            .max();
+        let is_vague = most.is_some_and(|most| most < between);
         let window = Window {
             bytes: line,
             first: false,
             last: true,
-            held: 0,
         };
         if !is_vague
             || !self
@@ -153,7 +165,8 @@ impl FileReader {
             .unwrap_or_default();
         let is_terminated = self.cutter.rest_of_line(last_line, false).1;
         let line_feeds = memchr::memchr_iter(b'\n', footer).count() as u64;
-        self.count_skipped((line_feeds + u64::from(!is_terminated)).max(1));
+        let lines = self.lines_backwards().filter(|(start, _)| *start < length);
+        self.count_skipped(lines.count() as u64);
         self.take(length, line_feeds, Records::default());
         self.position.cursor.unterminated = !is_terminated;
         self.publish_position();

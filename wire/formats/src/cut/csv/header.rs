@@ -15,6 +15,8 @@ pub struct Header {
     pub length: usize,
     /// Line feeds in those bytes.
     pub lines: u64,
+    /// The lines above the first row.
+    pub skipped: u64,
     /// The dialect, with the detected encoding and line end.
     pub dialect: Dialect,
 }
@@ -144,6 +146,7 @@ fn find(
                 let data = if dialect.has_quotes() { start } else { before };
                 let length = if dialect.header { start + length } else { data };
                 let lines = line_feeds(bytes.get(..length).unwrap_or(bytes));
+                let above = bytes.get(..start.min(length)).unwrap_or_default();
                 // A line without its end may still grow, so it decides nothing here.
                 let below = bytes.get(length..).unwrap_or_default();
                 let is_final = last && below.trim_ascii_start().contains(&dialect.line_end());
@@ -153,6 +156,7 @@ fn find(
                     names,
                     length,
                     lines,
+                    skipped: bytecount::count(above, dialect.line_end()) as u64,
                     dialect: Dialect {
                         trailing_separator,
                         ..dialect
