@@ -2,11 +2,15 @@
 //! compares the records of the resulting pipeline with the file.
 
 use std::fs;
+use std::process::Stdio;
 
-use weir_tests::host::{says, weir};
+use tokio::io::AsyncWriteExt as _;
+use weir_tests::host::{PATIENCE, says, weir};
+use weir_tests::paths;
 use weir_tests::project::Project;
 
 use super::exports::zip;
+use super::job::{Job, OUT};
 
 /// A project with one pipeline from `weir init`, whose sink writes the records as lines.
 struct Loaded {
@@ -55,18 +59,17 @@ impl Loaded {
         }
         let log = self.project.run(exit_code).await;
         let mut rows = Vec::new();
+        let mut headers = std::collections::BTreeSet::new();
         for file in fs::read_dir(self.project.join("rows")).unwrap().flatten() {
             if !file.file_name().to_string_lossy().starts_with('.') {
-                rows.extend(
-                    fs::read_to_string(file.path())
-                        .unwrap()
-                        .lines()
-                        .map(str::to_owned),
-                );
+                let text = fs::read_to_string(file.path()).unwrap();
+                let mut lines = text.lines().map(str::to_owned);
+                headers.extend(lines.next());
+                rows.extend(lines);
             }
         }
+        rows.extend(headers);
         rows.sort();
-        rows.dedup();
         (rows, log)
     }
 }
@@ -83,6 +86,7 @@ async fn each_printed_choice_gives_its_table() {
         ("b.txt", b"Note\n".to_vec()),
     ]);
     let total = b"name,n\nA,1\nB,2\nTotal,3\n";
+    let balances = b"day;text;n\n;Opening balance;9\n1;a;2\n;;\n2;b;3\n;Subtotal;5\n3;c;4\n";
     for (contents, choices, expected) in [
         (
             &b"2026-03-01,,2.50\n2026-03-14,9.00,\n"[..],
@@ -108,6 +112,28 @@ async fn each_printed_choice_gives_its_table() {
             b"name;b,c\nx;y,z\n",
             &["--separator semicolon"],
             "name,b_c|x,\"y,z\"",
+        ),
+        (
+            balances,
+            &["--summary-rows skip"],
+            "1,a,2|2,b,3|3,c,4|day,text,n",
+        ),
+        (
+            balances,
+            &["--summary-rows load"],
+            "1,a,2|2,b,3|3,c,4|\\N,Opening balance,9|\\N,Subtotal,5|day,text,n",
+        ),
+        (
+            b"id,name\nA,x\nid,name\nB,y\n",
+            &["--summary-rows skip"],
+            "A,x|B,y|id,name",
+        ),
+        (b"id,v\n,\n1,2\n\n,\n1,2\n", &[], "1,2|1,2|id,v"),
+        (b"id,day\n1,01/02/2026\n", &[], "1,01/02/2026|id,day"),
+        (
+            b"id,day\n1,01/02/2026\nEnd\n",
+            &["--footer skip", "--date-order dmy"],
+            "1,01/02/2026|id,day",
         ),
         (total, &["--footer skip"], "A,1|B,2|name,n"),
         (total, &["--footer load"], "A,1|B,2|Total,3|name,n"),
@@ -163,4 +189,76 @@ async fn the_sender_may_change_the_encoding_in_both_directions() {
     says(&loaded.rows(5).await.1, &["Set the source's `encoding`"]);
     edit(" # encoding:", " encoding:");
     assert_eq!(loaded.rows(0).await.0, ["1,£", "2,£", "3,£", "id,grün"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_a_terminal_the_user_picks_each_reading_by_its_number() {
+    let command = format!(
+        "{} init --from in.csv --to parquet:out --name t",
+        paths::binary("weir").display()
+    );
+    for (typed, expected) in [
+        (
+            "x\n1\n2\n1\n",
+            Some(["n: long", "day: date", "date_order: dmy"]),
+        ),
+        (
+            "1\n1\n2\n",
+            Some(["decimal_mark: point", "day: date", "date_order: mdy"]),
+        ),
+        ("1\n3\n3\n", Some(["n: string", "day: string", "footer"])),
+        ("1\n\n", None),
+    ] {
+        let project = Project::default();
+        project.write("in.csv", "n;day\n950;01/02/2026\n1.200;03/04/2026\nEnd\n");
+        let mut terminal = tokio::process::Command::new("script")
+            .args(["-qec", &command, "/dev/null"])
+            .current_dir(project.path())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+        let mut keyboard = terminal.stdin.take().unwrap();
+        keyboard.write_all(typed.as_bytes()).await.unwrap();
+        let end = tokio::time::timeout(PATIENCE, terminal.wait_with_output());
+        let end = end.await.unwrap().unwrap();
+        let shown = String::from_utf8_lossy(&end.stdout);
+        says(
+            &shown,
+            &[
+                "| End",
+                "| n: 1.200",
+                "| day: 01/02/2026",
+                "2) --decimal-mark comma",
+            ],
+        );
+        let config = fs::read_to_string(project.join("weir.yaml"));
+        match expected {
+            Some(keys) => says(&config.expect(&shown), &keys),
+            None => assert!(config.is_err() && end.status.code() == Some(8), "{shown}"),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crash_beside_a_footer_loses_no_record_and_delivers_no_total() {
+    // The first epoch ends before a record that matches `footer`, and the second before the footer.
+    let numbered = |ids: std::ops::Range<u32>| String::from_iter(ids.map(|id| format!("{id},x\n")));
+    let rows = numbered(0..10) + "Total,SA\n" + &numbered(11..20);
+    let source = "file: { path: 'in/*', format: csv, footer: ['Total,*', End] }";
+    for point in [
+        "ledger.decide.before",
+        "ledger.decide.after",
+        "sink.commit.after",
+    ] {
+        for pass in 1..=2 {
+            let job = Job::new(source, OUT, "");
+            job.write("in/a", format!("id,v\n{rows}Total,20\nEnd"));
+            job.project.crash_at(&format!("{point}:{pass}")).await;
+            job.delivers(&rows).await;
+            job.write("in/b", "id,v\n20,x\nTotal,1\n");
+            job.delivers(&format!("{rows}20,x\n")).await;
+        }
+    }
 }

@@ -9,7 +9,7 @@
 //! | `password` | keeps the URL's password out of the configuration |
 //! | `pass` | reads the records of the source once, on all cores |
 //! | `inference` | turns that pass into the types of the fields |
-//! | `files`, `members`, `table`, `footer` | infer the keys of a `file` or `s3` source |
+//! | `files`, `members`, `table`, `summaries` | infer the keys of a `file` or `s3` source |
 //! | `questions` | asks what the files do not prove |
 //! | `upsert` | adds `--key` to a pipeline that exists |
 //! | `parquet` | reconciles the schemas of Parquet files |
@@ -21,7 +21,6 @@ mod bucket;
 mod complete;
 mod database;
 mod files;
-mod footer;
 mod inference;
 mod members;
 pub(super) mod names;
@@ -33,6 +32,7 @@ pub(super) mod questions;
 mod servers;
 mod skeleton;
 pub(super) mod source;
+mod summaries;
 mod table;
 mod target;
 mod upsert;

@@ -82,34 +82,13 @@ pub(super) async fn init(
     let is_strict = ["date_order", "decimal_mark"]
         .iter()
         .any(|key| schema.pointer(&format!("/properties/{key}")).is_none());
-    let date_order = answers.date_order.as_deref();
-    let decimal_mark = answers.decimal_mark.as_deref();
-    if is_strict && date_order.or(decimal_mark).is_some() {
+    let reading = reading_of(&answers, is_strict);
+    if is_strict && (reading.is_order_given || reading.is_mark_given) {
         return Err(unusable(
-            "this sink reads only ISO dates and plain numbers; remove `--date-order` and `--decimal-mark`",
+            "this sink reads only ISO dates and plain numbers; remove `--date-order` and \
+             `--decimal-mark`",
         ));
     }
-    let reading = Reading {
-        date_order: date_order.map(|it| {
-            if it == "dmy" {
-                Order::DayFirst
-            } else {
-                Order::MonthFirst
-            }
-        }),
-        decimal_mark: decimal_mark.map(|it| {
-            if it == "comma" {
-                Mark::Comma
-            } else {
-                Mark::Point
-            }
-        }),
-        is_order_given: date_order.is_some(),
-        is_mark_given: decimal_mark.is_some(),
-        is_strict,
-        keeps_local_times: true,
-        separator: None,
-    };
     let mut each = None;
     let mut inference = match source.topic_pattern() {
         Some(url) => {
@@ -126,7 +105,15 @@ pub(super) async fn init(
             Inference::with_schemas(source, reading)
         }
         None => loop {
-            match infer(args, &answers, source, &hint, reading).await {
+            match infer(
+                args,
+                &answers,
+                source,
+                &hint,
+                reading_of(&answers, is_strict),
+            )
+            .await
+            {
                 Ok(inference) => break inference,
                 Err(Undecided::Questions(questions)) => answers.ask(&questions)?,
                 Err(Undecided::Error(error)) => return Err(not_read(error)),
@@ -176,6 +163,29 @@ pub(super) async fn init(
     write(file, &text, old.is_some()).map_err(|error| not_written(file, &error))?;
     report(file, &pipeline, &preview, password_file, output);
     Ok(Exit::Done)
+}
+
+/// How values are read, as far as the user has said.
+fn reading_of(answers: &Answers, is_strict: bool) -> Reading {
+    let date_order = match answers.date_order.as_deref() {
+        Some("dmy") => Some(Order::DayFirst),
+        Some("mdy") => Some(Order::MonthFirst),
+        _ => None,
+    };
+    let decimal_mark = match answers.decimal_mark.as_deref() {
+        Some("comma") => Some(Mark::Comma),
+        Some("point") => Some(Mark::Point),
+        _ => None,
+    };
+    Reading {
+        date_order,
+        decimal_mark,
+        is_order_given: date_order.is_some(),
+        is_mark_given: decimal_mark.is_some(),
+        is_strict,
+        keeps_local_times: true,
+        separator: None,
+    }
 }
 
 /// Assembles the pipeline from the source, its types and the keys of the sink.
@@ -246,9 +256,11 @@ async fn infer(
         SourceArg::Topic { brokers, topic } => {
             let inference =
                 Inference::of_topic(&topic_url(brokers, topic), folder, reading).await?;
-            match inference.question(answers) {
-                Some(question) => Err(Undecided::Questions(vec![question])),
-                None => Ok(inference),
+            let mut questions = Vec::new();
+            inference.add_questions(answers, &mut questions);
+            match questions.is_empty() {
+                true => Ok(inference),
+                false => Err(Undecided::Questions(questions)),
             }
         }
     }

@@ -16,7 +16,8 @@ use super::inference::{Inference, no_table, parse};
 use super::members;
 use super::pass::{InferencePass, cores};
 use super::preview::shorten;
-use super::questions::{Answer, Answers, Footer, Question, Undecided};
+use super::questions::{Action, Answers, Question, Undecided};
+use super::summaries::Suspects;
 use super::table::{table_keys, table_questions};
 use super::yaml::{YamlEntry, YamlValue, values};
 
@@ -74,7 +75,8 @@ impl FileSource<'_> {
             );
         }
         let mut pass = self.first_pass(table).await?;
-        if self.add_footer(&mut pass) {
+        self.ask_about_summaries(&mut pass);
+        if self.has("footer") || self.has("exclude_rows") {
             pass = self.read(table).await?;
         }
         self.add_conventions(&mut pass);
@@ -83,7 +85,7 @@ impl FileSource<'_> {
         let keys = std::mem::take(&mut self.keys);
         let source = YamlEntry::block("source", vec![YamlEntry::block(self.kind, keys)]);
         let inference = pass.into_inference(source, table.is_none(), self.reading)?;
-        self.questions.extend(inference.question(self.answers));
+        inference.add_questions(self.answers, &mut self.questions);
         Ok(Inference { lanes, ..inference })
     }
 
@@ -255,41 +257,54 @@ impl FileSource<'_> {
         pass
     }
 
-    /// Decides about the lines that `pass` has found below the tables. Returns whether it has added
-    /// the key `footer`.
-    fn add_footer(&mut self, pass: &mut InferencePass) -> bool {
-        let footers = &pass.footers;
-        let Some(line) = footers.lines.first() else {
-            return false;
-        };
-        let are_dead_letters = self.answers.dead_letters && footers.valid_lines == 0;
-        match self.answers.footer {
-            Some(Footer::Skip) => {
-                let note = format!(
-                    "lines at the end, such as {:?}, are not loaded",
-                    shorten(line, 60)
-                );
-                self.keys
-                    .push(YamlEntry::new("footer", footers.patterns.clone()).with_note(note));
-                return true;
-            }
-            None if !are_dead_letters => {
-                let what = "A file ends with lines that differ from its rows. Are they a footer, such as a total?";
-                let mut load = vec![Answer::Footer(Footer::Load)];
-                load.extend((footers.bad_lines > 0).then_some(Answer::DeadLetters));
+    /// Asks about the lines that may be no records, or adds the keys that skip them.
+    fn ask_about_summaries(&mut self, pass: &mut InferencePass) {
+        let found = &pass.summaries;
+        match self.answers.summary_rows {
+            Some(Action::Skip) => self.skip("exclude_rows", "rows", &found.inner),
+            None if !found.inner.lines.is_empty() => {
+                let what = "Some rows differ from the others. Are they summaries, such as a balance, a \
+                            subtotal or a repeated header?";
                 self.questions.push(
-                    Question::new(what, &footers.lines)
+                    Question::new(what, &found.inner.lines)
                         .choice(
-                            &[Answer::Footer(Footer::Skip)],
+                            &["--summary-rows skip"],
+                            "yes; skip such rows anywhere in a file",
+                        )
+                        .choice(&["--summary-rows load"], "no; they are records"),
+                );
+            }
+            Some(Action::Load) | None => {}
+        }
+        let are_dead_letters = self.answers.dead_letters && found.valid_lines == 0;
+        match self.answers.footer {
+            Some(Action::Skip) => self.skip("footer", "lines at the end", &found.footer),
+            None if !found.footer.lines.is_empty() && !are_dead_letters => {
+                let what = "A file ends with lines that differ from its rows. Are they a footer, such \
+                            as a total?";
+                let mut load = vec!["--footer load"];
+                load.extend((found.bad_lines > 0).then_some("--dead-letters"));
+                self.questions.push(
+                    Question::new(what, &found.footer.lines)
+                        .choice(
+                            &["--footer skip"],
                             "yes; skip such lines at the end of each file",
                         )
                         .choice(&load, "no; they are records"),
                 );
-                pass.bad_records -= footers.bad_lines;
+                pass.bad_records -= found.bad_lines;
             }
-            Some(Footer::Load) | None => {}
+            Some(Action::Load) | None => {}
         }
-        false
+    }
+
+    /// Adds the `key` that skips the `suspects`, if there are some. `what` names them in its note.
+    fn skip(&mut self, key: &str, what: &str, suspects: &Suspects) {
+        if let Some(line) = suspects.lines.first() {
+            let note = format!("{what}, such as {:?}, are not loaded", shorten(line, 60));
+            self.keys
+                .push(YamlEntry::new(key, suspects.patterns.clone()).with_note(note));
+        }
     }
 
     /// Applies the conventions that `pass` has found, to the source's keys and to the pass itself.

@@ -12,7 +12,7 @@ use weir_steps::guess::{Column, Reading};
 
 use super::pass::{InferencePass, MAX_BYTES};
 use super::preview::Preview;
-use super::questions::{Answers, Question};
+use super::questions::{Answers, Question, has_terminal};
 use super::yaml::YamlEntry;
 use crate::error::code;
 
@@ -61,13 +61,45 @@ impl Inference {
         }
     }
 
-    /// The question about the bad records, if there are some and the user has not answered it.
-    pub(super) fn question(&self, answers: &Answers) -> Option<Question> {
+    /// Adds the questions about bad records and about values that `answers` leaves open. Text loses
+    /// nothing, so a column that stays text never stops a script by itself.
+    pub(super) fn add_questions(&self, answers: &Answers, questions: &mut Vec<Question>) {
         let unanswered = self
             .bad_records
             .as_deref()
             .filter(|_| !answers.dead_letters);
-        unanswered.map(Question::about_bad_records)
+        questions.extend(unanswered.map(Question::about_bad_records));
+        if questions.is_empty() && !has_terminal() {
+            return;
+        }
+        let about = |what: &str, is_open: fn(&Column) -> bool| {
+            let open = self.columns.iter().filter(|column| is_open(column));
+            let lines = Vec::from_iter(open.map(|column| self.preview.examples(&column.name)));
+            (!lines.is_empty()).then(|| Question::new(what, lines))
+        };
+        let text = "keep these columns as text; this is the default without a terminal";
+        let what = "Which decimal mark do these columns have? The answer applies to all columns.";
+        if answers.decimal_mark.is_none()
+            && let Some(question) = about(what, Column::needs_decimal_mark)
+        {
+            questions.push(
+                question
+                    .choice(&["--decimal-mark point"], "1.200 is 1.2, and 1,200 is 1200")
+                    .choice(&["--decimal-mark comma"], "1,200 is 1.2, and 1.200 is 1200")
+                    .choice(&["--decimal-mark unknown"], text),
+            );
+        }
+        let what = "Does the day or the month come first? The answer applies to all columns.";
+        if answers.date_order.is_none()
+            && let Some(question) = about(what, Column::needs_date_order)
+        {
+            questions.push(
+                question
+                    .choice(&["--date-order dmy"], "01/02/2026 is 1 February")
+                    .choice(&["--date-order mdy"], "01/02/2026 is January 2")
+                    .choice(&["--date-order unknown"], text),
+            );
+        }
     }
 
     /// Infers the types of a Kafka topic from a sample of up to [`TOPIC_RECORDS`] records. `url` is
@@ -147,11 +179,6 @@ impl InferencePass {
         if (all.is_empty() || self.records == 0) && self.schemas.is_none() {
             return Err(no_table(
                 "the source has no record with fields; each must be a JSON object or a CSV row",
-            ));
-        }
-        if self.repeated_headers > 0 && all.iter().all(|(column, _)| column.kind == "string") {
-            return Err(no_table(
-                "a row repeats the header, and would be loaded as a record; remove such rows",
             ));
         }
         let records = counted(self.records, "record");

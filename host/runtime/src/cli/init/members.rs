@@ -2,12 +2,11 @@
 
 use weir_records::source::SourceError;
 use weir_service::units::size;
-use weir_sources::layout::{FirstFile, Header, Layout};
+use weir_sources::layout::{FirstFile, Header, Layout, Pattern};
 use weir_steps::names::bare;
 
 use super::files::pattern_for_dates;
-use super::footer::escape;
-use super::questions::{Answer, Question};
+use super::questions::Question;
 
 /// The most members whose columns are compared, and the most that a question offers.
 const MAX_COMPARED_MEMBERS: usize = 50;
@@ -22,11 +21,11 @@ pub(super) fn question(
     let mut members = Vec::from_iter(members);
     members.sort_by_key(|(_, size)| std::cmp::Reverse(*size));
     let (largest, _) = members.first().filter(|_| members.len() > 1)?;
-    let main = examine(&escape(largest)).ok();
+    let main = examine(&Pattern::escape(largest)).ok();
     let are_alike = |ending: &str| {
         let selected = members.iter().filter(|(name, _)| name.ends_with(ending));
         selected.take(MAX_COMPARED_MEMBERS).all(|(name, _)| {
-            let pair = main.as_ref().zip(examine(&escape(name)).ok());
+            let pair = main.as_ref().zip(examine(&Pattern::escape(name)).ok());
             pair.is_some_and(|(main, other)| is_same_table(&main.layout, &other.layout))
         })
     };
@@ -37,10 +36,10 @@ pub(super) fn question(
     let mut patterns = Vec::from_iter(
         ending
             .filter(|it| are_alike(it))
-            .map(|it| format!("*{}", escape(it))),
+            .map(|it| format!("*{}", Pattern::escape(it))),
     );
     for (name, _) in &members {
-        let pattern = pattern_for_dates(name).unwrap_or_else(|| escape(name));
+        let pattern = pattern_for_dates(name).unwrap_or_else(|| Pattern::escape(name));
         if !patterns.contains(&pattern) && patterns.len() < MAX_CHOICES {
             patterns.push(pattern);
         }
@@ -53,13 +52,13 @@ pub(super) fn question(
     );
     for pattern in &patterns {
         question = question.choice(
-            &[Answer::Members(pattern.clone())],
+            &[&format!("--members {pattern}")],
             "only the matching members",
         );
     }
     let all = "all members, as one table with the columns of each";
     Some((
-        question.choice(&[Answer::Members("*".to_owned())], all),
+        question.choice(&["--members *"], all),
         patterns.into_iter().next()?,
     ))
 }

@@ -17,10 +17,10 @@ use weir_sources::{SourceConfig, codes};
 use weir_steps::csv;
 use weir_steps::guess::{Conventions, Guess, Reading};
 
-use super::footer::{Footers, KEPT_LINES};
 use super::inference::no_table;
 use super::parquet::FileSchemas;
 use super::preview::FirstRecords;
+use super::summaries::Summaries;
 
 /// A pass reads at most 1 GiB of records from files.
 pub(super) const MAX_BYTES: u64 = 1 << 30;
@@ -43,11 +43,9 @@ pub(super) struct InferencePass {
     first_header: Option<Header>,
     pub(super) has_other_headers: bool,
     pub(super) first_records: FirstRecords,
-    pub(super) footers: Footers,
+    pub(super) summaries: Summaries,
     /// The names in the CSV header, as the file has them. Empty unless the file proves a header.
     names: Vec<String>,
-    /// The number of rows that repeat those names. They count as bad records.
-    pub(super) repeated_headers: u64,
     /// The first record that is not UTF-8. The pass ends there.
     pub(super) undecoded: Option<Vec<u8>>,
     pub(super) splits: usize,
@@ -107,7 +105,7 @@ impl InferencePass {
             ..Self::default()
         };
         if let Some(table) = table {
-            pass.footers.separator = table.separator;
+            pass.summaries.separator = table.separator;
             if table.header == layout::Header::Found {
                 pass.names.clone_from(&table.first_row);
             }
@@ -149,6 +147,7 @@ impl InferencePass {
             let mut reader = Some(open(split).await?);
             while reader.is_some() {
                 if self.bytes >= MAX_BYTES || self.undecoded.is_some() {
+                    self.summaries.end_file(false);
                     return Ok(());
                 }
                 self.add(sample::next_batch(&mut reader).await?)?;
@@ -158,7 +157,7 @@ impl InferencePass {
                 }
                 show_progress(self.bytes);
             }
-            self.footers.end_file();
+            self.summaries.end_file(true);
         }
         // Only Parquet splits can be left here. Each gives its first batch, for its schema.
         let first_batch = async |split| {
@@ -197,29 +196,25 @@ impl InferencePass {
     fn add_batch(&mut self, batch: Batch) -> Result<(), SourceError> {
         let header = batch.header.clone().or_else(|| self.first_header.clone());
         self.has_other_headers |= header != self.first_header;
-        let mut repeats = Vec::new();
-        for (index, record) in batch.values().flatten().enumerate() {
-            if self.is_header(record) {
-                repeats.push(index);
-                continue;
-            }
+        for (following, record) in (0..batch.count as usize)
+            .rev()
+            .zip(batch.values().flatten())
+        {
             self.count(record, header.as_ref());
-            if header.is_some() && index + KEPT_LINES >= batch.count as usize {
-                self.footers.add(record, true);
+            if self.is_header(record) {
+                self.summaries.add_header(&self.names);
+            } else if header.is_some() {
+                self.summaries.add(record, true, following);
             }
         }
-        self.repeated_headers += repeats.len() as u64;
-        self.bad_records += repeats.len() as u64;
         if let Some((schemas, schema)) = self.schemas.as_mut().zip(batch.schema.as_deref()) {
             add_with_schema(schemas, schema, &batch);
             return Ok(());
         }
         let mut guess = new_guess(header.as_ref(), self.reading);
         self.running.push_back(tokio::task::spawn_blocking(move || {
-            for (index, record) in batch.values().flatten().enumerate() {
-                if repeats.binary_search(&index).is_err() {
-                    guess.add(record);
-                }
+            for record in batch.values().flatten() {
+                guess.add(record);
                 if guess.width() > MAX_FIELDS {
                     break;
                 }
@@ -276,7 +271,7 @@ impl InferencePass {
     fn count_bad(&mut self, bad: &Undecodable) {
         self.bad_records += 1;
         if self.first_header.is_some() {
-            self.footers.add(&bad.bytes, false);
+            self.summaries.add(&bad.bytes, false, 0);
         }
         if bad.error.code == codes::BAD_UTF8 {
             self.undecoded
@@ -288,20 +283,15 @@ impl InferencePass {
 
     /// Describes the records that cannot be loaded, if there are some.
     pub(super) fn describe_bad_records(&self) -> Option<String> {
-        let first = match &self.first_bad {
-            Some(error) if self.bad_records > self.repeated_headers => {
-                error.message.trim_end_matches('.')
-            }
-            _ => "a row repeats the header",
-        };
+        let first = self.first_bad.as_ref()?.message.trim_end_matches('.');
         let records = counted(self.bad_records, "record");
         (self.bad_records > 0)
             .then(|| format!("{records} cannot be loaded; the first error is: {first}"))
     }
 
     /// Returns the conventions that this pass has found, such as the order of dates and the word
-    /// for null, and stores those in `reading` that the user has not named. If the sink has no keys for dates and decimals, only
-    /// the word for null is kept.
+    /// for null, and stores those in `reading` that the user has not named. If the sink has no keys
+    /// for dates and decimals, only the word for null is kept.
     pub(super) fn apply_conventions(&mut self, reading: &mut Reading) -> Conventions {
         let found = self.guess.conventions();
         let conventions = if reading.is_strict {

@@ -9,6 +9,9 @@ use crate::cli::output::table;
 
 /// The number of records that a preview shows.
 const PREVIEW_RECORDS: usize = 3;
+/// A question looks for examples in this many records, as long as they are short.
+const EXAMPLE_RECORDS: usize = 100;
+const MAX_EXAMPLE_BYTES: usize = 64 * 1024;
 const MAX_COLUMNS: usize = 40;
 const MAX_VALUE_CHARS: usize = 24;
 
@@ -25,9 +28,10 @@ pub(super) struct FirstRecords {
 }
 
 impl FirstRecords {
-    /// Keeps the record if the preview needs it.
+    /// Keeps the record if the preview or a question may need it.
     pub(super) fn add(&mut self, record: &[u8], header: Option<&Header>) {
-        if self.records.len() < PREVIEW_RECORDS {
+        let kept = self.records.len();
+        if kept < PREVIEW_RECORDS || (kept < EXAMPLE_RECORDS && record.len() < MAX_EXAMPLE_BYTES) {
             self.records.push((record.to_vec(), header.cloned()));
         }
     }
@@ -81,17 +85,37 @@ pub(super) struct Preview {
 
 impl Preview {
     fn values<'a>(&'a self, column: &'a str) -> impl Iterator<Item = Option<&'a str>> {
-        self.records.iter().map(move |record| {
-            record
-                .iter()
-                .find(|(name, _)| name == column)
-                .map(|(_, text)| text.as_str())
-        })
+        self.records
+            .iter()
+            .take(PREVIEW_RECORDS)
+            .map(move |record| {
+                record
+                    .iter()
+                    .find(|(name, _)| name == column)
+                    .map(|(_, text)| text.as_str())
+            })
+    }
+
+    /// A column's name with its first values that are no plain integers.
+    pub(super) fn examples(&self, column: &str) -> String {
+        let fields = self
+            .records
+            .iter()
+            .flatten()
+            .filter(|(name, _)| name == column);
+        let values = fields.map(|(_, text)| text.as_str());
+        let marked = values.filter(|text| text.contains(|it: char| !it.is_ascii_digit()));
+        format!(
+            "{column}: {}",
+            Vec::from_iter(marked.take(PREVIEW_RECORDS)).join("  ")
+        )
     }
 
     /// One line for each column, so that a wide table fits a terminal. `None` without columns.
     pub(super) fn text(&self) -> Option<String> {
-        let titles = Vec::from_iter((1..=self.records.len()).map(|number| format!("ROW {number}")));
+        let titles = Vec::from_iter(
+            (1..=self.records.len().min(PREVIEW_RECORDS)).map(|number| format!("ROW {number}")),
+        );
         let header = Vec::from_iter(
             ["COLUMN", "TYPE"]
                 .into_iter()

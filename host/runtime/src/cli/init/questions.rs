@@ -3,9 +3,9 @@
 
 use std::io::{self, IsTerminal as _, Write as _};
 
-use clap::{Args, ValueEnum};
+use clap::{Args, Command, FromArgMatches as _, ValueEnum};
 use weir_records::source::SourceError;
-use weir_sources::sample::{Encoding, has_wide_start};
+use weir_sources::sample::{Encoding, excerpt, has_wide_start};
 
 use super::preview::shorten;
 use crate::cli::Failure;
@@ -28,45 +28,52 @@ const ENCODINGS: [&str; 8] = [
 
 /// What the user has said about the source.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
-#[command(next_help_heading = "Answers for what the source does not prove")]
+#[command(
+    next_help_heading = "Answers for what the source does not prove",
+    args_override_self = true
+)]
 pub(in crate::cli) struct Answers {
     /// The character encoding of files that are not UTF-8, such as windows-1252 or gb18030
-    #[arg(long, value_name = "NAME", requires = "to")]
+    #[arg(long, value_name = "NAME")]
     pub(super) encoding: Option<String>,
     /// The members to read from a ZIP archive, such as '*.csv'
-    #[arg(long, value_name = "PATTERN", requires = "to")]
+    #[arg(long, value_name = "PATTERN")]
     pub(super) members: Option<String>,
     /// The character between two fields: comma, semicolon, tab, pipe or space
-    #[arg(long, value_name = "NAME", requires = "to", value_parser = separator)]
+    #[arg(long, value_name = "NAME", value_parser = separator)]
     pub(super) separator: Option<char>,
     /// The number of lines above the table, such as a title
-    #[arg(long, value_name = "NUMBER", requires = "to")]
+    #[arg(long, value_name = "NUMBER")]
     pub(super) skip_lines: Option<usize>,
     /// The number of rows of the header, or 0 if the first row is a record. The first row names the
     /// columns
-    #[arg(long, value_name = "NUMBER", requires = "to")]
+    #[arg(long, value_name = "NUMBER")]
     pub(super) header_rows: Option<usize>,
     /// What to do with lines at the end of a file that look like a total or a note
-    #[arg(long, value_name = "ACTION", requires = "to")]
-    pub(super) footer: Option<Footer>,
-    /// The decimal mark of all numbers
-    #[arg(long, value_name = "MARK", requires = "to", value_parser = ["point", "comma"])]
+    #[arg(long, value_name = "ACTION")]
+    pub(super) footer: Option<Action>,
+    /// What to do with other rows that look like a balance, a subtotal or a repeated header
+    #[arg(long, value_name = "ACTION")]
+    pub(super) summary_rows: Option<Action>,
+    /// The decimal mark of all numbers. With unknown, a column that proves none stays text
+    #[arg(long, value_name = "MARK", value_parser = ["point", "comma", "unknown"])]
     pub(super) decimal_mark: Option<String>,
-    /// Whether the day or the month comes first in all dates
-    #[arg(long, value_name = "ORDER", requires = "to", value_parser = ["dmy", "mdy"])]
+    /// Whether the day or the month comes first in all dates. With unknown, a column that proves
+    /// no order stays text
+    #[arg(long, value_name = "ORDER", value_parser = ["dmy", "mdy", "unknown"])]
     pub(super) date_order: Option<String>,
     /// Write bad records into the folder rejected/NAME, and load the others
-    #[arg(long, requires = "to")]
+    #[arg(long)]
     pub(super) dead_letters: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Footer {
+pub(super) enum Action {
     Skip,
     Load,
 }
 
-const SEPARATORS: [(&str, char); 5] = [
+pub(super) const SEPARATORS: [(&str, char); 5] = [
     ("comma", ','),
     ("semicolon", ';'),
     ("tab", '\t'),
@@ -84,54 +91,24 @@ fn separator(text: &str) -> Result<char, &'static str> {
         .ok_or("write comma, semicolon, tab, pipe or space")
 }
 
-/// One flag with its value.
-#[derive(Clone)]
-pub(super) enum Answer {
-    Encoding(&'static str),
-    Members(String),
-    Separator(char),
-    SkipLines(usize),
-    HeaderRows(usize),
-    Footer(Footer),
-    DeadLetters,
+/// A flag as a shell needs it. Only the pattern of `--members` can have special characters.
+fn quoted(flag: &str) -> String {
+    match flag.strip_prefix("--members ") {
+        Some(pattern) => format!("--members='{}'", pattern.replace('\'', r"'\''")),
+        None => flag.to_owned(),
+    }
 }
 
-impl Answer {
-    /// The flag as a shell needs it.
-    fn flag(&self) -> String {
-        match self {
-            Self::Encoding(name) => format!("--encoding {name}"),
-            Self::Members(pattern) => format!("--members='{}'", pattern.replace('\'', r"'\''")),
-            Self::Separator(character) => {
-                let named = SEPARATORS.iter().find(|(_, own)| own == character);
-                format!("--separator {}", named.map_or("", |(name, _)| name))
-            }
-            Self::SkipLines(lines) => format!("--skip-lines {lines}"),
-            Self::HeaderRows(rows) => format!("--header-rows {rows}"),
-            Self::Footer(Footer::Skip) => "--footer skip".to_owned(),
-            Self::Footer(Footer::Load) => "--footer load".to_owned(),
-            Self::DeadLetters => "--dead-letters".to_owned(),
-        }
-    }
-
-    fn store(self, answers: &mut Answers) {
-        match self {
-            Self::Encoding(name) => answers.encoding = Some(name.to_owned()),
-            Self::Members(pattern) => answers.members = Some(pattern),
-            Self::Separator(character) => answers.separator = Some(character),
-            Self::SkipLines(lines) => answers.skip_lines = Some(lines),
-            Self::HeaderRows(rows) => answers.header_rows = Some(rows),
-            Self::Footer(action) => answers.footer = Some(action),
-            Self::DeadLetters => answers.dead_letters = true,
-        }
-    }
+/// Whether a user can see questions, and answer them.
+pub(super) fn has_terminal() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
 /// A question, with the lines of the file that it is about.
 pub(super) struct Question {
     text: String,
-    /// Each reading: its flags, and what it means.
-    choices: Vec<(Vec<Answer>, String)>,
+    /// Each reading: its flags, each with its value after a space, and what it means.
+    choices: Vec<(Vec<String>, String)>,
 }
 
 impl Question {
@@ -153,8 +130,9 @@ impl Question {
     }
 
     #[must_use]
-    pub(super) fn choice(mut self, flags: &[Answer], meaning: impl Into<String>) -> Self {
-        self.choices.push((flags.to_vec(), meaning.into()));
+    pub(super) fn choice(mut self, flags: &[&str], meaning: impl Into<String>) -> Self {
+        let flags = flags.iter().map(ToString::to_string);
+        self.choices.push((flags.collect(), meaning.into()));
         self
     }
 
@@ -175,10 +153,10 @@ impl Question {
         for name in names {
             let decoded = Encoding::named(name)?.to_utf8(line);
             if str::from_utf8(&decoded).is_ok() {
-                question = question.choice(&[Answer::Encoding(name)], excerpt(&decoded));
+                question = question.choice(&[&format!("--encoding {name}")], excerpt(&decoded));
             }
         }
-        let damaged = [Answer::Encoding("utf-8"), Answer::DeadLetters];
+        let damaged = ["--encoding utf-8", "--dead-letters"];
         let meaning = "the file is UTF-8, and such damaged lines become dead letters";
         Some((question.choice(&damaged, meaning), names.first()?))
     }
@@ -187,12 +165,13 @@ impl Question {
     pub(super) fn about_bad_records(description: &str) -> Self {
         let what = format!("{description}. Correct the source, or keep such records apart:");
         let meaning = "bad records go to a folder, and the others are loaded";
-        Self::new(&what, [""]).choice(&[Answer::DeadLetters], meaning)
+        Self::new(&what, [""]).choice(&["--dead-letters"], meaning)
     }
 
     /// The question and its choices, each with its number if it `is_numbered`.
     fn show(&self, is_numbered: bool) -> String {
-        let flags = |answers: &[Answer]| Vec::from_iter(answers.iter().map(Answer::flag)).join(" ");
+        let flags =
+            |answers: &[String]| Vec::from_iter(answers.iter().map(|it| quoted(it))).join(" ");
         let widths = self
             .choices
             .iter()
@@ -212,7 +191,7 @@ impl Question {
     }
 
     /// Asks until the user types the number of a choice. Returns `None` if the user gives up.
-    fn ask(&self) -> Option<Vec<Answer>> {
+    fn ask(&self) -> Option<Vec<String>> {
         writeln!(io::stderr(), "\n{}", self.show(true)).ok()?;
         loop {
             write!(io::stderr(), "Type a number, or nothing to stop: ").ok()?;
@@ -233,20 +212,6 @@ impl Question {
     }
 }
 
-/// The part of a line around its first character that is not ASCII.
-fn excerpt(line: &[u8]) -> String {
-    let text = String::from_utf8_lossy(line);
-    let line = text.lines().next().unwrap_or_default();
-    let first = line
-        .chars()
-        .position(|it| !it.is_ascii())
-        .unwrap_or_default();
-    shorten(
-        &String::from_iter(line.chars().skip(first.saturating_sub(20))),
-        50,
-    )
-}
-
 /// Why an inference has no result.
 pub(super) enum Undecided {
     Questions(Vec<Question>),
@@ -260,19 +225,23 @@ impl From<SourceError> for Undecided {
 }
 
 impl Answers {
+    /// Parses flags as the command line does, so that a typed answer means what its flags mean.
+    fn store(&mut self, flags: &[String]) -> Result<(), clap::Error> {
+        let kept = self.dead_letters.then(|| "--dead-letters".to_owned());
+        let flags = flags.iter().map(|flag| flag.replacen(' ', "=", 1));
+        let command = Self::augment_args(Command::new("init").no_binary_name(true));
+        self.update_from_arg_matches(&command.try_get_matches_from(flags.chain(kept))?)
+    }
+
     /// Asks the questions on the terminal, and stores the answers. Fails without a terminal.
     pub(super) fn ask(&mut self, questions: &[Question]) -> Result<(), Failure> {
-        if io::stdin().is_terminal()
-            && io::stderr().is_terminal()
+        if has_terminal()
             && let Some(chosen) = questions
                 .iter()
                 .map(Question::ask)
                 .collect::<Option<Vec<_>>>()
+            && self.store(&chosen.concat()).is_ok()
         {
-            chosen
-                .into_iter()
-                .flatten()
-                .for_each(|answer| answer.store(self));
             return Ok(());
         }
         let shown = Vec::from_iter(questions.iter().map(|question| question.show(false)));

@@ -8,7 +8,7 @@ use weir_sources::sample::FileSample;
 use weir_steps::names::{bare, plain};
 
 use super::complete::MAX_COLUMN_BYTES;
-use super::questions::{Answer, Answers, Question};
+use super::questions::{Answers, Question, SEPARATORS};
 use super::yaml::YamlEntry;
 
 /// The questions about the separator, the title and the header that `answers` leaves open.
@@ -25,11 +25,15 @@ pub(super) fn table_questions(
             .filter(|it| !it.trim().is_empty())
             .take(count)
     };
+    let skip = |lines: usize| format!("--skip-lines {lines}");
     let mut questions = Vec::new();
     if let Some(other) = table.other_separator {
         let mut question = Question::new("Which character separates the fields?", first_rows(3));
         for separator in [table.separator, other] {
-            question = question.choice(&[Answer::Separator(separator)], format!("{separator:?}"));
+            if let Some((name, _)) = SEPARATORS.iter().find(|(_, own)| *own == separator) {
+                question =
+                    question.choice(&[&format!("--separator {name}")], format!("{separator:?}"));
+            }
         }
         questions.push(question);
     }
@@ -37,8 +41,8 @@ pub(super) fn table_questions(
         let what = "These lines stand above the table. Are they a title?";
         questions.push(
             Question::new(what, lines().take(table.skip_lines))
-                .choice(&[Answer::SkipLines(table.skip_lines)], "yes; skip them")
-                .choice(&[Answer::SkipLines(0)], "no; the table begins with them"),
+                .choice(&[&skip(table.skip_lines)], "yes; skip them")
+                .choice(&[&skip(0)], "no; the table begins with them"),
         );
     }
     let lines_of = |rows: usize| {
@@ -56,34 +60,33 @@ pub(super) fn table_questions(
         Header::Misfit => {
             let what = "The first row has another number of fields than the rows below it. Correct \
                         that row, or leave it out:";
-            let flags = [Answer::SkipLines(lines_of(1)), Answer::HeaderRows(0)];
-            Some(
-                Question::new(what, first_rows(3))
-                    .choice(&flags, "skip the first row, and number the columns"),
-            )
+            Some(Question::new(what, first_rows(3)).choice(
+                &[&skip(lines_of(1)), "--header-rows 0"],
+                "skip the first row, and number the columns",
+            ))
         }
         _ if answers.header_rows.is_some() => None,
         Header::Found | Header::Missing => None,
         Header::Unproven => Some(
             Question::new("Is the first row a header?", first_rows(3))
-                .choice(&[Answer::HeaderRows(1)], one)
-                .choice(&[Answer::HeaderRows(0)], none),
+                .choice(&["--header-rows 1"], one)
+                .choice(&["--header-rows 0"], none),
         ),
         Header::Several(rows) => Some(
             Question::new("How many rows does the header have?", first_rows(rows + 2))
                 .choice(
-                    &[Answer::HeaderRows(rows)],
+                    &[&format!("--header-rows {rows}")],
                     format!("{one}, and row {} is the first record", rows + 1),
                 )
                 .choice(
-                    &[Answer::SkipLines(lines_of(rows - 1)), Answer::HeaderRows(1)],
+                    &[&skip(lines_of(rows - 1)), "--header-rows 1"],
                     format!("row {rows} has the names of the columns, below a title"),
                 )
                 .choice(
-                    &[Answer::HeaderRows(1)],
+                    &["--header-rows 1"],
                     format!("{one}, and row 2 is the first record"),
                 )
-                .choice(&[Answer::HeaderRows(0)], none),
+                .choice(&["--header-rows 0"], none),
         ),
     });
     questions
