@@ -7,7 +7,7 @@ include weir/build.mk
 RUFF := ruff==0.17.8
 MYPY := mypy==2.5.0 ast-serialize==0.13.1 librt==0.17.0 mypy-extensions==1.2.0 pathspec==1.1.1 \
 	typing-extensions==4.16.0
-TESTED := template/staged template/keyed template/changes template/deferred ../../guest-examples/valkey-python
+TESTED := $(patsubst %/sink.py,%,$(wildcard template/*/sink.py)) ../../guest-examples/valkey-python
 SINKS := $(TESTED) ../../tests/sdk-guests/network-python ../../tests/sdk-guests/mirror-python \
 	../../guest-examples/boto3-python \
 	../../guest-examples/pg8000-python

@@ -18,7 +18,7 @@ use crate::{orders, paths, pipeline};
 /// The languages that have an SDK.
 pub const LANGUAGES: [&str; 5] = ["c", "go", "python", "rust", "typescript"];
 /// The patterns of `weir new`.
-pub const PATTERNS: [&str; 4] = ["staged", "keyed", "deferred", "changes"];
+pub const PATTERNS: [&str; 5] = ["staged", "keyed", "deferred", "changes", "two-phase"];
 
 /// The longest time for the page's commands. They install a compiler, on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(1500);

@@ -43,7 +43,7 @@ fn contents(folder: &Path) -> BTreeMap<PathBuf, String> {
 #[test]
 fn every_language_and_pattern_gives_a_project_under_its_own_name() {
     for language in ["rust", "python", "go", "typescript", "c"] {
-        let [staged, keyed, deferred, changes] = PATTERNS.map(|pattern| {
+        let [staged, keyed, deferred, changes, two_phase] = PATTERNS.map(|pattern| {
             let project = Project::default();
             says(
                 &weir(
@@ -56,7 +56,7 @@ fn every_language_and_pattern_gives_a_project_under_its_own_name() {
             contents(&project.join("shop-orders"))
         });
         assert!(
-            staged != keyed && keyed != deferred && deferred != staged,
+            staged != keyed && keyed != deferred && deferred != staged && two_phase != staged,
             "{language}"
         );
         says(
@@ -64,14 +64,14 @@ fn every_language_and_pattern_gives_a_project_under_its_own_name() {
             &["long key", "deleted: __deleted"],
         );
         // Only Rust chooses its exports in the code.
-        let is_sender = [&staged, &keyed, &deferred, &changes]
+        let is_sender = [&staged, &keyed, &deferred, &changes, &two_phase]
             .map(|files| files[Path::new("Makefile")].contains("\nPATTERN := deferred\n"));
         assert_eq!(
             is_sender,
-            [false, false, language != "rust", false],
+            [false, false, language != "rust", false, false],
             "{language}"
         );
-        for files in [staged, keyed, deferred, changes] {
+        for files in [staged, keyed, deferred, changes, two_phase] {
             says(
                 &files[Path::new("Makefile")],
                 &["shop-orders", "weir/build.mk"],

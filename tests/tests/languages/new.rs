@@ -1,5 +1,5 @@
-//! One pattern for each language, changes in each, and a deferred one where that builds fastest.
-//! `make soak` tries all.
+//! One pattern for each language, changes and two-phase in each, and a deferred one where that
+//! builds fastest. `make soak` tries all.
 
 use weir_tests::languages::write_a_sink;
 
@@ -63,5 +63,30 @@ mod new_sinks_long {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_new_sink_in_rust_works() {
         write_a_sink("rust", "keyed").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_two_phase_sink_in_c_works() {
+        write_a_sink("c", "two-phase").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_two_phase_sink_in_go_works() {
+        write_a_sink("go", "two-phase").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_two_phase_sink_in_python_works() {
+        write_a_sink("python", "two-phase").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_two_phase_sink_in_rust_works() {
+        write_a_sink("rust", "two-phase").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_two_phase_sink_in_typescript_works() {
+        write_a_sink("typescript", "two-phase").await;
     }
 }

@@ -340,6 +340,8 @@ pub(super) enum Pattern {
     Changes,
     /// The target accepts an idempotency key, as many HTTP APIs do
     Deferred,
+    /// The target prepares a transaction and commits it later, as with XA
+    TwoPhase,
 }
 
 #[derive(Debug, Args)]
