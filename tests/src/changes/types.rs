@@ -247,6 +247,10 @@ impl<P: Product> Trial<'_, P> {
             if self.mode.contains(&"hex") {
                 keys[self.bytes_key] = json!("hex");
             }
+            // These modes send a time without a zone as if it were in UTC.
+            if matches!(self.mode[0], "connect" | "isostring") {
+                keys["time_zone"] = json!("UTC");
+            }
             let decoding = if format == "avro" { registry.keys() } else { "format: connect-json".to_owned() };
             let source = Kafka::shared()
                 .source(&format!("topics: [{prefix}.{}.t.{format}], changes: debezium, follow: {follow}, {decoding}", self.schema));
