@@ -1,4 +1,4 @@
-# make          builds files-java.wasm and webhook-java.wasm into plugins/, or into PLUGINS
+# make          builds doris-java.wasm, files-java.wasm and webhook-java.wasm into plugins/, or into PLUGINS
 # make lint     checks the format, and compiles with Error Prone
 # make format   formats the code
 PLUGINS ?= plugins
@@ -6,8 +6,9 @@ MAVEN := mvn --batch-mode --quiet
 SOURCES := pom.xml $(wildcard src/main/java/*/*.java)
 
 .PHONY: build lint format
-build: $(PLUGINS)/files-java.wasm $(PLUGINS)/webhook-java.wasm
+build: $(PLUGINS)/doris-java.wasm $(PLUGINS)/files-java.wasm $(PLUGINS)/webhook-java.wasm
 
+$(PLUGINS)/doris-java.wasm: MAIN_CLASS := example.DorisSink
 $(PLUGINS)/files-java.wasm: MAIN_CLASS := example.FileSink
 $(PLUGINS)/webhook-java.wasm: MAIN_CLASS := example.WebhookSink
 $(PLUGINS)/%.wasm: $(SOURCES)

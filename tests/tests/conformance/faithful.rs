@@ -41,6 +41,7 @@ const PLUGINS: &[&str] = &[
 const EXAMPLES: &[&str] = &[
     "boto3-python",
     "count-rust",
+    "doris-java",
     "fetch-typescript",
     "files-cpp",
     "files-java",

@@ -1,5 +1,7 @@
 //! The examples in Java and Kotlin, which have no SDK.
 
+mod doris;
+
 use std::fs;
 
 use serde_json::json;

@@ -8,6 +8,7 @@ import java.util.Arrays;
 import java.util.List;
 import weir.Abi;
 import weir.Folder;
+import weir.Profile;
 import weir.Sink;
 import weir.SinkException;
 
@@ -42,10 +43,10 @@ public final class FileSink implements Sink {
     }
 
     @Override
-    public String open(String config) {
+    public Profile open(String config, Format format) {
         String directory = Json.parse(config).asObject().get("directory").asString();
         folder = Folder.granted(directory);
-        return directory;
+        return new Profile(directory);
     }
 
     @Override

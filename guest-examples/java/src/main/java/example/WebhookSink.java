@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import weir.Abi;
 import weir.Http;
+import weir.Profile;
 import weir.Sink;
 import weir.SinkException;
 
@@ -43,10 +44,10 @@ public final class WebhookSink implements Sink {
     }
 
     @Override
-    public String open(String config) {
+    public Profile open(String config, Format format) {
         url = URI.create(Json.parse(config).asObject().get("url").asString());
         // The query may contain a token, and Weir stores the target's name.
-        return url.getScheme() + "://" + url.getRawAuthority() + url.getRawPath();
+        return new Profile(url.getScheme() + "://" + url.getRawAuthority() + url.getRawPath());
     }
 
     @Override

@@ -60,11 +60,25 @@ public final class Abi {
     @Export(name = SINK + "open")
     static int open(int setup) {
         String config = Memory.getString(setup + 40);
-        return respond(profile -> {
-            Memory.putString(profile, sink().open(config)); // target
-            Memory.putByte(profile + 8, 1); // ends
-            Memory.putByte(profile + 48, 1); // gaps
-        });
+        int format = Memory.getByte(setup + 28);
+        return respond(address -> putProfile(address, sink().open(config, Sink.Format.values()[format])));
+    }
+
+    private static void putProfile(int address, Profile profile) {
+        Memory.putString(address, profile.target);
+        Memory.putByte(address + 8, 1); // ends
+        putUnlessZero(address + 20, profile.preparedLifetimeSeconds);
+        Memory.putInt(address + 28, profile.settleMillis);
+        putUnlessZero(address + 40, profile.labelsKeptSeconds);
+        Memory.putByte(address + 48, 1); // gaps
+        Memory.putInt(address + 52, profile.maxTransactionRecords);
+        Memory.putInt(address + 56, profile.maxTransactionBytes);
+    }
+
+    /** Writes an {@code option<u32>}. */
+    private static void putUnlessZero(int address, int value) {
+        Memory.putByte(address, value == 0 ? 0 : 1);
+        Memory.putInt(address + 4, value);
     }
 
     @Export(name = SINK + "begin")

@@ -5,6 +5,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.net.URI;
+import java.net.URISyntaxException;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.teavm.interop.Import;
@@ -22,49 +24,164 @@ public final class Http {
             + " destination-IP-prohibited destination-IP-unroutable connection-refused connection-terminated"
             + " connection-timeout connection-read-timeout connection-write-timeout connection-limit-reached"
             + " TLS-protocol-error TLS-certificate-error TLS-alert-received HTTP-request-denied";
-    /** The most bytes that {@code blocking-write-and-flush} accepts. */
-    private static final int WRITE_BYTES = 4096;
     /** The size of the largest result, which is that of {@code future-incoming-response.get}. */
     private static final int RESULT_BYTES = 56;
 
     private static final int MAX_BODY_BYTES = 1 << 20;
+    private static final int MAX_REDIRECTS = 5;
 
     private Http() {}
 
-    /** A server's response. Its body is text of at most 1 MiB. */
-    public record Response(int status, String body) {}
+    /** A server's response. The names of its headers are in lower case, and its body is text of at most 1 MiB. */
+    public record Response(int status, Map<String, String> headers, String body) {
+        /** Whether the server asks for the same request at another URL. */
+        public boolean isRedirect() {
+            return (status == 307 || status == 308) && headers.containsKey("location");
+        }
 
-    /** Sends a request, and waits for the response. */
+        /** Returns the URL of a redirect, without the credentials in it. {@code from} is the request's URL. */
+        public URI location(URI from) throws IOException {
+            URI to;
+            try {
+                to = from.resolve(new URI(headers.get("location").replaceFirst("//[^/?#]*@", "//")));
+            } catch (URISyntaxException invalid) {
+                // The exception's message repeats the URL, which may contain a password.
+                throw new IOException("the server redirected the request to an invalid URL");
+            }
+            if (!to.getScheme().equals("https") && !to.getScheme().equals(from.getScheme())) {
+                throw SinkException.refused("the server redirected the request to " + to.getScheme()
+                        + ", which is not encrypted; configure the server to redirect to https");
+            }
+            return to;
+        }
+    }
+
+    /** Sends a request, and waits for the response. It does not follow a redirect. */
     public static Response send(String method, URI url, Map<String, String> headers, byte[] body) throws IOException {
+        Map<String, String> withLength = new HashMap<>(headers);
+        withLength.put("content-length", Integer.toString(body.length));
+        Upload upload = upload(method, url, withLength);
+        // If the body cannot be sent, the response usually gives the reason.
+        boolean isSent = upload.write(body);
+        Response response = upload.finish();
+        if (!isSent && response.status() / 100 == 2) {
+            throw new IOException("the server responded before it had received the whole request");
+        }
+        return response;
+    }
+
+    /**
+     * Like {@link #send}, but follows redirects. Each server gets all headers, including credentials, and must be in
+     * {@code grant.http}.
+     */
+    public static Response sendAndFollow(String method, URI url, Map<String, String> headers, byte[] body)
+            throws IOException {
+        URI next = url;
+        for (int redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
+            Response response = send(method, next, headers, body);
+            if (!response.isRedirect()) {
+                return response;
+            }
+            next = response.location(next);
+        }
+        throw new IOException("the request was redirected more than " + MAX_REDIRECTS + " times");
+    }
+
+    /** Starts a request whose body is streamed. The request stays open between the calls of the sink. */
+    public static Upload upload(String method, URI url, Map<String, String> headers) throws IOException {
         int result = Memory.allocate(RESULT_BYTES);
         try {
-            int request = newRequest(method, url, headers, body.length, result);
+            int request = newRequest(method, url, headers, result);
             requestBody(request, result);
-            int outgoingBody = Memory.getInt(result + 4);
+            int body = Memory.getInt(result + 4);
             handle(request, 0, 0, result);
             if (Memory.getByte(result) != 0) {
-                dropOutgoingBody(outgoingBody);
+                dropOutgoingBody(body);
                 throw failure(result + 8);
             }
             int future = Memory.getInt(result + 8);
-            // If the body cannot be sent, the response usually gives the reason.
-            boolean isSent = writeBody(outgoingBody, body, result);
-            Response response = readResponse(awaitResponse(future, result), result);
-            if (!isSent && response.status() / 100 == 2) {
-                throw new IOException("the server responded before it had received the whole request");
-            }
-            return response;
+            bodyOutput(body, result);
+            return new Upload(future, body, Memory.getInt(result + 4));
         } finally {
             Memory.freeFrom(result);
         }
     }
 
-    private static int newRequest(String method, URI url, Map<String, String> headers, int bodySize, int result) {
+    /** A request whose body is still being sent. End it with one call of either {@link #finish} or {@link #cancel}. */
+    public static final class Upload {
+        private final int future;
+        private final int body;
+        private final int stream;
+        private boolean isIntact = true;
+
+        private Upload(int future, int body, int stream) {
+            this.future = future;
+            this.body = body;
+            this.stream = stream;
+        }
+
+        /** Sends more of the body. Returns false if the server accepts no more; {@link #finish} then says why. */
+        public boolean write(byte[] bytes) {
+            int result = Memory.allocate(RESULT_BYTES);
+            int offset = 0;
+            while (isIntact && offset < bytes.length) {
+                int size = (int) Math.min(bytes.length - offset, awaitRoom(result));
+                if (size > 0) {
+                    int piece = Memory.copy(bytes, offset, size);
+                    writeStream(stream, piece, size, result);
+                    Memory.freeFrom(piece);
+                    checkResult(result, 4);
+                    offset += size;
+                }
+            }
+            Memory.freeFrom(result);
+            return isIntact;
+        }
+
+        /** Waits until the stream accepts bytes or has failed, and returns how many it accepts. */
+        private long awaitRoom(int result) {
+            await(subscribeStream(stream));
+            checkWrite(stream, result);
+            checkResult(result, 8);
+            return isIntact ? Memory.getLong(result + 8) : 0;
+        }
+
+        private void checkResult(int result, int errorOffset) {
+            if (Memory.getByte(result) != 0) {
+                dropStreamError(result + errorOffset);
+                isIntact = false;
+            }
+        }
+
+        /** Ends the body, and waits for the response. */
+        public Response finish() throws IOException {
+            int result = Memory.allocate(RESULT_BYTES);
+            try {
+                dropOutputStream(stream);
+                if (isIntact) {
+                    finishBody(body, 0, 0, result);
+                } else {
+                    dropOutgoingBody(body);
+                }
+                return readResponse(awaitResponse(future, result), result);
+            } finally {
+                Memory.freeFrom(result);
+            }
+        }
+
+        /** Breaks the connection, so that the server cannot take the body for complete. */
+        public void cancel() {
+            dropOutputStream(stream);
+            dropOutgoingBody(body);
+            dropFuture(future);
+        }
+    }
+
+    private static int newRequest(String method, URI url, Map<String, String> headers, int result) {
         int fields = newFields();
         for (Map.Entry<String, String> header : headers.entrySet()) {
             addHeader(fields, header.getKey(), header.getValue(), result);
         }
-        addHeader(fields, "content-length", Integer.toString(bodySize), result);
         int request = newOutgoingRequest(fields);
         String query = url.getRawQuery() == null ? "" : "?" + url.getRawQuery();
         Memory.Text path = Memory.text((url.getRawPath().isEmpty() ? "/" : url.getRawPath()) + query);
@@ -90,31 +207,13 @@ public final class Http {
         }
     }
 
-    /** Writes and ends the request's body. Returns false if that fails. */
-    private static boolean writeBody(int outgoingBody, byte[] body, int result) {
-        bodyOutput(outgoingBody, result);
-        int stream = Memory.getInt(result + 4);
-        for (int offset = 0; offset < body.length; offset += WRITE_BYTES) {
-            int size = Math.min(body.length - offset, WRITE_BYTES);
-            int piece = Memory.copy(body, offset, size);
-            writeAndFlush(stream, piece, size, result);
-            Memory.freeFrom(piece);
-            if (Memory.getByte(result) != 0) {
-                dropStreamError(result + 4);
-                dropOutputStream(stream);
-                dropOutgoingBody(outgoingBody);
-                return false;
-            }
-        }
-        dropOutputStream(stream);
-        finishBody(outgoingBody, 0, 0, result);
-        return Memory.getByte(result) == 0;
+    private static void await(int pollable) {
+        block(pollable);
+        dropPollable(pollable);
     }
 
     private static int awaitResponse(int future, int result) throws IOException {
-        int pollable = subscribe(future);
-        block(pollable);
-        dropPollable(pollable);
+        await(subscribe(future));
         getResponse(future, result);
         dropFuture(future);
         if (Memory.getByte(result + 16) != 0) {
@@ -125,17 +224,30 @@ public final class Http {
 
     private static Response readResponse(int response, int result) throws IOException {
         int status = responseStatus(response);
+        Map<String, String> headers = readHeaders(response, result);
         consume(response, result);
         int incomingBody = Memory.getInt(result + 4);
         bodyInput(incomingBody, result);
         int stream = Memory.getInt(result + 4);
         try {
-            return new Response(status, readText(stream, result));
+            return new Response(status, headers, readText(stream, result));
         } finally {
             dropInputStream(stream);
             dropIncomingBody(incomingBody);
             dropResponse(response);
         }
+    }
+
+    private static Map<String, String> readHeaders(int response, int result) {
+        int fields = responseHeaders(response);
+        fieldEntries(fields, result);
+        dropFields(fields);
+        Map<String, String> headers = new HashMap<>();
+        for (int index = 0; index < Memory.getInt(result + 4); index++) {
+            int entry = Memory.getInt(result) + 16 * index;
+            headers.put(Memory.getString(entry), Memory.getString(entry + 8));
+        }
+        return headers;
     }
 
     private static String readText(int stream, int result) throws IOException {
@@ -201,8 +313,14 @@ public final class Http {
     @Import(module = TYPES, name = "[method]outgoing-body.write")
     private static native void bodyOutput(int body, int result);
 
-    @Import(module = STREAMS, name = "[method]output-stream.blocking-write-and-flush")
-    private static native void writeAndFlush(int stream, int bytes, int size, int result);
+    @Import(module = STREAMS, name = "[method]output-stream.subscribe")
+    private static native int subscribeStream(int stream);
+
+    @Import(module = STREAMS, name = "[method]output-stream.check-write")
+    private static native void checkWrite(int stream, int result);
+
+    @Import(module = STREAMS, name = "[method]output-stream.write")
+    private static native void writeStream(int stream, int bytes, int size, int result);
 
     @Import(module = TYPES, name = "[static]outgoing-body.finish")
     private static native void finishBody(int body, int hasTrailers, int trailers, int result);
@@ -219,6 +337,12 @@ public final class Http {
     @Import(module = TYPES, name = "[method]incoming-response.status")
     private static native int responseStatus(int response);
 
+    @Import(module = TYPES, name = "[method]incoming-response.headers")
+    private static native int responseHeaders(int response);
+
+    @Import(module = TYPES, name = "[method]fields.entries")
+    private static native void fieldEntries(int fields, int result);
+
     @Import(module = TYPES, name = "[method]incoming-response.consume")
     private static native void consume(int response, int result);
 
@@ -227,6 +351,9 @@ public final class Http {
 
     @Import(module = STREAMS, name = "[method]input-stream.blocking-read")
     private static native void blockingRead(int stream, long maxBytes, int result);
+
+    @Import(module = TYPES, name = "[resource-drop]fields")
+    private static native void dropFields(int fields);
 
     @Import(module = TYPES, name = "[resource-drop]outgoing-body")
     private static native void dropOutgoingBody(int body);

@@ -12,11 +12,8 @@ public interface Sink {
     /** Describes the plugin. Weir calls this without a config and without grants. */
     Description describe();
 
-    /**
-     * Takes the sink's config as JSON, and must not change the target. Returns a name for the target, without
-     * credentials.
-     */
-    String open(String config) throws IOException;
+    /** Takes the sink's config as JSON, and the format of the records. It must not change the target. */
+    Profile open(String config, Format format) throws IOException;
 
     /** Starts a transaction. */
     void begin(String label) throws IOException;
@@ -48,6 +45,14 @@ public interface Sink {
 
     /** A record for the dead letter queue, by its index in the batch. */
     record Rejection(int index, String reason) {}
+
+    /** The format of the records. The constants are in the order of the contract. */
+    enum Format {
+        OPAQUE,
+        LINES,
+        JSON,
+        CSV
+    }
 
     /** The delivery guarantee. The constants are in the order of the contract. */
     enum Guarantee {
