@@ -46,6 +46,8 @@ pub struct VerifyConfig {
     pub failures: Vec<TargetFailure>,
     /// Whether the sink's config makes an update keep the stored value of a field that it lacks.
     pub keeps_missing_fields: bool,
+    /// Whether the author states that the target cannot tell a forgotten commit from a rollback.
+    pub forgets_commits: bool,
     /// A command, with arguments, that prints the number of visible records. If empty, the suite
     /// does not count.
     pub count: Vec<String>,
@@ -144,6 +146,10 @@ struct SinkFile {
     /// provokes each of them, for upserts and for deletes.
     #[serde(default)]
     failures: Vec<failures::FailureKeys>,
+    /// Whether the target cannot tell a committed transaction that it has forgotten from one that
+    /// was rolled back. The sink may then answer `already-committed` for both.
+    #[serde(default)]
+    forgets_commits: bool,
     /// A command, with its arguments, that prints how many records are visible in the target. It
     /// runs in the folder of this file.
     #[serde(default)]
@@ -219,6 +225,7 @@ pub fn read(
         .and_then(|(input, _)| read_refused(&mut draft, input.format));
     let failures = failures::read(&mut draft);
     let keeps_missing_fields = changes::keeps_missing_fields(&draft, &under(&[], "config"), facts);
+    let forgets_commits = draft.value_or(&[], "forgets_commits", false) == Some(true);
     let count: Option<Vec<String>> = draft.value_or(&[], "count", Vec::new());
     let read: Option<Vec<String>> = draft.value_or(&[], "read", Vec::new());
     match (sink, input, count, read) {
@@ -234,6 +241,7 @@ pub fn read(
                 refused,
                 failures,
                 keeps_missing_fields,
+                forgets_commits,
                 count,
                 read,
                 folder,

@@ -42,6 +42,8 @@ pub(crate) struct TestBench {
     pub(crate) failures: Vec<TargetFailure>,
     /// Whether an update keeps the stored value of a field that it lacks.
     pub(crate) keeps_missing_fields: bool,
+    /// Whether the author states that the target cannot tell a forgotten commit from a rollback.
+    pub(crate) forgets_commits: bool,
     /// The folder in which the user's commands run.
     pub(crate) folder: PathBuf,
     /// The seeds of the random histories.
@@ -115,6 +117,7 @@ impl TestBench {
             refused,
             failures,
             keeps_missing_fields,
+            forgets_commits,
             folder,
             ..
         } = config;
@@ -128,6 +131,7 @@ impl TestBench {
             refused,
             failures,
             keeps_missing_fields,
+            forgets_commits,
             folder,
             seeds,
             rejection: OnceLock::new(),

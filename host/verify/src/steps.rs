@@ -14,7 +14,7 @@ use weir_records::Input;
 
 use crate::answer::{CaseExit, Checked};
 use crate::codes;
-use crate::{CaseReport, SuiteError, outcome, samples};
+use crate::{CaseReport, SuiteError, Unchecked, outcome, samples, unchecked};
 
 pub use cases::{Case, all};
 
@@ -74,6 +74,11 @@ impl Suite {
             output,
             samples,
         })
+    }
+
+    /// What a step may still get wrong if it has passed every case.
+    pub fn unchecked(&self) -> Vec<Unchecked> {
+        vec![unchecked::other_formats(self.input.format)]
     }
 
     /// Runs a case, in instances of its own.

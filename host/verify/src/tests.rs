@@ -76,6 +76,7 @@ fn config(format: Format, samples: &[&str]) -> VerifyConfig {
         refused: None,
         failures: Vec::new(),
         keeps_missing_fields: false,
+        forgets_commits: false,
         count: Vec::new(),
         read: Vec::new(),
         folder: "/".into(),

@@ -75,9 +75,9 @@ fn of_type(kind: &Type, written: &str) -> Option<String> {
         Type::Bytes => hex(text.strip_prefix("\\x"))
             .or_else(|| BASE64.decode(text.as_bytes()).ok())
             .map(|bytes| format!("{bytes:?}")),
-        Type::HexBytes => {
-            hex(Some(text.trim_start_matches("\\x"))).map(|bytes| format!("{bytes:?}"))
-        }
+        Type::HexBytes => hex(Some(text.trim_start_matches("\\x")))
+            .or_else(|| BASE64.decode(text.as_bytes()).ok())
+            .map(|bytes| format!("{bytes:?}")),
         Type::Uuid => Some(text.to_ascii_lowercase()),
         Type::Json => json::check(text.as_bytes(), json::Depth::Any)
             .ok()
@@ -169,6 +169,8 @@ mod tests {
                 r#""0190A3F2-7B1C-7D4E-8F00-0123456789AB""#,
                 r#""0190a3f2-7b1c-7d4e-8f00-0123456789ab""#,
             ),
+            ("bytes(hex)", r#""00FF10""#, r#""AP8Q""#),
+            ("timestamp(s)", "1772366400", r#""2026-03-01 12:00:00""#),
             ("date(days)", "19782", r#""2024-02-29""#),
             (
                 "date",
@@ -216,6 +218,8 @@ mod tests {
                 r#""2026-03-01T12:00:00+01:00""#,
                 r#""2026-03-01T12:00:00""#,
             ),
+            ("bytes(hex)", r#""00FF10""#, r#""MDBGRjEw""#),
+            ("timestamp(s)", "1772366400", r#""1970-01-21 12:19:26.4""#),
             ("list<int>", "[1,null]", "[1]"),
             ("list<int>", "[]", "null"),
             ("struct<city string>", r#"{"town":"Bern"}"#, "{}"),

@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 use weir_config::verify::{FailureKind, FailureTrigger, Operation, TargetFailure};
-use weir_records::Guarantee;
 use weir_records::schema::Wanted;
+use weir_records::{Format, Guarantee};
 
 use crate::bench::TestBench;
 use crate::history::UNCHECKED_REFUSALS;
@@ -137,6 +137,7 @@ pub(super) fn of(bench: &TestBench) -> Vec<Unchecked> {
     });
     rejected
         .into_iter()
+        .chain([other_formats(bench.samples.input().format)])
         .chain(undescribed_failures(bench))
         .chain(
             rows.into_iter()
@@ -144,6 +145,20 @@ pub(super) fn of(bench: &TestBench) -> Vec<Unchecked> {
                 .map(|(_, what, why)| Unchecked::new(what, why)),
         )
         .collect()
+}
+
+/// The input formats that a run has not tried. A plugin does not declare which formats it accepts.
+pub(super) fn other_formats(tried: Format) -> Unchecked {
+    let others = match tried {
+        Format::Json => "`csv`, `lines` and `opaque`",
+        Format::Csv => "`json`, `lines` and `opaque`",
+        Format::Lines => "`json`, `csv` and `opaque`",
+        Format::Opaque => "`json`, `csv` and `lines`",
+    };
+    Unchecked::new(
+        format!("the input formats {others}"),
+        "a run has one `input.format`; repeat it with each format that the plugin accepts",
+    )
 }
 
 /// The failures of single items that the config does not describe. A permanent failure of an upsert

@@ -63,6 +63,11 @@ const BREACHES: &[(&str, &str, &str)] = &[
         "",
         "a-table-keeps-each-value-or-rejects-it",
     ),
+    (
+        "breach: ignores-time-units",
+        "",
+        "a-table-keeps-each-value-or-rejects-it",
+    ),
 ];
 
 /// Writes a `verify.yaml` with these options of the sink, and these further keys.
@@ -158,6 +163,11 @@ async fn the_report_names_what_the_config_keeps_from_being_tested() {
     );
     for (keys, case, gap) in [
         ("types: { id: long key }", update, ITEMS),
+        (
+            KEYS,
+            update,
+            "the input formats `csv`, `lines` and `opaque`",
+        ),
         (
             "types: { id: long key }\nrefused: { quantity: 7 }",
             REFUSAL,

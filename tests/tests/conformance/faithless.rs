@@ -382,6 +382,30 @@ async fn a_deferred_sink_does_not_pass_the_repeats_unseen() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_sink_may_assume_a_commit_only_if_its_author_says_that_the_target_cannot_tell() {
+    let case = "a-commit-after-an-abort-is-lost-for-ever";
+    let run = async |breach: &str, line: &str| {
+        let (keys, lines) = (format!(", breach: {breach}"), format!("{READ}\n{line}"));
+        run_in(&Project::default(), "faithless", &keys, &lines, &[case]).await
+    };
+    let failed = run("assumes-committed", "").await;
+    assert_eq!(failed.cases("failed"), [case], "{failed:#?}");
+    let report = failed.report();
+    let expected = report["cases"][0]["expected"].as_str().unwrap();
+    let advice = expected.split('`').nth(1).unwrap();
+
+    let stated = run("assumes-committed", advice).await;
+    assert_eq!(stated.cases("passed"), [case], "{stated:#?}");
+    let risk = "that the plugin notices a rollback by hand".to_owned();
+    assert!(stated.not_checked().contains(&risk), "{stated:#?}");
+
+    for breach in ["assumes-committed-despite-expiry", "abort-does-nothing"] {
+        let wrong = run(breach, advice).await;
+        assert_eq!(wrong.cases("failed"), [case], "{breach}: {wrong:#?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_count_alone_finds_missing_and_doubled_records() {
     for (component, breach, case) in [
         ("faithless", "drops-records", SEVERAL_BATCHES),
@@ -602,6 +626,7 @@ mod faults_long {
         assert_eq!(
             run.not_checked(),
             [
+                "the input formats `json`, `csv` and `opaque`",
                 "transient failures of single records",
                 items,
                 "that records survive a crash of the target",

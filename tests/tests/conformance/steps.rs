@@ -44,6 +44,12 @@ async fn passes(plugin: &Path, config: &str, format: &str) {
         (Some(0), expected),
         "{config}, {format}: {run:#?}"
     );
+    let [formats] = run.not_checked().try_into().unwrap();
+    assert!(
+        formats.contains("`json`") != (format == "json")
+            && !formats.contains(&format!("`{format}`")),
+        "{formats}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

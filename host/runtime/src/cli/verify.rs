@@ -100,6 +100,7 @@ async fn step(plugin: &StepPlugin, args: &VerifyArgs, output: Output) -> Result<
         seed: None,
         unchecked: left_out(steps::all().len(), cases.len())
             .into_iter()
+            .chain(suite.unchecked())
             .collect(),
     };
     Ok(print_summary(

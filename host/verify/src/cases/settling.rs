@@ -233,25 +233,28 @@ pub(super) async fn a_commit_after_an_abort_is_lost_for_ever(trial: &mut Trial) 
     fresh.end().await
 }
 
-/// Commits an aborted transaction. A target that keeps prepared transactions forever and forgets
-/// committed ones may answer already-committed. That is safe, because a host never commits a
-/// transaction that it aborted. A target whose prepared transactions expire must know the
-/// difference.
+/// Commits an aborted transaction. A host never does that, but it does commit a transaction that an
+/// administrator has rolled back, and already-committed then loses its records in silence. The
+/// author may accept that risk with `forgets_commits`, unless prepared transactions expire.
 async fn after_abort(
     trial: &mut Trial,
     subject: &mut TestInstance,
     ready: &PreparedTransaction,
 ) -> Checked<Verdict> {
-    let for_ever = trial.bench.profile.prepared_lifetime.is_none();
-    let expected = if for_ever {
-        "lost or unknown (or already-committed, as prepared transactions never expire in this \
-         profile): it was aborted"
+    let can_expire = trial.bench.profile.prepared_lifetime.is_some();
+    let may_assume_commit = trial.bench.forgets_commits && !can_expire;
+    let expected = if can_expire {
+        "lost or unknown: it was aborted, and the profile says that prepared transactions expire"
+    } else if may_assume_commit {
+        "lost, unknown or already-committed: it was aborted"
     } else {
-        "lost or unknown: it was aborted"
+        "lost or unknown: it was aborted. Answer already-committed only if the target shows the \
+         commit. If the target cannot tell, and you accept that a rollback by hand loses records, \
+         add `forgets_commits: true` to the suite's config"
     };
     let allowed = |verdict: Verdict| match verdict {
         Verdict::Lost | Verdict::Unknown => true,
-        Verdict::AlreadyCommitted => for_ever,
+        Verdict::AlreadyCommitted => may_assume_commit,
         Verdict::Committed => false,
     };
     let reply = subject
@@ -262,10 +265,11 @@ async fn after_abort(
         |answer| matches!(answer, Ok(verdict) if allowed(*verdict)),
     )?;
     let verdict = answer.unwrap_or(Verdict::Unknown);
-    if verdict == Verdict::AlreadyCommitted && trial.notes().is_empty() {
-        trial.note(
-            "the plugin returned already-committed, which is allowed only because its prepared \
-             transactions never expire",
+    if verdict == Verdict::AlreadyCommitted {
+        trial.bench.skip(
+            "that the plugin notices a rollback by hand",
+            "the config has `forgets_commits`; the plugin answers already-committed for such a \
+             transaction, so its records would be lost without an error",
         );
     }
     Ok(verdict)

@@ -65,6 +65,7 @@ pub(crate) fn new_column() -> Column {
 
 pub(super) fn added_columns() -> impl Iterator<Item = Column> {
     edges()
+        .chain(further())
         .map(|edge| column_for(&edge.kind))
         .chain([new_column()])
 }
@@ -163,13 +164,26 @@ mod tests {
         assert_eq!(further().count(), lines.count());
         for EdgeValue { kind, value, .. } in further() {
             assert_eq!(json::check(value.as_bytes(), json::Depth::Any), Ok(()));
-            assert!(edges().any(|edge| edge.kind == kind), "{kind}");
+            assert!(added_columns().any(|it| it == column_for(&kind)), "{kind}");
+        }
+    }
+
+    #[test]
+    fn each_unit_and_each_encoding_has_a_valid_value() {
+        let mut wanted = Vec::from(["date(days)", "bytes", "bytes(hex)"].map(String::from));
+        for clock in ["date", "time", "timestamp", "local_timestamp"] {
+            wanted.extend(["", "(s)", "(ms)", "(us)", "(ns)"].map(|unit| format!("{clock}{unit}")));
+        }
+        for name in wanted {
+            let mut all = edges().chain(further());
+            let is_found = all.any(|edge| edge.is_valid && edge.kind.to_string() == name);
+            assert!(is_found, "{name}");
         }
     }
 
     #[test]
     fn ordinary_values_are_json_and_differ_from_their_neighbours() {
-        for EdgeValue { kind, .. } in edges() {
+        for EdgeValue { kind, .. } in edges().chain(further()) {
             let one = of_type(&kind, 9_998);
             let next = of_type(&kind, 9_999);
             assert_eq!(

@@ -61,6 +61,8 @@ enum Breach {
     DropsNewColumns,
     /// It cuts times to milliseconds.
     CutsTimes,
+    /// It takes a number of seconds for milliseconds.
+    IgnoresTimeUnits,
     RejectsAll,
     /// No breach: it frees its buffers late, as a collector does.
     CollectsLate,
@@ -181,6 +183,10 @@ impl Store {
             Some(Breach::SkipsKnownUpserts) => ("put-once", record.to_owned()),
             Some(Breach::DropsNewColumns) => ("put", record.replace("verify_note", "ignored")),
             Some(Breach::CutsTimes) => ("put", record.replace(".999999", ".999")),
+            Some(Breach::IgnoresTimeUnits) => {
+                let as_milliseconds = r#"_s":"1970-01-21T12:19:26.4Z""#;
+                ("put", record.replace(r#"_s":1772366400"#, as_milliseconds))
+            }
             _ => ("put", record.to_owned()),
         };
         Some(Change {

@@ -50,6 +50,8 @@ pub(crate) enum Breach {
     AbortTakesBackCommitted,
     AbortDoesNothing,
     SaysCommittedForAborted,
+    AssumesCommitted,
+    AssumesCommittedDespiteExpiry,
     LostIsNotFinal,
     BeginTakesAnyLabel,
     BelievesAnyHandle,

@@ -52,10 +52,12 @@ impl Folder {
     pub(crate) fn commit(&self, label: &str, handle: &[u8]) -> Result<Verdict, Error> {
         self.check(label, handle)?;
         if self.aborted(label).exists() {
-            return Ok(if self.is(Breach::SaysCommittedForAborted) {
-                Verdict::Committed
-            } else {
-                Verdict::Lost
+            return Ok(match self.breach {
+                Some(Breach::SaysCommittedForAborted) => Verdict::Committed,
+                Some(Breach::AssumesCommitted | Breach::AssumesCommittedDespiteExpiry) => {
+                    Verdict::AlreadyCommitted
+                }
+                _ => Verdict::Lost,
             });
         }
         let known = self.committed.borrow().contains(label);

@@ -64,8 +64,7 @@ pub fn open(setup: Setup) -> Result<Profile, Error> {
         String::new()
     };
     let profile = Profile {
-        // Not for ever, so what is gone must not be taken for committed.
-        prepared_lifetime_s: Some(86_400),
+        prepared_lifetime_s: (config.breach != Some(Breach::AssumesCommitted)).then_some(86_400),
         ..contract::profile(format!("folder {}{by_role}", config.directory))
     };
     let writer = Writer::new(&folder, setup.role, config.breach);
