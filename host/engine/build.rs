@@ -13,7 +13,9 @@ fn main() -> io::Result<()> {
     // A package is a file or a folder. The folders among the imports are links to contracts.
     let mut packages: Vec<Vec<String>> =
         texts(imports)?.into_iter().map(|text| vec![text]).collect();
-    for contract in ["deferred", "schema", "sink", "step", "timer", "trust"] {
+    for contract in [
+        "deferred", "schema", "sink", "step", "table", "timer", "trust",
+    ] {
         for version in entries(&contracts.join(contract))? {
             packages.push(texts(&version)?);
         }

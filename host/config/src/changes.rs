@@ -88,6 +88,13 @@ impl SinkConfig {
     }
 }
 
+/// Whether a sink's config names the field that marks a delete.
+pub(crate) fn has_delete_marker(sink: &SinkConfig) -> bool {
+    let config: Value = sink.config_json.parse().unwrap_or_default();
+    let field = config.get("deleted").and_then(Value::as_str);
+    field.is_some_and(|field| field != "false")
+}
+
 fn has_upsert_mode(facts: &dyn PluginFacts) -> bool {
     has_key(facts, "mode") && facts.config_schema().to_string().contains("\"upsert\"")
 }

@@ -1,6 +1,16 @@
 //! Calls an instance of a sink, of a deferred sink, or of a native sink. Each exported interface has
 //! a file with its bindings. `step` has the bindings of steps.
 
+/// Returns early from a function that gives an [`Answer`], if the plugin's answer is an error.
+macro_rules! answered {
+    ($answer:expr) => {
+        match $answer {
+            Ok(value) => value,
+            Err(error) => return Ok(Err(error)),
+        }
+    };
+}
+
 mod convert;
 mod joint;
 mod look;
@@ -8,26 +18,33 @@ mod migration;
 mod sender;
 mod sink;
 pub(crate) mod step;
+mod table;
+mod target;
 mod timer;
 
 use async_trait::async_trait;
 use wasmtime::Store;
 use wasmtime::component::{Func, Instance, InstancePre};
+pub use weir_contract::{Error as RawError, ErrorKind};
 use weir_protocol::{Label, Transaction, Verdict};
-use weir_records::{
-    Batch, Cause, CommitCall, OpenRequest, Prepared, Profile, Rejection, Role, SendCall,
-};
+use weir_records::migration::{Outcome, Request};
+use weir_records::schema::Fit;
+use weir_records::{Batch, CommitCall, OpenRequest, Prepared, Profile, Rejection, Role, SendCall};
 
 use crate::capabilities::Grants;
 use crate::kind::Kind;
 use crate::native::{self, NativeFactory, NativeSink};
 use crate::store::State;
-use crate::version::Contract;
+use crate::version::{Contract, TABLE_TARGET};
 use joint::Joint;
 use look::Look;
-pub(crate) use migration::Migrations;
+use migration::Migrations;
 use sender::SenderExports;
 use sink::SinkExports;
+use table::TableGuest;
+pub(crate) use table::guard::Guard;
+pub(crate) use target::TargetExports;
+pub use target::TextRow;
 
 pub(crate) use timer::Timer;
 
@@ -41,49 +58,6 @@ pub(crate) struct RawDescription {
     pub(crate) guarantee: weir_records::Guarantee,
     pub(crate) handle_formats: Vec<String>,
     pub(crate) needs: Vec<(String, String)>,
-}
-
-/// A plugin's error, before validation.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RawError {
-    /// Whose fault it is.
-    pub kind: ErrorKind,
-    /// The text shown to the operator.
-    pub message: String,
-    /// The target's own code, or nothing.
-    pub code: String,
-    /// When to try again, in milliseconds; 0 leaves it to the host.
-    pub retry_after_ms: u32,
-    /// What the sink knows beyond the kind.
-    pub cause: Option<Cause>,
-}
-
-impl RawError {
-    /// One without a code, a pause or a cause.
-    pub fn new(kind: ErrorKind, message: String) -> Self {
-        Self {
-            kind,
-            message,
-            code: String::new(),
-            retry_after_ms: 0,
-            cause: None,
-        }
-    }
-}
-
-/// The kinds of error that the contract knows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ErrorKind {
-    /// Try again.
-    Unavailable,
-    /// Config, credentials, schema.
-    Refused,
-    /// The target refuses some records and cannot say which.
-    BadData,
-    /// The target's state contradicts the host's.
-    Conflict,
-    /// The plugin's own bug.
-    Broken,
 }
 
 /// The outer error is a trap. The inner result is the plugin's answer.
@@ -100,8 +74,9 @@ pub(crate) enum Maker {
 
 /// The functions of one sink instance.
 pub(crate) enum Guest {
-    Sink(SinkExports, Option<Joint>, Option<Look>),
-    Sender(SenderExports),
+    Sink(SinkExports, Option<Joint>, Option<Look>, Option<Migrations>),
+    Table(SinkExports, Option<Joint>, Box<TableGuest>),
+    Sender(SenderExports, Option<Migrations>),
     Native(Box<dyn NativeSink>),
 }
 
@@ -166,22 +141,31 @@ impl Guest {
         instance: &Instance,
         contract: Contract,
     ) -> wasmtime::Result<(Self, Option<Timer>)> {
-        store.data_mut().schemas.migrations = Migrations::find(store, instance)?;
+        let migrations = Migrations::find(store, instance)?;
+        let target = TargetExports::find(store, instance)?;
         if contract == Contract::Deferred {
-            return Ok((Self::Sender(SenderExports::new(store, instance)?), None));
+            wasmtime::ensure!(
+                target.is_none(),
+                "a deferred sink cannot export `{TABLE_TARGET}`"
+            );
+            return Ok((
+                Self::Sender(SenderExports::new(store, instance)?, migrations),
+                None,
+            ));
         }
-        let guest = Self::Sink(
-            SinkExports::new(store, instance)?,
-            Joint::find(store, instance)?,
-            Look::find(store, instance)?,
-        );
+        let sink = SinkExports::new(store, instance)?;
+        let joint = Joint::find(store, instance)?;
+        let guest = match target {
+            Some(target) => Self::Table(sink, joint, Box::new(TableGuest::new(target))),
+            None => Self::Sink(sink, joint, Look::find(store, instance)?, migrations),
+        };
         Ok((guest, Timer::find(store, instance)?))
     }
 
     pub(crate) async fn describe(&mut self, store: &mut Store<State>) -> Answer<RawDescription> {
         match self {
-            Self::Sink(guest, ..) => guest.describe(store).await,
-            Self::Sender(guest) => guest.describe(store).await,
+            Self::Sink(guest, ..) | Self::Table(guest, ..) => guest.describe(store).await,
+            Self::Sender(guest, _) => guest.describe(store).await,
             Self::Native(sink) => Ok(Ok(native::raw(sink.describe()))),
         }
     }
@@ -195,7 +179,8 @@ impl Guest {
     ) -> Answer<Profile> {
         match self {
             Self::Sink(guest, ..) => guest.open(store, request, role, limit_ms).await,
-            Self::Sender(guest) => guest.open(store, request, role, limit_ms).await,
+            Self::Table(sink, _, table) => table.open(store, sink, request, role, limit_ms).await,
+            Self::Sender(guest, _) => guest.open(store, request, role, limit_ms).await,
             Self::Native(sink) => Ok(sink.open(request, role)),
         }
     }
@@ -208,7 +193,8 @@ impl Guest {
     ) -> Answer<()> {
         match self {
             Self::Sink(guest, ..) => guest.begin(store, transaction, repair).await,
-            Self::Sender(_) => not_exported(),
+            Self::Table(sink, _, table) => table.begin(store, sink, transaction, repair).await,
+            Self::Sender(..) => not_exported(),
             Self::Native(sink) => Ok(sink.begin(transaction)),
         }
     }
@@ -222,7 +208,8 @@ impl Guest {
     ) -> Answer<Vec<Rejection>> {
         match self {
             Self::Sink(guest, ..) => guest.invoke(store, label, batch, profile).await,
-            Self::Sender(_) => not_exported(),
+            Self::Table(.., table) => table.invoke(store, label, batch).await,
+            Self::Sender(..) => not_exported(),
             Self::Native(sink) => Ok(sink.invoke(label, batch, profile)),
         }
     }
@@ -233,8 +220,8 @@ impl Guest {
         label: &Label,
     ) -> Answer<Prepared> {
         match self {
-            Self::Sink(guest, ..) => guest.precommit(store, label).await,
-            Self::Sender(_) => not_exported(),
+            Self::Sink(guest, ..) | Self::Table(guest, ..) => guest.precommit(store, label).await,
+            Self::Sender(..) => not_exported(),
             Self::Native(sink) => Ok(sink.precommit(label)),
         }
     }
@@ -246,8 +233,10 @@ impl Guest {
         handle: &[u8],
     ) -> Answer<Verdict> {
         match self {
-            Self::Sink(guest, ..) => guest.commit(store, transaction, handle).await,
-            Self::Sender(_) => not_exported(),
+            Self::Sink(guest, ..) | Self::Table(guest, ..) => {
+                guest.commit(store, transaction, handle).await
+            }
+            Self::Sender(..) => not_exported(),
             Self::Native(sink) => Ok(sink.commit(transaction, handle)),
         }
     }
@@ -258,22 +247,69 @@ impl Guest {
         transaction: &Transaction,
     ) -> Answer<()> {
         match self {
-            Self::Sink(guest, ..) => guest.abort(store, transaction).await,
-            Self::Sender(_) => not_exported(),
+            Self::Sink(guest, ..) | Self::Table(guest, ..) => guest.abort(store, transaction).await,
+            Self::Sender(..) => not_exported(),
             Self::Native(sink) => Ok(sink.abort(transaction)),
         }
     }
 
-    pub(crate) fn look(&self) -> Option<Look> {
-        if let Self::Sink(.., look) = self {
-            *look
-        } else {
-            None
+    pub(crate) fn looks(&self) -> bool {
+        matches!(self, Self::Sink(_, _, Some(_), _) | Self::Table(..))
+    }
+
+    pub(crate) async fn look(&mut self, store: &mut Store<State>) -> Answer<Fit> {
+        match self {
+            Self::Sink(_, _, Some(look), _) => look.call(store).await,
+            Self::Table(.., table) => table.look(store).await,
+            _ => Ok(Ok(Fit::Fits)),
+        }
+    }
+
+    /// The functions of a table sink.
+    pub(crate) fn target(&self) -> Option<TargetExports> {
+        match self {
+            Self::Table(.., table) => Some(table.target),
+            _ => None,
+        }
+    }
+
+    /// The functions of a sink that follows migrations by itself.
+    pub(crate) fn migrations(&self) -> Option<Migrations> {
+        match self {
+            Self::Sink(.., migrations) | Self::Sender(_, migrations) => *migrations,
+            Self::Table(..) | Self::Native(_) => None,
+        }
+    }
+
+    pub(crate) async fn migrate(
+        &mut self,
+        store: &mut Store<State>,
+        request: Request,
+    ) -> Answer<Outcome> {
+        match (self.migrations(), self) {
+            (Some(migrations), _) => migrations.migrate(store, request).await,
+            (_, Self::Table(.., table)) => table.migrate(store, request).await,
+            _ => Ok(Ok(Outcome::Applied(Default::default()))),
+        }
+    }
+
+    pub(crate) async fn move_aside(
+        &mut self,
+        store: &mut Store<State>,
+        suffix: String,
+    ) -> Answer<Option<String>> {
+        match (self.migrations(), self) {
+            (Some(migrations), _) => migrations.move_aside(store, suffix).await,
+            (_, Self::Table(.., table)) => table.move_aside(store, suffix).await,
+            _ => not_exported(),
         }
     }
 
     pub(crate) fn exports_joint_commit(&self) -> bool {
-        matches!(self, Self::Sink(_, Some(_), _))
+        matches!(
+            self,
+            Self::Sink(_, Some(_), ..) | Self::Table(_, Some(_), _)
+        )
     }
 
     pub(crate) async fn commit_all(
@@ -282,7 +318,9 @@ impl Guest {
         rights: &[CommitCall<'_>],
     ) -> Answer<Vec<Verdict>> {
         match self {
-            Self::Sink(_, Some(joint), _) => joint.commit_all(store, rights).await,
+            Self::Sink(_, Some(joint), ..) | Self::Table(_, Some(joint), _) => {
+                joint.commit_all(store, rights).await
+            }
             _ => not_exported(),
         }
     }
@@ -294,7 +332,7 @@ impl Guest {
         wanted: &Profile,
     ) -> Answer<()> {
         match self {
-            Self::Sender(guest) => guest.send(store, call, wanted).await,
+            Self::Sender(guest, _) => guest.send(store, call, wanted).await,
             _ => not_exported(),
         }
     }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use weir_protocol::Code;
-use weir_records::migration::{Applied, CopyState, Outcome, Request};
+use weir_records::migration::{CopyState, Outcome, Request};
 use weir_records::schema::{Fit, Schema};
 use weir_records::step::Passed;
 use weir_records::{
@@ -27,10 +27,12 @@ use weir_records::{
 use async_trait::async_trait;
 use wasmtime::Store;
 use weir_protocol::{Label, Transaction, Verdict};
+use weir_rows::TableDefinition;
 
 use crate::bindings::step::{self, StepGuest};
 use crate::bindings::{
-    Answer, ErrorKind, Exports, Guest, Migrations, RawDescription, RawError, StartError, Timer,
+    Answer, ErrorKind, Exports, Guard, Guest, RawDescription, RawError, StartError, TargetExports,
+    TextRow, Timer,
 };
 use crate::capabilities::{Grants, missing_folder};
 use crate::imports::faults::Faults;
@@ -71,6 +73,8 @@ struct Live<G> {
     store: Store<State>,
     guest: G,
     gate: Gate,
+    /// Present for an opened sink of the pattern `changes`.
+    guard: Option<Guard>,
 }
 
 impl<G> Drop for Live<G> {
@@ -157,7 +161,12 @@ impl<G: Exports> Instance<G> {
                 );
             }
         };
-        let live = Some(Box::new(Live { store, guest, gate }));
+        let live = Some(Box::new(Live {
+            store,
+            guest,
+            gate,
+            guard: None,
+        }));
         Ok(Self {
             live,
             timer,
@@ -409,7 +418,8 @@ impl Instance {
         let schemas = live.store.data().schemas.wanted;
         let mut table = live.store.data().schemas.table.wishes;
         let shown_as = live.store.data().schemas.table.shown_as.clone();
-        table.looks = table.follows && live.guest.look().is_some();
+        table.looks = table.follows && live.guest.looks();
+        let migrations = live.guest.migrations();
         let exports_joint_commit = live.guest.exports_joint_commit();
         let profile = self.conclude(Call::Open, live, outcome)?;
         if profile.joint_commit && !exports_joint_commit {
@@ -419,7 +429,7 @@ impl Instance {
             );
             return Err(self.end(Call::Open, codes::PLUGIN_PROFILE, message));
         }
-        if let Some(migrations) = self.migrations() {
+        if let Some(migrations) = migrations {
             let mut live = self.take(Call::Migrate)?;
             let outcome = self
                 .run(&live.gate.clone(), migrations.keeps_copy(&mut live.store))
@@ -434,8 +444,55 @@ impl Instance {
         })
     }
 
-    fn migrations(&mut self) -> Option<Migrations> {
-        self.schemas()?.migrations
+    /// Lets the host check the values and the migrations of this opened sink, unless the sink follows
+    /// migrations by itself. Returns whether it is now guarded as a copy.
+    pub(crate) fn guard(&mut self, request: &OpenRequest, role: Role) -> bool {
+        let live = self
+            .live
+            .as_mut()
+            .filter(|live| live.guest.migrations().is_none());
+        live.is_some_and(|live| live.guard.insert(Guard::new(request, role)).keeps_copy())
+    }
+
+    /// The functions of a table sink, or `None` for another sink or a dead instance.
+    pub(crate) fn target(&self) -> Option<TargetExports> {
+        self.live.as_ref()?.guest.target()
+    }
+
+    fn require_target(&self) -> Result<TargetExports, PluginError> {
+        let missing = || {
+            self.misuse(
+                Call::Read,
+                codes::WRONG_INSTANCE,
+                "it is no running table sink".to_owned(),
+            )
+        };
+        self.target().ok_or_else(missing)
+    }
+
+    pub(crate) async fn read_table(&mut self) -> Result<TableDefinition, PluginError> {
+        let target = self.require_target()?;
+        let mut live = self.take(Call::Read)?;
+        let outcome = self
+            .run(&live.gate.clone(), target.read_table(&mut live.store))
+            .await;
+        self.conclude(Call::Read, live, outcome)
+    }
+
+    pub(crate) async fn read_rows(
+        &mut self,
+        columns: Vec<String>,
+        page: u32,
+    ) -> Result<Vec<TextRow>, PluginError> {
+        let target = self.require_target()?;
+        let mut live = self.take(Call::Read)?;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                target.read_rows(&mut live.store, columns, page),
+            )
+            .await;
+        self.conclude(Call::Read, live, outcome)
     }
 
     /// Calls `migrate` with these schemas in hand. A plugin without that export does nothing.
@@ -444,30 +501,31 @@ impl Instance {
         schemas: Vec<Arc<Schema>>,
         request: Request,
     ) -> Result<Outcome, PluginError> {
-        let Some(migrations) = self.migrations() else {
-            return Ok(Outcome::Applied(Applied::default()));
-        };
         self.announce(schemas);
         let mut live = self.take(Call::Migrate)?;
-        let outcome = self
-            .run(
-                &live.gate.clone(),
-                migrations.migrate(&mut live.store, request),
-            )
-            .await;
+        let outcome = match &live.guard {
+            Some(guard) => Some(Ok(guard.migrate(live.store.data_mut(), &request))),
+            None => {
+                self.run(
+                    &live.gate.clone(),
+                    live.guest.migrate(&mut live.store, request),
+                )
+                .await
+            }
+        };
         self.conclude(Call::Migrate, live, outcome)
     }
 
-    /// Calls `move-aside`.
+    /// Calls `move-aside` of a sink that keeps a copy.
     pub(crate) async fn copy_state(&mut self, suffix: String) -> Result<CopyState, PluginError> {
-        let Some(migrations) = self.migrations() else {
+        if self.live.as_ref().is_some_and(|live| live.guard.is_some()) {
             return Ok(CopyState::NoCopy);
-        };
+        }
         let mut live = self.take(Call::Migrate)?;
         let outcome = self
             .run(
                 &live.gate.clone(),
-                migrations.move_aside(&mut live.store, suffix),
+                live.guest.move_aside(&mut live.store, suffix),
             )
             .await;
         let statement = self.conclude(Call::Migrate, live, outcome)?;
@@ -488,13 +546,13 @@ impl SinkInstance for Instance {
     }
 
     async fn look(&mut self, schema: Arc<Schema>) -> Result<Fit, PluginError> {
-        let Some(look) = self.live.as_ref().and_then(|live| live.guest.look()) else {
+        if !self.live.as_ref().is_some_and(|live| live.guest.looks()) {
             return Ok(Fit::Fits);
-        };
+        }
         self.announce(vec![schema]);
         let mut live = self.take(Call::Look)?;
         let outcome = self
-            .run(&live.gate.clone(), look.call(&mut live.store))
+            .run(&live.gate.clone(), live.guest.look(&mut live.store))
             .await;
         self.conclude(Call::Look, live, outcome)
     }
@@ -523,12 +581,22 @@ impl SinkInstance for Instance {
             .show(std::slice::from_ref(batch));
         let visible = (live.store.data().schemas).visible_batches(std::slice::from_ref(batch));
         let batch = visible.iter().flatten().next().unwrap_or(batch);
-        let outcome = self
-            .run(
-                &live.gate.clone(),
-                live.guest.invoke(&mut live.store, label, batch, profile),
-            )
-            .await;
+        let Live {
+            store,
+            guest,
+            gate,
+            guard,
+        } = &mut *live;
+        let outcome = match guard.as_mut().filter(|_| !self.repairs) {
+            Some(guard) => {
+                self.run(gate, guard.invoke(store, guest, label, batch, profile))
+                    .await
+            }
+            None => {
+                self.run(gate, guest.invoke(store, label, batch, profile))
+                    .await
+            }
+        };
         let mut rejections = self.conclude(Call::Invoke, live, outcome)?;
         rejections
             .iter_mut()

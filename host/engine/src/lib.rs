@@ -18,7 +18,7 @@
 //! | `plugin`, `step`, `unordered`, `native` | describe a plugin, and open its instances |
 //! | `instance`, `store`, `limits` | run each call within its limits |
 //! | `trap`, `crash`, `exception` | explain why a call has failed |
-//! | `bindings` | converts the calls of the contract |
+//! | `bindings` | converts the calls of the contract, and puts the table layer in front of a table sink |
 //! | `capabilities`, `imports` | check the grants, and provide HTTP, TCP, TLS, files and the log |
 //! | `imports::single_files` | gives a plugin a secret file without its folder |
 //! | `imports::sqlite_lock` | releases the locks of a plugin's SQLite when its instance ends |
@@ -53,7 +53,7 @@ mod native;
 mod store;
 mod trap;
 
-pub use bindings::{ErrorKind, RawError};
+pub use bindings::{ErrorKind, RawError, TextRow};
 pub use capabilities::{Folder, Grants, HostPort, MissingGrant, Remedy, TcpGrant};
 pub use component::Inspection;
 pub use engine::{Compiler, Engine, EngineOptions};

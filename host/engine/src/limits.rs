@@ -25,6 +25,8 @@ pub const MAX_DESCRIPTION_ITEMS: usize = 64;
 pub const MAX_FORMAT_BYTES: usize = 64;
 /// Longest target in a profile, in bytes. It is kept in the ledger.
 pub const MAX_TARGET_BYTES: usize = 1024;
+/// The most columns that a sink may report for its table.
+pub const MAX_TABLE_COLUMNS: usize = 4096;
 /// Most other names of a target in a profile. They are kept in the ledger.
 pub const MAX_OTHER_NAMES: usize = 64;
 /// Longest message of an error, in bytes; the rest is cut.

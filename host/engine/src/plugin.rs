@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use weir_records::migration::{CopyState, Outcome, Request};
-use weir_records::schema::Schema;
+use weir_records::schema::{Schema, Wanted};
 use weir_records::sink::close_after;
 use weir_records::{
     Call, Committer, Description, Guarantee, Need, OpenRequest, PluginError, Profile, Role, Sender,
@@ -63,6 +63,7 @@ struct Shared {
     /// Makes instances that can be interrupted. Only a conformance suite asks for it.
     interruptible: OnceLock<Result<Maker, String>>,
     exports_timer: bool,
+    is_table: bool,
     echoes: Arc<Echoes>,
 }
 
@@ -83,8 +84,15 @@ impl Plugin {
         let mut instance = start_to_describe(&maker, &inspection.name).await?;
         let description = described(&mut instance).await?;
         let exports_timer = instance.has_timer();
+        let is_table = instance.target().is_some();
         drop(instance); // It was granted nothing, so it has nothing under way.
-        Ok(Self::new(inspection, description, Ok(maker), exports_timer))
+        Ok(Self::new(
+            inspection,
+            description,
+            Ok(maker),
+            exports_timer,
+            is_table,
+        ))
     }
 
     /// Takes the place of the plugin `name` in the file at `path`, which the engine has refused with
@@ -112,7 +120,7 @@ impl Plugin {
             handle_formats: Vec::new(),
             needs: Vec::new(),
         };
-        Self::new(inspection, description, Err(error), false)
+        Self::new(inspection, description, Err(error), false, false)
     }
 
     fn new(
@@ -120,6 +128,7 @@ impl Plugin {
         description: Description,
         maker: Result<Maker, EngineError>,
         exports_timer: bool,
+        is_table: bool,
     ) -> Self {
         Self {
             shared: Arc::new(Shared {
@@ -128,6 +137,7 @@ impl Plugin {
                 maker,
                 interruptible: OnceLock::new(),
                 exports_timer,
+                is_table,
                 echoes: Arc::default(),
             }),
             schemas: None,
@@ -188,20 +198,29 @@ impl Plugin {
         self.with_table(facts)
     }
 
-    /// Whether it imports `weir:table/versions`.
-    pub fn may_take_version(&self) -> bool {
-        self.inspection()
-            .imports
-            .iter()
-            .any(|it| it == versions::INTERFACE)
+    /// Whether it exports `weir:table/target`, so that the host checks and converts its records.
+    pub fn is_table(&self) -> bool {
+        self.shared.is_table
     }
 
-    /// Whether it imports `weir:table/earlier-runs`.
+    /// Whether it is a table sink, or imports `weir:table/versions`.
+    pub fn may_take_version(&self) -> bool {
+        self.is_table()
+            || self
+                .inspection()
+                .imports
+                .iter()
+                .any(|it| it == versions::INTERFACE)
+    }
+
+    /// Whether it is a table sink, or imports `weir:table/earlier-runs`.
     pub fn finds_earlier_runs(&self) -> bool {
-        self.inspection()
-            .imports
-            .iter()
-            .any(|it| it == EARLIER_RUNS)
+        self.is_table()
+            || self
+                .inspection()
+                .imports
+                .iter()
+                .any(|it| it == EARLIER_RUNS)
     }
 
     /// Whether it imports `weir:table`.
@@ -418,6 +437,19 @@ impl Plugin {
         Ok(Unordered::new(instance, profile))
     }
 
+    /// Whether it stores whole records by the key of their schema, as the SDKs' pattern `changes`
+    /// does.
+    fn has_pattern_changes(&self, profile: &Profile) -> bool {
+        let description = self.description();
+        !self.is_table()
+            && description.guarantee == Guarantee::Idempotent
+            && description
+                .config_schema
+                .pointer("/properties/deleted")
+                .is_some()
+            && profile.schemas == Wanted::Keys
+    }
+
     async fn open(
         &self,
         maker: &Maker,
@@ -454,7 +486,13 @@ impl Plugin {
             Ok(profile)
         });
         match checked {
-            Ok(profile) => Ok((instance, profile)),
+            Ok(mut profile) => {
+                if self.has_pattern_changes(&profile) {
+                    profile.table.keeps_copy |= instance.guard(request, role);
+                    profile.ends = true;
+                }
+                Ok((instance, profile))
+            }
             Err(error) => Err(close_after(Box::new(instance), error).await),
         }
     }
@@ -493,7 +531,18 @@ pub(crate) async fn start_to_describe<G: Exports>(
 
 async fn described(instance: &mut Instance) -> Result<Description, PluginError> {
     let raw = instance.describe().await?;
+    let is_table = instance.target().is_some();
     check_description(raw)
+        .and_then(|mut description| {
+            if let Some(schema) = description
+                .config_schema
+                .as_object_mut()
+                .filter(|_| is_table)
+            {
+                weir_rows::add_options_to_schema(schema)?;
+            }
+            Ok(description)
+        })
         .map_err(|what| instance.broke(Call::Describe, codes::PLUGIN_DESCRIPTION, what))
 }
 

@@ -170,7 +170,16 @@ pub(crate) fn wrap(mut bytes: Vec<u8>, contract: &str) -> Result<Vec<u8>, (Code,
         let exports: Vec<&str> = exported
             .iter()
             .map(String::as_str)
-            .filter(|name| [contract, version::TIMER, version::JOINT, version::LOOK].contains(name))
+            .filter(|name| {
+                [
+                    contract,
+                    version::TIMER,
+                    version::JOINT,
+                    version::LOOK,
+                    version::TABLE_TARGET,
+                ]
+                .contains(name)
+            })
             .collect();
         let internal = |error: String| {
             (

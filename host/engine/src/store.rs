@@ -39,6 +39,7 @@ pub(crate) struct State {
     pub(crate) faults: Faults,
     /// See [`Grants::files`].
     pub(crate) files: Vec<(String, std::path::PathBuf)>,
+    pub(crate) log: Arc<Log>,
     pub(crate) schemas: crate::imports::schema::Schemas,
     table: ResourceTable,
     limiter: Limiter,
@@ -73,6 +74,7 @@ impl State {
 
 /// The granted files and folders, opened.
 pub(crate) struct Opened {
+    log: Arc<Log>,
     files: Vec<(String, std::path::PathBuf)>,
     pub(crate) tls: TlsConnector,
     /// The certificates of `grant.ca_file`, in DER.
@@ -113,6 +115,7 @@ impl Opened {
         let wasi = wasi(kind, grants, log, &sockets)?;
         let all_local = grants.folders.iter().all(|folder| is_local(&folder.host));
         Ok(Self {
+            log: log.clone(),
             files: grants.files.clone(),
             tls,
             authorities,
@@ -146,6 +149,7 @@ pub(crate) fn new_store(
         authorities: opened.authorities,
         sockets: opened.sockets,
         last_server: None,
+        log: opened.log,
         schemas: Default::default(),
         databases: Databases::new(opened.mount_threads.is_none()),
         faults: Faults::default(),

@@ -11,6 +11,9 @@ use weir_records::{
     SenderInstance, SinkInstance,
 };
 
+use weir_rows::TableDefinition;
+
+use crate::TextRow;
 use crate::imports::faults::{Activity, Fault, Faults};
 use crate::instance::Instance;
 use weir_records::sink::{check_batch, check_prepared, check_rejections, with_wanted_columns};
@@ -20,6 +23,12 @@ pub struct Unordered {
     instance: Box<Instance>,
     profile: Profile,
     faults: Faults,
+}
+
+impl std::fmt::Debug for Unordered {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Unordered").finish_non_exhaustive()
+    }
 }
 
 impl Unordered {
@@ -112,6 +121,20 @@ impl Unordered {
                 &self.profile,
             )
             .await
+    }
+
+    /// `read-table` of a table sink.
+    pub async fn read_table(&mut self) -> Result<TableDefinition, PluginError> {
+        self.instance.read_table().await
+    }
+
+    /// `read-rows` of a table sink. Page 0 starts anew, and a page without rows is the end.
+    pub async fn read_rows(
+        &mut self,
+        columns: Vec<String>,
+        page: u32,
+    ) -> Result<Vec<TextRow>, PluginError> {
+        self.instance.read_rows(columns, page).await
     }
 
     /// How much memory it has, in bytes, all its memories together. WebAssembly never gives memory

@@ -7,7 +7,7 @@ mod part;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+pub use weir_contract::{Format, Framing, Input};
 use weir_protocol::SplitId;
 
 use crate::Size;
@@ -16,15 +16,6 @@ pub use build::{BatchBuilder, ColumnBuilder, Envelope, Metadata};
 
 /// The timestamp of a record that has none.
 pub const UNKNOWN_TIMESTAMP: i64 = i64::MIN;
-
-/// How the records of a batch lie in its bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Framing {
-    /// The records' bytes and nothing else.
-    Bare,
-    /// Every record ends in its one line feed.
-    LineFeed,
-}
 
 /// Values back to back: value i is `bytes[ends[i-1]..ends[i]]`.
 #[derive(Clone, Debug, Default)]
@@ -194,6 +185,20 @@ impl Batch {
             })
     }
 
+    /// The records' values, as the table layer reads them.
+    pub fn borrowed(&self) -> weir_contract::Batch<'_> {
+        weir_contract::Batch {
+            split: self.split.as_str(),
+            first: self.first,
+            count: self.count,
+            framing: self.framing,
+            bytes: &self.bytes,
+            ends: self.ends.as_deref().unwrap_or_default(),
+            absent: self.absent.as_deref().unwrap_or_default(),
+            ..weir_contract::Batch::EMPTY
+        }
+    }
+
     /// Equal numbers mean equal columns. It is 0 without a schema.
     pub fn schema_id(&self) -> u64 {
         self.schema.as_ref().map_or(0, |schema| schema.id())
@@ -218,27 +223,4 @@ impl Batch {
         });
         batch
     }
-}
-
-/// The format of the records. Spools store the position of a variant, so add new ones at the end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Format {
-    /// Bytes.
-    Opaque,
-    /// Text without structure.
-    Lines,
-    /// One JSON value a record.
-    Json,
-    /// One CSV row a record.
-    Csv,
-}
-
-/// A sink's input, which is fixed for the life of an instance.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Input {
-    /// The format of every record.
-    pub format: Format,
-    /// The names in a CSV header, else empty.
-    pub columns: Vec<String>,
 }

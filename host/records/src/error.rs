@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+pub use weir_contract::Cause;
 use weir_protocol::{Code, Fault, Retry};
 
 use crate::codes;
@@ -46,6 +47,8 @@ pub enum Call {
     Look,
     /// `migrate` and the other functions of `weir:migration`
     Migrate,
+    /// `read-table` and `read-rows` of `weir:table`, when they are called on their own
+    Read,
     /// `apply` of `weir:step`.
     Apply,
     /// Ending the instance, after any call.
@@ -68,6 +71,7 @@ impl Call {
             Call::Tick => "tick",
             Call::Look => "look",
             Call::Migrate => "migrate",
+            Call::Read => "read",
             Call::Apply => "apply",
             Call::Close => "close",
         }
@@ -78,36 +82,6 @@ impl fmt::Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
-}
-
-/// What a sink knows about an error, beyond its code. It steers the recovery.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Cause {
-    /// A deadlock, or a long wait for a lock. If it repeats, the host goes on with one lane.
-    #[error("lock conflict")]
-    LockConflict,
-    /// The transaction has met a limit. The host writes its records again, in shorter epochs.
-    #[error("epoch too large")]
-    EpochTooLarge,
-    /// The table must change first. The host settles its transactions, and shows the schema in the
-    /// next `begin`.
-    #[error("new columns")]
-    NewColumns,
-    /// The request of a `send` may have arrived. The host keeps the instance for the repeat.
-    #[error("answer lost")]
-    AnswerLost,
-    /// This `send` has surely stored no record, so the host may split a refused part.
-    #[error("stored nothing")]
-    StoredNothing,
-    /// A repeat of this `send` would double some records.
-    #[error("partly stored")]
-    PartlyStored,
-    /// The target may hold the part of this `send`, and may have forgotten its key.
-    #[error("unknown")]
-    Unknown,
-    /// Records that the target has confirmed are gone.
-    #[error("data lost")]
-    DataLost,
 }
 
 /// A call of a plugin that did not work.

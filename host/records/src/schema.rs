@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub use weir_contract::schema::Fit;
 pub use weir_formats::types::{Clock, Column, Details, NAMES, Schema, Type};
 
 /// How much a sink asks of a source's schemas.
@@ -33,19 +34,11 @@ pub struct TableWishes {
     pub looks: bool,
     /// It keeps a copy of a table, and follows that table's migrations through `weir:migration`.
     pub keeps_copy: bool,
+    /// It changes stored rows within its transactions, so those of earlier epochs must be committed
+    /// before the next epoch begins.
+    pub reads_committed_rows: bool,
     /// How many its server can spare.
     pub connections: Option<u32>,
-}
-
-/// A writer's answer about a new schema.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fit {
-    /// The records can join the open transaction.
-    Fits,
-    /// All earlier transactions must be committed first.
-    Changes,
-    /// The pipeline is going to stop at them.
-    Stops,
 }
 
 /// The exceptions of a step that leaves fields as they are.

@@ -24,10 +24,10 @@ use crate::text::clean;
 
 pub use bounds::{Bounds, Size};
 pub use profile::{
-    AbortAnswer, Arrival, Description, Guarantee, Need, OpenRequest, Prepared, Profile, Rejection,
-    Role,
+    AbortAnswer, Arrival, Description, Guarantee, Need, OpenRequest, Prepared, Profile,
 };
 pub use sender::{PARTS_FORMAT, SendCall, Sender, SenderInstance, with_wanted_columns};
+pub use weir_contract::{Rejection, Role};
 
 /// Longest reason of a rejection, in bytes; the rest is cut. Reasons are kept in the ledger.
 pub const MAX_REASON_BYTES: usize = 1024;

@@ -19,6 +19,7 @@ use weir_records::{Call, OpenRequest, PluginError, Profile, Role};
 use crate::answer::SuiteError;
 use crate::canonical::Normalizer;
 use crate::codes;
+use crate::read_back::RowReader;
 use crate::samples::{BatchCapacity, Samples};
 use crate::target::TargetInspector;
 use crate::unchecked::Unchecked;
@@ -72,7 +73,7 @@ impl TestBench {
         seeds: Range<u64>,
     ) -> Result<Self, SuiteError> {
         let samples = Samples::new(&config).await?;
-        let target =
+        let mut target =
             TargetInspector::new(&config, Normalizer::new(&samples, config.refused.as_ref()));
         let internal = |error: weir_protocol::ProtocolError| SuiteError {
             code: INTERNAL,
@@ -111,6 +112,9 @@ impl TestBench {
                     BatchCapacity::of(&profile).bytes
                 ),
             });
+        }
+        if plugin.is_table() && samples.table().is_some() && !target.can_read() {
+            target.rows = Some(RowReader::open(&prober, &asked, &config.sink).await?);
         }
         let VerifyConfig {
             sink,

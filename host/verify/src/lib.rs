@@ -38,6 +38,7 @@ mod interrupt;
 mod journal;
 mod points;
 mod program;
+mod read_back;
 mod samples;
 pub mod steps;
 mod subject;

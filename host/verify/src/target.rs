@@ -15,6 +15,7 @@ use crate::codes;
 use crate::contents::{self, LineCounts, Mismatch};
 use crate::journal::ExpectedRecords;
 use crate::program::UserCommand;
+use crate::read_back::RowReader;
 
 /// How long records may take to become visible after a commit. Some targets publish with a delay.
 pub(crate) const PUBLISH_LIMIT: Duration = Duration::from_secs(10);
@@ -29,6 +30,8 @@ const MAX_FILES: usize = 100_000;
 pub(crate) struct TargetInspector {
     count: Option<UserCommand>,
     read: Option<UserCommand>,
+    /// Takes the place of `read` for a table sink.
+    pub(crate) rows: Option<RowReader>,
     normalizer: Normalizer,
     /// The view at the end of the last case, if that case passed.
     kept: Mutex<Option<TargetView>>,
@@ -80,6 +83,7 @@ impl TargetInspector {
         Self {
             count,
             read: UserCommand::new(&config.read, &config.folder, codes::VERIFY_READ),
+            rows: None,
             normalizer,
             kept: Mutex::default(),
             longest_delay: Mutex::default(),
@@ -92,7 +96,7 @@ impl TargetInspector {
     }
 
     pub(crate) fn can_read(&self) -> bool {
-        self.read.is_some()
+        self.read.is_some() || self.rows.is_some()
     }
 
     /// The target's state at the start of a case. The last view of the previous case is reused if
@@ -179,6 +183,8 @@ impl TargetInspector {
         }
         if let Some(read) = &self.read {
             view.lines = Some(read.lines().await?);
+        } else if let Some(rows) = &self.rows {
+            view.lines = Some(rows.lines().await?);
         }
         Ok(view)
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
 use weir_sdk::table::bytes::{Decoder, Spelling};
 use weir_sdk::table::zone::{TableZone, ZoneOption};
-use weir_sdk::table::{Keys, Missing, Mode, Product, Server, ddl, model};
+use weir_sdk::table::{Keys, Missing, Mode, Product, Server, SqlKeys, ddl, model};
 
 use crate::sql::name;
 
@@ -39,6 +39,8 @@ pub(crate) struct Config {
     /// password.
     #[schemars(extend("default" = false))]
     trust_server_key: Option<bool>,
+    #[serde(flatten)]
+    pub(crate) sql: SqlKeys,
     #[serde(flatten)]
     pub(crate) keys: Keys,
     #[serde(flatten)]
@@ -86,13 +88,13 @@ impl Config {
     /// Applies `url`, and checks that the options fit together.
     pub(crate) fn complete(mut self) -> Result<Self, Error> {
         url::apply(&mut self)?;
-        self.keys.check()?;
+        self.keys.check(self.sql.mode == Mode::Upsert)?;
         self.ddl.adapt(&mut self.keys);
         self.binary = self
             .binary
             .or(self.ddl.are_set().then_some(Spelling::Base64));
         self.server
-            .check(&PRODUCT, [("table", self.keys.table.as_str())])?;
+            .check(&PRODUCT, [("table", self.sql.table.as_str())])?;
         Ok(self)
     }
 
@@ -112,17 +114,17 @@ impl Config {
     }
 
     pub(crate) fn stages(&self) -> bool {
-        self.keys.mode != Mode::Prepared
+        self.sql.mode != Mode::Prepared
     }
 
     /// Whether a missing field leaves the stored value.
     pub(crate) fn keeps_missing(&self) -> bool {
-        self.keys.mode == Mode::Upsert && self.keys.missing_fields == Missing::Default
+        self.sql.mode == Mode::Upsert && self.keys.missing_fields == Missing::Default
     }
 
     /// The table's full name, quoted for SQL.
     pub(crate) fn relation(&self) -> String {
-        format!("{}.{}", name(&self.server.database), name(&self.keys.table))
+        format!("{}.{}", name(&self.server.database), name(&self.sql.table))
     }
 
     /// Identifies the target by its address, because the server's own id changes in a failover.
@@ -132,7 +134,7 @@ impl Config {
             self.server.host.to_lowercase(),
             self.server.port(),
             self.server.database,
-            self.keys.table
+            self.sql.table
         )
     }
 }

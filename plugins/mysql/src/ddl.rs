@@ -64,7 +64,7 @@ pub(crate) fn exact_collation(is_mariadb: bool) -> &'static str {
 }
 
 pub(crate) fn read(db: &mut Session, config: &Config) -> Result<Table, Error> {
-    let table = &config.keys.table;
+    let table = &config.sql.table;
     if !catalogue::exists(db, table)? {
         return Ok(Table::default());
     }
@@ -196,7 +196,7 @@ pub(crate) fn move_aside(
     config: &Config,
     suffix: &str,
 ) -> Result<Option<String>, Error> {
-    let table = &config.keys.table;
+    let table = &config.sql.table;
     let aside = with_suffix(table, suffix, MAX_NAME_CHARACTERS);
     let statement = format!(
         "RENAME TABLE {} TO {}.{}",

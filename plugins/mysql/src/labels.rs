@@ -210,9 +210,9 @@ pub(crate) fn find_earlier_run(
     config: &Config,
     mark: &str,
 ) -> Result<Option<String>, Error> {
-    if config.keys.mode == Mode::Upsert
+    if config.sql.mode == Mode::Upsert
         || !is_visible(db)?
-        || !catalogue::exists(db, &config.keys.table)?
+        || !catalogue::exists(db, &config.sql.table)?
     {
         return Ok(None);
     }
@@ -248,7 +248,7 @@ pub(crate) fn become_careful(db: &mut Connection, config: &Config) -> Result<(),
 }
 
 fn careful_row(config: &Config) -> String {
-    format!("'(careful with {})'", hash(&config.keys.table))
+    format!("'(careful with {})'", hash(&config.sql.table))
 }
 
 fn insert(config: &Config, label: &str, state: &str) -> String {
@@ -262,6 +262,6 @@ fn insert(config: &Config, label: &str, state: &str) -> String {
 fn expiry(config: &Config) -> String {
     format!(
         "utc_timestamp(6) + interval {} second",
-        config.keys.labels_kept_s
+        config.sql.labels_kept_s
     )
 }

@@ -32,7 +32,7 @@ pub(crate) fn check(
     if labels::is_visible(db)? {
         Definition::read(db, labels::TABLE)?;
     }
-    let definition = Definition::read(db, &config.keys.table)?;
+    let definition = Definition::read(db, &config.sql.table)?;
     let table = Table::inspect(db, config, &setup.input, definition, grant.as_deref())?;
     hazards::check_triggers(db, config, &table)?;
     if let Some(counter) = &table.counter {

@@ -30,7 +30,7 @@ pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<Strin
     let grants = read(db, config)?;
     let keys = &config.keys;
     let stages = config.stages();
-    let upserts = keys.mode == Mode::Upsert;
+    let upserts = config.sql.mode == Mode::Upsert;
     let deletes = keys.deleted.field().is_some();
     let lacks = |table: &str, needed: &[(&'static str, bool)]| -> Vec<_> {
         needed
@@ -45,7 +45,7 @@ pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<Strin
         ("DROP", true),
         ("ALTER", deletes || config.keeps_missing()),
     ];
-    let target = name(&keys.table);
+    let target = name(&config.sql.table);
     let own = name(labels::TABLE);
     let missing = [
         (
@@ -64,7 +64,7 @@ pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<Strin
                     &writing[..],
                     &[
                         ("DELETE", deletes),
-                        ("TRIGGER", stages && !keys.trust_triggers),
+                        ("TRIGGER", stages && !config.sql.trust_triggers),
                     ],
                 ]
                 .concat(),

@@ -6,7 +6,7 @@ use std::io::Write as _;
 use weir_sdk::schema::Schema;
 use weir_sdk::table::changes::Deletes;
 use weir_sdk::table::refused::RecordIds;
-use weir_sdk::table::{Converter, Dialect, Value};
+use weir_sdk::table::{Converter, Dialect, Value, zone};
 use weir_sdk::{Batch, Error, Rejection};
 
 use crate::stage::Layout;
@@ -175,8 +175,8 @@ impl Dialect for &Values {
         Ok(())
     }
 
-    fn set_local(&self, to: &Type, is_local: bool) {
-        to.set_local(is_local);
+    fn set_field_type(&self, to: &Type, kind: Option<&weir_sdk::schema::Type>) {
+        to.set_local(kind.is_some_and(zone::is_local));
     }
 
     fn mark(&self, is_delete: bool, _: &mut Vec<u8>) {

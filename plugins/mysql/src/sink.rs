@@ -58,7 +58,8 @@ impl Sink {
         config.zone = config.time_zone.at_server(sessions.server.zone.as_deref());
         schema::table::ask_for_headers();
         let read_table = || sessions.run(&config, |db| ddl::read(db, &config));
-        config.keys.version = config.keys.choose_version(config.ddl.create, read_table)?;
+        config.keys.version =
+            weir_sdk::table::SqlKeys::choose_version(&config.keys, config.ddl.create, read_table)?;
         let keeper = ddl::keeper(&config, sessions.server.is_mariadb, setup);
         let mut sink = Self {
             config,
@@ -75,7 +76,7 @@ impl Sink {
         // the table are, so it checks none of them.
         if setup.role != Role::Committer {
             if let Some(hazard) = sink.in_session(|db, _| Ok(db.server.against_xa()))? {
-                sink.config.keys.stage_by_default(setup, &hazard.cause);
+                sink.config.sql.stage_by_default(setup, &hazard.cause);
             }
             // A running pipeline waits at a read-only server, because a fail-over may be under way.
             let is_final =
@@ -105,7 +106,7 @@ impl Sink {
             .unwrap_or(MS_PER_BAD_RECORD);
         let profile =
             sink.config
-                .keys
+                .sql
                 .profile(sink.config.target(), BATCH_BYTES, ms_per_bad_record, setup);
         sink.sessions.share();
         Ok((sink, profile))
@@ -139,7 +140,7 @@ impl Sink {
                 }
             })?;
         }
-        let definition = Definition::read(db, &config.keys.table)?;
+        let definition = Definition::read(db, &config.sql.table)?;
         let known = self
             .table
             .take()
@@ -190,7 +191,7 @@ fn ms_per_bad_record(db: &mut Session, config: &Config) -> Result<u32, Error> {
 /// by default. MariaDB does that in `pseudo_slave_mode`, which needs no privilege.
 fn prepare_xa(db: &mut Session, config: &Config, table: &Table, label: &str) -> Result<(), Error> {
     if let Some(counter) = &table.counter {
-        counter.check(&Definition::read(db, &config.keys.table)?, 0)?;
+        counter.check(&Definition::read(db, &config.sql.table)?, 0)?;
     }
     let prepare = format!("xa prepare {}", text(label));
     let prepare = if db.server.is_mariadb() {
@@ -247,7 +248,7 @@ impl weir_sdk::Sink for Sink {
         db.server.check(&self.config)?;
         labels::create_if_missing(&mut db)?;
         self.cleaning
-            .run(self.config.keys.labels_kept_s, || labels::clean(&mut db))?;
+            .run(self.config.sql.labels_kept_s, || labels::clean(&mut db))?;
         let began_at = labels::begin(&mut db, &self.config, label)?;
         let (table, stage) = self.open_table(&mut db, label)?;
         self.keeper.see(ddl::model(&table.columns, &table.uniques));

@@ -166,7 +166,7 @@ pub(crate) fn rename(
     for Rejection { reason, .. } in rejections {
         *reason = reason
             .replace(&names.deletes, &names.rows)
-            .replace(&names.rows, &config.keys.table);
+            .replace(&names.rows, &config.sql.table);
     }
     Ok(())
 }
@@ -236,7 +236,7 @@ pub(crate) fn precommit(
 }
 
 fn unchanged(db: &mut Connection, config: &Config, target: &Table) -> Result<Definition, Error> {
-    let now = Definition::read(db, &config.keys.table)?;
+    let now = Definition::read(db, &config.sql.table)?;
     if now.text == target.definition.text {
         Ok(now)
     } else {
@@ -320,7 +320,7 @@ fn move_rows(
     staged: &Staged,
     label: &str,
 ) -> Result<Effects, Error> {
-    let table = &config.keys.table;
+    let table = &config.sql.table;
     let layout = &staged.layout;
     // Take the metadata lock, so that the target's definition cannot change until the commit.
     db.run(&format!("select 1 from {} limit 0", config.relation()))?;

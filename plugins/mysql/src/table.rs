@@ -42,7 +42,7 @@ impl Table {
         definition: Definition,
         grant: Option<&str>,
     ) -> Result<Self, Error> {
-        let table = &config.keys.table;
+        let table = &config.sql.table;
         let columns = catalogue::columns(db, table, &definition)?;
         let copy = columns
             .iter()
@@ -171,7 +171,7 @@ impl Counter {
 
 /// Fails if the configured table does not exist, and names the likely mistake.
 pub(crate) fn check_name(db: &mut Session, config: &Config) -> Result<(), Error> {
-    let table = &config.keys.table;
+    let table = &config.sql.table;
     if catalogue::exists(db, table)? {
         return Ok(());
     }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use weir_sdk::Error;
 use weir_sdk::table::bytes::{Decoder, Spelling};
 use weir_sdk::table::zone::{TableZone, ZoneOption};
-use weir_sdk::table::{Keys, Product, Server, ddl, libpq_variables, model};
+use weir_sdk::table::{Keys, Mode, Product, Server, SqlKeys, ddl, libpq_variables, model};
 
 use crate::sql::{MAX_NAME_BYTES, name};
 
@@ -41,6 +41,8 @@ pub(crate) struct Config {
     #[schemars(extend("default" = DEFAULT_SCHEMA))]
     given_schema: Option<String>,
     #[serde(flatten)]
+    pub(crate) sql: SqlKeys,
+    #[serde(flatten)]
     pub(crate) keys: Keys,
     #[serde(flatten)]
     pub(crate) ddl: ddl::Keys,
@@ -66,7 +68,7 @@ impl Config {
     /// Applies `url`, and checks the keys together.
     pub(crate) fn complete(mut self) -> Result<Self, Error> {
         url::apply(&mut self, &libpq_variables())?;
-        self.keys.check()?;
+        self.keys.check(self.sql.mode == Mode::Upsert)?;
         self.ddl.adapt(&mut self.keys);
         self.bytea = self
             .bytea
@@ -74,7 +76,7 @@ impl Config {
         let role = self.role.as_deref().map(|role| ("role", role));
         self.server.check(
             &PRODUCT,
-            [("schema", self.schema()), ("table", &self.keys.table)]
+            [("schema", self.schema()), ("table", &self.sql.table)]
                 .into_iter()
                 .chain(role),
         )?;
@@ -98,7 +100,7 @@ impl Config {
 
     /// The table's full name, quoted for SQL.
     pub(crate) fn relation(&self) -> String {
-        format!("{}.{}", name(self.schema()), name(&self.keys.table))
+        format!("{}.{}", name(self.schema()), name(&self.sql.table))
     }
 }
 

@@ -64,8 +64,8 @@ pub(crate) struct Loader {
 
 impl Loader {
     pub(crate) fn new(db: Connection, target: Table, config: &Config, label: &str) -> Self {
-        let (schema, table) = if config.keys.mode == Mode::Prepared {
-            (config.schema(), config.keys.table.clone())
+        let (schema, table) = if config.sql.mode == Mode::Prepared {
+            (config.schema(), config.sql.table.clone())
         } else {
             ("weir", stage::table(label))
         };
@@ -79,7 +79,7 @@ impl Loader {
             .deletes
             .is_some()
             .then(|| stage::MARK.to_owned());
-        let has_ids = config.keys.mode != Mode::Prepared;
+        let has_ids = config.sql.mode != Mode::Prepared;
         let id = has_ids.then(|| ID_COLUMN.to_owned());
         let own = mark.iter().chain(&id).chain(&missing);
         let columns = names(target.mapping.columns().chain(own));

@@ -145,7 +145,7 @@ pub(crate) fn move_aside(
     config: &Config,
     suffix: &str,
 ) -> Result<Option<String>, Error> {
-    let aside = name(&with_suffix(&config.keys.table, suffix, MAX_NAME_BYTES));
+    let aside = name(&with_suffix(&config.sql.table, suffix, MAX_NAME_BYTES));
     let statement = format!("ALTER TABLE {} RENAME TO {aside}", config.relation());
     Ok(table::exists(db, config)?.then_some(statement))
 }

@@ -33,11 +33,11 @@ impl Defaults {
             .map(|column| table.kinds.get(column)?.default.clone());
         let mark = &table.mapping.deletes;
         let mut expressions: Vec<_> = defaults.chain(mark.iter().map(|_| None)).collect();
-        expressions.extend((config.keys.mode != Mode::Prepared).then_some(None));
+        expressions.extend((config.sql.mode != Mode::Prepared).then_some(None));
         let takes_any_record = config.keys.missing_fields == Missing::Default;
         (takes_any_record || expressions.iter().any(Option::is_some)).then(|| Self {
             expressions,
-            elements: (takes_any_record && config.keys.mode == Mode::Upsert)
+            elements: (takes_any_record && config.sql.mode == Mode::Upsert)
                 .then(|| table.mapping.columns().map(element).collect()),
             takes_any_record,
         })

@@ -33,7 +33,7 @@ pub(crate) fn are_beside_a_ledger(db: &mut Connection) -> Result<bool, Error> {
 /// Fails if the role can neither use nor create the table. The error has the SQL that fixes this.
 pub(crate) fn check_rights(db: &mut Connection, config: &Config) -> Result<(), Error> {
     let exists = exists(db)?;
-    let stages = config.keys.mode != Mode::Prepared;
+    let stages = config.sql.mode != Mode::Prepared;
     let allowed = db.value(&format!(
         "coalesce((select has_schema_privilege(oid, 'usage') and (has_schema_privilege(oid, \
          'create') or ({exists} and not {stages}))
@@ -115,7 +115,7 @@ pub(crate) fn begin(db: &mut Connection, config: &Config, label: &str) -> Result
     let insert = insert(
         config,
         label,
-        if config.keys.mode == Mode::Prepared {
+        if config.sql.mode == Mode::Prepared {
             "committed"
         } else {
             "prepared"
@@ -220,7 +220,7 @@ pub(crate) fn find_earlier_run(
     mark: &str,
 ) -> Result<Option<String>, Error> {
     let table = config.relation();
-    if config.keys.mode == Mode::Upsert
+    if config.sql.mode == Mode::Upsert
         || !exists(db)?
         || db.value(&format!("to_regclass({}) is null", text(&table)))?
     {
@@ -278,6 +278,6 @@ fn insert(config: &Config, label: &str, state: &str) -> String {
 fn expiry(config: &Config) -> String {
     format!(
         "now() + make_interval(secs => {})",
-        config.keys.labels_kept_s
+        config.sql.labels_kept_s
     )
 }

@@ -29,7 +29,7 @@ pub(crate) fn check(
 ) -> Result<(), Error> {
     let slots = db.value::<u32>("current_setting('max_prepared_transactions')::int")?;
     let needed = SLOTS_PER_LANE * setup.lanes;
-    let stages = config.keys.mode != Mode::Prepared;
+    let stages = config.sql.mode != Mode::Prepared;
     let is_probe = setup.role == Role::Probe;
     if !stages && slots < needed {
         return Err(refused(format!(
@@ -86,7 +86,7 @@ pub(crate) fn check(
 
 /// The checks that need no table.
 fn check_server(db: &mut Connection, config: &Config, setup: &Setup) -> Result<(), Error> {
-    let stages = config.keys.mode != Mode::Prepared;
+    let stages = config.sql.mode != Mode::Prepared;
     let is_probe = setup.role == Role::Probe;
     labels::check_rights(db, config)?;
     config.keys.warn_if_unordered(&config.relation());

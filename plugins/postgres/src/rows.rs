@@ -5,7 +5,7 @@
 mod tests;
 
 use weir_sdk::formats::json::plain_text;
-use weir_sdk::table::{Dialect, Value};
+use weir_sdk::table::{Dialect, Value, zone};
 
 use crate::value::Type;
 
@@ -63,8 +63,8 @@ impl Dialect for CopyText {
         Ok(())
     }
 
-    fn set_local(&self, to: &Type, is_local: bool) {
-        to.set_local(is_local);
+    fn set_field_type(&self, to: &Type, kind: Option<&weir_sdk::schema::Type>) {
+        to.set_local(kind.is_some_and(zone::is_local));
     }
 
     fn mark(&self, is_delete: bool, out: &mut Vec<u8>) {

@@ -49,7 +49,7 @@ impl Sink {
                 "postgres://{server}/{}/{}.{}",
                 config.server.database,
                 config.schema(),
-                config.keys.table
+                config.sql.table
             )
         };
         let target = at(&sessions.server.cluster);
@@ -60,7 +60,8 @@ impl Sink {
         )));
         schema::table::ask_for_headers();
         let read_table = || sessions.run(&config, |db| ddl::read(db, &config));
-        config.keys.version = config.keys.choose_version(config.ddl.create, read_table)?;
+        config.keys.version =
+            weir_sdk::table::SqlKeys::choose_version(&config.keys, config.ddl.create, read_table)?;
         let keeper = ddl::keeper(&config, setup);
         let mut sink = Self {
             config,
@@ -75,7 +76,7 @@ impl Sink {
         if setup.role != Role::Committer {
             if sink.in_session(|db, _| probe::can_only_stage(db))? {
                 sink.config
-                    .keys
+                    .sql
                     .stage_by_default(setup, "the server's max_prepared_transactions is 0");
             }
             let mut db = sink.sessions.take(&sink.config)?;
@@ -101,7 +102,7 @@ impl Sink {
         });
         // The host takes the limits from a committer's profile. A committer must open even if this
         // query fails.
-        let profile = sink.config.keys.profile(
+        let profile = sink.config.sql.profile(
             target,
             BATCH_BYTES,
             ms_per_bad_record.unwrap_or(MS_PER_BAD_RECORD),
@@ -183,12 +184,12 @@ impl weir_sdk::Sink for Sink {
         let mut db = self.sessions.take(config)?;
         labels::create_if_missing(&mut db, config)?;
         self.cleaning
-            .run(config.keys.labels_kept_s, || labels::clean(&mut db))?;
+            .run(config.sql.labels_kept_s, || labels::clean(&mut db))?;
         let began_at = labels::begin(&mut db, config, label)?;
         locks::hold(&mut db, config, self.sessions.server.patience())?;
         let target = table::inspect(&mut db, config, &self.input)?;
         self.keeper.see(target.model.clone());
-        if config.keys.mode != Mode::Prepared {
+        if config.sql.mode != Mode::Prepared {
             stage::create(&mut db, config, &target, label)?;
         }
         let key = target.mapping.key.clone();
@@ -198,7 +199,7 @@ impl weir_sdk::Sink for Sink {
             label: label.clone(),
             began_at,
             rows: 0,
-            mode: config.keys.mode,
+            mode: config.sql.mode,
             key,
             deletes,
             version,

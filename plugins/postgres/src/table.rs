@@ -104,9 +104,9 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
         name_array(&mapping.key),
         mapping.deletes == Some(Deletes::Hard),
         name_array(marked.map(|one| &one.column)),
-        config.keys.mode != Mode::Prepared,
-        config.keys.trust_triggers,
-        config.keys.mode == Mode::Upsert && config.keys.missing_fields == Missing::Default,
+        config.sql.mode != Mode::Prepared,
+        config.sql.trust_triggers,
+        config.sql.mode == Mode::Upsert && config.keys.missing_fields == Missing::Default,
     );
     let mut refuse = |query: &str, why: &str| match db
         .run(&format!("{scope}\n{query} limit 5"))?
@@ -120,7 +120,7 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
         include_str!("table/hazards.sql"),
         "the sink cannot write to",
     )?;
-    if config.keys.mode != Mode::Prepared {
+    if config.sql.mode != Mode::Prepared {
         refuse(
             include_str!("table/staged_hazards.sql"),
             &staged_hazard(config),
@@ -141,7 +141,7 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
 fn staged_hazard(config: &Config) -> String {
     format!(
         "change the table{}; a staged commit could fail for ever in",
-        if config.keys.mode == Mode::Upsert {
+        if config.sql.mode == Mode::Upsert {
             ""
         } else {
             " or use `mode: prepared`"
@@ -262,7 +262,7 @@ pub(crate) fn exists(db: &mut Connection, config: &Config) -> Result<bool, Error
 /// Fails if the table does not exist. The error names the likely cause.
 pub(crate) fn check_name(db: &mut Connection, config: &Config) -> Result<(), Error> {
     let schema = config.schema();
-    let table = &config.keys.table;
+    let table = &config.sql.table;
     if exists(db, config)? {
         return Ok(());
     }

@@ -5,6 +5,8 @@ mod convert;
 pub mod deferred;
 pub mod migration;
 mod panics;
+#[cfg(feature = "patterns")]
+pub mod table;
 
 use std::cell::RefCell;
 use std::thread::LocalKey;
@@ -12,10 +14,12 @@ use std::thread::LocalKey;
 use schemars::JsonSchema;
 
 use crate::error::broken;
+use crate::schema::Fit;
 use crate::{
-    About, Error, Instance, Plugin, Profile, RecordBatch, Rejection, Setup, Sink, Transaction,
-    Verdict, Wishes, config, context,
+    About, Error, Instance, Look, Plugin, Profile, RecordBatch, Setup, Sink, Transaction, Verdict,
+    Wishes, config, context,
 };
+pub use look::exports::weir::table::look::Fit as WitFit;
 pub use sink::exports::weir::sink::joint;
 pub use sink::weir::sink::types::{self as wit, Description, Need};
 
@@ -60,6 +64,7 @@ pub mod look {
 /// | `export!(MySink)` | a [`Plugin`] |
 /// | `export!(MySink, timer)` | a [`Plugin`] and its [`Timer`](crate::Timer) |
 /// | `export!(MySink, look)` | a [`Plugin`] and its [`Look`](crate::Look) |
+/// | `export!(MySink, table)` | a `TableSink` |
 /// | `export!(MySink, deferred)` | a `DeferredSink` |
 /// | `export!(MySink, look, migrate)` | a [`Plugin`], its [`Look`](crate::Look) and its [`Migrate`](crate::migration::Migrate) |
 /// | `export!(MySink, deferred, migrate)` | a `DeferredSink` and its [`Migrate`](crate::migration::Migrate) |
@@ -87,6 +92,31 @@ macro_rules! export {
             $crate::export!(@migrate WeirExports, INSTANCE);
         );
     };
+    ($sink:ty, table) => {
+        $crate::export!(@with $crate::rows::Table<$sink>, WeirExports, INSTANCE,
+            impl $crate::export::table::wit::Guest for WeirExports {
+                fn read_table() -> Result<$crate::rows::Definition, $crate::export::wit::Error> {
+                    $crate::export::table::ask(&INSTANCE, $crate::rows::TableSink::read_table)
+                }
+                fn choose_type(wanted: $crate::rows::DataType, is_key: bool) -> Result<(String, $crate::rows::DataType), $crate::export::wit::Error> {
+                    $crate::export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::choose_type(sink, wanted, is_key))
+                }
+                fn statement(change: $crate::rows::Change) -> Result<Option<String>, $crate::export::wit::Error> {
+                    $crate::export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::statement(sink, change))
+                }
+                fn execute(statement: String) -> Result<(), $crate::export::wit::Error> {
+                    $crate::export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::execute(sink, &statement))
+                }
+                fn write(label: String, rows: $crate::rows::Rows) -> Result<Vec<$crate::export::wit::Rejection>, $crate::export::wit::Error> {
+                    $crate::export::table::write(&INSTANCE, &label, &rows)
+                }
+                fn read_rows(columns: Vec<String>, page: u32) -> Result<Vec<$crate::rows::TextRow>, $crate::export::wit::Error> {
+                    $crate::export::table::ask(&INSTANCE, |sink| $crate::rows::TableSink::read_rows(sink, &columns, page))
+                }
+            }
+            $crate::export::table::bindings::export!(WeirExports with_types_in $crate::export::table::bindings);
+        );
+    };
     ($sink:ty, deferred) => { $crate::export!(@deferred $sink, WeirExports, INSTANCE,); };
     ($sink:ty, deferred, migrate) => {
         $crate::export!(@deferred $sink, WeirExports, INSTANCE,
@@ -95,8 +125,8 @@ macro_rules! export {
     };
     (@look $exports:ident, $slot:ident) => {
         impl $crate::export::look::exports::weir::table::look::Guest for $exports {
-            fn look() -> $crate::schema::table::Fit {
-                $crate::export::call(&$slot, |sink| Ok(sink.look())).unwrap_or($crate::schema::table::Fit::Changes)
+            fn look() -> $crate::export::WitFit {
+                $crate::export::look_at_schema(&$slot)
             }
         }
         $crate::export::look::export!($exports with_types_in $crate::export::look);
@@ -106,8 +136,8 @@ macro_rules! export {
             fn keeps_copy() -> bool {
                 $crate::export::migration::keeps_copy(&$slot)
             }
-            fn migrate(request: $crate::migration::Request) -> Result<$crate::migration::Outcome, $crate::export::migration::Failure> {
-                $crate::export::migration::migrate(&$slot, &request)
+            fn migrate(request: $crate::export::migration::wit::Request) -> Result<$crate::export::migration::wit::Outcome, $crate::export::migration::Failure> {
+                $crate::export::migration::migrate(&$slot, request)
             }
             fn move_aside(suffix: String) -> Result<Option<String>, $crate::export::migration::Failure> {
                 $crate::export::migration::move_aside(&$slot, &suffix)
@@ -132,11 +162,11 @@ macro_rules! export {
                 }
                 fn send(
                     key: String,
-                    input: $crate::Input,
+                    input: $crate::export::wit::Input,
                     part: Vec<$crate::export::wit::RecordBatch>,
                     sent_before_s: Option<u32>,
                 ) -> Result<(), $crate::export::wit::Error> {
-                    $crate::export::deferred::send(&$slot, &key, &input, part, sent_before_s)
+                    $crate::export::deferred::send(&$slot, &key, input, part, sent_before_s)
                 }
             }
             $crate::export::deferred::bindings::export!($exports with_types_in $crate::export::deferred::bindings);
@@ -166,7 +196,7 @@ macro_rules! export {
                 fn begin(transaction: $crate::Transaction, repair: bool) -> Result<(), $crate::export::wit::Error> {
                     $crate::export::begin(&$slot, transaction, repair)
                 }
-                fn invoke(label: String, batch: $crate::export::wit::RecordBatch) -> Result<Vec<$crate::Rejection>, $crate::export::wit::Error> {
+                fn invoke(label: String, batch: $crate::export::wit::RecordBatch) -> Result<Vec<$crate::export::wit::Rejection>, $crate::export::wit::Error> {
                     $crate::export::invoke(&$slot, &label, batch)
                 }
                 fn precommit(label: String) -> Result<$crate::Prepared, $crate::export::wit::Error> {
@@ -264,10 +294,18 @@ pub fn invoke<S: Sink>(
     slot: &'static Slot<S>,
     label: &str,
     mut batch: wit::RecordBatch,
-) -> Result<Vec<Rejection>, wit::Error> {
+) -> Result<Vec<wit::Rejection>, wit::Error> {
     context::set(|context| context.numbers = std::mem::take(&mut batch.numbers));
     let batch: RecordBatch = convert::batch(batch);
-    call(slot, |sink| sink.invoke(label, &batch))
+    call(slot, |sink| sink.invoke(label, &batch)).map(convert::rejections)
+}
+
+pub fn look_at_schema<S: Look>(slot: &'static Slot<S>) -> WitFit {
+    match call(slot, |sink| Ok(sink.look())) {
+        Ok(Fit::Fits) => WitFit::Fits,
+        Ok(Fit::Stops) => WitFit::Stops,
+        Ok(Fit::Changes) | Err(_) => WitFit::Changes,
+    }
 }
 
 pub fn commit_all<S: Sink>(

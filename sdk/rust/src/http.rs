@@ -5,6 +5,7 @@
 //! wasi:http. Implementations never retry or follow redirects.
 
 mod client;
+mod convert;
 mod exchange;
 mod flight;
 mod wasi;

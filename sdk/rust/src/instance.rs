@@ -16,7 +16,7 @@ pub struct Instance<S: Sink> {
     open: Option<(String, S::Open)>,
     /// The label and the error of the last transaction whose `invoke` failed.
     failed: Option<(String, S::Error)>,
-    sink: S,
+    pub(crate) sink: S,
     role: Role,
 }
 
@@ -63,10 +63,17 @@ impl<S: Sink> Instance<S> {
         label: &str,
         batch: impl Into<Batch<'a>>,
     ) -> Result<Vec<Rejection>, S::Error> {
+        self.add_to(label, |sink, open| sink.invoke(open, batch.into()))
+    }
+
+    /// Runs `write` on the open transaction, which ends if `write` fails.
+    pub(crate) fn add_to(
+        &mut self,
+        label: &str,
+        write: impl FnOnce(&mut S, S::Open) -> Result<(S::Open, Vec<Rejection>), S::Error>,
+    ) -> Result<Vec<Rejection>, S::Error> {
         let (label, open) = self.take("invoke", label)?;
-        let (open, rejections) = self
-            .sink
-            .invoke(open, batch.into())
+        let (open, rejections) = write(&mut self.sink, open)
             .inspect_err(|error| self.failed = Some((label.clone(), error.clone())))?;
         self.open = Some((label, open));
         Ok(rejections)

@@ -4,10 +4,9 @@
 //! A sink that uses the module `table::model` needs no logic of its own: its `Keeper` has a method
 //! for each function of [`Migrate`].
 
+pub use weir_contract::migration::{Answers, Applied, Outcome, Request};
+
 use crate::Error;
-pub use crate::export::migration::bindings::exports::weir::migration::migration::{
-    Applied, Outcome, Request, Stop,
-};
 
 /// A sink that follows migrations. Export it with `export!(MySink, look, migrate)` or
 /// `export!(MySink, deferred, migrate)`. The host calls these functions in a committer.

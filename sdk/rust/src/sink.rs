@@ -113,27 +113,3 @@ pub struct About {
     /// that the operator reads.
     pub needs: &'static [(&'static str, &'static str)],
 }
-
-impl Profile {
-    /// Creates the default profile for a target. It asks for no optional column, and leaves the
-    /// batch size to the host.
-    ///
-    /// It promises that the target keeps prepared transactions and labels forever, and that no
-    /// request outlives its sender. A sink that uses a network must therefore set `settle_ms`,
-    /// unless its abort stops every late request.
-    pub fn new(target: String) -> Self {
-        Self {
-            target,
-            ends: false,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes: 0,
-            max_batch_records: 0,
-            prepared_lifetime_s: None,
-            settle_ms: 0,
-            also_known_as: Vec::new(),
-            labels_kept_s: None,
-        }
-    }
-}

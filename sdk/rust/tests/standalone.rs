@@ -101,7 +101,12 @@ fn the_copied_manifests_match_the_real_ones() -> Result {
     let (root, weir) = (Path::new(SDK).join("../.."), tempfile::tempdir()?);
     copy(&Path::new(SDK).join("weir"), weir.path())?;
     // The copy of the formats lacks the feature that only the host uses.
-    for (folder, with_features) in [("sdk/rust", true), ("wire/formats", false)] {
+    for (folder, with_features) in [
+        ("sdk/rust", true),
+        ("wire/contract", true),
+        ("wire/formats", false),
+        ("wire/table", true),
+    ] {
         let (copied, real) = (
             manifest(&weir.path().join(folder), with_features)?,
             manifest(&root.join(folder), with_features)?,

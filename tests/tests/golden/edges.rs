@@ -6,7 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Edges between our crates, as drawn.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("weir-protocol", &[]),
-    ("weir-records", &["weir-protocol", "weir-formats"]),
+    (
+        "weir-records",
+        &["weir-protocol", "weir-formats", "weir-contract"],
+    ),
+    ("weir-contract", &["weir-formats"]),
+    ("weir-table", &["weir-contract", "weir-formats"]),
+    (
+        "weir-rows",
+        &["weir-contract", "weir-formats", "weir-table"],
+    ),
     ("weir-tls", &[]),
     ("weir-formats", &[]),
     ("weir-oauth", &[]),
@@ -32,7 +41,13 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("weir-ledger", &["weir-protocol"]),
     (
         "weir-engine",
-        &["weir-protocol", "weir-records", "weir-tls"],
+        &[
+            "weir-protocol",
+            "weir-records",
+            "weir-tls",
+            "weir-contract",
+            "weir-rows",
+        ],
     ),
     (
         "weir-pipeline",
@@ -222,7 +237,15 @@ fn no_workspace_of_plugins_depends_on_the_host() {
             std::fs::read_to_string(weir_tests::paths::root().join(workspace).join("Cargo.lock"))
                 .unwrap();
         for (name, _) in ALLOWED.iter().filter(|(name, _)| {
-            !["weir-formats", "weir-kafka", "weir-oauth", "weir-s3"].contains(name)
+            ![
+                "weir-contract",
+                "weir-formats",
+                "weir-kafka",
+                "weir-oauth",
+                "weir-s3",
+                "weir-table",
+            ]
+            .contains(name)
         }) {
             assert!(
                 !lock.contains(&format!("name = \"{name}\"")),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use weir_protocol::{Transaction, Verdict};
 use weir_records::{
-    Batch, Bounds, Cause, Column, Format, Framing, Guarantee, OpenRequest, Profile, Role,
+    Batch, Bounds, Cause, Column, Format, Framing, Guarantee, OpenRequest, Profile, Rejection, Role,
 };
 
 use super::sink::wit;
@@ -195,6 +195,12 @@ impl From<wit::Description> for RawDescription {
                 .map(|need| (need.name, need.why))
                 .collect(),
         }
+    }
+}
+
+impl From<wit::Rejection> for Rejection {
+    fn from(wit::Rejection { index, reason }: wit::Rejection) -> Self {
+        Self { index, reason }
     }
 }
 

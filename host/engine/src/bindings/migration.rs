@@ -7,13 +7,9 @@ use weir_records::secrets::hide;
 use weir_records::text::clean_line;
 
 use super::{Answer, ErrorKind, RawError, function};
-use crate::limits::MAX_MESSAGE_BYTES;
+use crate::limits::{MAX_MESSAGE_BYTES, MAX_TABLE_COLUMNS};
 use crate::store::State;
 use crate::version::MIGRATION;
-
-/// The most entries that the host keeps of each list in an outcome. No shipped sink has a table
-/// with more columns.
-const MAX_ENTRIES: usize = 4096;
 
 type Pairs = Vec<(String, String)>;
 type Fallible<T> = (Result<T, Failure>,);
@@ -131,22 +127,30 @@ impl Migrations {
 }
 
 fn outcome(raw: RawOutcome) -> Outcome {
-    match raw {
-        RawOutcome::Stop(RawStop { message, columns }) => Outcome::Stop {
+    checked(match raw {
+        RawOutcome::Stop(RawStop { message, columns }) => Outcome::Stop { message, columns },
+        RawOutcome::Applied(raw) => Outcome::Applied(Applied {
+            has_changed_table: raw.has_changed_table,
+            renamed: bounded(raw.renamed),
+            replaced: bounded(raw.replaced),
+            converted: bounded(raw.converted),
+            doubts: bounded(raw.doubts),
+        }),
+    })
+}
+
+/// Prepares the texts of an outcome for people.
+pub(super) fn checked(outcome: Outcome) -> Outcome {
+    match outcome {
+        Outcome::Stop { message, columns } => Outcome::Stop {
             message: shown(&message),
             columns: bounded(columns),
         },
-        RawOutcome::Applied(raw) => {
-            let doubts = bounded(raw.doubts).into_iter();
-            Outcome::Applied(Applied {
-                has_changed_table: raw.has_changed_table,
-                renamed: bounded(raw.renamed),
-                replaced: bounded(raw.replaced),
-                converted: bounded(raw.converted),
-                doubts: doubts
-                    .map(|(field, reason)| (field, shown(&reason)))
-                    .collect(),
-            })
+        Outcome::Applied(mut applied) => {
+            for (_, reason) in &mut applied.doubts {
+                *reason = shown(reason);
+            }
+            Outcome::Applied(applied)
         }
     }
 }
@@ -161,11 +165,11 @@ fn error(failure: Failure) -> RawError {
 }
 
 /// Prepares a plugin's text for people: one line of limited length, without passwords.
-fn shown(text: &str) -> String {
+pub(super) fn shown(text: &str) -> String {
     clean_line(&hide(text), MAX_MESSAGE_BYTES)
 }
 
 fn bounded<T>(mut list: Vec<T>) -> Vec<T> {
-    list.truncate(MAX_ENTRIES);
+    list.truncate(MAX_TABLE_COLUMNS);
     list
 }

@@ -83,12 +83,8 @@ impl SinkExports {
                 lower_batch(batch, profile, &batch.numbers()),
             )
             .await?;
-        let lift = |rejection: wit::Rejection| Rejection {
-            index: rejection.index,
-            reason: rejection.reason,
-        };
         Ok(answer
-            .map(|rejections| rejections.into_iter().map(lift).collect())
+            .map(|rejections| rejections.into_iter().map(Rejection::from).collect())
             .map_err(RawError::from))
     }
 

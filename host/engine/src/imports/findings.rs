@@ -25,6 +25,14 @@ pub struct EarlierRunSearch {
     pub sign: OnceLock<EarlierRunSign>,
 }
 
+impl EarlierRunSearch {
+    /// Keeps the first sign. `is_own` says whether it contains the label mark.
+    pub(crate) fn report(&self, sign: &str, is_own: bool) {
+        let text = shown(sign);
+        self.sign.get_or_init(|| EarlierRunSign { text, is_own });
+    }
+}
+
 #[derive(ComponentType, Lift)]
 #[component(record)]
 struct Row {
@@ -79,8 +87,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     })?;
     earlier.func_wrap("report", |store, (sign, is_own): (String, bool)| {
         if let Some(search) = &store.data().schemas.table.facts.earlier_run {
-            let text = shown(&sign);
-            search.sign.get_or_init(|| EarlierRunSign { text, is_own });
+            search.report(&sign, is_own);
         }
         Ok(())
     })

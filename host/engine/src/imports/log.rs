@@ -165,8 +165,14 @@ impl Log {
         let text = clean_line(&hide(text), MAX_LOG_LINE_BYTES);
         let mut state = self.lock();
         // Rate-limited, because a plugin can trigger any number of notes.
-        self.say(&mut state, "host", &text);
+        self.say(&mut state, "host", false, &text);
         state.keep(format!("host: {text}"));
+    }
+
+    /// Logs a line of the table layer as one of the sink's own.
+    pub(crate) fn add(&self, is_warning: bool, text: &str) {
+        let text = clean_line(&hide(text), MAX_LOG_LINE_BYTES);
+        self.say(&mut self.lock(), "host", is_warning, &text);
     }
 
     /// Ends lines that are not ended, and says how many were dropped. Called when a call failed and
@@ -202,13 +208,19 @@ impl Log {
         if line.cut {
             text.push_str(" [cut]");
         }
-        self.say(state, stream.name(), &text);
+        let warning = text.strip_prefix("warning: ");
+        self.say(
+            state,
+            stream.name(),
+            warning.is_some(),
+            warning.unwrap_or(&text),
+        );
         state.crash.read(&text);
         state.keep(text);
     }
 
     /// Logs a line, or counts it where there are too many.
-    fn say(&self, state: &mut State, stream: &str, text: &str) {
+    fn say(&self, state: &mut State, stream: &str, is_warning: bool, text: &str) {
         let now = Instant::now();
         if state.lines.take(1, now) && state.bytes.take(text.len() as u64, now) {
             if now.duration_since(state.reported) >= REPORT_INTERVAL {
@@ -221,12 +233,12 @@ impl Log {
                 ..
             } = &self.origin;
             let (step, sink, lane) = self.origin.place();
-            match text.strip_prefix("warning: ") {
-                Some(text) if self.origin.is_echo(text) => {}
-                Some(text) => {
+            match is_warning {
+                true if self.origin.is_echo(text) => {}
+                true => {
                     tracing::warn!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}")
                 }
-                None => {
+                false => {
                     tracing::info!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}")
                 }
             }

@@ -26,8 +26,6 @@ pub(crate) struct Schemas {
     pub(crate) statements: Vec<String>,
     pub(crate) touched: Option<Touched>,
     pub(crate) table: super::table::Table,
-    /// The functions that read the schemas of a migration, if the instance exports them.
-    pub(crate) migrations: Option<crate::bindings::Migrations>,
 }
 
 impl Schemas {
@@ -42,6 +40,14 @@ impl Schemas {
                     .unwrap_or(&self.table.first_header)
                     .clone(),
             );
+        }
+    }
+
+    /// Notes a statement that a writer would run.
+    pub(crate) fn plan(&mut self, statement: &str) {
+        if self.statements.len() < MAX_STATEMENTS {
+            self.statements
+                .push(clean(&hide(statement), MAX_STATEMENT_BYTES));
         }
     }
 
@@ -111,10 +117,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
         ),))
     })?;
     columns.func_wrap("plan", |mut store, (statement,): (String,)| {
-        let all = &mut store.data_mut().schemas.statements;
-        all.extend(
-            (all.len() < MAX_STATEMENTS).then(|| clean(&hide(&statement), MAX_STATEMENT_BYTES)),
-        );
+        store.data_mut().schemas.plan(&statement);
         Ok(())
     })?;
     linker.instance(for_steps)?.func_wrap(

@@ -41,6 +41,8 @@ pub struct TableFacts {
     pub version: Option<VersionField>,
     /// Present if the instance is opened to look for signs of an earlier run.
     pub earlier_run: Option<Arc<EarlierRunSearch>>,
+    /// Lets one lane of a table sink at a time read and change the table.
+    pub ddl_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// What an instance can ask, and what it has said.
@@ -60,6 +62,22 @@ pub(crate) struct Table {
     pub(crate) shown_as: Option<String>,
     /// The reason for each of the first records that a writer would reject.
     pub(crate) rejected: BTreeMap<u32, String>,
+}
+
+impl Table {
+    /// The names in the pipeline's `types`.
+    pub(crate) fn declared(&self) -> Vec<String> {
+        let columns = self.facts.declared.columns().iter();
+        columns.map(|column| column.name.clone()).collect()
+    }
+
+    /// Notes that a writer would reject one of the first records.
+    pub(crate) fn would_reject(&mut self, index: u32, reason: &str) {
+        if (index as usize) < self.facts.first_records.len() {
+            self.rejected
+                .insert(index, clean_line(&hide(reason), MAX_REASON_BYTES));
+        }
+    }
 }
 
 #[derive(ComponentType, Lower)]
@@ -118,17 +136,7 @@ fn add_facts(linker: &mut Linker<State>) -> wasmtime::Result<()> {
             .load(Ordering::Relaxed),))
     })?;
     facts.func_wrap("declared", |store, (): ()| {
-        Ok((Vec::from_iter(
-            store
-                .data()
-                .schemas
-                .table
-                .facts
-                .declared
-                .columns()
-                .iter()
-                .map(|column| column.name.clone()),
-        ),))
+        Ok((store.data().schemas.table.declared(),))
     })?;
     facts.func_wrap("header", |store, (): ()| {
         Ok((store
@@ -151,11 +159,7 @@ fn add_facts(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     facts.func_wrap(
         "would-reject",
         |mut store, (index, reason): (u32, String)| {
-            let own = &mut store.data_mut().schemas.table;
-            if (index as usize) < own.facts.first_records.len() {
-                own.rejected
-                    .insert(index, clean_line(&hide(&reason), MAX_REASON_BYTES));
-            }
+            store.data_mut().schemas.table.would_reject(index, &reason);
             Ok(())
         },
     )?;

@@ -54,6 +54,9 @@ pub(crate) struct GenerationContext {
     pub(crate) attempts: Attempts,
     /// Present if the pipeline has `route`.
     pub(crate) router: Option<Router>,
+    /// Whether a sink must see the rows of all earlier epochs, so that an epoch may begin only after
+    /// those are committed.
+    pub(crate) awaits_commits: bool,
     pub(crate) parked: Arc<ParkedSplits>,
     pub(crate) ledger: Arc<dyn Ledger>,
     pub(crate) shutdown: Shutdown,

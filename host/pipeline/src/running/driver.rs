@@ -352,10 +352,10 @@ impl Driver<'_> {
             self.undecided() == 0 || !self.context.effects.connections.is_rationed();
         // The sinks of a routed pipeline are not asked in advance, so any epoch may change a table.
         let changes_tables = self.context.parked.is_due() || self.context.router.is_some();
-        let may_change_tables = self.is_all_visible() || !changes_tables;
+        let needs_commits = changes_tables || self.context.awaits_commits;
         is_free
             && has_connections
-            && may_change_tables
+            && (!needs_commits || self.is_all_visible())
             && self.decisions.state().may_begin(self.undecided())
     }
 

@@ -158,15 +158,6 @@ pub struct Arrival {
     pub replay: bool,
 }
 
-/// A record that the target can never take.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rejection {
-    /// Its index in the batch.
-    pub index: u32,
-    /// The target's message, bounded in length.
-    pub reason: String,
-}
-
 /// The validated result of `precommit`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prepared {
@@ -186,27 +177,4 @@ pub enum AbortAnswer {
         /// The plugin's message.
         message: String,
     },
-}
-
-/// The purpose of an instance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Role {
-    /// begin, invoke, precommit
-    Writer,
-    /// commit, abort
-    Committer,
-    /// open only; writes nothing
-    Probe,
-}
-
-impl Role {
-    /// The role's name in the contract.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Role::Writer => "writer",
-            Role::Committer => "committer",
-            Role::Probe => "probe",
-        }
-    }
 }

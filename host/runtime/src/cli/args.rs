@@ -340,6 +340,8 @@ pub(super) enum Pattern {
     Changes,
     /// The target accepts an idempotency key, as many HTTP APIs do
     Deferred,
+    /// The target is a table with typed columns, as in a SQL database
+    Table,
     /// The target prepares a transaction and commits it later, as with XA
     TwoPhase,
 }

@@ -110,6 +110,7 @@ impl ConfiguredPipeline {
             wanted_connections: server.as_ref().map_or(0, |server| server.wanted()),
             refused_rows: refused_rows.clone(),
             earlier_run: None,
+            ddl_lock: Arc::default(),
             version: config
                 .version_offer(self.config.source.kind())
                 .filter(|_| !gets_letters),

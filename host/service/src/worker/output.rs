@@ -8,11 +8,12 @@
 
 use std::sync::Arc;
 
+use weir_config::codes::CONFIG_NOT_ON_FLINK;
 use weir_pipeline::codes::{PREPARED_WRONG, TRANSACTION_TOO_LARGE};
 use weir_pipeline::schemas::needs_columns;
 use weir_protocol::{SinkId, Transaction};
 use weir_records::schema::Schema;
-use weir_records::{Batch, OpenWriter, PluginError, Profile, Rejection, Size, Writer};
+use weir_records::{Batch, Guarantee, OpenWriter, PluginError, Profile, Rejection, Size, Writer};
 
 use super::WorkerError;
 use super::answers::PreparedSinkTransaction;
@@ -43,6 +44,18 @@ enum WriterState {
 impl SinkOutput {
     pub(super) async fn open(part: &WorkerSink) -> Result<Self, WorkerError> {
         let writer = part.open_writer().await?;
+        let is_transactional = part.plugin.description().guarantee == Guarantee::ExactlyOnce;
+        if is_transactional && writer.profile().table.reads_committed_rows {
+            let closed = writer.close().await;
+            closed.map_err(|error| WorkerError::of_plugin(&part.request.sink, error))?;
+            let message = format!(
+                "sink {} changes stored rows in its transactions, so each must be committed before \
+                 the next begins, and Flink does not wait for that; use `weir run`, or a shipped \
+                 sink with `mode: upsert`",
+                part.request.sink
+            );
+            return Err(WorkerError::new(CONFIG_NOT_ON_FLINK, message));
+        }
         let format = part.plugin.description().written_format().to_owned();
         Ok(Self {
             sink: part.request.sink.clone(),

@@ -201,6 +201,9 @@ pub struct KafkaSourceConfig {
     /// Whether a sink keeps the last record of each key, and has no version to tell which that is.
     #[serde(skip)]
     pub(crate) needs_order: bool,
+    /// Whether every sink applies deletes, and so uses only the key and the version of a tombstone.
+    #[serde(skip)]
+    pub has_only_copies: bool,
     /// The pipeline's Kafka sinks.
     #[serde(skip)]
     pub(super) outputs: Vec<Output>,

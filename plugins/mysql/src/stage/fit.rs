@@ -38,7 +38,7 @@ pub(super) fn check(
         .collect();
     // A plain insert needs no check, because it fails if a row violates a new unique index.
     if !layout.key.is_empty() {
-        let uniques = catalogue::uniques(db, &config.keys.table)?;
+        let uniques = catalogue::uniques(db, &config.sql.table)?;
         let others =
             hazards::other_indexes(&uniques, now, &layout.key, |column| !layout.writes(column));
         found.extend(

@@ -89,7 +89,7 @@ impl Layout {
             ..
         } = target;
         let index = hazards::index_of(&mapping.key, uniques);
-        let itself = format!(" REFERENCES {} (", name(&config.keys.table));
+        let itself = format!(" REFERENCES {} (", name(&config.sql.table));
         let written = || mapping.columns().filter_map(|column| target.column(column));
         let guard = has_constraints.then(|| Guard {
             refused: refused::name(config, &list(written(), ", ", declaration)),

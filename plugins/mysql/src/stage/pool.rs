@@ -39,7 +39,7 @@ pub(super) struct Pool<'a> {
 impl Pool<'_> {
     /// Claims empty tables. With `is_first`, it also prepares those for the lane's next epoch.
     pub(super) fn take(&self, db: &mut Session, is_first: bool) -> Result<Names, Error> {
-        let of_table = format!("weir_stage_{:.8}_", hash(&self.config.keys.table));
+        let of_table = format!("weir_stage_{:.8}_", hash(&self.config.sql.table));
         let of_definition = format!("{of_table}{:.12}_", hash(&self.target.definition.text));
         let family = format!(
             "{of_definition}{:.8}_",

@@ -14,7 +14,7 @@ use crate::sql::{list, names, text};
 use crate::table::catalogue::{self, Definition, declaration};
 
 fn prefix(config: &Config) -> String {
-    format!("weir_refused_{:.8}_", hash(&config.keys.table))
+    format!("weir_refused_{:.8}_", hash(&config.sql.table))
 }
 
 /// The table's name depends on `columns`. Hashing the id column too keeps it apart from the tables

@@ -119,13 +119,13 @@ pub(crate) fn check_triggers(
     config: &Config,
     Table { mapping, .. }: &Table,
 ) -> Result<(), Error> {
-    if !config.stages() || config.keys.trust_triggers {
+    if !config.stages() || config.sql.trust_triggers {
         return Ok(());
     }
     let triggers = db.rows(&format!(
         "select trigger_name, event_manipulation from information_schema.triggers
          where event_object_schema = database() and event_object_table = {}",
-        text(&config.keys.table)
+        text(&config.sql.table)
     ))?;
     let fires = |event: &str| match event {
         "UPDATE" => !mapping.key.is_empty(),
@@ -154,7 +154,7 @@ fn refuse(db: &Session, config: &Config, mut found: Vec<String>) -> Result<(), E
         return Ok(());
     }
     found.truncate(MAX_NAMED);
-    let may_prepare = config.keys.mode == Mode::Staged && db.server.against_xa().is_none();
+    let may_prepare = config.sql.mode == Mode::Staged && db.server.against_xa().is_none();
     Err(refused(format!(
         "change the table{}; a staged commit could fail for ever in {}: {}",
         if may_prepare {
@@ -305,7 +305,7 @@ fn of_children(
     config: &Config,
     Table { mapping, .. }: &Table,
 ) -> Result<Vec<String>, Error> {
-    let table = text(&config.keys.table);
+    let table = text(&config.sql.table);
     let mut found = Vec::new();
     for [key, child, column] in db.rows(&format!(
         "select constraint_name, table_name, referenced_column_name from \

@@ -35,7 +35,7 @@ pub(super) fn move_fitting(
 ) -> Result<bool, Error> {
     // If the handle's key has no unique index, its rows count as refused only once the config names
     // another key. Until then no later epoch can be written either, so the rows wait.
-    let names_other_key = match config.keys.mode {
+    let names_other_key = match config.sql.mode {
         Mode::Upsert if config.keys.key.is_empty() => {
             ![&[][..], &handle.key].contains(&&*config.keys.key_in(&table::columns(db, config)?))
         }

@@ -65,7 +65,7 @@ impl<'a> Mover<'a> {
             target,
             fit,
             handle,
-            trusts_triggers: config.keys.trust_triggers,
+            trusts_triggers: config.sql.trust_triggers,
             partial,
             changes,
         })

@@ -1,7 +1,11 @@
 //! Converts between the contract's values and the public ones.
 
 use super::wit;
-use crate::{Error, Profile, RecordBatch, Setup, Wishes, context};
+use crate::error::Cause;
+use crate::{
+    Column, Error, ErrorKind, Format, Framing, HeaderColumns, Input, Profile, RecordBatch,
+    Rejection, Role, Setup, Wishes, context,
+};
 
 /// Also fills the [`context`].
 pub(super) fn setup(setup: wit::Setup) -> Setup {
@@ -28,35 +32,58 @@ pub(super) fn setup(setup: wit::Setup) -> Setup {
         sink,
         lane,
         lanes,
-        role,
-        input,
+        role: match role {
+            wit::Role::Writer => Role::Writer,
+            wit::Role::Committer => Role::Committer,
+            wit::Role::Probe => Role::Probe,
+        },
+        input: self::input(input),
         config,
         call_limit_ms,
     }
 }
 
+pub(super) fn input(wit::Input { format, columns }: wit::Input) -> Input {
+    let format = match format {
+        wit::Format::Opaque => Format::Opaque,
+        wit::Format::Lines => Format::Lines,
+        wit::Format::Json => Format::Json,
+        wit::Format::Csv => Format::Csv,
+    };
+    Input { format, columns }
+}
+
 pub(super) fn batch(batch: wit::RecordBatch) -> RecordBatch {
-    let wit::RecordBatch {
-        split,
-        first,
-        count,
-        framing,
-        values,
-        keys,
-        timestamps,
-        headers,
-        ..
-    } = batch;
     RecordBatch {
-        split,
-        first,
-        count,
-        framing,
-        values,
-        keys,
-        timestamps,
-        headers,
+        split: batch.split,
+        first: batch.first,
+        count: batch.count,
+        framing: match batch.framing {
+            wit::Framing::Bare => Framing::Bare,
+            wit::Framing::LineFeed => Framing::LineFeed,
+        },
+        values: column(batch.values),
+        keys: batch.keys.map(column),
+        timestamps: batch.timestamps,
+        headers: batch.headers.map(|headers| HeaderColumns {
+            ends: headers.ends,
+            names: column(headers.names),
+            values: column(headers.values),
+        }),
     }
+}
+
+fn column(column: wit::Column) -> Column {
+    Column {
+        bytes: column.bytes,
+        ends: column.ends,
+        absent: column.absent,
+    }
+}
+
+pub(super) fn rejections(all: Vec<Rejection>) -> Vec<wit::Rejection> {
+    let lower = |Rejection { index, reason }| wit::Rejection { index, reason };
+    all.into_iter().map(lower).collect()
 }
 
 pub(super) fn profile(profile: Profile, wishes: Wishes) -> wit::Profile {
@@ -82,10 +109,25 @@ pub(super) fn profile(profile: Profile, wishes: Wishes) -> wit::Profile {
 
 pub(super) fn error(error: Error) -> wit::Error {
     wit::Error {
-        kind: error.kind,
+        kind: match error.kind {
+            ErrorKind::Unavailable => wit::ErrorKind::Unavailable,
+            ErrorKind::Refused => wit::ErrorKind::Refused,
+            ErrorKind::BadData => wit::ErrorKind::BadData,
+            ErrorKind::Conflict => wit::ErrorKind::Conflict,
+            ErrorKind::Broken => wit::ErrorKind::Broken,
+        },
         message: error.message,
         code: error.code,
         retry_after_ms: error.retry_after_ms,
-        cause: error.cause,
+        cause: error.cause.map(|cause| match cause {
+            Cause::LockConflict => wit::Cause::LockConflict,
+            Cause::EpochTooLarge => wit::Cause::EpochTooLarge,
+            Cause::NewColumns => wit::Cause::NewColumns,
+            Cause::AnswerLost => wit::Cause::AnswerLost,
+            Cause::StoredNothing => wit::Cause::StoredNothing,
+            Cause::PartlyStored => wit::Cause::PartlyStored,
+            Cause::Unknown => wit::Cause::Unknown,
+            Cause::DataLost => wit::Cause::DataLost,
+        }),
     }
 }

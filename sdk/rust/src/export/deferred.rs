@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{Description, convert, description, wit};
 use crate::deferred::{self, DeferredSink, Part};
 use crate::error::broken;
-use crate::{About, Guarantee, Input};
+use crate::{About, Guarantee};
 
 #[allow(
     unsafe_code,
@@ -51,12 +51,13 @@ pub fn open<S: DeferredSink>(
 pub fn send<S: DeferredSink>(
     slot: &'static Slot<S>,
     key: &str,
-    input: &Input,
+    input: wit::Input,
     batches: Vec<wit::RecordBatch>,
     sent_before_s: Option<u32>,
 ) -> Result<(), wit::Error> {
     let batches: Vec<_> = batches.into_iter().map(convert::batch).collect();
-    let mut part = Part::new(input, &batches);
+    let input = convert::input(input);
+    let mut part = Part::new(&input, &batches);
     part.sent_before = sent_before_s.map(|seconds| Duration::from_secs(seconds.into()));
     slot.with_borrow_mut(|sink| {
         sink.as_mut()

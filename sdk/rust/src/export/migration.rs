@@ -3,9 +3,9 @@
 use std::cell::RefCell;
 
 use crate::error::broken;
-use crate::migration::{Migrate, Outcome, Request};
+use crate::migration::{Answers, Migrate, Outcome, Request};
 use crate::{Error, ErrorKind};
-pub use bindings::exports::weir::migration::migration::{Failure, Guest};
+pub use bindings::exports::weir::migration::migration::{self as wit, Failure, Guest};
 
 #[allow(
     unsafe_code,
@@ -32,8 +32,32 @@ pub fn keeps_copy<S: Migrate>(slot: &'static Slot<S>) -> bool {
     slot.with_borrow(|sink| sink.as_ref().is_some_and(S::keeps_copy))
 }
 
-pub fn migrate<S: Migrate>(slot: &'static Slot<S>, request: &Request) -> Result<Outcome, Failure> {
-    call(slot, |sink| sink.migrate(request))
+pub fn migrate<S: Migrate>(
+    slot: &'static Slot<S>,
+    request: wit::Request,
+) -> Result<wit::Outcome, Failure> {
+    let request = Request {
+        number: request.number,
+        defaults: request.defaults,
+        removed_earlier: request.removed_earlier,
+        may_stop: request.may_stop,
+        answers: Answers {
+            renamed: request.renamed,
+            dropped: request.dropped,
+            kept: request.kept,
+        },
+        columns_at_stop: request.columns_at_stop,
+    };
+    Ok(match call(slot, |sink| sink.migrate(&request))? {
+        Outcome::Stop { message, columns } => wit::Outcome::Stop(wit::Stop { message, columns }),
+        Outcome::Applied(applied) => wit::Outcome::Applied(wit::Applied {
+            has_changed_table: applied.has_changed_table,
+            renamed: applied.renamed,
+            replaced: applied.replaced,
+            converted: applied.converted,
+            doubts: applied.doubts,
+        }),
+    })
 }
 
 pub fn move_aside<S: Migrate>(

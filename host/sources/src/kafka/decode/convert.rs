@@ -54,6 +54,8 @@ pub(crate) struct Buffers {
     unchecked: u8,
     has_null_list: bool,
     pub(super) described: Described,
+    /// The offset and the record key of the last delete event.
+    last_delete: Option<(i64, Vec<u8>)>,
     remarked: Remarked,
 }
 
@@ -110,6 +112,7 @@ impl Buffers {
             unchecked: 0,
             has_null_list: false,
             described: Described::default(),
+            last_delete: None,
             remarked: Remarked::default(),
         })
     }
@@ -172,6 +175,7 @@ impl<'a> Converter<'a> {
             unchecked,
             has_null_list,
             described,
+            last_delete,
             remarked,
         } = &mut *self.buffers;
         let topic = place.partition.topic.as_str();
@@ -194,8 +198,14 @@ impl<'a> Converter<'a> {
         if let Some(value) = value.filter(|value| remarked.is_new(value.schema_id())) {
             remarks::warn(config, decoder, topic, value);
         }
+        let follows_its_delete = last_delete.take().is_some_and(|(offset, key)| {
+            value.is_none() && offset + 1 == record.offset && record.key == Some(key.as_slice())
+        });
         match decoder.describes.get().copied().unwrap_or_default() {
             Wanted::Nothing => {}
+            // Debezium sends a tombstone after each delete. It removes the same row whether it has
+            // the delete's schema or its own, and with the delete's it stays in its batch.
+            _ if follows_its_delete => {}
             Wanted::Values if value.is_some() => described.add(config, value, None),
             // A tombstone has nothing to check, so it stays in its batch, unless the record before
             // it may belong to another table.
@@ -244,6 +254,13 @@ impl<'a> Converter<'a> {
             }
             Change::Incomplete(field) => return Err(incomplete(config, reading, place, &field)),
         };
+        if config.has_only_copies
+            && config.routing.is_none()
+            && value.is_some()
+            && envelope.is_delete()
+        {
+            *last_delete = record.key.map(|key| (record.offset, key.to_vec()));
+        }
         match envelope.source {
             Some(source) => context.note_source(place, source, record.timestamp)?,
             None => envelope.source = of_tombstone.as_deref(),

@@ -323,9 +323,10 @@ impl Cells<'_> {
             ),
             Kind::Date => out.extend(shape(false).days(text)?.to_le_bytes()),
             Kind::Timestamp => {
-                let zone = match self.0.zone.require() {
-                    Err(why) if shape(true).has_offset(text) == Some(false) => return Err(why),
-                    zone => zone.unwrap_or_default(),
+                let zone = match self.0.zone.known() {
+                    Some(zone) => std::borrow::Cow::Borrowed(zone),
+                    None if shape(true).has_offset(text) == Some(false) => self.0.zone.require()?,
+                    None => Default::default(),
                 };
                 out.extend(shape(true).micros(text, &zone)?.to_le_bytes())
             }

@@ -40,6 +40,10 @@ pub(super) fn build_context(
         ..setup.settings.clone()
     };
     let limits = batch_limits(&setup, settings.checkpoint, &opened.profiles);
+    let awaits_commits = opened
+        .profiles
+        .values()
+        .any(|it| it.table.reads_committed_rows);
     let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
     let ids = Arc::new(ids(&setup, facts));
     let router = setup.settings.route.clone().map(|route| {
@@ -89,6 +93,7 @@ pub(super) fn build_context(
         committers: Committers::acting(opened, effects.clone()),
         attempts: Attempts::default(),
         router,
+        awaits_commits,
         parked: Arc::default(),
         settings,
         epoch_limit: setup.epoch_limit,

@@ -9,7 +9,7 @@ use super::*;
 use crate::table::tests::table;
 
 /// JSON values at the limits of each type, and some that are invalid.
-const VALUES: &str = include_str!("../../../../../../sdk/rust/src/table/model/ordinary/values.txt");
+const VALUES: &str = include_str!("../../../../../../wire/table/src/model/ordinary/values.txt");
 
 /// Encodes one batch. Returns each record's line, or the reason for its rejection.
 fn encode(
