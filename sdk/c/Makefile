@@ -45,6 +45,7 @@ lint:
 	@$(TIDY) $(SDK) $(NATIVE) $(USERS) -- $(FLAGS)
 	@$(TIDY) $(WASI) -- $(WASI_FLAGS)
 	@$(TIDY) weir/src/wasi/exports.c -- $(WASI_FLAGS) -DWEIR_EXPORT_SENDER
+	@$(TIDY) weir/src/wasi/exports.c -- $(WASI_FLAGS) -DWEIR_EXPORT_TABLE
 
 format:
 	@$(INSTALL_TOOL) clang-format $(CLANG_FORMAT_VERSION)

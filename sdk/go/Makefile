@@ -8,7 +8,7 @@ STATICCHECK_VERSION := v0.7.0
 export STATICCHECK := $(if $(filter /%,$(firstword $(TOOLS))),,$(CURDIR)/)$(TOOLS)/staticcheck-$(STATICCHECK_VERSION)/staticcheck
 
 EXAMPLE := ../../guest-examples/valkey-go
-GUESTS := $(wildcard ../../tests/sdk-guests/*-go) ../../guest-examples/mongodb-go
+GUESTS := $(wildcard ../../tests/sdk-guests/*-go) ../../guest-examples/mongodb-go ../../guest-examples/postgres-go
 SOURCES := weir template $(EXAMPLE) $(GUESTS)
 
 export CGO_ENABLED := 0
@@ -34,7 +34,7 @@ lint: staticcheck
 	@set -e; changes=$$(gofmt -s -d $(SOURCES) || echo "Run 'make -C sdk/go format'."); \
 	if [ -n "$$changes" ]; then echo "$$changes"; exit 1; fi
 	$(call in_each_module,go vet ./...; $(WASIP1) go vet ./...)
-	@cd weir && $(WASIP1) go vet -tags=weir_deferred .
+	@cd weir && $(WASIP1) go vet -tags=weir_deferred . && $(WASIP1) go vet -tags=weir_table .
 	$(call in_each_module,"$$STATICCHECK" ./...; $(WASIP1) "$$STATICCHECK" ./...)
 
 format:

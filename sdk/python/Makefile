@@ -9,7 +9,7 @@ MYPY := mypy==2.5.0 ast-serialize==0.13.1 librt==0.17.0 mypy-extensions==1.2.0 p
 	typing-extensions==4.16.0
 TESTED := $(patsubst %/sink.py,%,$(wildcard template/*/sink.py)) ../../guest-examples/valkey-python
 SINKS := $(TESTED) ../../tests/sdk-guests/network-python ../../tests/sdk-guests/mirror-python \
-	../../guest-examples/boto3-python \
+	../../guest-examples/boto3-python ../../guest-examples/postgres-python \
 	../../guest-examples/pg8000-python
 # It imports a dozen large packages, whose types would take minutes to read.
 LIBRARIES := ../../tests/sdk-guests/libraries-python

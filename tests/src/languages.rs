@@ -18,7 +18,14 @@ use crate::{orders, paths, pipeline};
 /// The languages that have an SDK.
 pub const LANGUAGES: [&str; 5] = ["c", "go", "python", "rust", "typescript"];
 /// The patterns of `weir new`.
-pub const PATTERNS: [&str; 5] = ["staged", "keyed", "deferred", "changes", "two-phase"];
+pub const PATTERNS: [&str; 6] = [
+    "staged",
+    "keyed",
+    "deferred",
+    "changes",
+    "two-phase",
+    "table",
+];
 
 /// The longest time for the page's commands. They install a compiler, on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(1500);
@@ -59,8 +66,34 @@ pub async fn write_a_sink(language: &str, pattern: &str) {
     .await;
     match pattern {
         "changes" => copies_through_kills(&Project::at(outside.join("orders"))).await,
+        "table" => fills_a_table_through_kills(&Project::at(outside.join("orders"))).await,
         _ => delivers_through_kills(&outside, "orders").await,
     }
+}
+
+async fn fills_a_table_through_kills(project: &Project) {
+    let out = project.folder("killed");
+    let pipeline = slow_pipeline(
+        "plugin: orders, config: { directory: /out, create: true }, grant: { folders: { /out: ./killed } }",
+    );
+    let types = "types: { id: long, customer: string, product: string, quantity: int, price: \
+                 'decimal(12,2)', created: local_timestamp }, checkpoint:";
+    let config = project.config_with(
+        "ledger: sqlite://killed.db",
+        &project.join("plugins"),
+        &pipeline.replace("checkpoint:", types),
+    );
+    let files = || {
+        let paths = std::fs::read_dir(&out)
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
+        paths.filter(|path| path.extension().is_some_and(|ending| ending == "jsonl"))
+    };
+    run_with_kills(&config, || files().count() as u64).await;
+    let text = String::from_iter(files().map(|path| std::fs::read_to_string(path).unwrap()));
+    let id = |line| serde_json::from_str::<serde_json::Value>(line).unwrap()["id"].as_u64();
+    let ids = std::collections::BTreeSet::from_iter(text.lines().filter_map(id));
+    assert_eq!([text.lines().count(), ids.len()], [RECORDS as usize; 2]);
 }
 
 async fn copies_through_kills(project: &Project) {

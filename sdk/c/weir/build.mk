@@ -1,6 +1,6 @@
 # Builds, tests and verifies a sink in C or C++. A project's Makefile sets NAME, and includes this file.
 # It may also set the variables with `?=`, and CFLAGS, CXXFLAGS and LDLIBS. A deferred sink needs
-# `PATTERN := deferred`, because it exports another interface.
+# `PATTERN := deferred`, and a table sink `PATTERN := table`, because they export other interfaces.
 
 WEIR_SDK := $(patsubst %/,%,$(dir $(lastword $(MAKEFILE_LIST))))
 
@@ -27,7 +27,7 @@ WEIR_HEADERS := $(wildcard $(WEIR_SDK)/*/*.h $(WEIR_SDK)/*/*/*.h)
 # Zig would turn `assert` off at -O2. src/wasi/checks.c reports what -fsanitize finds.
 WASM_FLAGS := -target wasm32-wasi -mexec-model=reactor -O2 -g0 -UNDEBUG -Wl,-z,stack-size=1048576 \
 	-fstrict-flex-arrays=1 -Xclang -fsanitize=null,array-bounds,integer-divide-by-zero
-WEIR_EXPORTS = $(if $(filter deferred,$(PATTERN)),-DWEIR_EXPORT_SENDER)
+WEIR_EXPORTS = $(if $(filter deferred,$(PATTERN)),-DWEIR_EXPORT_SENDER) $(if $(filter table,$(PATTERN)),-DWEIR_EXPORT_TABLE)
 
 INSTALL_TOOL = PYTHON='$(PYTHON)' sh $(WEIR_SDK)/scripts/install-tool.sh '$(TOOLS)'
 ZIG_HOME = $(TOOLS)/ziglang-$(ZIG_VERSION)

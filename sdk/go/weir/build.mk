@@ -1,5 +1,6 @@
 # Builds a sink on Weir's Go SDK. `weir new --update` replaces this file.
-# A deferred sink needs `PATTERN := deferred`, because it exports another interface.
+# A deferred sink needs `PATTERN := deferred`, and a table sink `PATTERN := table`, because they export
+# other interfaces.
 
 OUT ?= plugins/$(NAME).wasm
 TOOLS ?= .tools
@@ -19,7 +20,7 @@ endif
 export CGO_ENABLED ?= 0
 
 # Go takes only the last -tags, so this keeps those of GOFLAGS.
-WEIR_TAGS = $(if $(filter deferred,$(PATTERN)),$(or $(lastword $(filter -tags=%,$(GOFLAGS))),-tags=)$(WEIR_COMMA)weir_deferred)
+WEIR_TAGS = $(if $(filter deferred table,$(PATTERN)),$(or $(lastword $(filter -tags=%,$(GOFLAGS))),-tags=)$(WEIR_COMMA)weir_$(PATTERN))
 WEIR_COMMA := ,
 
 .PHONY: build dev test verify go-version

@@ -54,12 +54,16 @@ func (in *Instance) begin(transaction Transaction, repair bool) error {
 
 // Invoke ends the transaction if it fails, because an unknown part of the batch was written.
 func (in *Instance) Invoke(label string, batch *Batch) ([]Rejection, error) {
+	return in.write(label, batch.Count, func() ([]Rejection, error) { return in.sink.Invoke(label, batch) })
+}
+
+func (in *Instance) write(label string, count int, call func() ([]Rejection, error)) ([]Rejection, error) {
 	if err := in.take("invoke", label); err != nil {
 		return nil, err
 	}
-	rejections, err := in.sink.Invoke(label, batch)
+	rejections, err := call()
 	if err == nil {
-		err = checkRejections(rejections, batch.Count)
+		err = checkRejections(rejections, count)
 	}
 	if err != nil {
 		in.failed, in.failure = label, err

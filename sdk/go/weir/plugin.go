@@ -1,10 +1,10 @@
 // Package weir turns a Go type into a sink plugin for Weir.
 //
-// A sink is a struct. Its exported fields are its config, and its methods follow one of six
-// patterns: [Staged], [Keyed], [Changes], [Deferred], [Simple] or [Bare]. The main package hands it
-// to the host in init:
+// A sink is a struct. Its exported fields are its config, and its methods follow one of these
+// patterns: [Staged], [Keyed], [Changes], [Table], [Deferred], [Simple] or [Bare]. The main package
+// hands it to the host in init:
 //
-//	var plugin = weir.Staged[Table](weir.About{Name: "table", Summary: "Fills a table."})
+//	var plugin = weir.Staged[Queue](weir.About{Name: "queue", Summary: "Fills a queue."})
 //
 //	func init() { weir.Export(plugin) }
 //	func main() {}
@@ -78,6 +78,8 @@ type Description struct {
 	HandleFormats []string
 	// Deferred says that the plugin exports weir:deferred/sender instead of weir:sink/sink.
 	Deferred bool
+	// Table says that the plugin also exports weir:table/target.
+	Table bool
 }
 
 // A Plugin is a sink's type with its description. Pass it to [Export], or to package weirtest.

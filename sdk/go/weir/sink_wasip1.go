@@ -11,7 +11,16 @@ import (
 	"weir/internal/abi"
 )
 
+// exportsTable is true in a build with `PATTERN := table`.
+var exportsTable bool
+
 func checkPattern(description Description) {
+	if description.Table && !exportsTable {
+		panic("weir: the sink is a table sink; add `PATTERN := table` to the Makefile")
+	}
+	if exportsTable && !description.Table {
+		panic("weir: the sink is no table sink; remove `PATTERN := table` from the Makefile")
+	}
 	if description.Deferred {
 		panic("weir: the sink is deferred; add `PATTERN := deferred` to the Makefile")
 	}

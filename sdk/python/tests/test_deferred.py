@@ -123,11 +123,11 @@ def test_the_host_passes_columns_and_gets_errors() -> None:
 
 
 def test_a_build_for_another_pattern_names_the_line_of_the_makefile() -> None:
-    assert isinstance(exports_of(deferred_sink(print), is_sender=True), DeferredExports)
+    assert isinstance(exports_of(deferred_sink(print), "deferred"), DeferredExports)
     with pytest.raises(TypeError, match="add `PATTERN := deferred`"):
-        exports_of(deferred_sink(print), is_sender=False)
+        exports_of(deferred_sink(print), "")
     with pytest.raises(TypeError, match="remove `PATTERN := deferred`"):
-        exports_of(simple_sink(print), is_sender=True)
+        exports_of(simple_sink(print), "deferred")
 
 
 def test_a_part_says_since_when_it_may_be_stored() -> None:

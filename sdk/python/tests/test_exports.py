@@ -11,6 +11,7 @@ from wit_world.imports import weir_sink_types as wit
 
 import weir
 from weir._guest.exports import Exports
+from weir.instance import Instance
 from weir.log import Handler
 
 SETUP = wit.Setup(
@@ -31,7 +32,7 @@ BATCH = wit.RecordBatch(
 
 
 def invoke(write: Any) -> list[wit.Rejection]:
-    exports: wit_world.exports.Sink = Exports(simple_sink(write))
+    exports: wit_world.exports.Sink = Exports(simple_sink(write), Instance)
     exports.open(SETUP)
     exports.begin(wit.Transaction("t", 1), False)
     return exports.invoke("t", BATCH)
@@ -44,7 +45,7 @@ def error_of(write: Any) -> Any:
 
 
 def test_the_description_comes_from_the_class() -> None:
-    description = Exports(simple_sink(print)).describe()
+    description = Exports(simple_sink(print), Instance).describe()
     assert (description.name, description.guarantee) == ("calling", wit.Guarantee.AT_LEAST_ONCE)
     assert description.needs == [wit.Need("wasi:sockets/tcp", "It connects.")]
 
@@ -55,7 +56,9 @@ def test_each_field_of_the_profile_reaches_the_host() -> None:
     fields |= {"settle_ms": 4, "also_known_as": ["old"], "labels_kept_s": 5}
     fields |= {"gaps": True, "joint_commit": False, "max_part_bytes": 6}
     fields |= {"max_transaction_records": 7, "max_transaction_bytes": 8}
-    assert Exports(simple_sink(print, **fields)).open(SETUP) == wit.Profile("function", **fields)
+    assert Exports(simple_sink(print, **fields), Instance).open(SETUP) == wit.Profile(
+        "function", **fields
+    )
 
 
 @pytest.mark.parametrize(
@@ -63,7 +66,7 @@ def test_each_field_of_the_profile_reaches_the_host() -> None:
 )
 def test_a_wrong_profile_is_an_error_and_no_crash(field: dict[str, Any]) -> None:
     with pytest.raises(Err) as caught:
-        Exports(simple_sink(print, **field)).open(SETUP)
+        Exports(simple_sink(print, **field), Instance).open(SETUP)
     assert next(iter(field)) in caught.value.value.message
 
 

@@ -1,11 +1,11 @@
 """Turns a Python class into a sink plugin for Weir.
 
-Derive the class from `Staged`, `Keyed`, `Changes`, `Deferred`, `Simple` or `Sink`, and mark it with
-`@weir.export` in `sink.py`. The same class runs under an ordinary Python, through
+Derive the class from `Staged`, `Keyed`, `Changes`, `Table`, `Deferred`, `Simple` or `Sink`, and
+mark it with `@weir.export` in `sink.py`. The same class runs under an ordinary Python, through
 `weir.testing`.
 """
 
-from . import schema
+from . import schema, table
 from .batch import Batch, Column, Headers, Record
 from .change import Change
 from .changes import Changes
@@ -30,6 +30,7 @@ from .log import info, warn
 from .simple import Keyed, Simple
 from .sink import Sink
 from .staged import Outcome, Staged
+from .table import Table
 from .tasks import background
 
 __all__ = [
@@ -62,6 +63,7 @@ __all__ = [
     "Simple",
     "Sink",
     "Staged",
+    "Table",
     "Transaction",
     "Unavailable",
     "Verdict",
@@ -69,5 +71,6 @@ __all__ = [
     "export",
     "info",
     "schema",
+    "table",
     "warn",
 ]

@@ -22,7 +22,7 @@ STEP = mkdir -p "$(TOOLS)" && PYTHONPYCACHEPREFIX="$$(cd "$(TOOLS)" && pwd)/pyca
 
 build: python
 	@$(STEP) --tool "$(BUILDER)" build $(if $(WEIR_QUICK),--quick) \
-		--world $(if $(filter deferred,$(PATTERN)),deferred,sink) "$(OUT)" $(FILES)
+		--world $(or $(filter deferred table,$(PATTERN)),sink) "$(OUT)" $(FILES)
 
 test: python
 	@$(STEP) --tool "$(PYTEST)" run pytest -q -p no:cacheprovider $(PYTEST_FLAGS)

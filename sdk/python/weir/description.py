@@ -52,7 +52,7 @@ def _check(sink: type[Plugin]) -> None:
     title = sink.__name__
     if not issubclass(sink, Sink | Deferred):
         raise TypeError(
-            f"derive {title} from weir.Staged, Keyed, Changes, Deferred, Simple or Sink"
+            f"derive {title} from weir.Staged, Keyed, Changes, Table, Deferred, Simple or Sink"
         )
     if missing := sorted(sink.__abstractmethods__):
         raise TypeError(f"{title} must implement {', '.join(missing)}")

@@ -1,20 +1,33 @@
 """A sink as the host calls it. It refuses calls in a wrong order, and explains failures."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence, Sized
 from contextlib import contextmanager
 from typing import Generic, TypeVar
 
 from .batch import Batch
 from .config import Shape
-from .contract import Format, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict
+from .contract import (
+    Format,
+    Prepared,
+    Profile,
+    Rejection,
+    Rejections,
+    Role,
+    Setup,
+    Transaction,
+    Verdict,
+)
 from .deferred import Deferred, Part, join
 from .errors import Broken, Error
 from .failure import explain
 from .sink import Plugin, Sink, check_rejections
+from .table import Change, DataType, Definition, Rows, Table, TextRow
 from .tasks import Watcher
 
 S = TypeVar("S", bound=Plugin)
 T = TypeVar("T")
+# A page of `read_rows` ends once it has this many characters and values.
+PAGE_SIZE = 1 << 20
 
 
 class Opened(Generic[S]):
@@ -91,10 +104,13 @@ class Instance(Opened[Sink]):
 
     def invoke(self, label: str, batch: Batch) -> list[Rejection]:
         """An error ends the transaction, because an unknown part of the batch was written."""
+        return self._write(label, batch, lambda: self.sink.invoke(label, batch))
+
+    def _write(self, label: str, batch: Sized, call: Callable[[], Rejections]) -> list[Rejection]:
         self._take("invoke", label)
         try:
             with self._explained():
-                rejections = check_rejections(self.sink.invoke(label, batch), batch)
+                rejections = check_rejections(call(), batch)
         except Error as error:
             self._failed = label, error
             raise
@@ -134,6 +150,49 @@ class Instance(Opened[Sink]):
             raise self._failed[1]
         else:
             raise Broken(f"{call} of {label}, which is not open")
+
+
+class TableInstance(Instance):
+    """An open table sink."""
+
+    sink: Table
+    _unread: Iterator[TextRow] = iter(())
+
+    def read_table(self) -> Definition:
+        with self._explained():
+            return _answer("read_table", self.sink.read_table(), Definition)
+
+    def choose_type(self, wanted: DataType, is_key: bool) -> tuple[str, DataType]:
+        with self._explained():
+            sql_type, held = self.sink.choose_type(wanted, is_key)
+            return sql_type, _answer("choose_type", held, DataType)
+
+    def statement(self, change: Change) -> str | None:
+        with self._explained():
+            return self.sink.statement(change)
+
+    def execute(self, statement: str) -> None:
+        with self._explained():
+            self.sink.execute(statement)
+
+    def write(self, label: str, rows: Rows) -> list[Rejection]:
+        """It takes the place of `invoke`."""
+        return self._write(label, rows, lambda: self.sink.write(label, rows))
+
+    def read_rows(self, columns: Sequence[str], page: int) -> list[TextRow]:
+        """Page 0 starts anew. A page without rows is the end."""
+        with self._explained():
+            if page == 0:
+                self._unread = iter(self.sink.read_rows(columns))
+            rows, size = [], 0
+            for row in self._unread:
+                if not all(value is None or isinstance(value, str) for value in row):
+                    raise Broken("each value from `read_rows` must be a str or None")
+                rows.append(row)
+                size += sum(len(value or "") + 8 for value in row)
+                if size >= PAGE_SIZE:
+                    break
+            return rows
 
 
 def _answer(call: str, value: T, kind: type[T]) -> T:

@@ -1,5 +1,6 @@
 # Builds, tests and verifies a sink in TypeScript. The project's Makefile sets NAME, and includes this file.
-# A deferred sink needs `PATTERN := deferred`, because it exports another interface.
+# A deferred sink needs `PATTERN := deferred`, and a table sink `PATTERN := table`, because they export
+# other interfaces.
 
 OUT ?= plugins/$(NAME).wasm
 TOOLS ?= .tools
@@ -23,7 +24,7 @@ TASK = WEIR_TOOLS="$(TOOLS)" WEIR_PINS="$(PINS)" WEIR_NPM_BUILDS="$(NPM_BUILDS)"
 
 # The task compares the times itself: only the bundler knows all inputs.
 build: node
-	@$(TASK) build "$(SINK)" "$(OUT)" $(if $(filter deferred,$(PATTERN)),deferred,sink)
+	@$(TASK) build "$(SINK)" "$(OUT)" $(or $(filter deferred table,$(PATTERN)),sink)
 
 test: node
 	@$(TASK) test $(TESTS)

@@ -16,8 +16,19 @@ export { log } from './log.ts';
 export type { Part } from './part.ts';
 export type { SchemaColumn } from './platform.ts';
 export { type About, type Async, bare, type Plugin, type Rejections, type Sink } from './plugin.ts';
+export {
+  cell,
+  type DataType,
+  isDelete,
+  type Rows,
+  type TableColumn,
+  type TextRow,
+  textRow,
+  type Values,
+} from './rows.ts';
 export { schema } from './schema.ts';
 export { sha256 } from './sha256.ts';
 export { type KeyedSink, keyed, type SimpleSink, simple } from './simple.ts';
 export { Socket, type SocketOptions } from './socket.ts';
 export { type Outcome, type StagedSink, staged } from './staged.ts';
+export { type Definition, type TableChange, type TablePlugin, type TableSink, table } from './table.ts';

@@ -5,14 +5,14 @@ import { runCall } from './loop.ts';
 import type { Plugin, Rejections, Sink } from './plugin.ts';
 
 /** A sink as the host calls it. It refuses the calls that the contract forbids. */
-export class Instance {
+export class Instance<S extends Omit<Sink, 'invoke'> & Partial<Sink> = Sink> {
   readonly profile: Profile;
-  readonly #sink: Sink;
+  readonly #sink: S;
   readonly #setup: Setup;
   #open?: string;
   #failed?: { label: string; error: unknown };
 
-  constructor(plugin: Plugin, config: unknown, setup: Setup) {
+  constructor(plugin: Plugin<S>, config: unknown, setup: Setup) {
     this.#setup = setup;
     this.#sink = this.#call('open', () => plugin.open(config, setup));
     this.profile = this.#sink.profile;
@@ -28,10 +28,16 @@ export class Instance {
 
   /** An error ends the transaction, because an unknown part of the batch was written. */
   invoke(label: string, batch: Batch): Rejection[] {
-    this.#take('invoke', label);
+    return this.writeWith('invoke', label, batch.count, (sink) => {
+      if (!sink.invoke) throw broken('a table sink gets rows, and no records');
+      return sink.invoke(label, batch);
+    });
+  }
+
+  protected writeWith(name: string, label: string, count: number, write: (sink: S) => Rejections): Rejection[] {
+    this.#take(name, label);
     try {
-      const answer = this.#call('invoke', () => this.#sink.invoke(label, batch));
-      const rejections = checked(answer, batch.count);
+      const rejections = checked(this.call(name, write), count);
       this.#open = label;
       return rejections;
     } catch (error) {
@@ -63,6 +69,10 @@ export class Instance {
     if (this.#setup.role === 'probe') throw broken('abort in a probe');
     if (this.#open === transaction.label) this.#open = undefined;
     this.#call('abort', () => this.#sink.abort(transaction));
+  }
+
+  protected call<T>(name: string, call: (sink: S) => T): T {
+    return this.#call(name, () => call(this.#sink));
   }
 
   #call<T>(name: string, call: () => T): T {

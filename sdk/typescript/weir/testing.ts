@@ -8,6 +8,7 @@ import { DeferredInstance, type DeferredPlugin } from './deferred.ts';
 import { Instance } from './instance.ts';
 import type { Plugin } from './plugin.ts';
 import { schema } from './schema.ts';
+import { TableInstance, type TablePlugin } from './table.ts';
 
 type Value = string | Uint8Array | null;
 
@@ -67,6 +68,11 @@ export function types(...columns: string[]): void {
 /** Opens a sink, by default as a writer. It checks the config, and fills in the defaults. */
 export function open(plugin: Plugin, config: object, setup: Partial<Setup> = {}): Driver {
   return new Driver(new Instance(plugin, config, { ...USUAL, ...setup }));
+}
+
+/** Opens a table sink, by default as a writer. The config has only the sink's own options. */
+export function openTable(plugin: TablePlugin, config: object, setup: Partial<Setup> = {}): TableInstance {
+  return new TableInstance(plugin, config, { ...USUAL, ...setup });
 }
 
 /** Opens a deferred sink, by default as a committer. Each part gets the `input` of the setup. */

@@ -43,7 +43,7 @@ fn contents(folder: &Path) -> BTreeMap<PathBuf, String> {
 #[test]
 fn every_language_and_pattern_gives_a_project_under_its_own_name() {
     for language in ["rust", "python", "go", "typescript", "c"] {
-        let [staged, keyed, deferred, changes, two_phase] = PATTERNS.map(|pattern| {
+        let [staged, keyed, deferred, changes, two_phase, table] = PATTERNS.map(|pattern| {
             let project = Project::default();
             says(
                 &weir(
@@ -71,7 +71,9 @@ fn every_language_and_pattern_gives_a_project_under_its_own_name() {
             [false, false, language != "rust", false, false],
             "{language}"
         );
-        for files in [staged, keyed, deferred, changes, two_phase] {
+        let is_table = table[Path::new("Makefile")].contains("\nPATTERN := table\n");
+        assert_eq!(is_table, language != "rust", "{language}");
+        for files in [staged, keyed, deferred, changes, two_phase, table] {
             says(
                 &files[Path::new("Makefile")],
                 &["shop-orders", "weir/build.mk"],

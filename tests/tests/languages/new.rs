@@ -1,5 +1,5 @@
-//! One pattern for each language, changes and two-phase in each, and a deferred one where that
-//! builds fastest. `make soak` tries all.
+//! One pattern for each language, changes, two-phase and table in each, and a deferred one where
+//! that builds fastest. `make soak` tries all.
 
 use weir_tests::languages::write_a_sink;
 
@@ -88,5 +88,30 @@ mod new_sinks_long {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_new_two_phase_sink_in_typescript_works() {
         write_a_sink("typescript", "two-phase").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_table_sink_in_c_works() {
+        write_a_sink("c", "table").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_table_sink_in_go_works() {
+        write_a_sink("go", "table").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_table_sink_in_python_works() {
+        write_a_sink("python", "table").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_table_sink_in_rust_works() {
+        write_a_sink("rust", "table").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_table_sink_in_typescript_works() {
+        write_a_sink("typescript", "table").await;
     }
 }

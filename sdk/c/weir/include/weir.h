@@ -13,4 +13,5 @@
 #include "weir/plugin.h"
 #include "weir/schema.h"
 #include "weir/sha256.h"
+#include "weir/table.h"
 #include "weir/tcp.h"

@@ -101,18 +101,50 @@ int weir_begin_repair(weir_instance *instance, weir_transaction transaction) {
     return begin(instance, transaction, true);
 }
 
-int weir_invoke(weir_instance *instance, const char *label, const weir_batch *batch) {
+// Writes `rows`, or else the records of `batch`.
+static int write_batch(weir_instance *instance, const char *label, weir_batch batch, const weir_rows *rows) {
     TRY(check_open(instance, "invoke", label));
+    const weir_plugin *plugin = instance->plugin;
+    if (!rows != !plugin->table.write) return FAIL(WEIR_BROKEN, "a table sink gets rows, and any other sink records");
     weir_rejections_free(&instance->rejections);
-    weir_batch own = *batch;
-    own.rejections = &instance->rejections;
+    batch.rejections = &instance->rejections;
     enter(instance);
-    if (leave(weir_pattern_of(instance->plugin).invoke(instance, label, &own)) < 0) {
+    weir_rows own = rows ? *rows : (weir_rows){0};
+    own.batch = &batch;
+    const int result = rows ? (int)weir_checked(plugin->table.write(instance->sink, label, &own), "write")
+                            : weir_pattern_of(plugin).invoke(instance, label, &batch);
+    if (leave(result) < 0) {
         weir_clear(&instance->label);
         return WEIR_FAILED;
     }
-    instance->taken += (int64_t)(batch->count - instance->rejections.count);
+    instance->taken += (int64_t)(batch.count - instance->rejections.count);
     return 0;
+}
+
+int weir_invoke(weir_instance *instance, const char *label, const weir_batch *batch) {
+    return write_batch(instance, label, *batch, NULL);
+}
+
+int weir_write(weir_instance *instance, const char *label, const weir_rows *rows) {
+    return write_batch(instance, label, (weir_batch){.count = rows->count}, rows);
+}
+
+int weir_read_table(weir_instance *instance, weir_definition *table) {
+    enter(instance);
+    return leave((int)weir_checked(instance->plugin->table.read_table(instance->sink, table), "read_table"));
+}
+
+int weir_execute(weir_instance *instance, const char *statement) {
+    enter(instance);
+    return leave((int)weir_checked(instance->plugin->table.execute(instance->sink, statement), "execute"));
+}
+
+int weir_read_rows(weir_instance *instance, const weir_strings *columns, bool is_first, weir_page *page) {
+    enter(instance);
+    const int result = instance->plugin->table.read_rows(instance->sink, columns, is_first, page);
+    TRY(leave((int)weir_checked(result, "read_rows")));
+    const bool has_whole_rows = columns->count > 0 && page->count % columns->count == 0;
+    return has_whole_rows ? 0 : FAIL(WEIR_BROKEN, "`read_rows` must add a value for each column of each row");
 }
 
 int weir_precommit(weir_instance *instance, const char *label) {

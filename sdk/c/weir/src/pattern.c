@@ -19,15 +19,23 @@ weir_pattern weir_pattern_of(const weir_plugin *plugin) {
     for (const weir_field *field = weir_fields(plugin); field->key; field++) check_field(field, plugin->size);
 
     const int patterns = !!plugin->staged.stage + !!plugin->keyed.put + !!plugin->deferred.send +
-                         !!plugin->simple.write + !!plugin->bare.invoke + !!plugin->changes.upsert;
+                         !!plugin->simple.write + !!plugin->bare.invoke + !!plugin->changes.upsert +
+                         !!plugin->table.write;
     if (patterns != 1) {
         weir_panic("weir_export needs exactly one of `.staged.stage`, `.keyed.put`, `.changes.upsert`, "
-                   "`.deferred.send`, `.simple.write` and `.bare.invoke`");
+                   "`.table.write`, `.deferred.send`, `.simple.write` and `.bare.invoke`");
     }
     if (plugin->staged.stage) return weir_staged_pattern(plugin);
     if (plugin->keyed.put) return weir_direct_pattern(WEIR_IDEMPOTENT);
     if (plugin->changes.upsert) return weir_changes_pattern(plugin);
     if (plugin->deferred.send) return (weir_pattern){.guarantee = WEIR_EXACTLY_ONCE};
     if (plugin->simple.write) return weir_direct_pattern(WEIR_AT_LEAST_ONCE);
+    if (plugin->table.write) {
+        REQUIRE(table.read_table);
+        REQUIRE(table.choose_type);
+        REQUIRE(table.statement);
+        REQUIRE(table.execute);
+        REQUIRE(table.read_rows);
+    }
     return weir_bare_pattern(plugin);
 }

@@ -12,7 +12,7 @@ from pathlib import Path
 from . import leak, packages, wasm
 
 SDK = Path(__file__).resolve().parent.parent
-WORLDS = ["sink", "deferred"]
+WORLDS = ["sink", "deferred", "table"]
 RANDOM_DRAW = (
     "warning: {} drew random numbers during the build, so every instance has the same. "
     "If they make ids or keys, move that code or its import into `open`"

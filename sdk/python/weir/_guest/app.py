@@ -13,6 +13,12 @@ import wit_world.exports
 from .. import description, hints, log
 from . import draws, exports, files, slot, stdlib
 
+# The `PATTERN` of the project's Makefile, as the exported interfaces show it.
+PATTERN = "deferred" if hasattr(wit_world.exports, "Sender") else ""
+if hasattr(wit_world.exports, "Target"):
+    PATTERN = "table"
+    importlib.import_module("weir._guest.table")
+
 # The builder numbers the folders that it gets.
 PROJECT, REQUIREMENTS = "/0", "/2"
 # Only the base of quick builds has this file. It lists the modules that the project imports.
@@ -68,7 +74,7 @@ def keep_files() -> None:
 
 
 def sink_exports() -> object:
-    return exports.exports_of(description.exported[0], hasattr(wit_world.exports, "Sender"))
+    return exports.exports_of(description.exported[0], PATTERN)
 
 
 class StandIn:
@@ -108,4 +114,4 @@ def Sink() -> object:  # noqa: N802
     return exported
 
 
-Joint = Sender = Sink
+Joint = Sender = Target = Sink

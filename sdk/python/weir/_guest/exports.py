@@ -20,13 +20,14 @@ from wit_world.imports import weir_sink_types as wit
 
 from .. import log
 from ..batch import Batch, Column, Headers
-from ..contract import Format, Framing, Guarantee, Profile, Role, Setup, Transaction
+from ..contract import Format, Framing, Guarantee, Profile, Rejection, Role, Setup, Transaction
 from ..deferred import Deferred
 from ..description import describe
 from ..errors import Broken, Error, cause_of
 from ..failure import SDK, explain, headline
-from ..instance import DeferredInstance, Instance, Opened
+from ..instance import DeferredInstance, Instance, Opened, TableInstance
 from ..sink import Plugin, Sink
+from ..table import Table
 from .streams import deadline
 
 if TYPE_CHECKING:
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 E = TypeVar("E", bound="Common[Any]")
 N = TypeVar("N", bound=Opened[Any])
+W = TypeVar("W", bound=Instance)
 T = TypeVar("T")
 MAX_U32 = 2**32 - 1
 # The host cuts texts at this many bytes, and ends an instance whose answer is huge.
@@ -121,11 +123,8 @@ class DeferredExports(Common[DeferredInstance]):
         self._opened().send(key, Format[input.format.name], input.columns, runs, sent_before_s)
 
 
-class Exports(Common[Instance]):
+class Exports(Common[W]):
     """The interfaces `weir:sink/sink` and `weir:sink/joint`."""
-
-    def __init__(self, sink: type[Sink]) -> None:
-        super().__init__(sink, Instance)
 
     @_call
     def begin(self, transaction: wit.Transaction, repair: bool) -> None:
@@ -133,8 +132,7 @@ class Exports(Common[Instance]):
 
     @_call
     def invoke(self, label: str, batch: wit.RecordBatch) -> list[wit.Rejection]:
-        rejections = self._opened().invoke(label, _lift_batch(batch))
-        return [wit.Rejection(int(r.index), _text(r.reason, MAX_REASON)) for r in rejections]
+        return _lower_rejections(self._opened().invoke(label, _lift_batch(batch)))
 
     @_call
     def precommit(self, label: str) -> wit.Prepared:
@@ -160,17 +158,24 @@ class Exports(Common[Instance]):
         self._opened().abort(Transaction(transaction.label, transaction.epoch))
 
 
-def exports_of(sink: type[Plugin], is_sender: bool) -> Exports | DeferredExports:
-    """Raises `TypeError` unless the class fits the interface that the build exports."""
-    if issubclass(sink, Deferred) and is_sender:
+def exports_of(sink: type[Plugin], pattern: str) -> Common[Any]:
+    """Raises `TypeError` unless the class fits the `PATTERN` in the project's Makefile."""
+    if issubclass(sink, Deferred) and pattern == "deferred":
         return DeferredExports(sink)
-    if issubclass(sink, Sink) and not is_sender:
-        return Exports(sink)
-    if is_sender:
+    if issubclass(sink, Table) and pattern == "table":
+        from .table import TableExports  # Only a table sink has the bindings that it imports.
+
+        return TableExports(sink, TableInstance)
+    if issubclass(sink, Deferred | Table):
+        needed = "deferred" if issubclass(sink, Deferred) else "table"
         raise TypeError(
-            f"{sink.__name__} is not deferred; remove `PATTERN := deferred` from the Makefile"
+            f"{sink.__name__} is a {needed} sink; add `PATTERN := {needed}` to the Makefile"
         )
-    raise TypeError(f"{sink.__name__} is deferred; add `PATTERN := deferred` to the Makefile")
+    if pattern:
+        raise TypeError(
+            f"{sink.__name__} is no {pattern} sink; remove `PATTERN := {pattern}` from the Makefile"
+        )
+    return Exports(sink, Instance)
 
 
 def _lift_setup(setup: wit.Setup) -> Setup:
@@ -229,6 +234,10 @@ def _lower_profile(profile: Profile) -> wit.Profile:
         max_transaction_bytes=_u32("max_transaction_bytes", profile.max_transaction_bytes),
         max_part_bytes=_u32("max_part_bytes", profile.max_part_bytes),
     )
+
+
+def _lower_rejections(rejections: list[Rejection]) -> list[wit.Rejection]:
+    return [wit.Rejection(int(r.index), _text(r.reason, MAX_REASON)) for r in rejections]
 
 
 def _lower_error(error: Error) -> wit.Error:

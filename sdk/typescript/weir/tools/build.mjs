@@ -11,7 +11,7 @@ import { checkTypes } from './types.mjs';
  * Builds the plugin, unless it is newer than all its inputs.
  * @param {string} sink
  * @param {string} out
- * @param {string} world `sink` or `deferred`
+ * @param {string} world `sink`, `table` or `deferred`
  * @param {string} scratch
  */
 export async function build(sink, out, world, scratch) {
@@ -57,10 +57,11 @@ function bundleSink(sink, world, script) {
   const entry = [
     `import ${JSON.stringify(`${SDK}wasi/globals.ts`)};`,
     `import ${JSON.stringify(`${SDK}wasi/web-globals.ts`)};`,
-    `import { ${name} as exported } from ${JSON.stringify(`${SDK}wasi/export.ts`)};`,
+    `import { ${world === 'table' ? world : name} as exported } from ${JSON.stringify(`${SDK}wasi/export.ts`)};`,
     `import plugin from ${JSON.stringify(resolve(sink))};`,
     `export const ${name} = exported(plugin);`,
     world === 'deferred' ? '' : 'export const joint = sink;',
+    world === 'table' ? 'export const target = sink;' : '',
   ];
   // The sandbox has no `document`, like a web worker.
   const browser = { platform: 'browser', conditions: ['worker', 'module'] };

@@ -79,7 +79,7 @@ function baseEntry(world, imports, mark, size) {
     ...imports.map((name, index) => `import * as import${index} from '${name}';`),
     `const imports = { ${imports.map((name, index) => `'${name}': import${index}`)} };`,
     `const standIn = standIns('${mark}'.padEnd(${size}, '#'), imports);`,
-    ...(world === 'deferred' ? ['sender'] : ['sink', 'joint']).map(
+    ...(world === 'deferred' ? ['sender'] : ['sink', 'joint', ...(world === 'table' ? ['target'] : [])]).map(
       (name) => `export const ${name} = standIn('${name}');`,
     ),
   ].join('\n');

@@ -51,6 +51,12 @@ int weir_begin_repair(weir_instance *instance, weir_transaction transaction);
 /// An error ends the transaction, because an unknown part of the batch was written.
 int weir_invoke(weir_instance *instance, const char *label, const weir_batch *batch);
 
+/// The calls of a table sink. weir_write is like weir_invoke.
+int weir_write(weir_instance *instance, const char *label, const weir_rows *rows);
+int weir_read_table(weir_instance *instance, weir_definition *table);
+int weir_execute(weir_instance *instance, const char *statement);
+int weir_read_rows(weir_instance *instance, const weir_strings *columns, bool is_first, weir_page *page);
+
 int weir_precommit(weir_instance *instance, const char *label);
 
 /// Returns a weir_verdict. It works in a writer too, so that a test needs only one instance.

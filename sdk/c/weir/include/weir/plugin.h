@@ -8,6 +8,7 @@
 #include "bytes.h"
 #include "change.h"
 #include "config.h"
+#include "table.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -210,6 +211,8 @@ typedef struct {
     const char *const *schema_hints;
     /// A pattern, in the place of `staged` and the others.
     weir_changes changes;
+    /// With `bare`, in the place of its `invoke`.
+    weir_table table;
 } weir_plugin;
 
 /// The sink that the module exports. The sink's author defines it.

@@ -14,6 +14,12 @@
 #define MISMATCH "weir_export has `.deferred.send`; add `PATTERN := deferred` to the Makefile"
 #endif
 
+#ifdef WEIR_EXPORT_TABLE
+#define IS_TABLE true
+#else
+#define IS_TABLE false
+#endif
+
 /// Starts the definition of an export. The host calls its `cabi_post_` function after it has read
 /// the answer.
 #define EXPORT_AS(name, full_name)                                                              \
@@ -27,8 +33,7 @@
 static weir_instance instance;
 
 // The host would trap on a string that is not UTF-8.
-static weir_bytes lend_string(const char *text) {
-    const weir_bytes bytes = weir_text(text);
+static weir_bytes lend_utf8(weir_bytes bytes) {
     char *copy = weir_lend_text(bytes.data, bytes.size);
     for (size_t at = 0; at < bytes.size;) {
         const size_t length = weir_utf8_length(copy + at, bytes.size - at);
@@ -37,6 +42,8 @@ static weir_bytes lend_string(const char *text) {
     }
     return (weir_bytes){copy, bytes.size};
 }
+
+static weir_bytes lend_string(const char *text) { return lend_utf8(weir_text(text)); }
 
 static abi_list lend_strings(const char *const *texts) {
     size_t count = 0;
@@ -78,6 +85,10 @@ EXPORT(describe) abi_description *weir_export_describe(void) {
     const weir_plugin *plugin = &weir_export;
     const weir_pattern pattern = weir_pattern_of(plugin);
     if ((plugin->deferred.send != NULL) != IS_SENDER) weir_panic(MISMATCH);
+    if (plugin->table.write && !IS_TABLE)
+        weir_panic("weir_export has `.table.write`; add `PATTERN := table` to the Makefile");
+    if (!plugin->table.write && IS_TABLE)
+        weir_panic("weir_export lacks `.table.write`; remove `PATTERN := table` from the Makefile");
     weir_buffer schema = {0};
     weir_append_schema(&schema, plugin);
     abi_description *description = weir_lend(sizeof *description);
@@ -182,9 +193,8 @@ EXPORT(begin) abi_answer *weir_export_begin(const char *label, size_t size, uint
     return answer_for(is_repair ? weir_begin_repair(&instance, transaction) : weir_begin(&instance, transaction));
 }
 
-EXPORT(invoke) abi_answer *weir_export_invoke(const abi_invocation *call) {
-    const weir_batch batch = lift_batch(&call->batch);
-    abi_answer *answer = answer_for(weir_invoke(&instance, weir_lend_text(call->label.data, call->label.size), &batch));
+static abi_answer *answer_with_rejections(int result) {
+    abi_answer *answer = answer_for(result);
     if (answer->failed) return answer;
     const weir_rejections *rejected = &instance.rejections;
     abi_rejection *items = weir_lend(rejected->count * sizeof *items);
@@ -193,6 +203,11 @@ EXPORT(invoke) abi_answer *weir_export_invoke(const abi_invocation *call) {
     }
     answer->rejections = (abi_list){items, rejected->count};
     return answer;
+}
+
+EXPORT(invoke) abi_answer *weir_export_invoke(const abi_invocation *call) {
+    const weir_batch batch = lift_batch(&call->batch);
+    return answer_with_rejections(weir_invoke(&instance, weir_lend_text(call->label.data, call->label.size), &batch));
 }
 
 EXPORT(precommit) abi_answer *weir_export_precommit(const char *label, size_t size) {
@@ -234,4 +249,8 @@ EXPORT(abort) abi_answer *weir_export_abort(const char *label, size_t size, uint
     return answer_for(weir_abort(&instance, (weir_transaction){weir_lend_text(label, size), epoch}));
 }
 
+#endif
+
+#ifdef WEIR_EXPORT_TABLE
+#include "table_exports.h"
 #endif

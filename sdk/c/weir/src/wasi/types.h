@@ -97,6 +97,43 @@ typedef struct {
     uint8_t cause;
 } abi_error;
 
+// The values of `weir:table/target@0.2.0`.
+
+typedef struct {
+    uint8_t kind;
+    uint32_t size, scale;
+} abi_data_type;
+
+typedef struct {
+    weir_bytes name, sql_type;
+    abi_data_type type;
+    bool not_null;
+    uint8_t fill;
+} abi_table_column;
+
+typedef struct {
+    weir_bytes name;
+    abi_list columns, key;
+    weir_bytes time_zone;
+    uint32_t max_name_bytes;
+    bool upserts, takes_json;
+} abi_table;
+
+typedef struct {
+    abi_table_column column;
+    abi_list validity, offsets, data;
+} abi_values;
+
+typedef struct {
+    weir_bytes sql_type;
+    abi_data_type held;
+} abi_chosen_type;
+
+typedef struct {
+    bool is_some;
+    weir_bytes text;
+} abi_optional_text;
+
 /// The result of every call but `describe`.
 typedef struct {
     bool failed;
@@ -106,6 +143,10 @@ typedef struct {
         abi_prepared prepared;
         uint8_t verdict;
         abi_list verdicts;
+        abi_table table;
+        abi_chosen_type chosen;
+        abi_optional_text statement;
+        abi_list rows;
         abi_error error;
     };
 } abi_answer;

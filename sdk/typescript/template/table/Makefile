@@ -1,0 +1,8 @@
+NAME := my-sink
+# A table sink exports a further interface. Remove this line for any other pattern.
+PATTERN := table
+
+# make          builds plugins/my-sink.wasm from sink.ts
+# make test     checks the types, and runs the tests under Node
+# make verify   builds the plugin, and runs `weir verify` on it
+include weir/build.mk
