@@ -204,6 +204,8 @@ BESIDE_flink-long := scripts/flink-connector.sh doris
 
 # What each suite needs beyond `make test`.
 for-doris: install-kafka
+for-table-sinks: table-guests install-postgres install-kafka
+	@for file in build/guests/postgres-*.wasm; do "$(DEBUG)/weir" plugins inspect $$file >/dev/null || exit; done
 for-postgres: install-postgres install-kafka
 for-mysql: install-mysql install-kafka
 for-s3: install-s3 install-postgres install-parquet install-kafka
@@ -310,8 +312,8 @@ plugins: setup objects ## Build the shipped sinks: build/plugins/*.wasm
 steps: setup objects ## Build the plugin for `filter` and `map`: build/steps/vrl.wasm
 	@CARGO_TARGET_DIR=$(STEP_TARGET_DIR) PLUGIN_PROFILE=release scripts/build-rust.sh build/steps plugins/vrl
 
-.PHONY: guests valkey-rust rust-guests sdk-guests sdk-tools jvm-guests
-guests: rust-guests sdk-guests valkey-rust jvm-guests ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
+.PHONY: guests valkey-rust rust-guests sdk-guests table-guests sdk-tools jvm-guests
+guests: rust-guests sdk-guests table-guests valkey-rust jvm-guests ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
 	@scripts/build-on-sdk.sh build/guests guest-examples/{boto3-python,pg8000-python,fetch-typescript,files-cpp,files-zig}
 	@scripts/build-on-sdk.sh build/guests guest-examples/{mongodb-go,meilisearch-typescript}
 	@scripts/build-on-sdk.sh build/test-guests tests/sdk-guests/libraries-*
@@ -324,6 +326,8 @@ sdk-guests: sdk-tools
 	@scripts/build-on-sdk.sh build/guests $(addprefix guest-examples/valkey-,$(SDKS))
 	@scripts/build-on-sdk.sh build/test-guests tests/sdk-guests/{network,mirror}-*
 	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
+table-guests: sdk-tools
+	@scripts/build-on-sdk.sh build/guests guest-examples/postgres-*
 sdk-tools:
 	@scripts/tools.sh go node python
 

@@ -6,6 +6,9 @@ use tempfile::TempDir;
 
 use crate::host::Host;
 
+/// The folder of a project that has called [`Project::replace_plugin`].
+const REPLACED_PLUGINS: &str = "replaced-plugins";
+
 /// A project folder. The default one is temporary, and is removed when dropped.
 #[derive(Debug)]
 pub struct Project {
@@ -115,11 +118,29 @@ impl Project {
             .lines()
             .map(|line| format!("  {line}\n"))
             .collect();
+        let own = self.join(REPLACED_PLUGINS);
+        let plugins = if own.exists() { &own } else { plugins };
         let text = format!(
             "{head}\nplugins: {}\npipelines:\n{indented}",
             plugins.display()
         );
         self.write("weir.yaml", text)
+    }
+
+    /// Lets each later configuration use the shipped sinks, but `file` in place of the one called
+    /// `name`.
+    pub fn replace_plugin(&self, name: &str, file: &Path) {
+        let folder = self.folder(REPLACED_PLUGINS);
+        let replaced = format!("{name}.wasm");
+        for entry in std::fs::read_dir(crate::paths::plugins()).unwrap() {
+            let entry = entry.unwrap();
+            let source = if entry.file_name() == *replaced {
+                file
+            } else {
+                &entry.path()
+            };
+            std::os::unix::fs::symlink(source, folder.join(entry.file_name())).unwrap();
+        }
     }
 
     /// Writes `weir.yaml` with the pipeline `orders`, which has short epochs and quick restarts.

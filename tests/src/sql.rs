@@ -68,7 +68,7 @@ pub struct Database<P> {
     /// What the server's script needs to log in as the superuser.
     pub url: String,
     /// The sink's config, for the table `orders`.
-    config: Value,
+    pub config: Value,
     session: Mutex<Client>,
 }
 

@@ -50,6 +50,8 @@ const EXAMPLES: &[&str] = &[
     "meilisearch-typescript",
     "mongodb-go",
     "pg8000-python",
+    "postgres-go",
+    "postgres-python",
     "valkey-c",
     "valkey-go",
     "valkey-python",

@@ -1,5 +1,6 @@
 //! The SDKs: new projects, the Valkey examples, and the network in each language.
 
+mod checked;
 mod copies;
 mod dev;
 mod examples;

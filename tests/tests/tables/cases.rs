@@ -25,13 +25,12 @@ pub(super) fn read<const N: usize>(name: &str) -> Vec<[String; N]> {
         .collect()
 }
 
-/// From a cell such as `equal, MySQL rejected`.
+/// From a cell such as `equal, MySQL rejected`. The examples can have an exception of their own.
 pub(super) fn outcome(cell: &str, kind: Kind) -> &str {
-    let mut parts = cell.split(", ");
-    let usual = parts.next().unwrap();
-    parts
-        .find_map(|exception| exception.strip_prefix(kind.name()))
-        .map_or(usual, str::trim)
+    let exception = |name| cell.split(", ").find_map(|part| part.strip_prefix(name));
+    let own = exception("examples").filter(|_| matches!(kind, Kind::Example(_)));
+    own.or_else(|| exception(kind.name()))
+        .map_or(cell.split(", ").next().unwrap(), str::trim)
 }
 
 /// A value as a client shows it.

@@ -183,7 +183,7 @@ pub(super) async fn check_zones(kind: Kind) {
 
     let (zone, stored) = match kind {
         Kind::Doris | Kind::Decoupled | Kind::MySql => ("server", "2026-03-01 12:00:00"),
-        Kind::Postgres | Kind::ClickHouse => ("server", "2026-03-01 06:30:00"),
+        Kind::Postgres | Kind::Example(_) | Kind::ClickHouse => ("server", "2026-03-01 06:30:00"),
         Kind::Parquet | Kind::Iceberg => (ZONE, "2026-03-01 06:30:00"),
     };
     configure(json!({ "time_zone": zone }));
@@ -232,7 +232,7 @@ pub(super) async fn check_declared_key(kind: Kind) {
     } else {
         assert_eq!(host.wait().await.code, Some(5));
     }
-    if matches!(kind, Kind::Postgres | Kind::MySql) {
+    if matches!(kind, Kind::Postgres | Kind::Example(_) | Kind::MySql) {
         configure(json!({ "mode": "upsert" }));
         project.run(0).await;
         assert_eq!(column(&target, "n", "int"), ["2"]);

@@ -10,7 +10,7 @@ use weir_tests::clickhouse::{ClickHouse, PASSWORD};
 use weir_tests::parquet::Place;
 use weir_tests::project::Project;
 use weir_tests::sql::with;
-use weir_tests::{database, doris, iceberg, mysql};
+use weir_tests::{database, doris, iceberg, mysql, paths};
 
 use super::cases::text;
 
@@ -36,6 +36,8 @@ pub(super) enum Kind {
     /// It has the outcomes of the other Doris sink.
     Decoupled,
     Postgres,
+    /// The example in this language, which has the outcomes of the shipped PostgreSQL sink.
+    Example(&'static str),
     MySql,
     ClickHouse,
     Parquet,
@@ -56,7 +58,7 @@ impl Kind {
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Doris | Self::Decoupled => "Doris",
-            Self::Postgres => "PostgreSQL",
+            Self::Postgres | Self::Example(_) => "PostgreSQL",
             Self::MySql => "MySQL",
             Self::ClickHouse => "ClickHouse",
             Self::Parquet => "Parquet",
@@ -79,6 +81,16 @@ impl Kind {
             Self::Doris => Target::Doris(doris::Table::anywhere("doris").into()),
             Self::Decoupled => Target::Doris(doris::Table::anywhere(doris::DECOUPLED).into()),
             Self::Postgres => Target::Postgres(database::Database::default()),
+            Self::Example(language) => {
+                let file = paths::guests().join(format!("postgres-{language}.wasm"));
+                project.replace_plugin("postgres", &file);
+                let mut database = database::Database::default();
+                if language == "python" {
+                    // Its driver cannot encrypt without verifying the server's certificate.
+                    database.config["tls"] = false.into();
+                }
+                Target::Postgres(database)
+            }
             Self::MySql => Target::MySql(mysql::Flavor::MySql.database()),
             Self::ClickHouse => Target::ClickHouse(format!("t{:x}", fastrand::u64(..))),
             Self::Parquet => Target::Parquet(project.folder("out")),

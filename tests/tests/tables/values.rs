@@ -53,9 +53,14 @@ async fn check_with(kind: Kind, keys: &serde_json::Value) {
             .iter()
             .find(|letter| letter.value() == records[id].as_bytes())
             .map(letters::Letter::reason);
+        // The examples leave U+0000 to the server, whose message names no column.
+        let sign = match kind {
+            Kind::Example(_) if value.contains("\\u0000") => "0x00".to_owned(),
+            _ => column(of),
+        };
         let found = match (stored, reason) {
             (Some(stored), None) if plain(of, stored) == plain(of, &sent) => "equal",
-            (None, Some(reason)) if reason.contains(&column(of)) => "rejected",
+            (None, Some(reason)) if reason.contains(&sign) => "rejected",
             _ => "wrong",
         };
         let is_too_late = of == "date" && sent == "9999-12-31" && target.has_narrow_dates();

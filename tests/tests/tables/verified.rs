@@ -31,14 +31,20 @@ async fn check(kind: Kind, types: &str, refusal: Option<&str>, is_whole: bool) {
         .split_once(", ")
         .unwrap();
     let refused = if refusal.is_some() { "-1" } else { "many" };
+    // A table sink reads its rows back by itself.
+    let (plugin, read) = match kind {
+        Kind::Example(language) => {
+            let file = paths::guests().join(format!("postgres-{language}.wasm"));
+            (file.display().to_string(), String::new())
+        }
+        _ => (plugin.to_owned(), format!("read: {:?}", read(&target))),
+    };
     let config = format!(
-        "{{ {entry}, types: {types}, version: __version, refused: {{ quantity: {refused} }}, \
-         read: {:?} }}",
-        read(&target)
+        "{{ {entry}, types: {types}, version: __version, refused: {{ quantity: {refused} }}, {read} }}"
     );
     let config = project.write("verify.yaml", config);
     let run = async |only: &[String]| {
-        let mut arguments = vec![plugin, "--config", config.to_str().unwrap(), "--json"];
+        let mut arguments = vec![&*plugin, "--config", config.to_str().unwrap(), "--json"];
         arguments.extend(only.iter().flat_map(|case| ["--only", case]));
         let run = verify(&arguments).await;
         assert_eq!(
@@ -113,22 +119,24 @@ const TWO_COLUMNS: &str = "{ shop: string key, id: int key, quantity: int }";
 const CHECK: Option<&str> = Some("alter table @ add check (quantity <> -1)");
 
 macro_rules! verified {
-    ($module:ident, $kind:ident, $refusal:expr) => {
+    ($module:ident, $kind:expr, $refusal:expr) => {
         mod $module {
             use super::*;
 
             #[tokio::test(flavor = "multi_thread")]
             async fn the_sink_keeps_a_copy() {
                 tokio::join!(
-                    check(Kind::$kind, ONE_COLUMN, $refusal, size(false, true)),
-                    check(Kind::$kind, TWO_COLUMNS, $refusal, false)
+                    check($kind, ONE_COLUMN, $refusal, size(false, true)),
+                    check($kind, TWO_COLUMNS, $refusal, false)
                 );
             }
         }
     };
 }
 
-verified!(on_doris, Doris, None);
-verified!(on_decoupled_doris, Decoupled, None);
-verified!(on_postgres, Postgres, CHECK);
-verified!(on_mysql, MySql, CHECK);
+verified!(on_doris, Kind::Doris, None);
+verified!(on_decoupled_doris, Kind::Decoupled, None);
+verified!(on_postgres, Kind::Postgres, CHECK);
+verified!(on_mysql, Kind::MySql, CHECK);
+verified!(in_python, Kind::Example("python"), CHECK);
+verified!(in_go, Kind::Example("go"), CHECK);
