@@ -67,6 +67,8 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
         "OpenWriter::close",
         "drops an instance; what it has begun stays owed",
     ),
+    ("Unordered::read_table", "only reads the target"),
+    ("Unordered::read_rows", "only reads the target"),
     ("Committer::profile", "asks the host's own memory"),
     ("Committer::has_timer", "asks the host's own memory"),
     ("Committer::usable", "asks the host's own memory"),
