@@ -223,7 +223,8 @@ for-flink: install-kafka install-postgres install-mysql install-s3 install-icebe
 for-kubernetes: install-kubernetes install-kafka install-postgres
 for-guides: $(addprefix install-,kafka postgres mysql s3 parquet iceberg clickhouse debezium) compiled-steps
 for-crashes-long for-kills-long: install-postgres
-for-sink-crashes-long for-verify-long: servers
+for-sink-crashes-long: servers
+for-verify-long: servers for-table-sinks
 for-flink-long: install-clickhouse install-kafka install-postgres install-flink flink-dev
 for-faults-long: install-parquet install-postgres
 for-servers-long: servers sdk-tools compiled-steps install-flink flink-dev

@@ -24,7 +24,7 @@ COLUMNS = """select attname, format_type(atttypid, atttypmod), typname, attnotnu
 LABELS = """select pg_advisory_xact_lock(hashtext('weir_labels'));
     create table if not exists weir_labels (label text primary key, committed bool)"""
 CLAIM = "insert into weir_labels values (:label, :committed) on conflict do nothing returning 1"
-SOURCE = """select {}, ordinality, get_bit(:deletes, ordinality::int - 1) = 1 as is_delete
+SOURCE = """select {}, ordinality, get_bit(:deletes::bytea, ordinality::int - 1) = 1 as is_delete
     from rows from (json_to_recordset(:rows) as ({})) with ordinality"""
 BYTES = "decode(encode({0}, 'escape'), 'base64') as {0}"
 

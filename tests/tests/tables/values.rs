@@ -55,7 +55,7 @@ async fn check_with(kind: Kind, keys: &serde_json::Value) {
             .map(letters::Letter::reason);
         // The examples leave U+0000 to the server, whose message names no column.
         let sign = match kind {
-            Kind::Example(_) if value.contains("\\u0000") => "0x00".to_owned(),
+            Kind::Example(_) if value.contains("\\u0000") => String::new(),
             _ => column(of),
         };
         let found = match (stored, reason) {
