@@ -105,7 +105,9 @@ typedef struct {
     const weir_batch *batch; ///< Only for weir_reject, which takes the index of a row.
 } weir_rows;
 
-static inline bool weir_bit(const uint8_t *bitmap, uint32_t row) { return ((uint32_t)bitmap[row / 8] >> (row % 8) & 1U) == 1; }
+static inline bool weir_bit(const uint8_t *bitmap, uint32_t row) {
+    return ((uint32_t)bitmap[row / 8] >> (row % 8) & 1U) == 1;
+}
 static inline bool weir_is_null(const weir_values *values, uint32_t row) { return !weir_bit(values->validity, row); }
 
 /// These read a value that is not NULL. weir_kind says which one fits a column.
