@@ -45,7 +45,10 @@ pub(super) async fn probe(trial: &mut Trial, wanted: &BTreeSet<Dimension>) -> Ch
             }
             Dimension::Deletes => copy.is_some_and(|table| table.has_deletes()),
             Dimension::Versions => copy.is_some_and(|table| table.has_versions()),
-            Dimension::Overlap => !bench.plugin.is_deferred(),
+            // A host commits each epoch of a keyed table sink before it begins the next.
+            Dimension::Overlap => {
+                !bench.plugin.is_deferred() && !bench.profile.table.reads_committed_rows
+            }
             Dimension::Faults => trial.counts(),
             Dimension::Failures => trial.counts() && !bench.failures.is_empty(),
             Dimension::Fields => fields(trial, &mut found).await?,
