@@ -82,7 +82,7 @@ class Postgres(weir.Table):
         return f"int{wanted.size // 8}" if wanted.kind is Kind.SIGNED else sql, wanted
 
     def begin(self, transaction: weir.Transaction) -> None:
-        self.execute(f"rollback; begin; {LABELS}; commit; begin")
+        self.execute(f"rollback; begin; {LABELS}; commit; begin; savepoint rows")
         if not self.execute(CLAIM, label=transaction.label, committed=True):
             raise weir.Conflict(f"the label {transaction.label} is taken")
 
@@ -90,7 +90,7 @@ class Postgres(weir.Table):
         return rows.isolate(self.apply)
 
     def apply(self, rows: Rows) -> None:
-        self.execute("savepoint rows")
+        self.execute("release rows; savepoint rows")
         try:
             for statement in statements(self.table, rows):
                 array = "[" + rows.json.decode().rstrip().replace("\n", ",") + "]"
