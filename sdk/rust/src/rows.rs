@@ -64,7 +64,7 @@ pub trait TableSink: Sized {
     /// See [`Sink::abort`].
     fn abort(&mut self, transaction: &Transaction) -> Result<(), Error>;
 
-    /// Reads a page of the committed rows back, with at most 16 MiB. Page 0 starts anew, and a page
+    /// Reads a page of the committed rows back, with at most 8 MiB. Page 0 starts anew, and a page
     /// without rows is the end.
     fn read_rows(&mut self, columns: &[String], page: u32) -> Result<Vec<TextRow>, Error>;
 }

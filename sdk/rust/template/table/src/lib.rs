@@ -206,7 +206,7 @@ impl TableSink for Folder {
         while bytes < 1 << 20
             && let Some(line) = self.unread.next().transpose()?
         {
-            bytes += line.len();
+            bytes += line.len() + 64 * columns.len();
             rows.push(texts(&line, columns).map_err(io::Error::from)?);
         }
         Ok(rows)
