@@ -205,7 +205,6 @@ pub(crate) fn is_served(import: &str) -> bool {
     if import == crate::version::TYPES
         || crate::imports::schema::INTERFACES.contains(&import)
         || import == crate::imports::table::INTERFACE
-        || import == crate::imports::table::INPUT_FILES
         || [
             crate::imports::tls::INTERFACE,
             crate::imports::tls::CERTIFICATES,

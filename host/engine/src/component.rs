@@ -23,6 +23,8 @@ use crate::wasi_0_3;
 
 /// How many unknown imports an error names.
 const NAMED_IMPORTS: usize = 10;
+/// What a sink imports if it was built on the Rust SDK of Weir 0.6.0, and reads schemas.
+const OLD_IMPORTS: [&str; 2] = ["weir:table/facts@0.1.0", "weir:input/files@0.1.0"];
 
 /// Where a plugin's component is.
 #[derive(Clone)]
@@ -152,6 +154,10 @@ impl Outline {
         if unknown.is_empty() {
             return self.module.as_ref().map_or(Ok(()), Module::check_plumbing);
         }
+        if let Some(old) = unknown.iter().find(|it| OLD_IMPORTS.contains(&it.as_str())) {
+            let message = format!("it imports `{old}`, which `weir:table@0.2.0` has replaced");
+            return Err((codes::CONTRACT_VERSION, message));
+        }
         let mut names: Vec<String> = unknown
             .iter()
             .take(NAMED_IMPORTS)
@@ -168,7 +174,7 @@ impl Outline {
             }
             None => {
                 "a plugin may import the interfaces of WASI 0.2, `weir:net`, `weir:schema`, \
-                 `weir:table`, `weir:input` and `weir:trust`"
+                 `weir:table` and `weir:trust`"
             }
         };
         Err((

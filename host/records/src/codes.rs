@@ -33,7 +33,7 @@ weir_protocol::codes! {
         "Build the plugin against an unchanged copy of the released WIT files in `wit/`.";
     PLUGIN_IMPORT = "plugin-import", Plugin, Never,
         "The plugin imports an interface that Weir does not provide.",
-        "Build the plugin without that import. A plugin may import WASI preview 1, the interfaces of WASI 0.2, `weir:net`, `weir:schema`, `weir:table`, `weir:input` and `weir:trust`.";
+        "Build the plugin without that import. A plugin may import WASI preview 1, the interfaces of WASI 0.2, `weir:net`, `weir:schema`, `weir:table` and `weir:trust`.";
     PLUGIN_COMPILE = "plugin-compile", Plugin, Never,
         "Weir cannot compile the plugin.",
         "Build the plugin without threads and experimental WebAssembly features. For exceptions in C or C++, pass `-mllvm -wasm-use-legacy-eh=false` to clang.";

@@ -10,21 +10,25 @@ use weir_table::model::{self, Checker, Scalar};
 use weir_table::number::{self, Guard};
 use weir_table::time::Shape;
 use weir_table::zone::TableZone;
-use weir_table::{NOT_UNICODE, Value};
+use weir_table::{Misfit, NOT_UNICODE, Value};
 
 use crate::cell::{Cell, MICROS_PER_DAY, non_finite};
 use crate::{TableColumn, TableOptions};
 
-const NOT_NULL: &str = "the value is null, but the column is NOT NULL";
-const NO_STRING: &str = "the value is an object or a list, but its field has the type `string`; \
-                         give the field the type `json`";
-const OTHER_YEAR: &str = "the time is outside the years 1 to 9999";
-const NO_BYTES: &str = "the value is not base64, or not hexadecimal with `binary: hex`; to store \
-                        the text itself, set `binary: text`";
+const NOT_NULL: Misfit = Misfit::new("the value is null, but the column is NOT NULL", "");
+const NO_STRING: Misfit = Misfit::new(
+    "the value is an object or a list, but its field has the type `string`",
+    "give the field the type `json`",
+);
+const OTHER_YEAR: Misfit = Misfit::new("the time is outside the years 1 to 9999", "");
+const NO_BYTES: Misfit = Misfit::new(
+    "the value is not base64, or not hexadecimal with `binary: hex`",
+    "to store the text itself, set `binary: text`",
+);
 /// The most digits of a decimal that fit into an `i128`.
 const MAX_EXACT_DIGITS: i64 = 38;
 
-type Checked<T> = Result<T, &'static str>;
+type Checked<T> = Result<T, Misfit>;
 
 /// All that the values of one column depend on.
 pub(crate) struct ColumnRule {
@@ -44,7 +48,7 @@ pub(crate) struct ColumnRule {
 
 impl ColumnRule {
     pub(crate) fn new(column: &TableColumn, options: &TableOptions, zone: &TableZone) -> Self {
-        let keys = &options.keys;
+        let keys = &options.shared.keys;
         Self {
             column: column.clone(),
             is_local: Default::default(),

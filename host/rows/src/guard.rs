@@ -59,14 +59,7 @@ impl ChangeGuard {
         let validator = self.validators.entry(schema.id());
         let validator = validator
             .or_insert_with(|| BatchValidator::without_table(&schema, &options, |_| false));
-        let mut rejections = validator.pass(&options, batch, |_| Ok(Vec::new()))?;
-        for Rejection { reason, .. } in &mut rejections {
-            // The advice after the first clause is about options that only table sinks have.
-            if let Some((fault, _)) = reason.split_once("; ") {
-                *reason = format!("{fault}; {ADVICE}");
-            }
-        }
-        Ok(rejections)
+        validator.pass(&options, batch, |_| Ok(Vec::new()))
     }
 
     /// Compares the schemas in hand. Any change of the stored rows is left to the operator.
@@ -105,6 +98,7 @@ impl ChangeGuard {
             &self.setup,
         );
         options.is_changed_by_hand = true;
+        options.advice_for_values = Some(ADVICE);
         options
     }
 }

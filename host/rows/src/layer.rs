@@ -7,9 +7,9 @@ use weir_contract::migration::{Outcome, Request};
 use weir_contract::schema::{self, Fit};
 use weir_contract::{Batch, Error, Rejection, Role, Setup};
 use weir_table::Mapping;
+use weir_table::bytes::Spelling;
 use weir_table::changes::Part;
-use weir_table::ddl::Rules;
-use weir_table::model::{self, Answer, Keeper, Scalar, Statement};
+use weir_table::model::{Answer, Keeper, Scalar, Statement};
 
 use crate::column_rule::ColumnRule;
 use crate::rows::{self, RowGroup};
@@ -44,7 +44,7 @@ impl TableLayer {
         setup: Setup,
         has_types: bool,
     ) -> Self {
-        options.model.adapt(&setup);
+        options.shared.model.adapt(&setup);
         Self {
             sink,
             options,
@@ -62,9 +62,9 @@ impl TableLayer {
                 .sink
                 .read_table()?
                 .model()
-                .wants_version(field, self.options.ddl.create);
+                .wants_version(field, self.options.shared.ddl.create);
         if is_wanted {
-            self.options.keys.version = Some(field.to_owned());
+            self.options.shared.keys.version = Some(field.to_owned());
         }
         Ok(is_wanted)
     }
@@ -73,7 +73,7 @@ impl TableLayer {
     /// the source's first records.
     pub fn check(&mut self) -> Result<(), Error> {
         let setup = self.setup.clone();
-        let keys = self.options.keys.clone();
+        let keys = self.options.shared.keys.clone();
         let known = self.read_table()?;
         if keys.is_keyed && !known.definition.upserts {
             return Err(refused(
@@ -189,16 +189,9 @@ impl TableLayer {
                 table_name: definition.name.clone(),
                 max_name_bytes: definition.max_name_bytes.unwrap_or(usize::MAX),
             };
-            let TableOptions {
-                keys,
-                ddl,
-                model,
-                binary,
-                ..
-            } = &self.options;
-            let rules = Rules::of(keys, definition.name.clone(), ("binary", *binary));
-            let mut options = model::Options::new(*ddl, model.clone(), rules, &self.setup);
-            options.spelling = keys.spelling();
+            let binary = Some(self.options.binary.unwrap_or(Spelling::Base64));
+            let shared = &self.options.shared;
+            let options = shared.for_keeper(definition.name.clone(), binary, &self.setup);
             let mut keeper =
                 Keeper::with_types(self.has_types, options, statements.clone(), &self.setup);
             keeper.see(definition.model());
@@ -229,13 +222,14 @@ impl TableLayer {
                 definition.name
             )));
         }
-        let zone = options.time_zone.at_server(definition.time_zone.as_deref());
-        let new = Mapping::with_model(
-            options.ddl,
-            &options.model,
+        let zone = options
+            .shared
+            .time_zone
+            .at_server(definition.time_zone.as_deref());
+        let new = Mapping::new(
             definition.columns.clone(),
             |column| Ok(ColumnRule::new(column, options, &zone)),
-            &options.keys,
+            &options.shared,
             &definition.name,
             &self.setup.input,
         )?;

@@ -8,8 +8,6 @@ use serde_json::{Map, Value};
 use weir_contract::Error;
 use weir_contract::error::refused;
 use weir_table::bytes::Spelling;
-use weir_table::zone::ZoneOption;
-use weir_table::{Keys, ddl, model};
 
 /// The hints with which the checks of a pipeline treat a table sink like a shipped one.
 const HINTS: [&str; 2] = ["x-weir-needs-fields", "x-weir-checks-replay"];
@@ -22,13 +20,7 @@ pub struct TableOptions {
     #[serde(default)]
     mode: Mode,
     #[serde(flatten)]
-    pub(crate) keys: Keys,
-    #[serde(flatten)]
-    pub(crate) ddl: ddl::Keys,
-    #[serde(flatten)]
-    pub(crate) model: model::Keys,
-    #[serde(default)]
-    pub(crate) time_zone: ZoneOption,
+    pub(crate) shared: weir_table::TableOptions,
     /// How the values for binary columns are encoded. The default is base64. text: the column gets
     /// the bytes of the text.
     pub(crate) binary: Option<Spelling>,
@@ -46,8 +38,7 @@ impl TableOptions {
     /// Reads and checks the options in a sink's config. Also returns the config without them.
     pub fn take_from(config: &str) -> Result<(Self, String), Error> {
         let mut options: Self = serde_json::from_str(config).map_err(refused)?;
-        options.keys.check(options.mode == Mode::Upsert)?;
-        options.ddl.adapt(&mut options.keys);
+        options.shared.complete(options.mode == Mode::Upsert)?;
         let mut rest: Map<String, Value> = serde_json::from_str(config).map_err(refused)?;
         let own = properties();
         rest.retain(|name, _| !own.contains_key(name));
@@ -56,22 +47,22 @@ impl TableOptions {
 
     /// Whether the table has one row for each key.
     pub fn is_keyed(&self) -> bool {
-        self.keys.is_keyed
+        self.shared.keys.is_keyed
     }
 
     /// Whether the table has one row for each key, and follows deletes.
     pub fn keeps_copy(&self) -> bool {
-        self.keys.deleted.field().is_some()
+        self.shared.keys.deleted.field().is_some()
     }
 
     /// Whether the host may create or alter the table.
     pub fn follows(&self) -> bool {
-        self.ddl.are_set() || self.model.widen
+        self.shared.ddl.are_set() || self.shared.model.widen
     }
 
     /// Whether the schemas must have the records' key, because no option names it.
     pub fn wants_keys(&self) -> bool {
-        self.keys.is_keyed && self.keys.key.is_empty()
+        self.shared.keys.is_keyed && self.shared.keys.key.is_empty()
     }
 }
 

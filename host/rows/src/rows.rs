@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use weir_contract::schema::{Clock, Schema, Type};
 use weir_contract::{Batch, Error, Rejection};
 use weir_formats::json;
+use weir_table::Reason;
 use weir_table::changes::{Deletes, Part};
 use weir_table::model::Scalar;
 use weir_table::{Converter, Dialect, Mapping, Value, Written};
@@ -79,7 +80,7 @@ struct TaggedRow {
 const HEADER_BYTES: usize = 5;
 
 impl TaggedRow {
-    fn put(tag: Tag, out: &mut Vec<u8>) -> Result<(), String> {
+    fn put(tag: Tag, out: &mut Vec<u8>) -> Result<(), Reason> {
         out.extend([tag as u8, 0, 0, 0, 0]);
         Ok(())
     }
@@ -103,7 +104,7 @@ impl Dialect for TaggedRow {
         to.column.kind.scalar == Scalar::Json
     }
 
-    fn value(&self, to: &ColumnRule, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    fn value(&self, to: &ColumnRule, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), Reason> {
         let cell = match value {
             Value::Default => return Self::put(Tag::Kept, out),
             Value::Unused => return Self::put(self.unused, out),
@@ -126,7 +127,7 @@ impl Dialect for TaggedRow {
         Ok(())
     }
 
-    fn default(&self, _: &ColumnRule, out: &mut Vec<u8>) -> Result<(), String> {
+    fn default(&self, _: &ColumnRule, out: &mut Vec<u8>) -> Result<(), Reason> {
         Self::put(Tag::Reset, out)
     }
 
@@ -178,7 +179,7 @@ pub(crate) fn convert(
             Ok(())
         });
         if let Err(reason) = added {
-            rejections.push(Rejection { index, reason });
+            rejections.push(reason.reject(index));
         }
     }
     Ok((groups.all, rejections))

@@ -4,8 +4,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use weir_http_sender::Http;
 use weir_sdk::error::refused;
-use weir_sdk::table::model;
 use weir_sdk::{Error, ErrorKind};
+use weir_table::model;
 
 use crate::config::{SETTINGS, TOKEN};
 use crate::ranges::TimeRanges;

@@ -1,22 +1,17 @@
 //! The sink's keys. Users read their doc comments in the schema.
 
-use std::collections::BTreeMap;
-
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::json;
 use weir_http_sender::Http;
 use weir_sdk::error::refused;
-use weir_sdk::table::changes::Deleted;
-use weir_sdk::table::zone::ZoneOption;
-use weir_sdk::table::{Unknown, ddl};
 use weir_sdk::{Error, Format, Setup};
+use weir_table::TableOptions;
 
 use crate::row_binary;
 
 pub(crate) const TOKEN: &str = "insert_deduplication_token";
-const SKIPS_UNKNOWN_FIELDS: &str = "input_format_skip_unknown_fields";
 const CHECKS_TYPES: &str = "input_format_with_types_use_header";
 /// A user's profile must not turn off deduplication, hide an error, or cut a part into several
 /// blocks. The sink sets those that the server has.
@@ -30,8 +25,8 @@ pub(crate) const SETTINGS: [(&str, &str); 18] = [
     ("input_format_allow_errors_ratio", "0"),
     ("input_format_parallel_parsing", "0"),
     ("input_format_with_names_use_header", "1"),
-    // The sink judges them itself.
-    (SKIPS_UNKNOWN_FIELDS, "1"),
+    // The sink sends only the columns that it knows, so another name means that the table has changed.
+    ("input_format_skip_unknown_fields", "0"),
     ("input_format_column_name_matching_mode", "match_case"),
     ("max_insert_block_size", "1048449"),
     ("max_insert_block_size_bytes", "0"),
@@ -44,7 +39,7 @@ pub(crate) const SETTINGS: [(&str, &str); 18] = [
 ];
 
 #[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[schemars(deny_unknown_fields)]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "http": ["/url"] }))]
 #[schemars(extend("x-weir-first-config" = {
     "url": "http://localhost:8123", "table": "NAME", "user": "default", "password": "${CLICKHOUSE_PASSWORD}", "time_zone": "server",
@@ -55,6 +50,7 @@ pub(crate) const SETTINGS: [(&str, &str); 18] = [
 }))]
 #[schemars(extend("x-weir-checks-replay" = true, "x-weir-changes" = { "optional": true, "whole_rows": true }))]
 #[schemars(extend("x-weir-removed" = {
+    "order_by": "rename it to `sort_by`",
     "exact": "remove it, because the sink checks every value; list the columns that may lose digits in `round`",
 }))]
 #[schemars(title = "ClickHouse sink", extend("x-weir-needs-fields" = true))]
@@ -73,38 +69,11 @@ pub(crate) struct Config {
     #[schemars(extend("writeOnly" = true))]
     password: Option<String>,
     #[serde(flatten)]
-    pub(crate) ddl: ddl::Keys,
+    pub(crate) options: TableOptions,
     /// For a new table: the columns of its sorting key (ORDER BY). The default is the key in the
     /// records' types.
     #[serde(default)]
-    pub(crate) order_by: Vec<String>,
-    /// Keep one row for each value of these columns, in a ReplacingMergeTree table. With `deleted`
-    /// or `version`, the default is the table's sorting key, or the records' key for a new table.
-    #[serde(default)]
-    pub(crate) key: Vec<String>,
-    /// The column whose greatest value decides which row of a key stays.
-    #[schemars(extend("examples" = ["__version"]))]
-    pub(crate) version: Option<String>,
-    /// The field that marks a record as a delete. The table needs a UInt8 column with that name.
-    /// With `false`, or without this option, the sink stores a delete as an ordinary row.
-    #[serde(default)]
-    #[schemars(extend("examples" = ["__deleted"]))]
-    pub(crate) deleted: Deleted,
-    /// Write a typed field or a CSV column to a table column with a different name.
-    #[serde(default)]
-    pub(crate) renamed: BTreeMap<String, String>,
-    #[serde(default)]
-    pub(crate) time_zone: ZoneOption,
-    /// What to do with a record that has a field without a column.
-    #[serde(default)]
-    pub(crate) unknown_fields: Unknown,
-    /// What to do if a field is null, or missing without a DEFAULT, and its column is not Nullable.
-    /// default: store the DEFAULT or the type's zero.
-    #[serde(default)]
-    pub(crate) missing_fields: Missing,
-    /// Columns whose numbers and times may be truncated.
-    #[serde(default)]
-    pub(crate) round: Vec<String>,
+    pub(crate) sort_by: Vec<String>,
     /// The maximum number of records in one insert.
     #[schemars(range(min = 1, max = 65536), extend("default" = 65536))]
     max_records: Option<u32>,
@@ -117,18 +86,15 @@ pub(crate) struct Config {
     keys_kept: Option<String>,
 }
 
-#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Missing {
-    #[default]
-    Reject,
-    Default,
-}
-
 impl Config {
     /// Whether the table keeps one row for each key.
     pub(crate) fn is_keyed(&self) -> bool {
-        !self.key.is_empty() || self.version.is_some() || self.deleted.field().is_some()
+        self.options.takes_changes()
+    }
+
+    /// The field that marks a record as a delete.
+    pub(crate) fn deleted(&self) -> Option<&str> {
+        self.options.keys.deleted.field()
     }
 
     /// For queries.
@@ -166,19 +132,19 @@ impl Config {
     }
 
     /// For inserts in RowBinary. The server must refuse a header that does not fit the table, so
-    /// this is `None` if `url` changes that check.
+    /// this is `None` if `url` changes that check. Options for the spelling of values need text, too.
     pub(crate) fn binary_inserter(
         &self,
         relation: &str,
         known: &[String],
         setup: &Setup,
     ) -> Result<Option<Http>, Error> {
-        if setup.input.format != Format::Json || self.url.contains(CHECKS_TYPES) {
+        let keys = &self.options.keys;
+        let has_spelling = keys.time_unit.is_some() || keys.decimal_mark.is_some();
+        if setup.input.format != Format::Json || has_spelling || self.url.contains(CHECKS_TYPES) {
             return Ok(None);
         }
-        let settings = known_settings(known)
-            .filter(|(name, _)| *name != SKIPS_UNKNOWN_FIELDS)
-            .chain([(SKIPS_UNKNOWN_FIELDS, "0"), (CHECKS_TYPES, "1")]);
+        let settings = known_settings(known).chain([(CHECKS_TYPES, "1")]);
         self.inserter(relation, row_binary::FORMAT, settings, setup)
             .map(Some)
     }

@@ -5,11 +5,8 @@ use std::rc::Rc;
 
 use weir_sdk::formats::Value;
 use weir_sdk::schema::{Clock, Type};
-use weir_sdk::table::ddl::Rules;
-use weir_sdk::table::model::{
-    Change, Column, Constant, Domain, Keeper, Keys, Options, PLACEHOLDER, Table, Target,
-};
 use weir_sdk::{Error, Setup};
+use weir_table::model::{Change, Column, Constant, Domain, Keeper, PLACEHOLDER, Table, Target};
 
 use crate::catalogue::{name, text};
 use crate::config::Config;
@@ -32,22 +29,12 @@ struct Statements {
 
 pub(crate) fn keeper(config: &Config, setup: &Setup, ranges: SharedRanges) -> Keeper {
     let relation = relation(config, "");
-    let marker = config.deleted.field().map(str::to_owned);
-    let rules = Rules {
-        relation: relation.clone(),
-        is_keyed: config.is_keyed(),
-        key: [&config.key[..], &config.order_by].concat(),
-        deleted: marker.clone(),
-        version: config.version.clone(),
-        round: config.round.clone(),
-        unknown_fields: config.unknown_fields,
-        ..Rules::default()
-    };
-    let mut options = Options::new(config.ddl, Keys::default(), rules, setup);
-    options.keys.renamed = config.renamed.clone();
+    let marker = config.deleted().map(str::to_owned);
+    let mut options = config.options.for_keeper(relation.clone(), None, setup);
+    options.rules.key.extend(config.sort_by.clone());
     options.sorts_by_key = true;
     options.is_deferred = true;
-    options.sends_records = true;
+    options.keeps_numeric_times = true;
     let statements = Statements {
         relation,
         engine: changes::engine(config),

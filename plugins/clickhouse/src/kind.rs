@@ -2,10 +2,10 @@
 
 use weir_sdk::formats::time::{Parts, Unit};
 use weir_sdk::schema::Clock;
-use weir_sdk::table::model::{Column, Domain, Scalar};
-use weir_sdk::table::number;
+use weir_table::model::{Column, Domain, Scalar};
+use weir_table::number;
 
-type Checked = Result<(), &'static str>;
+type Checked = Result<(), weir_table::Misfit>;
 
 /// The name of a type, and the arguments in its brackets.
 pub(crate) fn parts(sql: &str) -> (&str, Vec<&str>) {
@@ -103,7 +103,7 @@ pub(crate) fn exact(scalar: Scalar, value: &[u8], shared: Checked) -> Checked {
                        ambiguous; convert it to a format like 2026-03-01 in a `map` step";
         return Parts::parse(value)
             .and_then(|parts| parts.date)
-            .ok_or(unclear)
+            .ok_or(unclear.into())
             .and(shared);
     }
     let units = [
@@ -127,7 +127,8 @@ pub(crate) fn exact(scalar: Scalar, value: &[u8], shared: Checked) -> Checked {
     };
     fits.then_some(()).ok_or(
         "the number has a different time unit from the column; change the column's type, or \
-         convert the number in a `map` step",
+         convert the number in a `map` step"
+            .into(),
     )
 }
 

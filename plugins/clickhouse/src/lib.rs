@@ -2,37 +2,35 @@
 //! there.
 //!
 //! In reading order: `config` turns the keys into those of the HTTP sink. `catalogue` asks the
-//! server, `repeats` refuses a table that would double rows, and `fields` the records that it would
-//! change. `respell` rewrites the values that it would misread, and `changes` handles keys and
-//! deletes. `row_binary` is the fast way for ordinary JSON records, and `insert` chooses the way.
+//! server, `repeats` refuses a table that would double rows, and `changes` one that would not keep a
+//! row for each key. `columns` gives the table layer the columns to fill. `text_rows` checks and
+//! writes any value, `row_binary` is the fast way for ordinary ones, and `insert` chooses the way.
 //! `times` gives times their zone, and `ranges` checks that their columns can hold them. `kind` maps
-//! its types to the SDK's model, and `ddl` creates and changes the table.
+//! ClickHouse's types to the table model, and `ddl` creates and changes the table.
 
 mod catalogue;
 mod changes;
+mod columns;
 mod config;
 mod ddl;
-mod fields;
 mod insert;
 mod kind;
 mod ranges;
 mod repeats;
-mod respell;
 mod row_binary;
+mod text_rows;
 mod times;
 
 use weir_http_sender::Http;
 use weir_sdk::deferred::{DeferredSink, Part};
 use weir_sdk::migration::{Migrate, Outcome, Request};
-use weir_sdk::table::model::{Keeper, Table};
 use weir_sdk::{Error, Format, Profile, Role, Setup, schema};
+use weir_table::model::{Column, Keeper, Table};
 
 use catalogue::Catalogue;
-use changes::ChangeRows;
-use config::{Config, Missing};
-use fields::Fields;
+use config::Config;
 use insert::{MAX_BINARY_REFUSALS, stored_nothing};
-use row_binary::BinaryColumns;
+use ranges::TimeRanges;
 use times::Times;
 
 weir_sdk::export!(ClickHouse, deferred, migrate);
@@ -52,9 +50,11 @@ struct ClickHouse {
 /// What the sink has learned from a look at the table.
 struct KnownTable {
     table: catalogue::Table,
-    fields: Fields,
+    columns: Vec<Column>,
+    times: Times,
+    ranges: TimeRanges,
     text_inserter: Http,
-    binary: Option<(Http, BinaryColumns)>,
+    binary_inserter: Option<Http>,
 }
 
 impl ClickHouse {
@@ -102,29 +102,15 @@ impl ClickHouse {
         let (config, setup) = (&self.config, &self.setup);
         let text_inserter = config.text_inserter(&relation, &settings, setup)?;
         let ranges = self.catalogue.time_ranges()?;
-        let times = Times::new(&config.time_zone, Some(&ranges.server_zone));
-        let mut binary = None;
-        if self.binary_refusals < MAX_BINARY_REFUSALS
-            && let Some(inserter) = config.binary_inserter(&relation, &settings, setup)?
-        {
-            // Even so, a change must have its key and its version.
-            let allows_missing = config.missing_fields == Missing::Default && !config.is_keyed();
-            binary = Some((
-                inserter,
-                BinaryColumns::new(&columns, times.are_utc(), allows_missing),
-            ));
-        }
+        let times = Times::new(&config.options.time_zone, Some(&ranges.server_zone));
+        let binary_inserter = config.binary_inserter(&relation, &settings, setup)?;
         Ok(KnownTable {
-            fields: Fields::new(
-                columns,
-                ChangeRows::new(config, &table),
-                times,
-                ranges,
-                config,
-            ),
             table,
+            columns,
+            times,
+            ranges,
             text_inserter,
-            binary,
+            binary_inserter: binary_inserter.filter(|_| self.binary_refusals < MAX_BINARY_REFUSALS),
         })
     }
 
@@ -171,12 +157,13 @@ impl DeferredSink for ClickHouse {
 
     fn open(mut config: Config, setup: &Setup) -> Result<Self, Error> {
         // The engine applies deletes only with a version.
-        if config.deleted.field().is_some() && config.version.is_none() {
-            config.version = schema::table::take_version(|_| Ok::<_, Error>(true))?;
+        if config.deleted().is_some() && config.options.keys.version.is_none() {
+            config.options.keys.version = schema::table::take_version(|_| Ok::<_, Error>(true))?;
         }
+        config.options.complete(config.options.takes_changes())?;
         changes::check_config(&config, setup)?;
         let mut catalogue = Catalogue(config.reader(setup)?);
-        if config.deleted.field().is_none() {
+        if config.deleted().is_none() {
             // A table keeps no order of rows, so a log of changes needs a column for it.
             schema::table::take_version(|field| {
                 let table = catalogue.look_up(config.database.as_deref(), &config.table)?;
@@ -185,7 +172,7 @@ impl DeferredSink for ClickHouse {
                     columns: columns.unwrap_or_default(),
                     ..Table::default()
                 };
-                Ok::<_, Error>(table.wants_version(field, config.ddl.create))
+                Ok::<_, Error>(table.wants_version(field, config.options.ddl.create))
             })?;
         }
         let ranges = ddl::SharedRanges::default();
@@ -204,11 +191,13 @@ impl DeferredSink for ClickHouse {
         }
         sink.see()?;
         if sink.keeper.open(setup, &schema::all_in_hand())? {
-            let fields = sink.inspect()?.fields;
-            let input = fields.respelled(&setup.input);
-            fields.warn_of_misfit(&sink.config, &input.columns);
+            let known = sink.inspect()?;
+            let mapping = known.mapping(&sink.config, &setup.input)?;
+            if !mapping.is_csv() {
+                mapping.warn_of_misfit(&setup.input.columns);
+            }
             sink.keeper.try_first_records(|schema, batch| {
-                fields.check(&sink.config, &input, schema, batch)
+                known.write_text((&sink.config, &mapping), schema, batch, &mut Vec::new())
             })?;
         }
         Ok(sink)

@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 use weir_sdk::formats::time::{self, Parts, TimeZone, Unit, Zone};
 use weir_sdk::formats::{Number, Value, json};
 use weir_sdk::schema::Clock;
-use weir_sdk::table::model::{Column, Domain, Scalar};
-use weir_sdk::table::zone::ZoneOption;
+use weir_table::model::{Column, Domain, Scalar};
+use weir_table::zone::ZoneOption;
 
 /// The days since 1970 that a `Date` holds.
 pub(crate) const DATE_DAYS: RangeInclusive<i32> = 0..=65_535;

@@ -4,16 +4,16 @@
 use weir_sdk::formats::{Number, Value, json};
 use weir_sdk::schema::Clock;
 use weir_sdk::schema::table::has_first_rules;
-use weir_sdk::table::model::{Column, Domain, Scalar, Spelling};
-use weir_sdk::table::time::Shape;
-use weir_sdk::table::zone::{TableZone, ZoneOption, is_utc};
+use weir_table::model::{Column, Domain, Scalar, Spelling};
+use weir_table::time::Shape;
+use weir_table::zone::{TableZone, ZoneOption, is_utc};
 
 const NO_JSON: &str = "the sink can apply a time zone to the times in a nested value only if that \
                        value is JSON; convert it in a `map` step";
 
 /// A value as JSON, or `None` if it can stay as it is. An error is the reason for rejecting the
 /// record.
-type Rewritten = Result<Option<String>, &'static str>;
+type Rewritten = Result<Option<String>, weir_table::Misfit>;
 
 pub(crate) struct Times {
     zone: TableZone,
@@ -69,7 +69,7 @@ impl Times {
             Domain::Struct(parts) if let Ok(items) = json::items(bytes) => {
                 self.nested(text, parts.iter().map(Some).zip(items))
             }
-            _ => self.zone.require().and(Err(NO_JSON)),
+            _ => self.zone.require().and(Err(NO_JSON.into())),
         }
     }
 
@@ -115,7 +115,7 @@ mod tests {
     use crate::kind::column;
 
     #[test]
-    fn each_time_without_an_offset_gets_one_at_any_depth() -> Result<(), String> {
+    fn each_time_without_an_offset_gets_one_at_any_depth() -> Result<(), weir_table::Misfit> {
         let east = Times::new(&ZoneOption::Server, Some("+08:00"));
         let unset = Times::new(&ZoneOption::Unset, Some("+08:00"));
         for (sql, written, expected) in [

@@ -12,9 +12,9 @@ use weir_sdk::error::refused;
 use weir_sdk::files::{Keys, Settings};
 use weir_sdk::formats::names::Matcher;
 use weir_sdk::schema::{self, Column, Schema};
-use weir_sdk::table::model::{self, Keeper};
-use weir_sdk::table::{Unknown, ddl};
 use weir_sdk::{Error, Input, Profile, Setup};
+use weir_table::model::{self, Keeper};
+use weir_table::{Unknown, ddl};
 
 use crate::catalog::Catalog;
 use crate::login::{Login, RawLogin};

@@ -9,8 +9,8 @@ use weir_s3_link::Platform;
 use weir_sdk::error::refused;
 use weir_sdk::files::table::Field;
 use weir_sdk::schema::Schema;
-use weir_sdk::table::model::{Answer, Keeper, Statement};
 use weir_sdk::{Error, info};
+use weir_table::model::{Answer, Keeper, Statement};
 
 use crate::catalog::Catalog;
 use crate::config::Config;

@@ -6,7 +6,7 @@ use serde_json::Value;
 use weir_sdk::Error;
 use weir_sdk::formats::types::WIDE_PRECISION;
 use weir_sdk::schema::{Clock, Type};
-use weir_sdk::table::model::{self, Change, Column, Domain, Scalar, Target};
+use weir_table::model::{self, Change, Column, Domain, Scalar, Target};
 
 use crate::schema::{SINGLES, single};
 use crate::table::Table;

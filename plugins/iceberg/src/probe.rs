@@ -5,8 +5,8 @@ use serde_json::json;
 use weir_s3::{Bytes, Call, Upload};
 use weir_s3_link::Platform;
 use weir_sdk::files::Writer;
-use weir_sdk::table::model::Keeper;
 use weir_sdk::{Error, Format, Role, Setup, warn};
+use weir_table::model::Keeper;
 
 use crate::config::Config;
 use crate::evolve::Plan;

@@ -4,10 +4,10 @@ use weir_s3_link::{Link, Platform};
 use weir_sdk::error::broken;
 use weir_sdk::schema::Schema;
 use weir_sdk::schema::table::{Fit, look_for_earlier_run, take_version};
-use weir_sdk::table::model::Keeper;
 use weir_sdk::{
     Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
 };
+use weir_table::model::Keeper;
 
 use crate::config::{Config, Raw};
 use crate::handle::Handle;

@@ -9,8 +9,8 @@ use weir_sdk::error::{Cause, broken, conflict, refused, unavailable};
 use weir_sdk::files::Writer;
 use weir_sdk::files::table::{Field, Partitioner};
 use weir_sdk::schema::Schema;
-use weir_sdk::table::model::Keeper;
 use weir_sdk::{Batch, Error, Framing, Prepared, Rejection};
+use weir_table::model::Keeper;
 
 use crate::avro::Problem;
 use crate::config::Config;

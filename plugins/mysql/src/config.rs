@@ -5,9 +5,10 @@ mod url;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
-use weir_sdk::table::bytes::{Decoder, Spelling};
-use weir_sdk::table::zone::{TableZone, ZoneOption};
-use weir_sdk::table::{Keys, Missing, Mode, Product, Server, SqlKeys, ddl, model};
+use weir_sdk::table::{Mode, Product, Server, SqlKeys};
+use weir_table::bytes::{Decoder, Spelling};
+use weir_table::zone::TableZone;
+use weir_table::{Missing, TableOptions, model};
 
 use crate::sql::name;
 
@@ -20,7 +21,7 @@ pub(crate) const PRODUCT: Product = Product {
 const DEFAULT_PORT: u16 = 3306;
 
 #[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[schemars(deny_unknown_fields)]
 #[schemars(extend("x-weir-checks-replay" = true))]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "database_port": 3306 }))]
 #[schemars(extend("x-weir-first-config" = { "url": "mysql://loader:${DB_PASSWORD}@localhost/shop", "table": "NAME" }))]
@@ -42,13 +43,7 @@ pub(crate) struct Config {
     #[serde(flatten)]
     pub(crate) sql: SqlKeys,
     #[serde(flatten)]
-    pub(crate) keys: Keys,
-    #[serde(flatten)]
-    pub(crate) ddl: ddl::Keys,
-    #[serde(flatten)]
-    pub(crate) model: model::Keys,
-    #[serde(default)]
-    pub(crate) time_zone: ZoneOption,
+    pub(crate) options: TableOptions,
     /// The zone that follows from `time_zone` and the server's own zone.
     #[serde(skip)]
     pub(crate) zone: TableZone,
@@ -88,11 +83,10 @@ impl Config {
     /// Applies `url`, and checks that the options fit together.
     pub(crate) fn complete(mut self) -> Result<Self, Error> {
         url::apply(&mut self)?;
-        self.keys.check(self.sql.mode == Mode::Upsert)?;
-        self.ddl.adapt(&mut self.keys);
+        self.options.complete(self.sql.mode == Mode::Upsert)?;
         self.binary = self
             .binary
-            .or(self.ddl.are_set().then_some(Spelling::Base64));
+            .or(self.options.ddl.are_set().then_some(Spelling::Base64));
         self.server
             .check(&PRODUCT, [("table", self.sql.table.as_str())])?;
         Ok(self)
@@ -102,15 +96,14 @@ impl Config {
         self.trust_server_key.unwrap_or_default()
     }
 
-    pub(crate) fn options(&self, setup: &weir_sdk::Setup) -> model::Options {
-        let rules = ddl::Rules::of(&self.keys, self.relation(), ("binary", self.binary));
-        let mut options = model::Options::new(self.ddl, self.model.clone(), rules, setup);
-        options.spelling = self.keys.spelling();
-        options
+    pub(crate) fn for_keeper(&self, setup: &weir_sdk::Setup) -> model::Options {
+        let binary = self.binary.unwrap_or(Spelling::Base64);
+        self.options
+            .for_keeper(self.relation(), Some(binary), setup)
     }
 
     pub(crate) fn bytes(&self) -> Option<Decoder> {
-        Decoder::new(self.binary, &self.keys)
+        Decoder::new(self.binary, &self.options.keys)
     }
 
     pub(crate) fn stages(&self) -> bool {
@@ -119,7 +112,7 @@ impl Config {
 
     /// Whether a missing field leaves the stored value.
     pub(crate) fn keeps_missing(&self) -> bool {
-        self.sql.mode == Mode::Upsert && self.keys.missing_fields == Missing::Default
+        self.sql.mode == Mode::Upsert && self.options.keys.missing_fields == Missing::Default
     }
 
     /// The table's full name, quoted for SQL.

@@ -3,15 +3,15 @@
 use weir_sdk::error::{refused, unavailable};
 use weir_sdk::migration::{Outcome, Request};
 use weir_sdk::schema::{self, Clock, Type};
-use weir_sdk::table::Fill;
-use weir_sdk::table::ddl::LOCK_WAIT;
 use weir_sdk::table::labels::hash;
-use weir_sdk::table::model::{
+use weir_sdk::{Error, Setup};
+use weir_table::Fill;
+use weir_table::ddl::LOCK_WAIT;
+use weir_table::model::{
     Answer, Change, Column, Constant, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target,
     with_suffix,
 };
-use weir_sdk::table::zone::TableZone;
-use weir_sdk::{Error, Setup};
+use weir_table::zone::TableZone;
 
 use crate::config::Config;
 use crate::error;
@@ -44,7 +44,7 @@ struct Statements {
 
 pub(crate) fn keeper(config: &Config, is_mariadb: bool, setup: &Setup) -> Keeper {
     Keeper::new(
-        config.options(setup),
+        config.for_keeper(setup),
         Statements {
             relation: config.relation(),
             collation: exact_collation(is_mariadb),

@@ -43,7 +43,7 @@ impl Plugin for sink::Sink {
     type Config = config::Config;
 
     fn open(mut config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
-        config.model.adapt(setup);
+        config.options.model.adapt(setup);
         Self::new(config.complete()?, setup)
     }
 }

@@ -1,8 +1,8 @@
 //! The checks that run when a writer or a probe opens. They change nothing in the database.
 
-use weir_sdk::table::changes::{Deletes, warn_of_text_mark};
-use weir_sdk::table::model::Keeper;
 use weir_sdk::{Error, Role, Setup, schema, warn};
+use weir_table::changes::{Deletes, warn_of_text_mark};
+use weir_table::model::Keeper;
 
 use crate::config::Config;
 use crate::rows::Rows;
@@ -20,7 +20,7 @@ pub(crate) fn check(
 ) -> Result<Option<String>, Error> {
     db.server.check(config)?;
     let grant = rights::check(db, config)?;
-    config.keys.warn_if_unordered(&config.relation());
+    config.options.keys.warn_if_unordered(&config.relation());
     if setup.lane == 0 {
         db.server.warn(config);
     }

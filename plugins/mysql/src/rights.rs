@@ -28,7 +28,7 @@ struct Grant {
 /// are missing, it returns the statement that grants them.
 pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<String>, Error> {
     let grants = read(db, config)?;
-    let keys = &config.keys;
+    let keys = &config.options.keys;
     let stages = config.stages();
     let upserts = config.sql.mode == Mode::Upsert;
     let deletes = keys.deleted.field().is_some();

@@ -4,10 +4,11 @@ use std::cell::Cell;
 use std::io::Write as _;
 
 use weir_sdk::schema::Schema;
-use weir_sdk::table::changes::Deletes;
 use weir_sdk::table::refused::RecordIds;
-use weir_sdk::table::{Converter, Dialect, Value, zone};
 use weir_sdk::{Batch, Error, Rejection};
+use weir_table::Reason;
+use weir_table::changes::Deletes;
+use weir_table::{Converter, Dialect, Value, zone};
 
 use crate::stage::Layout;
 use crate::table::Table;
@@ -96,7 +97,7 @@ impl Rows {
                 }),
                 Err(reason) => {
                     text.truncate(start);
-                    rejections.push(Rejection { index, reason });
+                    rejections.push(reason.reject(index));
                 }
             }
         }
@@ -110,14 +111,15 @@ impl Rows {
 }
 
 /// Rejects a row that exceeds `max_allowed_packet`, because the server would close the connection.
-fn check_length(length: usize, max_bytes: usize) -> Result<(), String> {
+fn check_length(length: usize, max_bytes: usize) -> Result<(), Reason> {
     if length <= max_bytes {
         return Ok(());
     }
     Err(format!(
         "the row has {length} bytes in SQL, but the server accepts at most {max_bytes}; raise its \
          max_allowed_packet"
-    ))
+    )
+    .into())
 }
 
 /// Writes values as SQL, and remembers whether the last record was a delete and what it lacked.
@@ -137,7 +139,7 @@ impl Dialect for &Values {
     }
 
     #[inline(always)]
-    fn value(&self, to: &Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    fn value(&self, to: &Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), Reason> {
         if let Some(lacks) = self.lacks.get(to.place) {
             lacks.set(b'0' + u8::from(matches!(value, Value::Default | Value::Unused)));
         }
@@ -152,7 +154,7 @@ impl Dialect for &Values {
                 .and_then(|()| to.write_string(text, out)),
             Value::Literal(text) => to.write(text, out),
             Value::Json(text) if to.is_json() => to.write(text.as_bytes(), out),
-            Value::Json(_) => Err("an object or a list needs a JSON column"),
+            Value::Json(_) => Err("an object or a list needs a JSON column".into()),
             Value::Null if to.has_null_document => word("'null'", None, out),
             Value::Null => word("null", to.no_null, out),
             Value::Default => word(to.default(), to.no_default, out),
@@ -167,7 +169,7 @@ impl Dialect for &Values {
         Ok(())
     }
 
-    fn default(&self, to: &Type, out: &mut Vec<u8>) -> Result<(), String> {
+    fn default(&self, to: &Type, out: &mut Vec<u8>) -> Result<(), Reason> {
         self.value(to, Value::Default, out)?;
         if let Some(lacks) = self.lacks.get(to.place) {
             lacks.set(b'0');
@@ -190,7 +192,7 @@ fn word(
     word: &str,
     objection: Option<&'static str>,
     out: &mut Vec<u8>,
-) -> Result<(), &'static str> {
+) -> Result<(), weir_table::Misfit> {
     out.extend_from_slice(word.as_bytes());
-    objection.map_or(Ok(()), Err)
+    objection.map_or(Ok(()), |why| Err(why.into()))
 }

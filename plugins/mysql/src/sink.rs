@@ -8,13 +8,13 @@ use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::labels::{Cleaning, read_handle};
-use weir_sdk::table::model::Keeper;
 use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::table::sessions::Sessions;
 use weir_sdk::{
     Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction,
     Verdict, Wishes,
 };
+use weir_table::model::Keeper;
 
 use crate::config::Config;
 use crate::error::{self, LOCK_TIMEOUT, READ_ONLY};
@@ -55,11 +55,17 @@ impl Sink {
     pub(crate) fn new(mut config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let mut sessions =
             Primary::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
-        config.zone = config.time_zone.at_server(sessions.server.zone.as_deref());
+        config.zone = config
+            .options
+            .time_zone
+            .at_server(sessions.server.zone.as_deref());
         schema::table::ask_for_headers();
         let read_table = || sessions.run(&config, |db| ddl::read(db, &config));
-        config.keys.version =
-            weir_sdk::table::SqlKeys::choose_version(&config.keys, config.ddl.create, read_table)?;
+        config.options.keys.version = weir_sdk::table::SqlKeys::choose_version(
+            &config.options.keys,
+            config.options.ddl.create,
+            read_table,
+        )?;
         let keeper = ddl::keeper(&config, sessions.server.is_mariadb, setup);
         let mut sink = Self {
             config,

@@ -25,7 +25,7 @@ pub(crate) fn text(text: &str) -> String {
 
 /// Appends a string literal.
 #[inline]
-pub(crate) fn write_text(text: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
+pub(crate) fn write_text(text: &[u8], out: &mut Vec<u8>) -> Result<(), weir_table::Misfit> {
     out.push(b'\'');
     if text
         .iter()

@@ -4,8 +4,8 @@ pub(crate) mod catalogue;
 pub(crate) mod hazards;
 
 use weir_sdk::error::refused;
-use weir_sdk::table::Fill;
 use weir_sdk::{Error, Input};
+use weir_table::Fill;
 
 use crate::config::Config;
 use crate::error::{NO_PRIVILEGE, NO_SUCH_TABLE};
@@ -15,7 +15,7 @@ use crate::stage::Layout;
 use crate::value::Type;
 use catalogue::{Column, Definition, Unique};
 
-pub(crate) type Mapping = weir_sdk::table::Mapping<Type>;
+pub(crate) type Mapping = weir_table::Mapping<Type>;
 
 pub(crate) struct Table {
     pub(crate) definition: Definition,
@@ -53,15 +53,7 @@ impl Table {
             })
             .collect();
         let type_of = |column: &Column| Type::of(column, config, db);
-        let mut mapping = Mapping::with_model(
-            config.ddl,
-            &config.model,
-            copy,
-            type_of,
-            &config.keys,
-            &config.relation(),
-            input,
-        )?;
+        let mut mapping = Mapping::new(copy, type_of, &config.options, &config.relation(), input)?;
         for (place, written) in mapping.written.iter_mut().enumerate() {
             written.kind.assign(place, written.part);
         }

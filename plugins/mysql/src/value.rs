@@ -6,12 +6,12 @@ mod time;
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
-use weir_sdk::table::changes::Part;
 use weir_sdk::table::geometry::Geometry;
-use weir_sdk::table::model::Scalar;
-use weir_sdk::table::number::Guard;
-use weir_sdk::table::time::Shape;
-use weir_sdk::table::{DecimalMark, Fill, bytes};
+use weir_table::changes::Part;
+use weir_table::model::Scalar;
+use weir_table::number::Guard;
+use weir_table::time::Shape;
+use weir_table::{DecimalMark, Fill, bytes};
 
 use crate::config::Config;
 use crate::session::Session;
@@ -21,7 +21,7 @@ use number::Numeric;
 pub(crate) use number::write_bits;
 use time::TimeColumn;
 
-type Checked = Result<(), &'static str>;
+type Checked = Result<(), weir_table::Misfit>;
 
 const SHAPES: [&str; 9] = [
     "geometry",
@@ -115,7 +115,7 @@ impl Type {
             () => None,
         };
         let rule = Rule::of(column, config, db)?;
-        if config.keys.version.as_ref() == Some(&column.name)
+        if config.options.keys.version.as_ref() == Some(&column.name)
             && !matches!(rule, Rule::Number { .. } | Rule::Time(..))
         {
             return Err(refused(format!(
@@ -125,7 +125,7 @@ impl Type {
             )));
         }
         let has_null_document =
-            *not_null && kind.base == "json" && config.keys.takes_null_as_json();
+            *not_null && kind.base == "json" && config.options.keys.takes_null_as_json();
         let has_encoded_bits = matches!(
             rule,
             Rule::Number {
@@ -142,8 +142,8 @@ impl Type {
             no_null,
             no_default,
             fill: *fill,
-            decimal_mark: config.keys.decimal_mark,
-            guard: config.keys.guard(&column.name, kind.scalar()),
+            decimal_mark: config.options.keys.decimal_mark,
+            guard: config.options.keys.guard(&column.name, kind.scalar()),
         })
     }
 
@@ -156,7 +156,7 @@ impl Type {
         }
     }
 
-    /// See [`Dialect::set_local`](weir_sdk::table::Dialect::set_local).
+    /// See [`Dialect::set_local`](weir_table::Dialect::set_local).
     pub(crate) fn set_local(&self, is_local: bool) {
         if let Rule::Time(column) = &self.rule {
             column.is_local.set(is_local);
@@ -205,7 +205,7 @@ impl Type {
             && (self.decimal_mark.is_some() || value.contains(&b','))
         {
             return self.write(
-                weir_sdk::table::number::with_point(value, self.decimal_mark)?.as_bytes(),
+                weir_table::number::with_point(value, self.decimal_mark)?.as_bytes(),
                 out,
             );
         }
@@ -225,15 +225,15 @@ impl Type {
                         .split(|byte| *byte == b',')
                         .all(|one| is_member(one, members)) =>
             {
-                Err(NO_MEMBERS)
+                Err(NO_MEMBERS.into())
             }
             Rule::Bytes { decoder, length } => write_bytes(value, *decoder, *length, out),
-            Rule::Char if value.ends_with(b" ") => Err(TRIMMED),
-            Rule::Enum(members) if !is_member(value, members) => Err(NO_MEMBER),
+            Rule::Char if value.ends_with(b" ") => Err(TRIMMED.into()),
+            Rule::Enum(members) if !is_member(value, members) => Err(NO_MEMBER.into()),
             Rule::Year
                 if !matches!(value, [b'1' | b'2', b'0'..=b'9', b'0'..=b'9', b'0'..=b'9']) =>
             {
-                Err("a year must have four digits")
+                Err("a year must have four digits".into())
             }
             Rule::Json {
                 checks_numbers: true,
@@ -257,7 +257,7 @@ impl Rule {
         config: &Config,
         db: &Session,
     ) -> Result<Self, Error> {
-        let keys = &config.keys;
+        let keys = &config.options.keys;
         let decoder = config.bytes();
         let scale = kind.scale;
         let round = keys.round.contains(column);
@@ -310,17 +310,18 @@ fn write_bytes(
     out: &mut Vec<u8>,
 ) -> Checked {
     let decoded = decoder
-        .map(|decoder| {
+        .map(|decoder| -> Result<_, weir_table::Misfit> {
             decoder.check_encoding(value)?;
             decoder.decode(value).ok_or(
                 "the value is not base64, or not hexadecimal with `binary: hex`; to store its own \
-                 bytes, set `binary: text`",
+                 bytes, set `binary: text`"
+                    .into(),
             )
         })
         .transpose()?;
     let value = decoded.as_deref().unwrap_or(value);
     if length.is_some_and(|length| value.len() < length) {
-        return Err(PADDED);
+        return Err(PADDED.into());
     }
     out.extend_from_slice(b"x'");
     bytes::write_hex(value, out);

@@ -5,9 +5,10 @@ mod url;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use weir_sdk::Error;
-use weir_sdk::table::bytes::{Decoder, Spelling};
-use weir_sdk::table::zone::{TableZone, ZoneOption};
-use weir_sdk::table::{Keys, Mode, Product, Server, SqlKeys, ddl, libpq_variables, model};
+use weir_sdk::table::{Mode, Product, Server, SqlKeys, libpq_variables};
+use weir_table::bytes::{Decoder, Spelling};
+use weir_table::zone::TableZone;
+use weir_table::{TableOptions, model};
 
 use crate::sql::{MAX_NAME_BYTES, name};
 
@@ -20,8 +21,8 @@ const DEFAULT_PORT: u16 = 5432;
 const DEFAULT_SCHEMA: &str = "public";
 
 #[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(extend("x-weir-checks-replay" = true))]
+#[schemars(deny_unknown_fields)]
+#[schemars(extend("x-weir-checks-replay" = true, "x-weir-removed" = { "bytea": "rename it to `binary`" }))]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "database_port": 5432 }))]
 #[schemars(extend("x-weir-first-config" = { "url": "postgres://loader:${DB_PASSWORD}@localhost/shop", "table": "NAME" }))]
 #[schemars(extend("x-weir-url" = {
@@ -43,19 +44,13 @@ pub(crate) struct Config {
     #[serde(flatten)]
     pub(crate) sql: SqlKeys,
     #[serde(flatten)]
-    pub(crate) keys: Keys,
-    #[serde(flatten)]
-    pub(crate) ddl: ddl::Keys,
-    #[serde(flatten)]
-    pub(crate) model: model::Keys,
-    #[serde(default)]
-    pub(crate) time_zone: ZoneOption,
+    pub(crate) options: TableOptions,
     /// The zone that follows from `time_zone` and the server's own zone.
     #[serde(skip)]
     pub(crate) zone: TableZone,
     /// How the values for bytea columns are encoded. text: in PostgreSQL's syntax, such as \x00ff.
     /// The default is base64 with `deleted`, `create` or `add_columns`, and text otherwise.
-    bytea: Option<Spelling>,
+    binary: Option<Spelling>,
     /// The `options` of the URL.
     #[serde(skip)]
     pub(crate) server_options: Option<String>,
@@ -68,11 +63,10 @@ impl Config {
     /// Applies `url`, and checks the keys together.
     pub(crate) fn complete(mut self) -> Result<Self, Error> {
         url::apply(&mut self, &libpq_variables())?;
-        self.keys.check(self.sql.mode == Mode::Upsert)?;
-        self.ddl.adapt(&mut self.keys);
-        self.bytea = self
-            .bytea
-            .or(self.ddl.are_set().then_some(Spelling::Base64));
+        self.options.complete(self.sql.mode == Mode::Upsert)?;
+        self.binary = self
+            .binary
+            .or(self.options.ddl.are_set().then_some(Spelling::Base64));
         let role = self.role.as_deref().map(|role| ("role", role));
         self.server.check(
             &PRODUCT,
@@ -87,15 +81,14 @@ impl Config {
         self.given_schema.as_deref().unwrap_or(DEFAULT_SCHEMA)
     }
 
-    pub(crate) fn options(&self, setup: &weir_sdk::Setup) -> model::Options {
-        let rules = ddl::Rules::of(&self.keys, self.relation(), ("bytea", self.bytea));
-        let mut options = model::Options::new(self.ddl, self.model.clone(), rules, setup);
-        options.spelling = self.keys.spelling();
-        options
+    pub(crate) fn for_keeper(&self, setup: &weir_sdk::Setup) -> model::Options {
+        let binary = self.binary.unwrap_or(Spelling::Base64);
+        self.options
+            .for_keeper(self.relation(), Some(binary), setup)
     }
 
     pub(crate) fn bytes(&self) -> Option<Decoder> {
-        Decoder::new(self.bytea, &self.keys)
+        Decoder::new(self.binary, &self.options.keys)
     }
 
     /// The table's full name, quoted for SQL.
@@ -129,7 +122,6 @@ pub(crate) mod tests {
             r#""mode":"upsert","deleted":true,"#,
             r#""mode":"upsert","version":"a","omit":["a"],"#,
             r#""role":"","#,
-            r#""roles":"a","#,
             r#""labels_kept":"0s","#,
             r#""omit":["a"],"columns":{"a":"b"},"#,
         ] {

@@ -6,8 +6,9 @@ use weir_sdk::error::{Cause, broken, unavailable};
 use weir_sdk::schema::Schema;
 use weir_sdk::table::refused::{ID_COLUMN, RecordIds};
 use weir_sdk::table::search::{Deadline, Refusal, search};
-use weir_sdk::table::{Converter, Gaps, Mode};
+use weir_sdk::table::{Gaps, Mode};
 use weir_sdk::{Batch, Error, Rejection};
+use weir_table::Converter;
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -193,7 +194,7 @@ impl Loader {
                     }
                     rows.push((index, start));
                 }
-                Err(reason) => rejections.push(Rejection { index, reason }),
+                Err(reason) => rejections.push(reason.reject(index)),
             }
             let to_come = || {
                 ((self.text.len() - first) / (index as usize + 1))

@@ -2,12 +2,12 @@
 
 use weir_sdk::migration::{Outcome, Request};
 use weir_sdk::schema::{self, Clock, Type};
-use weir_sdk::table::Fill;
-use weir_sdk::table::ddl::LOCK_WAIT;
-use weir_sdk::table::model::{
+use weir_sdk::{Error, Setup};
+use weir_table::Fill;
+use weir_table::ddl::LOCK_WAIT;
+use weir_table::model::{
     Change, Column, Constant, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target, with_suffix,
 };
-use weir_sdk::{Error, Setup};
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -34,7 +34,11 @@ pub(crate) fn keeper(config: &Config, setup: &Setup) -> Keeper {
         name => format!("'{name}'"),
     });
     let relation = config.relation();
-    Keeper::new(config.options(setup), Statements { relation, zone }, setup)
+    Keeper::new(
+        config.for_keeper(setup),
+        Statements { relation, zone },
+        setup,
+    )
 }
 
 pub(crate) fn read(db: &mut Connection, config: &Config) -> Result<Table, Error> {

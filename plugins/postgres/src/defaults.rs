@@ -4,7 +4,8 @@
 
 use weir_sdk::Error;
 use weir_sdk::error::broken;
-use weir_sdk::table::{Missing, Mode};
+use weir_sdk::table::Mode;
+use weir_table::Missing;
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -34,7 +35,7 @@ impl Defaults {
         let mark = &table.mapping.deletes;
         let mut expressions: Vec<_> = defaults.chain(mark.iter().map(|_| None)).collect();
         expressions.extend((config.sql.mode != Mode::Prepared).then_some(None));
-        let takes_any_record = config.keys.missing_fields == Missing::Default;
+        let takes_any_record = config.options.keys.missing_fields == Missing::Default;
         (takes_any_record || expressions.iter().any(Option::is_some)).then(|| Self {
             expressions,
             elements: (takes_any_record && config.sql.mode == Mode::Upsert)

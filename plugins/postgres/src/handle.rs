@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
 use weir_sdk::error::broken;
 use weir_sdk::table::Mode;
-use weir_sdk::table::changes::Deletes;
 use weir_sdk::table::labels::read_handle;
+use weir_table::changes::Deletes;
 
 /// `postgres-2` adds `deletes` and `version`, so an older release must not commit such a handle.
 /// `postgres-1` is still read for the handles that Weir 0.2.0 and earlier stored in the ledger.

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use weir_sdk::error::{refused, unavailable};
-use weir_sdk::table::changes::{Deletes, warn_of_text_mark};
-use weir_sdk::table::model::Keeper;
-use weir_sdk::table::{Converter, Mode};
+use weir_sdk::table::Mode;
 use weir_sdk::{Error, Role, Setup, schema, warn};
+use weir_table::Converter;
+use weir_table::changes::{Deletes, warn_of_text_mark};
+use weir_table::model::Keeper;
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -89,7 +90,7 @@ fn check_server(db: &mut Connection, config: &Config, setup: &Setup) -> Result<(
     let stages = config.sql.mode != Mode::Prepared;
     let is_probe = setup.role == Role::Probe;
     labels::check_rights(db, config)?;
-    config.keys.warn_if_unordered(&config.relation());
+    config.options.keys.warn_if_unordered(&config.relation());
     if setup.lane == 0 && labels::are_beside_a_ledger(db)? {
         warn!(
             "the schema weir holds both a ledger and the sink's labels. If you restore that \

@@ -5,7 +5,8 @@
 mod tests;
 
 use weir_sdk::formats::json::plain_text;
-use weir_sdk::table::{Dialect, Value, zone};
+use weir_table::Reason;
+use weir_table::{Dialect, Value, zone};
 
 use crate::value::Type;
 
@@ -25,7 +26,7 @@ impl Dialect for CopyText {
     }
 
     #[inline(always)]
-    fn value(&self, to: &Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    fn value(&self, to: &Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), Reason> {
         to.loss.map_or(Ok(()), |loss| loss.check(value))?;
         if let Value::PlainText(text) | Value::Cell(text) | Value::Text(text) = value {
             to.guard.check(text, matches!(value, Value::Cell(_)))?;
@@ -57,7 +58,7 @@ impl Dialect for CopyText {
         Ok(())
     }
 
-    fn default(&self, _: &Type, out: &mut Vec<u8>) -> Result<(), String> {
+    fn default(&self, _: &Type, out: &mut Vec<u8>) -> Result<(), Reason> {
         out.extend_from_slice(REPLACING_GAP);
         out.push(b'\t');
         Ok(())
@@ -79,7 +80,7 @@ impl Dialect for CopyText {
 
 /// Escapes the value that begins at `start`.
 #[inline]
-pub(crate) fn escape(out: &mut Vec<u8>, start: usize) -> Result<(), &'static str> {
+pub(crate) fn escape(out: &mut Vec<u8>, start: usize) -> Result<(), weir_table::Misfit> {
     let start = plain_text(out, start);
     let Some(plain) = out
         .split_at(start)
@@ -91,7 +92,7 @@ pub(crate) fn escape(out: &mut Vec<u8>, start: usize) -> Result<(), &'static str
     };
     for byte in out.split_off(start + plain) {
         match byte {
-            0 => return Err("PostgreSQL cannot store NUL"),
+            0 => return Err("PostgreSQL cannot store NUL".into()),
             b'\t' => out.extend_from_slice(b"\\t"),
             b'\n' => out.extend_from_slice(b"\\n"),
             b'\r' => out.extend_from_slice(b"\\r"),

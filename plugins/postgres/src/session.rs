@@ -5,7 +5,7 @@ use std::time::Duration;
 use weir_sdk::Error;
 use weir_sdk::error::{refused, unavailable};
 use weir_sdk::table::sessions::{Connector, Sessions};
-use weir_sdk::table::zone::is_utc;
+use weir_table::zone::is_utc;
 
 use crate::config::Config;
 use crate::connection::Connection;

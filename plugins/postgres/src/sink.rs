@@ -7,12 +7,12 @@ use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::Mode;
 use weir_sdk::table::labels::Cleaning;
-use weir_sdk::table::model::Keeper;
 use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::table::sessions::Sessions;
 use weir_sdk::{
     Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
 };
+use weir_table::model::Keeper;
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -42,6 +42,7 @@ impl Sink {
         let mut sessions =
             Primary::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
         config.zone = config
+            .options
             .time_zone
             .at_server(sessions.run(&config, server_zone)?.as_deref());
         let at = |server: &str| {
@@ -60,8 +61,11 @@ impl Sink {
         )));
         schema::table::ask_for_headers();
         let read_table = || sessions.run(&config, |db| ddl::read(db, &config));
-        config.keys.version =
-            weir_sdk::table::SqlKeys::choose_version(&config.keys, config.ddl.create, read_table)?;
+        config.options.keys.version = weir_sdk::table::SqlKeys::choose_version(
+            &config.options.keys,
+            config.options.ddl.create,
+            read_table,
+        )?;
         let keeper = ddl::keeper(&config, setup);
         let mut sink = Self {
             config,
@@ -194,7 +198,7 @@ impl weir_sdk::Sink for Sink {
         }
         let key = target.mapping.key.clone();
         let deletes = target.mapping.deletes.clone();
-        let version = config.keys.version.clone();
+        let version = config.options.keys.version.clone();
         let handle = Handle {
             label: label.clone(),
             began_at,

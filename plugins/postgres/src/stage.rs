@@ -14,10 +14,10 @@ pub(crate) mod sequences;
 use std::time::{Duration, Instant};
 
 use weir_sdk::error::{broken, unavailable};
-use weir_sdk::table::changes::Part;
 use weir_sdk::table::refused::ID_COLUMN;
-use weir_sdk::table::{Missing, Unknown};
 use weir_sdk::{Error, ErrorKind, warn};
+use weir_table::changes::Part;
+use weir_table::{Missing, Unknown};
 
 use crate::config::Config;
 use crate::connection::{Connection, Reply};
@@ -97,7 +97,7 @@ pub(crate) fn create(
     }
     sql.extend(
         key.iter()
-            .chain(&config.keys.version)
+            .chain(&config.options.keys.version)
             .map(|column| format!("alter table {stage} alter {} set not null", name(column))),
     );
     if !key.is_empty() {
@@ -105,7 +105,7 @@ pub(crate) fn create(
             "alter table {stage} add {ORDER} bigint generated always as identity (cache 10000)"
         ));
         sql.extend(
-            (config.keys.missing_fields == Missing::Default)
+            (config.options.keys.missing_fields == Missing::Default)
                 .then(|| format!("alter table {stage} add {MISSING} text[]")),
         );
     }
@@ -193,7 +193,7 @@ pub(crate) fn rehearse(
     db.run("begin")?;
     locks::hold(db, config, patience)?;
     let tried = Fit::find(db, &stage, &target).and_then(|fit| match fit.dropped.first() {
-        Some(column) if config.keys.unknown_fields == Unknown::Reject => {
+        Some(column) if config.options.keys.unknown_fields == Unknown::Reject => {
             Err(unavailable(format!("column {column:?} was dropped")))
         }
         _ => Mover::new(db, config, handle, &fit)?.run(db, None)?,

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use weir_sdk::error::refused;
-use weir_sdk::table::changes::{Deletes, Part};
-use weir_sdk::table::{Missing, Mode};
+use weir_sdk::table::Mode;
 use weir_sdk::{Error, Format, Input};
+use weir_table::Missing;
+use weir_table::changes::{Deletes, Part};
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -16,8 +17,8 @@ use crate::sql::{name, name_array, names, text};
 use crate::value::{NUMBERS, Type};
 
 /// A row of `table/columns.sql`.
-pub(crate) type Column = weir_sdk::table::Column<Kind>;
-pub(crate) type Mapping = weir_sdk::table::Mapping<Type>;
+pub(crate) type Column = weir_table::Column<Kind>;
+pub(crate) type Mapping = weir_table::Mapping<Type>;
 
 pub(crate) struct Table {
     pub(crate) mapping: Mapping,
@@ -25,7 +26,7 @@ pub(crate) struct Table {
     pub(crate) kinds: BTreeMap<String, Kind>,
     /// The columns that refuse NULL.
     pub(crate) not_null: Vec<String>,
-    pub(crate) model: weir_sdk::table::model::Table,
+    pub(crate) model: weir_table::model::Table,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -81,12 +82,10 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
         .filter(|column| column.not_null)
         .map(|column| column.name.clone())
         .collect();
-    let mapping = Mapping::with_model(
-        config.ddl,
-        &config.model,
+    let mapping = Mapping::new(
         columns.clone(),
         |column| Type::of(column, config),
-        &config.keys,
+        &config.options,
         &config.relation(),
         input,
     )?;
@@ -106,7 +105,7 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
         name_array(marked.map(|one| &one.column)),
         config.sql.mode != Mode::Prepared,
         config.sql.trust_triggers,
-        config.sql.mode == Mode::Upsert && config.keys.missing_fields == Missing::Default,
+        config.sql.mode == Mode::Upsert && config.options.keys.missing_fields == Missing::Default,
     );
     let mut refuse = |query: &str, why: &str| match db
         .run(&format!("{scope}\n{query} limit 5"))?
@@ -191,7 +190,7 @@ fn check_changes(
             kind.declared
         )));
     }
-    if matches!(mapping.deletes, Some(Deletes::Soft(_))) && config.keys.version.is_some() {
+    if matches!(mapping.deletes, Some(Deletes::Soft(_))) && config.options.keys.version.is_some() {
         tombstone::check(
             db,
             config,

@@ -10,16 +10,16 @@ mod years;
 use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::schema::Clock;
-use weir_sdk::table::model::Scalar;
-use weir_sdk::table::number::TOO_LONG;
-use weir_sdk::table::{DecimalMark, bytes, number, time};
+use weir_table::model::Scalar;
+use weir_table::number::TOO_LONG;
+use weir_table::{DecimalMark, bytes, number, time};
 
 use crate::config::Config;
 use crate::sql::MAX_NAME_BYTES;
 use crate::table::Column;
 use years::TimeColumn;
 
-type Checked = Result<(), &'static str>;
+type Checked = Result<(), weir_table::Misfit>;
 
 /// The bit in an interval's type modifier that says it keeps seconds, and so all larger fields.
 const SECONDS: i32 = 1 << 28;
@@ -93,9 +93,16 @@ impl Type {
         config: &Config,
     ) -> Result<Self, Error> {
         let modifier = kind.modifier;
-        let round = config.keys.round.contains(name);
-        let takes_changes = config.keys.deleted.field().is_some();
-        let shape = |clock| time::Shape::of(clock, kind.decimals(), round, config.keys.spelling());
+        let round = config.options.keys.round.contains(name);
+        let takes_changes = config.options.keys.deleted.field().is_some();
+        let shape = |clock| {
+            time::Shape::of(
+                clock,
+                kind.decimals(),
+                round,
+                config.options.keys.spelling(),
+            )
+        };
         let times = |shape| Rule::Time(TimeColumn::new(shape, &config.zone).into());
         let rule = match (kind.scalar(), kind.base.as_str()) {
             (Scalar::Json, _) => Rule::Json,
@@ -149,12 +156,12 @@ impl Type {
             has_null_document: *not_null
                 && matches!(rule, Rule::Json)
                 && !kind.is_array
-                && config.keys.takes_null_as_json(),
+                && config.options.keys.takes_null_as_json(),
             loss: changes::Loss::of(kind)
-                .filter(|_| !round && config.keys.deleted.field() == Some("__deleted")),
-            decimal_mark: config.keys.decimal_mark,
+                .filter(|_| !round && config.options.keys.deleted.field() == Some("__deleted")),
+            decimal_mark: config.options.keys.decimal_mark,
             guard: if is_number {
-                config.keys.guard(name, kind.scalar())
+                config.options.keys.guard(name, kind.scalar())
             } else {
                 number::Guard::default()
             },
@@ -162,7 +169,7 @@ impl Type {
         })
     }
 
-    /// See [`Dialect::set_local`](weir_sdk::table::Dialect::set_local).
+    /// See [`Dialect::set_local`](weir_table::Dialect::set_local).
     pub(crate) fn set_local(&self, is_local: bool) {
         if let Rule::Time(column) = &self.rule {
             column.is_local.set(is_local);
@@ -300,8 +307,8 @@ fn money(value: &[u8], scale: usize, point: char, round: bool, out: &mut Vec<u8>
 fn encoded(decoder: bytes::Decoder, value: &[u8], out: &mut Vec<u8>) -> Checked {
     decoder.check_encoding(value)?;
     let bytes = decoder.decode(value).ok_or(
-        "the value is not base64, or not hexadecimal with `bytea: hex`; for PostgreSQL's own \
-         syntax, set `bytea: text`",
+        "the value is not base64, or not hexadecimal with `binary: hex`; for PostgreSQL's own \
+         syntax, set `binary: text`",
     )?;
     out.extend_from_slice(b"\\x");
     bytes::write_hex(&bytes, out);

@@ -53,7 +53,7 @@ pub mod timer {
     reason = "generated"
 )]
 pub mod look {
-    wit_bindgen::generate!({ path: "../../wit/table/since-v0.1.0", world: "looks", pub_export_macro: true });
+    wit_bindgen::generate!({ path: "../../wit/table/since-v0.2.0", world: "looks", pub_export_macro: true });
 }
 
 /// Exports a sink as the entry point of the WebAssembly component. Call this once in the plugin's

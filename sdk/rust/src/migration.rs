@@ -1,5 +1,5 @@
 //! Lets a sink keep its copy of a database table equal through the source's schema migrations.
-//! `wit/migration` has the full rules.
+//! `migration.wit` in `wit/table` has the full rules.
 //!
 //! A sink that uses the module `table::model` needs no logic of its own: its `Keeper` has a method
 //! for each function of [`Migrate`].

@@ -1,8 +1,7 @@
-//! The parts that the shipped sinks for SQL databases share. This module also exports the table
-//! layer, which holds the rules for values and schemas.
+//! The parts that the shipped sinks for SQL databases share. Their rules for values and schemas are
+//! in the table layer, the crate `weir-table`.
 //!
-//! A sink's configuration contains a [`Server`], the [`SqlKeys`] and the [`Keys`]. The sink reads its
-//! table's [`Column`]s from the database, and implements a [`Dialect`].
+//! A sink's configuration contains a [`Server`] and the [`SqlKeys`].
 //!
 //! | module | task |
 //! | --- | --- |
@@ -31,4 +30,3 @@ pub use gaps::Gaps;
 pub use server::Server;
 pub use sql_keys::{Mode, SqlKeys};
 pub use url::{Product, Url};
-pub use weir_table::*;

@@ -6,15 +6,12 @@ use std::path::{Path, PathBuf};
 use weir_protocol::Hash;
 
 /// Folders of `wit/` that `make bless` must leave alone, even if their list of hashes is deleted.
-const RELEASED: [&str; 10] = [
+const RELEASED: [&str; 7] = [
     "deferred/since-v0.2.0",
-    "input/since-v0.1.0",
-    "migration/since-v0.1.0",
     "net/since-v0.1.0",
     "schema/since-v0.1.0",
     "sink/since-v0.3.0",
     "step/since-v0.1.0",
-    "table/since-v0.1.0",
     "timer/since-v0.1.0",
     "trust/since-v0.1.0",
 ];

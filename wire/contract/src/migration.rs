@@ -1,4 +1,4 @@
-//! What the host and a sink exchange about a schema migration of the source. `wit/migration` has
+//! What the host and a sink exchange about a schema migration of the source. `wit/table` has
 //! the meaning of each field. The ledger stores the types that can be serialized.
 
 use serde::{Deserialize, Serialize};

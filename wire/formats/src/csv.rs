@@ -219,6 +219,11 @@ fn write_text(text: &[u8], out: &mut Vec<u8>) {
     if !needs_quotes {
         return out.extend_from_slice(text);
     }
+    write_quoted(text, out);
+}
+
+/// Appends one field in quotes.
+pub fn write_quoted(text: &[u8], out: &mut Vec<u8>) {
     out.push(b'"');
     for byte in text {
         if *byte == b'"' {

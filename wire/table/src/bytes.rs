@@ -4,7 +4,7 @@ use data_encoding::{BASE64_NOPAD, BASE64URL_NOPAD, HEXLOWER, HEXLOWER_PERMISSIVE
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Keys;
+use super::{Keys, Misfit};
 
 /// The most bytes that one call of the hex encoder gets. With 32-bit addresses, the encoder panics
 /// on 8 MiB or more.
@@ -58,16 +58,16 @@ impl Decoder {
 
     /// Fails for a value that looks hexadecimal, unless the user has chosen an encoding. Such digits
     /// are often valid base64, too, which gives other bytes.
-    pub fn check_encoding(self, value: &[u8]) -> Result<(), &'static str> {
+    pub fn check_encoding(self, value: &[u8]) -> Result<(), Misfit> {
         let is_doubtful = !self.is_chosen
             && value.len() >= MIN_BYTES_TO_GUESS
             && value.iter().all(u8::is_ascii_hexdigit)
             && !value.starts_with(b"AAAA");
         if is_doubtful && !weir_contract::schema::has_first_rules() {
-            return Err(
-                "the value looks hexadecimal, but the sink would decode it as base64; set \
-                        `binary` to `hex` or `base64`. The PostgreSQL sink calls that option `bytea`",
-            );
+            return Err(Misfit::new(
+                "the value looks hexadecimal, but the sink would decode it as base64",
+                "set `binary` to `hex` or `base64`",
+            ));
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 /// The configuration key `deleted`: the name of the field that marks a delete, or `false` for a
 /// sink that writes each change as a plain row.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Deleted(Option<String>);
+pub struct Deleted(pub Option<String>);
 
 impl Deleted {
     /// Returns the name of the field that marks a delete, or `None` if every record is a row.

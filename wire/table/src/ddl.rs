@@ -52,7 +52,7 @@ impl Keys {
 
     /// With `add_columns`, changes `keys` so that the sink keeps the stored values of columns that
     /// a record's schema lacks. Call this exactly once, after parsing the configuration.
-    pub fn adapt(&mut self, keys: &mut super::Keys) {
+    pub(crate) fn adapt(&mut self, keys: &mut super::Keys) {
         self.missing = self
             .add_columns
             .then(|| std::mem::replace(&mut keys.missing_fields, Missing::Default));
@@ -81,30 +81,6 @@ pub struct Rules {
     pub round: Vec<String>,
     /// What to do with a field that has no column.
     pub unknown_fields: Unknown,
-    /// The name of the sink's configuration key for the encoding of binary values, and its value.
-    pub bytes: Option<(&'static str, Spelling)>,
-}
-
-impl Rules {
-    /// Builds the rules from the keys of a SQL sink. `relation` names the table in messages. The
-    /// last argument is the name and the value of the key for binary values, whose default is
-    /// base64.
-    pub fn of(
-        keys: &super::Keys,
-        relation: String,
-        (key, spelling): (&'static str, Option<Spelling>),
-    ) -> Self {
-        Self {
-            relation,
-            is_keyed: keys.is_keyed,
-            key: keys.key.clone(),
-            deleted: keys.deleted.field().map(String::from),
-            version: keys.version.clone(),
-            columns: keys.columns.clone(),
-            omit: keys.omit.clone(),
-            round: keys.round.clone(),
-            unknown_fields: keys.unknown_fields,
-            bytes: Some((key, spelling.unwrap_or(Spelling::Base64))),
-        }
-    }
+    /// The encoding of binary values, if the target has columns for them.
+    pub bytes: Option<Spelling>,
 }

@@ -3,8 +3,7 @@
 
 use weir_formats::json::{self, Layout, quick};
 
-use super::shuffled::value_of;
-use super::{Dialect, Mapping, Value, Written};
+use super::{Dialect, Mapping, Value, Written, value_of};
 
 /// Builds the two layouts that the fast path accepts: without and with a space after each comma.
 /// They come from the columns and not from an earlier record, so a record takes the same path in

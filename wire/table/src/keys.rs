@@ -15,17 +15,17 @@ use super::changes::Deleted;
 /// Flatten it into a sink's config.
 #[derive(Clone, Default, Deserialize, JsonSchema)]
 pub struct Keys {
-    /// For upsert: the columns that identify a row. They must be the columns of a unique index. The
-    /// default is the primary key.
+    /// For upserts: the columns that identify a row. The table must have a unique key or index of
+    /// these columns. The default is the table's key.
     #[serde(default)]
     #[schemars(extend("default" = null))]
     pub key: Vec<String>,
-    /// For upsert: the field that marks a record as a delete, such as __deleted. If the sink writes
+    /// For upserts: the field that marks a record as a delete, such as __deleted. If the sink writes
     /// that field to a column, a delete keeps the row and marks it (a soft delete). With false, no
     /// record is a delete.
     #[serde(default)]
     pub deleted: Deleted,
-    /// For upsert: a numeric or time column that orders the changes to a row. The sink skips a
+    /// For upserts: a numeric or time column that orders the changes to a row. The sink skips a
     /// record if the stored row has a greater value.
     pub version: Option<String>,
     /// Maps a column to the JSON field or CSV column that fills it. By default, each column gets
@@ -53,7 +53,7 @@ pub struct Keys {
     /// The decimal separator of numbers in CSV fields and JSON strings. If you set it, numbers may
     /// also have thousands separators. comma: 1.234,5. point: 1,234.5.
     pub decimal_mark: Option<DecimalMark>,
-    /// Whether the sink has `mode: upsert`. [`Keys::check`] sets this.
+    /// Whether the table has one row for each key.
     #[serde(skip)]
     pub is_keyed: bool,
 }
@@ -61,7 +61,7 @@ pub struct Keys {
 impl Keys {
     /// Takes the sink's `mode`, and checks that the keys are consistent. [`Mapping::new`](super::Mapping::new)
     /// checks them against the table.
-    pub fn check(&mut self, is_keyed: bool) -> Result<(), Error> {
+    pub(crate) fn check(&mut self, is_keyed: bool) -> Result<(), Error> {
         self.is_keyed = is_keyed;
         let given = [
             ("key", !self.key.is_empty()),

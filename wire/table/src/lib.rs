@@ -2,7 +2,7 @@
 //! runs it natively for each table sink, and the shipped sinks link it.
 //! docs/internals/design/table-layer.md has the design.
 //!
-//! The options are the [`Keys`]. A [`Mapping`] says which field fills which of a table's
+//! The options are the [`TableOptions`]. A [`Mapping`] says which field fills which of a table's
 //! [`Column`]s, and a [`Converter`] passes the values of each record to a [`Dialect`].
 //!
 //! | module | task |
@@ -11,7 +11,7 @@
 //! | [`changes`] | applies deletes and versions |
 //! | [`number`], [`time`] | find values that a column would round or truncate |
 //! | [`zone`] | resolves the option `time_zone` |
-//! | [`faults`] | completes the reasons for the rejections of a batch |
+//! | [`faults`] | holds the reasons for rejecting a record |
 //! | [`bytes`] | decodes binary values |
 
 #![warn(clippy::indexing_slicing, clippy::string_slice)]
@@ -26,21 +26,24 @@ mod keys;
 mod mapping;
 pub mod model;
 pub mod number;
+mod options;
 mod rows;
 mod rules;
-mod shuffled;
 pub mod time;
+mod value;
 pub mod zone;
 
 use serde::Deserialize;
 use weir_formats::names;
 
+pub use faults::{Misfit, Reason};
 pub use in_order::check_nested;
 pub use keys::{DateOrder, DecimalMark, Keys, Missing, TimeUnit, Unknown};
 pub use mapping::{Mapping, NO_COLUMN, Written, warn_of_dropped};
 pub use names::respell;
-pub use rows::{Converter, NOT_UNICODE, decode};
-pub use shuffled::value_of;
+pub use options::TableOptions;
+pub use rows::Converter;
+pub use value::{NOT_UNICODE, Value, decode, value_of};
 
 /// The wire format of one database: how it encodes values and rows for loading.
 pub trait Dialect {
@@ -53,7 +56,7 @@ pub trait Dialect {
 
     /// Appends a value for a column of the type `to`, followed by a separator. An error is the
     /// reason for rejecting the record.
-    fn value(&self, to: &Self::Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String>;
+    fn value(&self, to: &Self::Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), Reason>;
 
     /// Like [`Dialect::value`], for the object or list at the start of `json`. That JSON is not
     /// validated yet, so a dialect that parses it needs only one pass. Returns the number of bytes
@@ -64,7 +67,7 @@ pub trait Dialect {
 
     /// Appends the column's default for a missing field. Unlike [`Value::Default`], it also replaces
     /// the stored value in an upsert.
-    fn default(&self, to: &Self::Type, out: &mut Vec<u8>) -> Result<(), String> {
+    fn default(&self, to: &Self::Type, out: &mut Vec<u8>) -> Result<(), Reason> {
         self.value(to, Value::Default, out)
     }
 
@@ -78,31 +81,6 @@ pub trait Dialect {
 
     /// Finishes a row. This is the last call for each row.
     fn end_row(&self, out: &mut Vec<u8>);
-}
-
-/// A field's value, as a [`Dialect`] receives it. Only `Json` is guaranteed to be UTF-8.
-#[derive(Clone, Copy)]
-pub enum Value<'a> {
-    /// JSON's `null`, CSV's unquoted `\N`, or an empty CSV field without quotes for a column that
-    /// allows NULL.
-    Null,
-    /// The column gets its default: the record lacks the field, and the configuration has
-    /// `missing_fields: default`.
-    Default,
-    /// The value does not matter: the record is a delete, and the column is not part of the key,
-    /// the version or the delete marker.
-    Unused,
-    /// A CSV field. An empty field may stand for NULL.
-    Cell(&'a [u8]),
-    /// A JSON string, with its escapes decoded.
-    Text(&'a [u8]),
-    /// A JSON string without a control character, a double quote or a backslash.
-    PlainText(&'a [u8]),
-    /// A JSON number or boolean, as written.
-    Literal(&'a [u8]),
-    /// A JSON object or list. A column that [takes JSON](Dialect::takes_json) receives every value
-    /// except `null` in this form.
-    Json(&'a str),
 }
 
 /// A column, as the database's catalog describes it. `K` is the sink's description of its type.

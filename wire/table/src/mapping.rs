@@ -3,7 +3,8 @@
 
 mod fields;
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 use weir_formats::json::Layout;
 use weir_formats::short::Interner;
@@ -11,7 +12,7 @@ use weir_formats::short::Interner;
 use super::changes::{Deletes, Part};
 use super::names::Matcher;
 use super::rules::ResolvedKeys;
-use super::{Column, Fill, Keys, Missing, Unknown, in_order};
+use super::{Column, Fill, Keys, Missing, TableOptions, Unknown, in_order};
 pub use fields::{NO_COLUMN, warn_of_dropped};
 use weir_contract::error::refused;
 use weir_contract::{Error, Format, Input};
@@ -28,16 +29,23 @@ pub struct Mapping<T> {
     pub key: Vec<String>,
     /// What a delete does to its row, if the configuration has `deleted`.
     pub deletes: Option<Deletes>,
+    /// Whether a delete keeps its values other than null, for a target that stores it as a row.
+    pub keeps_values_of_deletes: bool,
+    /// Whether a record may have a field twice. The first value then counts.
+    pub keeps_first_duplicate: bool,
+    /// The first fields that records have had without a column. The table may have got such a column
+    /// since it was read.
+    pub unknown_fields: RefCell<BTreeSet<String>>,
     /// The field that marks a delete, if the configuration has `deleted`. With hard deletes it has
     /// no column, and its index is `written.len()`.
     pub(super) mark: Option<DeleteMarker>,
-    /// Whether the config has `deleted` or `version`.
+    /// Whether a record needs its key and its version, and may be a delete.
     pub(super) takes_changes: bool,
     /// Maps each field's name to its index in `written`.
     pub(super) indexes: BTreeMap<String, usize>,
     /// The record layouts that the JSON fast path in `in_order` accepts.
     pub(super) layouts: [Layout; 2],
-    /// A faster lookup from the name of a written field to its index, for the path in `shuffled`.
+    /// A quicker form of `indexes`.
     pub(super) names: Interner,
     /// What to do with each field of a CSV row. `None` for JSON.
     pub(super) header: Option<Vec<CsvFieldUse>>,
@@ -74,6 +82,8 @@ pub(super) enum ColumnOrigin {
     /// The columns come from a database table that the sink creates or extends from the records'
     /// schema.
     Schema,
+    /// The columns come from the catalog of a target that takes [values by name](Mapping::by_name).
+    ByName,
 }
 
 /// A column that the sink writes.
@@ -106,48 +116,16 @@ pub(super) enum CsvFieldUse {
 }
 
 impl<T> Mapping<T> {
-    /// Maps the fields of `input` to a table's `columns`, and checks `keys` against the table.
+    /// Maps the fields of `input` to a table's `columns`, and checks the options against the table.
     ///
     /// `type_of` converts a column's type for the dialect. It is called only for written columns,
     /// and may refuse one. `relation` names the table in messages.
     pub fn new<K>(
         columns: Vec<Column<K>>,
         type_of: impl Fn(&Column<K>) -> Result<T, Error>,
-        keys: &Keys,
-        relation: &str,
-        input: &Input,
-    ) -> Result<Self, Error> {
-        Self::with_ddl(Default::default(), columns, type_of, keys, relation, input)
-    }
-
-    /// Like [`Mapping::new`], for a sink that has the keys `create` and `add_columns`.
-    pub fn with_ddl<K>(
-        ddl: super::ddl::Keys,
-        columns: Vec<Column<K>>,
-        type_of: impl Fn(&Column<K>) -> Result<T, Error>,
-        keys: &Keys,
-        relation: &str,
-        input: &Input,
-    ) -> Result<Self, Error> {
-        Self::with_model(
-            ddl,
-            &Default::default(),
-            columns,
-            type_of,
-            keys,
-            relation,
-            input,
-        )
-    }
-
-    /// Like [`Mapping::with_ddl`], for a sink with a [`Keeper`](super::model::Keeper). This also
-    /// applies the key `renamed`, and the model's rules for missing fields.
-    pub fn with_model<K>(
-        ddl: super::ddl::Keys,
-        model: &super::model::Keys,
-        columns: Vec<Column<K>>,
-        type_of: impl Fn(&Column<K>) -> Result<T, Error>,
-        keys: &Keys,
+        TableOptions {
+            keys, ddl, model, ..
+        }: &TableOptions,
         relation: &str,
         input: &Input,
     ) -> Result<Self, Error> {
@@ -156,21 +134,40 @@ impl<T> Mapping<T> {
         } else {
             ColumnOrigin::Catalog
         };
-        let mapping = Self::of(
-            origin,
-            &model.renamed,
-            columns,
-            type_of,
-            keys,
-            relation,
-            input,
-        )?;
+        let renamed = &model.renamed;
         Ok(Self {
             missing_in_schema: ddl.missing,
             allows_optional: model.allows_optional,
             allows_older: model.allows_older && ddl.create,
-            ..mapping
+            ..Self::of(origin, renamed, columns, type_of, keys, relation, input)?
         })
+    }
+
+    /// Like [`Mapping::new`], for a target that takes each value with the name of its column, and
+    /// itself fills a column without a value. So the dialect gets [`Value::Default`](crate::Value)
+    /// for a missing field, and rejects it if its column needs a value. A mapping serves only the CSV
+    /// header of `input`.
+    pub fn by_name(
+        columns: Vec<Column<T>>,
+        options: &TableOptions,
+        relation: &str,
+        input: &Input,
+    ) -> Result<Self, Error>
+    where
+        T: Clone,
+    {
+        let keys = Keys {
+            missing_fields: match options.missing_fields() {
+                Missing::SetNull => Missing::SetNull,
+                Missing::Reject | Missing::Default => Missing::Default,
+            },
+            is_keyed: false,
+            ..options.keys.clone()
+        };
+        let renamed = &options.model.renamed;
+        let type_of = |column: &Column<T>| Ok(column.kind.clone());
+        let origin = ColumnOrigin::ByName;
+        Self::of(origin, renamed, columns, type_of, &keys, relation, input)
     }
 
     pub(super) fn of<K>(
@@ -210,7 +207,7 @@ impl<T> Mapping<T> {
             relation,
             &columns,
             &fields,
-            origin == ColumnOrigin::Schema,
+            matches!(origin, ColumnOrigin::Schema | ColumnOrigin::ByName),
         )?;
         let with = |fields| Self::with_fields(origin, &columns, fields, &type_of, config, header);
         let respelled = |header: &[String]| {
@@ -219,7 +216,10 @@ impl<T> Mapping<T> {
                 .respell(&fields, header)
         };
         let mut mapping = match header {
-            Some(header) if header.iter().any(|field| renamed.contains_key(field)) => {
+            Some(header)
+                if origin == ColumnOrigin::ByName
+                    || header.iter().any(|field| renamed.contains_key(field)) =>
+            {
                 with(respelled(header))
             }
             // Try the header's exact names first. A header that fits as it is keeps its meaning,
@@ -284,13 +284,21 @@ impl<T> Mapping<T> {
             .deleted
             .field()
             .map(|name| DeleteMarker::locate(name, &written, &mut indexes, header));
-        let takes_changes = mark.is_some() || keys.version.is_some();
+        let takes_changes = mark.is_some()
+            || keys.version.is_some()
+            || (origin == ColumnOrigin::ByName && !keys.key.is_empty());
         let layouts = in_order::layouts(&written);
         let mut names = Interner::default();
         for one in &written {
             _ = names.add(one.field.as_bytes());
         }
+        if let Some(mark) = mark.as_ref().filter(|_| indexes.len() > written.len()) {
+            _ = names.add(mark.field.as_bytes());
+        }
         let mut mapping = Self {
+            keeps_values_of_deletes: false,
+            keeps_first_duplicate: false,
+            unknown_fields: RefCell::default(),
             names,
             written,
             defaulted,
@@ -305,7 +313,7 @@ impl<T> Mapping<T> {
             missing: keys.missing_fields,
             unknown: keys.unknown_fields,
             origin,
-            omitted: if origin == ColumnOrigin::Schema {
+            omitted: if matches!(origin, ColumnOrigin::Schema | ColumnOrigin::ByName) {
                 keys.omit.clone()
             } else {
                 Vec::new()
@@ -320,6 +328,16 @@ impl<T> Mapping<T> {
             .map(|header| mapping.plan_header(header, header, None))
             .transpose()?;
         Ok(mapping)
+    }
+
+    /// Whether the records are CSV rows.
+    pub fn is_csv(&self) -> bool {
+        self.header.is_some()
+    }
+
+    /// Returns the written column of the field with exactly this name.
+    pub fn column_of(&self, field: &str) -> Option<&Written<T>> {
+        self.written.get(*self.indexes.get(field)?)
     }
 
     /// Iterates over the names of the written columns, in the order of a row's values.

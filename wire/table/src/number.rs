@@ -6,33 +6,49 @@ use std::str::FromStr;
 
 use weir_formats::{Mark, Number, plain};
 
-use super::DecimalMark;
 use super::model::Scalar;
+use super::{DecimalMark, Misfit};
 
-pub(super) const ROUNDED: &str = "the number has more digits than the column keeps, and would be rounded; to \
-                       allow that, put the column in `round`, or else give it a wider type, in \
-                       `types` too";
-const NEEDS_MARK: &str = "a comma in a number can be a decimal separator or a thousands \
-                          separator, depending on the country; set `decimal_mark` to comma or \
-                          point";
-const OTHER_MARK: &str = "the number does not have the format that `decimal_mark` specifies, with \
-                          thousands in groups of three digits";
+pub(super) const ROUNDED: Misfit = Misfit::roundable(
+    "the number has more digits than the column keeps, and would be rounded",
+    "to allow that, put the column in `round`, or else give it a wider type, in `types` too",
+);
+const NEEDS_MARK: Misfit = Misfit::new(
+    "a comma in a number can be a decimal separator or a thousands separator, depending on the \
+     country",
+    "set `decimal_mark` to comma or point",
+);
+const OTHER_MARK: Misfit = Misfit::new(
+    "the number does not have the format that `decimal_mark` specifies, with thousands in groups \
+     of three digits",
+    "",
+);
 /// The reason for rejecting text that is not a number.
-pub const NO_NUMBER: &str = "the value is not a number; a `map` step can convert other formats, \
-                             and the `null` option of a CSV source sets the text that means NULL";
+pub const NO_NUMBER: Misfit = Misfit::new(
+    "the value is not a number",
+    "a `map` step can convert other formats, and the `null` option of a CSV source sets the text \
+     that means NULL",
+);
 /// The reason for rejecting text that has more characters than its column holds.
-pub const TOO_LONG: &str = "the value is too long for the column";
+pub const TOO_LONG: Misfit = Misfit::new("the value is too long for the column", "");
 /// The reason for rejecting a number that is outside of its column's range.
-pub const TOO_LARGE: &str = "the number is too large for its column; give the column a wider type";
+pub const TOO_LARGE: Misfit = Misfit::new(
+    "the number is too large for its column",
+    "give the column a wider type",
+);
 /// A number of at most this length without an exponent neither underflows nor overflows a float.
 const MODERATE_BYTES: usize = 30;
 
-const CODE: &str = "the value would lose a leading zero or a plus sign as a number; to keep it, \
-                    make the column a string, in `types` too, or to store the number, put the \
-                    column in `round`";
-const AMBIGUOUS: &str = "in a file with semicolons, the point in a value such as 2.000 can be a \
-                         decimal separator or a thousands separator; set `decimal_mark` to comma \
-                         or point, or put the column in `round` to read a decimal point";
+const CODE: Misfit = Misfit::roundable(
+    "the value would lose a leading zero or a plus sign as a number",
+    "to keep it, make the column a string, in `types` too, or to store the number, put the \
+     column in `round`",
+);
+const AMBIGUOUS: Misfit = Misfit::roundable(
+    "in a file with semicolons, the point in a value such as 2.000 can be a decimal separator or \
+     a thousands separator",
+    "set `decimal_mark` to comma or point, or put the column in `round` to read a decimal point",
+);
 
 /// Rejects text that `weir init` would not take for a number, although the column could parse it.
 /// A repair accepts such text, as the first attempt did.
@@ -54,7 +70,7 @@ impl Guard {
 
     /// Checks a JSON string, or a CSV field if `is_cell` is true.
     #[inline(always)]
-    pub fn check(self, text: &[u8], is_cell: bool) -> Result<(), &'static str> {
+    pub fn check(self, text: &[u8], is_cell: bool) -> Result<(), Misfit> {
         // Files with semicolons come from countries that write a point between thousands.
         let has_semicolons = || is_cell && weir_contract::host::separator() == Some(';');
         let why = if self.rejects_codes && Number::is_code(text) {
@@ -78,7 +94,7 @@ impl Guard {
 /// Rewrites a number such as `1.234,5` as `1234.5`. `mark` is its decimal separator, and `None` is
 /// an error. Thousands must be in groups of three, so `1.5` is never read as 15. Text that is not a
 /// number is left to later checks.
-pub fn with_point(number: &[u8], mark: Option<DecimalMark>) -> Result<String, &'static str> {
+pub fn with_point(number: &[u8], mark: Option<DecimalMark>) -> Result<String, Misfit> {
     let mark = if mark.ok_or(NEEDS_MARK)? == DecimalMark::Comma {
         Mark::Comma
     } else {
@@ -93,7 +109,7 @@ pub fn with_point(number: &[u8], mark: Option<DecimalMark>) -> Result<String, &'
 /// Fails if the number needs more than `scale` digits after the point. A negative scale is the
 /// number of zeros that it must have before the point.
 #[inline]
-pub fn check_scale(number: &[u8], scale: i64) -> Result<(), &'static str> {
+pub fn check_scale(number: &[u8], scale: i64) -> Result<(), Misfit> {
     let (mantissa, exponent) = split(number);
     // Count the digits after the point, and the trailing zeros.
     let mut behind_point = false;
@@ -109,7 +125,7 @@ pub fn check_scale(number: &[u8], scale: i64) -> Result<(), &'static str> {
                 is_zero = false;
             }
             b'x' | b'X' | b'o' | b'O' | b'b' | b'B' if scale < 0 => {
-                return Err("the number is not decimal");
+                return Err("the number is not decimal".into());
             }
             _ => {}
         }
@@ -130,10 +146,7 @@ pub fn check_scale(number: &[u8], scale: i64) -> Result<(), &'static str> {
 
 /// Fails if the float type `F` would round the number. A number fits if the nearest float prints
 /// with the same digits. That always holds for up to `safe_digits` digits, except near zero.
-pub fn check_float<F: FromStr + LowerExp>(
-    number: &[u8],
-    safe_digits: u32,
-) -> Result<(), &'static str> {
+pub fn check_float<F: FromStr + LowerExp>(number: &[u8], safe_digits: u32) -> Result<(), Misfit> {
     if number.len() <= safe_digits as usize && split(number).1.is_empty() {
         return Ok(());
     }
@@ -157,7 +170,7 @@ pub fn check_float<F: FromStr + LowerExp>(
 
 /// Like [`check_float`], for a 16-bit float. That type keeps three decimal digits, or 11 bits of a
 /// number that is not subnormal.
-pub fn check_half(number: &[u8]) -> Result<(), &'static str> {
+pub fn check_half(number: &[u8]) -> Result<(), Misfit> {
     check_float::<f32>(number, f32::DIGITS)?;
     let size = parse::<f32>(number)
         .ok_or("the value is not a decimal number")?
@@ -206,7 +219,7 @@ pub fn integer(number: &[u8], may_round: bool) -> Option<String> {
 /// Returns the unscaled value of a decimal with this `scale`: `1.5` is 150 with a scale of 2. Fails
 /// if the number has more digits after the point, unless `may_round` is true.
 #[inline]
-pub fn units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'static str> {
+pub fn units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, Misfit> {
     plain::units(number, scale).map_or_else(
         || other_units(number.trim_ascii(), scale, may_round),
         |units| Ok(units.into()),
@@ -214,7 +227,7 @@ pub fn units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'sta
 }
 
 #[inline(never)]
-fn other_units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'static str> {
+fn other_units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, Misfit> {
     Number::parse(number).ok_or(NO_NUMBER)?;
     if !may_round {
         check_scale(number, scale as i64)?;
@@ -230,7 +243,7 @@ pub fn float<F: FromStr + LowerExp + Into<f64> + Copy>(
     number: &[u8],
     safe_digits: u32,
     may_round: bool,
-) -> Result<F, &'static str> {
+) -> Result<F, Misfit> {
     let number = number.trim_ascii();
     let float = parse::<F>(number).ok_or(NO_NUMBER)?;
     match float.into().is_finite() {

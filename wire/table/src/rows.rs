@@ -1,31 +1,40 @@
 //! Reads the fields of records, and passes them to the dialect in the order of the columns.
 
+use std::borrow::Cow;
+
 use weir_formats::changes::looks_invented;
-use weir_formats::{csv, json};
+use weir_formats::csv;
+use weir_formats::json::{self, quick};
 
 use super::changes::{Part, check_version_of_delete, is_delete};
 use super::faults::RecordFaults;
 use super::mapping::{CsvFieldUse, DeleteMarker};
-use super::shuffled::ShuffledFields;
-use super::{Dialect, Mapping, Value, Written, in_order};
-use weir_contract::schema::Schema;
+use super::{Dialect, Mapping, NOT_UNICODE, Reason, Value, Written, in_order, value_of};
+use weir_contract::schema::{self, Schema};
 use weir_contract::{Batch, Error, Rejection};
 
-/// The reason for rejecting text that is not valid UTF-8, or has half of a surrogate pair.
-pub const NOT_UNICODE: &str = "the string is not valid Unicode";
 const TOO_FEW: &str = "the row has fewer fields than the header";
 const UNNAMED: &str = "a column without a name has a value";
 const TOO_MANY: &str = "the row has more fields than the header";
+
+/// A field's raw JSON, and whether that has no escapes. A missing field is empty.
+type RawField<'a> = (&'a str, bool);
 
 /// Converts the records of one batch into rows, and reuses its buffers between records.
 pub struct Converter<'a, D: Dialect> {
     dialect: D,
     mapping: &'a Mapping<D::Type>,
-    fields: Vec<Option<&'a str>>,
-    shuffled: ShuffledFields<'a>,
+    /// The current JSON record's field for each written column, and then its delete marker.
+    fields: Vec<RawField<'a>>,
+    /// The current JSON record's fields that have no column of exactly their name.
+    others: Vec<(Cow<'a, [u8]>, RawField<'a>)>,
+    /// A buffer for unescaped strings.
+    text: Vec<u8>,
     /// Whether the current record is a delete.
     is_delete: bool,
     schema: Option<&'a Schema>,
+    /// For each written column, its field in the schema.
+    typed: Vec<Option<&'a schema::Column>>,
     /// For each CSV field, what to do with it and the index of its column. Empty unless the batch
     /// has a different CSV header than the mapping.
     own_header: Vec<(CsvFieldUse, Option<usize>)>,
@@ -38,9 +47,11 @@ impl<'a, D: Dialect> Converter<'a, D> {
             dialect,
             mapping,
             fields: Vec::new(),
-            shuffled: ShuffledFields::default(),
+            others: Vec::new(),
+            text: Vec::new(),
             is_delete: false,
             schema: None,
+            typed: Vec::new(),
             own_header: Vec::new(),
         }
     }
@@ -48,11 +59,16 @@ impl<'a, D: Dialect> Converter<'a, D> {
     /// Sets the batch's schema. With `add_columns`, the schema decides how a missing field is
     /// handled. It also says which times are wall-clock times.
     pub fn with_schema(self, schema: Option<&'a Schema>) -> Self {
-        for to in &self.mapping.written {
-            let kind = schema.and_then(|schema| schema.get(&to.field)?.kind.as_ref());
+        let typed = self.mapping.fields_in(schema);
+        for (to, field) in self.mapping.written.iter().zip(&typed) {
+            let kind = field.and_then(|field| field.kind.as_ref());
             self.dialect.set_field_type(&to.kind, kind);
         }
-        Self { schema, ..self }
+        Self {
+            schema,
+            typed,
+            ..self
+        }
     }
 
     /// Uses the current batch's CSV header, for a sink that has asked for changing
@@ -74,37 +90,20 @@ impl<'a, D: Dialect> Converter<'a, D> {
         let mut row = Vec::new();
         let rejection = |(index, record)| {
             row.clear();
-            Some(Rejection {
-                index,
-                reason: self.append(record, &mut row).err()?,
-            })
+            Some(self.append(record, &mut row).err()?.reject(index))
         };
         Ok(batch.values()?.filter_map(rejection).collect())
     }
 
-    /// Appends the row for one record to `out`. An error is the reason for rejecting the record,
-    /// and then nothing is appended.
-    pub fn append(&mut self, record: Option<&'a [u8]>, out: &mut Vec<u8>) -> Result<(), String> {
+    /// Appends the row for one record to `out`. After an error, nothing is appended.
+    pub fn append(&mut self, record: Option<&'a [u8]>, out: &mut Vec<u8>) -> Result<(), Reason> {
         let record = record.ok_or("the record is null")?;
         let start = out.len();
         match &self.mapping.header {
             Some(header) if self.own_header.is_empty() => self.csv(header, record, out),
             Some(_) => self.csv_in_any_order(record, out),
             None if !self.mapping.takes_changes
-                && in_order::append(
-                    &self.dialect,
-                    self.mapping,
-                    record,
-                    &mut self.shuffled.text,
-                    out,
-                ) =>
-            {
-                Ok(())
-            }
-            None if !self.mapping.takes_changes
-                && self
-                    .shuffled
-                    .append(&self.dialect, self.mapping, self.schema, record, out) =>
+                && in_order::append(&self.dialect, self.mapping, record, &mut self.text, out) =>
             {
                 Ok(())
             }
@@ -119,31 +118,31 @@ impl<'a, D: Dialect> Converter<'a, D> {
     }
 
     #[inline(never)]
-    fn csv(&mut self, header: &[CsvFieldUse], row: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+    fn csv(&mut self, header: &[CsvFieldUse], row: &[u8], out: &mut Vec<u8>) -> Result<(), Reason> {
         if let Some(DeleteMarker { field, index }) = &self.mapping.mark {
             let marker = csv::fields(row).nth(*index).transpose()?.flatten();
             self.is_delete = is_delete(field, marker.as_deref())?;
         }
         let mut fields = csv::split(csv::without_line_end(row));
-        let mut columns = self.mapping.written.iter();
+        let mut columns = self.mapping.written.iter().enumerate();
         let mut faults = RecordFaults::default();
         for usage in header {
             let written = fields.next().ok_or(TOO_FEW)??;
             match usage {
                 CsvFieldUse::Write => {
-                    let to = columns.next().ok_or(TOO_MANY)?;
-                    faults.note(&to.column, self.put_cell(to, written, out));
+                    let (index, to) = columns.next().ok_or(TOO_MANY)?;
+                    faults.note(&to.column, self.put_cell(index, to, written, out));
                 }
                 other => check_unwritten(other, written)?,
             }
         }
         faults.finish()?;
-        columns.try_for_each(|to| self.put_missing(to, out))?;
+        columns.try_for_each(|(_, to)| self.put_missing(to, out))?;
         fields.next().map_or(Ok(()), |_| Err(TOO_MANY.into()))
     }
 
     #[inline(never)]
-    fn csv_in_any_order(&mut self, row: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+    fn csv_in_any_order(&mut self, row: &[u8], out: &mut Vec<u8>) -> Result<(), Reason> {
         let mapping = self.mapping;
         let mut fields = csv::split(csv::without_line_end(row));
         let mut cells = vec![None; mapping.written.len() + 1];
@@ -161,9 +160,9 @@ impl<'a, D: Dialect> Converter<'a, D> {
             self.is_delete = is_delete(field, marker.as_deref())?;
         }
         let mut faults = RecordFaults::default();
-        for (to, cell) in mapping.written.iter().zip(cells) {
+        for (index, (to, cell)) in mapping.written.iter().zip(cells).enumerate() {
             let checked = match cell {
-                Some(written) => self.put_cell(to, written, out),
+                Some(written) => self.put_cell(index, to, written, out),
                 None => self.put_missing(to, out),
             };
             faults.note(&to.column, checked);
@@ -172,120 +171,161 @@ impl<'a, D: Dialect> Converter<'a, D> {
         fields.next().map_or(Ok(()), |_| Err(TOO_MANY.into()))
     }
 
-    /// Converts a JSON record with the full parser. This is the general path, which handles every
-    /// record and gives the reason for each rejection.
+    /// Converts a JSON record whose fields may come in any order. This is the general path, which
+    /// handles every record and gives the reason for each rejection.
     #[inline(never)]
-    pub fn json(&mut self, record: &'a [u8], out: &mut Vec<u8>) -> Result<(), String> {
+    pub fn json(&mut self, record: &'a [u8], out: &mut Vec<u8>) -> Result<(), Reason> {
         let mapping = self.mapping;
-        let mut next = 0;
-        let mut unknown = Vec::new();
-        self.fields.clear();
-        self.fields.resize(mapping.written.len() + 1, None);
-        for (name, written) in
-            json::members(record).map_err(|why| why.replace("valid JSON", "a JSON object"))?
-        {
-            // Fields usually come in the order of the columns.
-            let in_order = mapping
-                .written
-                .get(next)
-                .is_some_and(|column| column.field == name);
-            let Some(column_index) = in_order
-                .then_some(next)
-                .or_else(|| mapping.indexes.get(&*name).copied())
-            else {
-                unknown.push((name, written));
-                continue;
-            };
-            if self
-                .fields
-                .get_mut(column_index)
-                .and_then(|field| field.replace(written))
-                .is_some()
-            {
-                return Err(format!("the field {name:?} appears twice"));
-            }
-            next = column_index + 1;
-        }
+        self.read_object(record)?;
         if let Some(DeleteMarker { field, index }) = &mapping.mark {
-            let marker = self.fields.get(*index).copied().flatten();
-            self.is_delete = is_delete(field, marker.map(str::as_bytes))?;
+            let marker = self.fields.get(*index).filter(|it| !it.0.is_empty());
+            self.is_delete = is_delete(field, marker.map(|it| it.0.as_bytes()))?;
         }
-        for (name, written) in unknown {
-            let column_index = mapping.find_other_column(&name, self.schema, |column_index| {
-                self.fields.get(column_index) == Some(&None)
-            });
-            match column_index.and_then(|column_index| self.fields.get_mut(column_index)) {
-                Some(field) => *field = Some(written),
-                None if self.is_delete => {}
-                None => mapping.allow_unknown(&name)?,
+        if !self.others.is_empty() {
+            self.assign_others()?;
+        }
+        if self.is_delete {
+            self.check_version_of_delete()?;
+        }
+        let mut faults = RecordFaults::default();
+        let mut text = std::mem::take(&mut self.text);
+        for (to, &(written, is_plain)) in mapping.written.iter().zip(&self.fields) {
+            let takes_json = self.dialect.takes_json(&to.kind);
+            let checked = match value_of(written, is_plain, takes_json, &mut text) {
+                _ if written.is_empty() => self.put_missing(to, out),
+                Some(value) => self.put(to, value, out),
+                None if self.replacement(to, true).is_some() => self.put(to, Value::Null, out),
+                None => Err(Reason::from(NOT_UNICODE).in_column(&to.column)),
+            };
+            faults.note(&to.column, checked);
+        }
+        self.text = text;
+        faults.finish()
+    }
+
+    /// Fills `fields` and `others`. The full parser reads what the quick one leaves to it, and words
+    /// the errors.
+    #[inline(always)]
+    fn read_object(&mut self, record: &'a [u8]) -> Result<(), Reason> {
+        self.clear_fields();
+        let read = quick::members(json::utf8(record)?, |name, written, is_plain| {
+            self.add_field(name.into(), (written, is_plain)).ok()
+        });
+        if read.is_some() {
+            return Ok(());
+        }
+        self.clear_fields();
+        json::members(record)?.try_for_each(|(name, written)| {
+            self.add_field(name.into_owned().into_bytes().into(), (written, false))
+        })
+    }
+
+    fn clear_fields(&mut self) {
+        self.fields.clear();
+        self.fields
+            .resize(self.mapping.written.len() + 1, ("", false));
+        self.others.clear();
+    }
+
+    #[inline(always)]
+    fn add_field(&mut self, name: Cow<'a, [u8]>, field: RawField<'a>) -> Result<(), Reason> {
+        match self.mapping.names.get(&name) {
+            Some(index) => self.set_field(index, &name, field),
+            None => {
+                self.others.push((name, field));
+                Ok(())
             }
         }
-        let fields = || mapping.written.iter().zip(&self.fields);
+    }
+
+    #[inline(always)]
+    fn set_field(&mut self, index: usize, name: &[u8], field: RawField<'a>) -> Result<(), Reason> {
+        match self.fields.get_mut(index) {
+            Some(slot @ ("", _)) => *slot = field,
+            _ if self.mapping.keeps_first_duplicate => {}
+            _ => {
+                let name = String::from_utf8_lossy(name);
+                return Err(format!("the field {name:?} appears twice").into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives each of the `others` the column of a similar or an earlier name, or treats it as unknown.
+    fn assign_others(&mut self) -> Result<(), Reason> {
+        let mapping = self.mapping;
+        let mut others = std::mem::take(&mut self.others);
+        for (bytes, field) in others.drain(..) {
+            let name = json::utf8(&bytes)?;
+            let is_free = |index| matches!(self.fields.get(index), Some(("", _)));
+            // The quick lookup gives up on a name with too many collisions.
+            let index = mapping.indexes.get(name).copied();
+            match index.or_else(|| mapping.find_other_column(name, self.schema, is_free)) {
+                Some(index) => self.set_field(index, &bytes, field)?,
+                None if self.is_delete => {}
+                None => mapping.allow_unknown(name)?,
+            }
+        }
+        self.others = others;
+        Ok(())
+    }
+
+    fn check_version_of_delete(&self) -> Result<(), String> {
+        let fields = || {
+            let all = self.mapping.written.iter().zip(&self.fields);
+            all.filter(|(_, (written, _))| !written.is_empty())
+        };
         // A delete with the old row's values has its real version, which may be zero.
         let is_real = |written: &str| {
             !looks_invented(written.as_bytes()) && !matches!(written, "null" | "false")
         };
-        if self.is_delete
-            && let Some((to, Some(written))) = fields().find(|(to, _)| to.part == Part::Version)
-            && !fields().any(|(to, it)| to.part == Part::Value && it.is_some_and(is_real))
-        {
-            check_version_of_delete(&to.column, written.as_bytes())?;
+        match fields().find(|(to, _)| to.part == Part::Version) {
+            Some((to, (written, _)))
+                if !fields().any(|(to, it)| to.part == Part::Value && is_real(it.0)) =>
+            {
+                check_version_of_delete(&to.column, written.as_bytes())
+            }
+            _ => Ok(()),
         }
-        let mut faults = RecordFaults::default();
-        for (to, field) in mapping.written.iter().zip(&self.fields) {
-            let checked = match *field {
-                None => self.put_missing(to, out),
-                Some(written) if written == "null" || self.replacement(to).is_some() => {
-                    self.put(to, Value::Null, out)
-                }
-                Some(written) if self.dialect.takes_json(&to.kind) => {
-                    self.put(to, Value::Json(written), out)
-                }
-                Some(written) => decode(written, |value| self.dialect.value(&to.kind, value, out))
-                    .map_err(|why| column_error(to, &why)),
-            };
-            faults.note(&to.column, checked);
-        }
-        faults.finish()
     }
 
     /// Returns the value that replaces a field's own: `Unused` for the plain values of a delete,
     /// and 0 or 1 for the delete marker. Returns `None` if the field is written as it is.
     #[inline(always)]
-    fn replacement(&self, to: &Written<D::Type>) -> Option<Value<'static>> {
+    fn replacement(&self, to: &Written<D::Type>, has_value: bool) -> Option<Value<'static>> {
         match to.part {
+            Part::Value if has_value && self.mapping.keeps_values_of_deletes => None,
             Part::Value if self.is_delete => Some(Value::Unused),
             Part::Mark => Some(Value::Literal(if self.is_delete { b"1" } else { b"0" })),
             Part::Key | Part::Version | Part::Value => None,
         }
     }
 
-    fn put_missing(&self, to: &Written<D::Type>, out: &mut Vec<u8>) -> Result<(), String> {
-        if let Some(value) = self.replacement(to) {
+    fn put_missing(&self, to: &Written<D::Type>, out: &mut Vec<u8>) -> Result<(), Reason> {
+        if let Some(value) = self.replacement(to, false) {
             return self.put(to, value, out);
         }
         let filling = self.mapping.allow_missing(to, self.schema)?;
         filling
             .write(&self.dialect, &to.kind, out)
-            .map_err(|why| column_error(to, &why))
+            .map_err(|why| why.in_column(&to.column))
     }
 
-    /// Appends a CSV field. `written` still has its quotes.
+    /// Appends a CSV field for the written column at `index`. `written` still has its quotes.
     #[inline(always)]
     fn put_cell(
         &self,
+        index: usize,
         to: &Written<D::Type>,
         written: &[u8],
         out: &mut Vec<u8>,
-    ) -> Result<(), String> {
-        let cell = csv::decode(written).filter(|_| !written.is_empty() || !self.allows_null(to));
+    ) -> Result<(), Reason> {
+        let allows_null = || {
+            let is_required = matches!(self.typed.get(index), Some(Some(it)) if it.required);
+            !to.not_null && to.part == Part::Value && !is_required
+        };
+        let cell = csv::decode(written).filter(|_| !written.is_empty() || !allows_null());
         self.put(to, cell.as_deref().map_or(Value::Null, Value::Cell), out)
-    }
-
-    /// Whether the column, its role in a change and the field's type all allow NULL.
-    fn allows_null(&self, to: &Written<D::Type>) -> bool {
-        let field = self.schema.and_then(|schema| schema.get(&to.field));
-        !to.not_null && to.part == Part::Value && !field.is_some_and(|field| field.required)
     }
 
     #[inline(always)]
@@ -294,34 +334,18 @@ impl<'a, D: Dialect> Converter<'a, D> {
         to: &Written<D::Type>,
         mut value: Value<'_>,
         out: &mut Vec<u8>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         if self.mapping.takes_changes {
-            value = self.replacement(to).unwrap_or(value);
+            let has_value = !matches!(value, Value::Null);
+            value = self.replacement(to, has_value).unwrap_or(value);
             if matches!(value, Value::Null) {
                 to.part.allow_none(&to.field)?;
             }
         }
         self.dialect
             .value(&to.kind, value, out)
-            .map_err(|why| column_error(to, &why))
+            .map_err(|why| why.in_column(&to.column))
     }
-}
-
-/// Decodes `written`, which must be valid JSON such as an item of a list, and passes its value to
-/// `then`.
-#[inline]
-pub fn decode<E: From<&'static str>>(
-    written: &str,
-    then: impl FnOnce(Value<'_>) -> Result<(), E>,
-) -> Result<(), E> {
-    use weir_formats::Value as Read;
-    let read = json::value(written).ok_or(NOT_UNICODE)?;
-    then(match &read {
-        Read::Missing | Read::Null => Value::Null,
-        Read::Text(text) => Value::Text(text.as_bytes()),
-        Read::Number(text) | Read::Boolean(text) => Value::Literal(text.as_bytes()),
-        Read::Nested(text) => Value::Json(text),
-    })
 }
 
 #[inline(never)]
@@ -332,9 +356,4 @@ fn check_unwritten(usage: &CsvFieldUse, written: &[u8]) -> Result<(), &'static s
     } else {
         Ok(())
     }
-}
-
-#[cold]
-fn column_error<T>(to: &Written<T>, why: &str) -> String {
-    format!("column {}: {why}", to.column)
 }

@@ -5,43 +5,74 @@
 use weir_formats::Number;
 use weir_formats::time::{Clock, Order, Parts, Problem, TimeZone, Unit, Zone};
 
+use super::Misfit;
 use super::model::Spelling;
 use super::zone::TableZone;
 use weir_contract::schema;
 
-const BAD_DATE: &str = "the value does not have a format like 2024-01-31, with an optional time \
-                        like 23:59:59.123 and a zone like Z or +01:00; convert other formats in a \
-                        `map` step";
-const BAD_TIME: &str =
-    "the time does not have a format like 23:59:59.123, with an optional zone like Z or +01:00";
-const NEEDS_UNIT: &str =
-    "the sink needs a unit to read a number as a time; set `time_unit` to s, ms, us or ns";
-const NEEDS_ORDER: &str = "the date starts with its day or its month, and that order differs \
-                           between countries; set `date_order` to dmy or mdy";
-const OTHER_ORDER: &str = "the order of day and month in the date does not match `date_order`";
-const DATE_OR_COUNT: &str = "the number may be a date with an hour, or a count since 1970; write \
-                             a date with minutes and seconds, such as 20240131235900, and set \
-                             `time_unit` only for a count";
-const SMALL_NUMBER: &str = "the number is not a plausible time; convert a spreadsheet's day \
-                            number in a `map` step, and set `time_unit` only for a count since \
-                            1970";
-const BAD_UNIT: &str = "the time is outside the years 1 to 9999; check `time_unit`";
-const MAY_BE_DAYS: &str = "with this `time_unit`, the number is a time near the start of 1970. If \
-                           it has another unit, such as days, set that in Parquet's \
-                           `column_units`, or convert the number in a `map` step. If the time is \
-                           right, put the column in `round`";
-const NO_CLOCK: &str = "the column keeps only the date, and would drop the time of day; to allow \
-                        that, put the column in `round`";
-const NO_ZONE: &str =
-    "the column would drop the time zone; use a type with a time zone, or send the time in UTC";
-const NO_OFFSET: &str = "a time of day has no date that could select an offset of `time_zone`; \
-                         add the offset in a `map` step";
-const BAD_YEAR: &str = "in UTC, the time is outside the years 1 to 9999";
-const LEAP_SECOND: &str =
-    "the column cannot keep a leap second; to truncate it, put the column in `round`";
+const BAD_DATE: Misfit = Misfit::new(
+    "the value does not have a format like 2024-01-31, with an optional time like 23:59:59.123 \
+     and a zone like Z or +01:00",
+    "convert other formats in a `map` step",
+);
+const BAD_TIME: Misfit = Misfit::new(
+    "the time does not have a format like 23:59:59.123, with an optional zone like Z or +01:00",
+    "",
+);
+const NEEDS_UNIT: Misfit = Misfit::new(
+    "the sink needs a unit to read a number as a time",
+    "set `time_unit` to s, ms, us or ns",
+);
+const NEEDS_ORDER: Misfit = Misfit::new(
+    "the date starts with its day or its month, and that order differs between countries",
+    "set `date_order` to dmy or mdy",
+);
+const OTHER_ORDER: Misfit = Misfit::new(
+    "the order of day and month in the date does not match `date_order`",
+    "",
+);
+const DATE_OR_COUNT: Misfit = Misfit::new(
+    "the number may be a date with an hour, or a count since 1970",
+    "write a date with minutes and seconds, such as 20240131235900, and set `time_unit` only for \
+     a count",
+);
+const SMALL_NUMBER: Misfit = Misfit::new(
+    "the number is not a plausible time",
+    "convert a spreadsheet's day number in a `map` step, and set `time_unit` only for a count \
+     since 1970",
+);
+const BAD_UNIT: Misfit = Misfit::new(
+    "the time is outside the years 1 to 9999",
+    "check `time_unit`",
+);
+const MAY_BE_DAYS: Misfit = Misfit::new(
+    "with this `time_unit`, the number is a time near the start of 1970. If it has another unit, \
+     such as days, set that in Parquet's `column_units`, or convert the number in a `map` step. \
+     If the time is right, put the column in `round`",
+    "",
+);
+const NO_CLOCK: Misfit = Misfit::roundable(
+    "the column keeps only the date, and would drop the time of day",
+    "to allow that, put the column in `round`",
+);
+const NO_ZONE: Misfit = Misfit::new(
+    "the column would drop the time zone",
+    "use a type with a time zone, or send the time in UTC",
+);
+const NO_OFFSET: Misfit = Misfit::new(
+    "a time of day has no date that could select an offset of `time_zone`",
+    "add the offset in a `map` step",
+);
+const BAD_YEAR: Misfit = Misfit::new("in UTC, the time is outside the years 1 to 9999", "");
+const LEAP_SECOND: Misfit = Misfit::roundable(
+    "the column cannot keep a leap second",
+    "to truncate it, put the column in `round`",
+);
 /// The reason for rejecting a time whose seconds have more fractional digits than its column keeps.
-pub const ROUNDED: &str = "the time has more decimals than the column keeps, and would be \
-                           rounded; to allow that, put the column in `round`";
+pub const ROUNDED: Misfit = Misfit::roundable(
+    "the time has more decimals than the column keeps, and would be rounded",
+    "to allow that, put the column in `round`",
+);
 
 /// The format of a date or time column: the parts of a time that it keeps, and the configuration
 /// keys that apply to it.
@@ -80,7 +111,7 @@ impl Shape {
     }
 
     /// Fails if the value is not a time, or if the column would change it.
-    pub fn check(self, value: &[u8]) -> Result<(), &'static str> {
+    pub fn check(self, value: &[u8]) -> Result<(), Misfit> {
         self.parse_kept(value).map(drop)
     }
 
@@ -88,7 +119,7 @@ impl Shape {
     /// nothing is appended. The server must still check the ranges of the month, the day and the
     /// other numbers.
     #[inline]
-    pub fn write(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
+    pub fn write(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), Misfit> {
         match self.fast_path(value) {
             Some((kept, added)) => {
                 out.extend_from_slice(kept);
@@ -102,7 +133,7 @@ impl Shape {
     /// Like [`Shape::write`], for a timestamp column without a zone that holds UTC. A time in
     /// another zone is converted.
     #[inline]
-    pub fn write_utc(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
+    pub fn write_utc(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), Misfit> {
         match self.write(value, out) {
             Err(NO_ZONE) if self.date => {}
             written => return written,
@@ -118,7 +149,7 @@ impl Shape {
         value: &[u8],
         zone: &TableZone,
         out: &mut Vec<u8>,
-    ) -> Result<(), &'static str> {
+    ) -> Result<(), Misfit> {
         if zone.is_utc() || !self.clock {
             return self.write_utc(value, out);
         }
@@ -144,7 +175,7 @@ impl Shape {
         value: &[u8],
         zone: &TableZone,
         out: &mut Vec<u8>,
-    ) -> Result<(), &'static str> {
+    ) -> Result<(), Misfit> {
         if zone.is_utc() || !self.date || !self.clock {
             return self.write_utc(value, out);
         }
@@ -166,7 +197,7 @@ impl Shape {
         given: Parts,
         shift: impl FnOnce(i64) -> i64,
         out: &mut Vec<u8>,
-    ) -> Result<(), &'static str> {
+    ) -> Result<(), Misfit> {
         let ms = shift(given.ms(Zone::default()).ok_or(BAD_DATE)?);
         let shifted = Parts::from_number(ms.to_string().as_bytes(), Some(Unit::Milliseconds))
             .map_err(|_| BAD_YEAR)?;
@@ -197,7 +228,7 @@ impl Shape {
     }
 
     /// Converts a value to days since 1970, for a column that keeps only the date.
-    pub fn days(self, value: &[u8]) -> Result<i32, &'static str> {
+    pub fn days(self, value: &[u8]) -> Result<i32, Misfit> {
         Ok(self
             .parse_kept(value)?
             .date
@@ -207,7 +238,7 @@ impl Shape {
 
     /// Converts a value to microseconds since 1970 UTC, for a column that keeps the date, the time
     /// of day and the zone. A value without a time zone is read in `zone`.
-    pub fn micros(self, value: &[u8], zone: &TimeZone) -> Result<i64, &'static str> {
+    pub fn micros(self, value: &[u8], zone: &TimeZone) -> Result<i64, Misfit> {
         let parts = self.parse_kept(value)?;
         let ms = parts.ms(Zone::default()).ok_or(BAD_DATE)?;
         let ms = if parts.zone.is_some() {
@@ -223,7 +254,7 @@ impl Shape {
 
     /// Converts a value to microseconds since midnight, for a column that keeps only the time of
     /// day.
-    pub fn micros_of_day(self, value: &[u8]) -> Result<i64, &'static str> {
+    pub fn micros_of_day(self, value: &[u8]) -> Result<i64, Misfit> {
         let Clock {
             hour,
             minute,
@@ -276,7 +307,7 @@ impl Shape {
 
     /// Parses a time in any spelling, and returns the parts that the column keeps. A column that
     /// needs a zone gets UTC if the value has none.
-    fn read(self, value: &[u8]) -> Result<Parts, &'static str> {
+    fn read(self, value: &[u8]) -> Result<Parts, Misfit> {
         self.parse_kept(value).map(|parts| Parts {
             zone: self.zone.then(|| parts.zone.unwrap_or_default()),
             ..parts
@@ -285,7 +316,7 @@ impl Shape {
 
     /// Parses a time in any spelling, and returns the parts that the column keeps, with the zone as
     /// it was written. Fails if the column would change the time.
-    fn parse_kept(self, value: &[u8]) -> Result<Parts, &'static str> {
+    fn parse_kept(self, value: &[u8]) -> Result<Parts, Misfit> {
         let value = without_zone_of_day(value);
         let is_number = self.date && Number::parse(value.trim_ascii()).is_some();
         let Parts {
@@ -335,7 +366,7 @@ impl Shape {
 
     /// Parses a number of `time_unit`s since 1970. A result within 60 days of 1970-01-01 suggests
     /// that the number has a coarser unit, and needs `round`.
-    fn parse_epoch_number(self, value: &[u8]) -> Result<Parts, &'static str> {
+    fn parse_epoch_number(self, value: &[u8]) -> Result<Parts, Misfit> {
         const SUSPICIOUS_DAYS: i32 = 60;
         let parts = Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?;
         let is_early = value != b"0"
@@ -349,7 +380,7 @@ impl Shape {
     }
 
     #[cold]
-    fn why_unreadable(self, value: &[u8]) -> &'static str {
+    fn why_unreadable(self, value: &[u8]) -> Misfit {
         let has_order = [Order::DayFirst, Order::MonthFirst]
             .iter()
             .any(|order| Parts::parse_in(value, Some(*order)).is_some());
@@ -456,7 +487,7 @@ mod tests {
     }
 
     #[test]
-    fn a_zone_shifts_only_the_times_that_need_it() -> Result<(), String> {
+    fn a_zone_shifts_only_the_times_that_need_it() -> Result<(), Misfit> {
         let east = TableZone::of_files(Some("+08:00".parse()?));
         let unknown = TableZone::of_files(None);
         for (clock, value, in_the_east, needs_zone) in [

@@ -4,24 +4,31 @@
 //! offset and its column holds wall-clock times. A sink never guesses that zone.
 
 use std::borrow::Cow;
-use std::cell::Cell;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer};
 use weir_formats::time::TimeZone;
 
+use crate::Misfit;
 use weir_contract::schema::has_first_rules;
 use weir_contract::schema::{Clock, Type};
 
-const UNSET: &str = "the time cannot be stored without a time zone, and the server does not use \
-                     UTC; set `time_zone: server` to use the server's zone, or write the zone that \
-                     the table's rows use, such as `time_zone: UTC`";
-const UNKNOWN: &str = "the time cannot be stored without a time zone, and the server does not \
-                       report the name of its own; write the zone that the table's rows use, such \
-                       as `time_zone: Europe/Berlin` or `time_zone: UTC`";
-const NO_SERVER: &str = "the time cannot be stored without a time zone, because it has no offset; \
-                         write its zone, such as `time_zone: UTC`, or keep such times as they are \
-                         written with the type `local_timestamp`";
+const UNSET: Misfit = Misfit::without_zone(
+    "the time cannot be stored without a time zone, and the server does not use UTC",
+    "set `time_zone: server` to use the server's zone, or write the zone that the table's rows \
+     use, such as `time_zone: UTC`",
+);
+const UNKNOWN: Misfit = Misfit::without_zone(
+    "the time cannot be stored without a time zone, and the server does not report the name of \
+     its own",
+    "write the zone that the table's rows use, such as `time_zone: Europe/Berlin` or `time_zone: \
+     UTC`",
+);
+const NO_SERVER: Misfit = Misfit::without_zone(
+    "the time cannot be stored without a time zone, because it has no offset",
+    "write its zone, such as `time_zone: UTC`, or keep such times as they are written with the \
+     type `local_timestamp`",
+);
 /// The names that servers have for UTC.
 const UTC_NAMES: [&str; 9] = [
     "UTC",
@@ -51,13 +58,8 @@ pub enum ZoneOption {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableZone {
     /// The error is the reason for stopping at a time that needs the zone.
-    zone: Result<TimeZone, &'static str>,
+    zone: Result<TimeZone, Misfit>,
     is_utc: bool,
-}
-
-thread_local! {
-    /// Why [`TableZone::require`] has failed for a time of the current batch.
-    pub(super) static MISSING_ZONE: Cell<Option<&'static str>> = const { Cell::new(None) };
 }
 
 impl ZoneOption {
@@ -77,7 +79,7 @@ impl ZoneOption {
 }
 
 impl TableZone {
-    fn new(zone: Result<TimeZone, &'static str>) -> Self {
+    fn new(zone: Result<TimeZone, Misfit>) -> Self {
         let is_utc = zone.as_ref().is_ok_and(|zone| is_utc(&zone.to_string()));
         Self { zone, is_utc }
     }
@@ -102,14 +104,11 @@ impl TableZone {
     /// Returns the zone for a time that needs one. An error is a reason for rejecting the record,
     /// which [`conclude`](super::faults::conclude) turns into a stop. The [first
     /// rules](has_first_rules) assume UTC.
-    pub fn require(&self) -> Result<Cow<'_, TimeZone>, &'static str> {
+    pub fn require(&self) -> Result<Cow<'_, TimeZone>, Misfit> {
         match &self.zone {
             Ok(zone) => Ok(Cow::Borrowed(zone)),
             Err(_) if has_first_rules() => Ok(Cow::Owned(TimeZone::default())),
-            Err(why) => {
-                MISSING_ZONE.set(Some(why));
-                Err(why)
-            }
+            Err(why) => Err(*why),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The optional export `weir:migration/migration`.
+//! The optional export `weir:table/migration`.
 
 use wasmtime::Store;
 use wasmtime::component::{ComponentType, Instance, Lift, Lower, TypedFunc};

@@ -1,4 +1,4 @@
-//! `weir:table/facts`, `weir:table/rules` and `weir:input/files`.
+//! `weir:table/facts` and `weir:table/rules`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,9 +17,8 @@ use super::versions::{self, VersionField};
 use crate::limits::MAX_TARGET_BYTES;
 use crate::store::State;
 
-pub(crate) const INTERFACE: &str = "weir:table/facts@0.1.0";
+pub(crate) const INTERFACE: &str = "weir:table/facts@0.2.0";
 pub(crate) const RULES: &str = "weir:table/rules@0.2.0";
-pub(crate) const INPUT_FILES: &str = "weir:input/files@0.1.0";
 
 /// What the host knows about a sink's table.
 #[derive(Clone, Debug, Default)]
@@ -85,6 +84,8 @@ impl Table {
 struct Details {
     key: Vec<String>,
     bits: Vec<String>,
+    #[component(name = "only-nulls")]
+    only_nulls: Vec<String>,
 }
 
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
@@ -94,15 +95,6 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     let mut rules = linker.instance(RULES)?;
     rules.func_wrap("has-first-rules", |store, (): ()| {
         Ok((store.data().schemas.table.has_first_rules,))
-    })?;
-    let mut files = linker.instance(INPUT_FILES)?;
-    files.func_wrap("separator", |store, (): ()| {
-        Ok((store.data().schemas.table.facts.separator,))
-    })?;
-    files.func_wrap("only-nulls", |store, (index,): (u32,)| {
-        let schema = store.data().schemas.in_hand.get(index as usize);
-        let details = schema.and_then(Option::as_deref).map(Schema::details);
-        Ok((details.map(|it| it.only_nulls.clone()).unwrap_or_default(),))
     })
 }
 
@@ -163,6 +155,9 @@ fn add_facts(linker: &mut Linker<State>) -> wasmtime::Result<()> {
             Ok(())
         },
     )?;
+    facts.func_wrap("separator", |store, (): ()| {
+        Ok((store.data().schemas.table.facts.separator,))
+    })?;
     facts.func_wrap("details-of", |store, (index,): (u32,)| {
         let schema = store
             .data()
@@ -174,6 +169,7 @@ fn add_facts(linker: &mut Linker<State>) -> wasmtime::Result<()> {
         Ok((Details {
             key: details.key,
             bits: details.bits,
+            only_nulls: details.only_nulls,
         },))
     })
 }

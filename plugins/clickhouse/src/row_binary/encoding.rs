@@ -6,14 +6,14 @@ use std::ops::RangeInclusive;
 use weir_sdk::formats::json::{Cursor, quick};
 use weir_sdk::formats::plain;
 use weir_sdk::formats::time::{iso_days, iso_micros};
-use weir_sdk::table::model::{Scalar, uuid};
-use weir_sdk::table::{number, zone};
+use weir_table::model::{Scalar, uuid};
+use weir_table::{Value, number, value_of, zone};
 
 use crate::kind;
 use crate::ranges::{DATE_DAYS, DATE32_DAYS};
 
 /// The byte before each value of a Nullable type.
-pub(super) const NULL: u8 = 1;
+const NULL: u8 = 1;
 const NOT_NULL: u8 = 0;
 
 /// The seconds since 1970 that a `DateTime` holds in each time zone, and those that each
@@ -22,7 +22,8 @@ const DATE_TIME_SECONDS: RangeInclusive<i64> = 86_400..=4_290_000_000;
 const DATE_TIME64_SECONDS: RangeInclusive<i64> = -2_177_452_800..=9_214_646_399;
 const MICROS_PER_SECOND: i64 = 1_000_000;
 
-pub(super) enum Encoding {
+#[derive(Clone)]
+pub(crate) enum Encoding {
     Nullable(Box<Encoding>),
     Array(Box<Encoding>),
     /// A map whose keys are strings.
@@ -45,14 +46,16 @@ pub(super) enum Encoding {
     Time(Time),
 }
 
-pub(super) struct Integer {
+#[derive(Clone)]
+pub(crate) struct Integer {
     scalar: Scalar,
     scale: usize,
     range: RangeInclusive<i128>,
     bytes: usize,
 }
 
-pub(super) struct Time {
+#[derive(Clone)]
+pub(crate) struct Time {
     scalar: Scalar,
     resolution: Resolution,
     ticks: RangeInclusive<i64>,
@@ -72,7 +75,7 @@ enum Resolution {
 impl Encoding {
     /// `sql` is the server's spelling of a type. `is_utc` says whether both the server and the
     /// sink use UTC.
-    pub(super) fn of(sql: &str, is_utc: bool) -> Option<Self> {
+    pub(crate) fn of(sql: &str, is_utc: bool) -> Option<Self> {
         let (base, arguments) = kind::parts(sql);
         let inner = |sql| Self::of(sql, is_utc).map(Box::new);
         let scalar = kind::column("", sql).domain.scalar();
@@ -111,71 +114,79 @@ impl Encoding {
 
     /// Appends the JSON value that begins at `start`, and returns its end. After `None`, `out` is of
     /// no use.
-    #[inline(always)]
-    pub(super) fn write(&self, json: &str, start: usize, out: &mut Vec<u8>) -> Option<usize> {
-        let bytes = json.as_bytes();
-        let mut encoding = self;
-        if let Self::Nullable(inner) = self {
-            if bytes.get(start..)?.first_chunk() == Some(b"null") {
-                out.push(NULL);
-                return Some(start + "null".len());
-            }
-            out.push(NOT_NULL);
-            encoding = inner;
-        }
-        if matches!(encoding, Self::Float64 | Self::Integer(_))
-            && let Some((number, end)) = plain::short_json_number(bytes, start)
-        {
-            let Self::Integer(integer) = encoding else {
-                out.extend(number.double()?.to_le_bytes());
-                return Some(end);
-            };
-            if let Some(units) = number.units(integer.scale) {
-                return integer.write_units(units.into(), out).map(|()| end);
-            }
-        }
-        encoding.write_other(json, start, out)
-    }
-
-    /// Appends a value that is neither null nor a short number.
-    #[inline(never)]
-    fn write_other(&self, json: &str, start: usize, out: &mut Vec<u8>) -> Option<usize> {
+    pub(super) fn write_json(&self, json: &str, start: usize, out: &mut Vec<u8>) -> Option<usize> {
         match self {
             Self::Array(item) => write_items(item, *b"[]", json, start, out),
             Self::Map(value) => write_items(value, *b"{}", json, start, out),
             scalar => {
                 let (end, is_plain) = quick::value(json.as_bytes(), start)?;
-                scalar.write_scalar(json.get(start..end)?, is_plain, out)?;
-                Some(end)
+                let mut text = Vec::new();
+                let value = value_of(json.get(start..end)?, is_plain, false, &mut text)?;
+                scalar.write_value(value, out).map(|()| end)
             }
         }
     }
 
-    #[inline]
-    fn write_scalar(&self, written: &str, is_plain: bool, out: &mut Vec<u8>) -> Option<()> {
-        let bytes = written.as_bytes();
-        match (self, bytes) {
-            (Self::String, [b'"', text @ .., b'"']) => write_string(text, !is_plain, out)?,
-            (Self::String, [b'{' | b'[', ..]) => write_text(bytes, out),
-            (Self::Integer(integer), _) => integer.write(bytes, out)?,
-            (Self::Float64, [b'-' | b'0'..=b'9', ..]) => {
-                let short = is_plain.then(|| plain::double(bytes)).flatten();
-                let double = short.or_else(|| number::float(bytes, f64::DIGITS, false).ok())?;
-                out.extend(double.to_le_bytes());
+    /// Appends a value. After `None`, `out` is of no use.
+    #[inline(always)]
+    pub(super) fn write_value(&self, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
+        let mut encoding = self;
+        if let Self::Nullable(inner) = self {
+            if matches!(value, Value::Null) {
+                out.push(NULL);
+                return Some(());
             }
-            (Self::Float32, [b'-' | b'0'..=b'9', ..]) => {
-                let float: f32 = number::float(bytes, f32::DIGITS, false).ok()?;
+            out.push(NOT_NULL);
+            encoding = inner;
+        }
+        match (encoding, value) {
+            (Self::String, Value::PlainText(text) | Value::Text(text)) => write_text(text, out),
+            (Self::Integer(integer), Value::Literal(number)) => integer.write(number, out)?,
+            _ => encoding.write_other(value, out)?,
+        }
+        Some(())
+    }
+
+    #[inline(never)]
+    fn write_other(&self, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
+        match (self, value) {
+            (Self::Float64, Value::Literal(number)) => {
+                let checked = || number::float(number, f64::DIGITS, false).ok();
+                out.extend(plain::double(number).or_else(checked)?.to_le_bytes());
+            }
+            (Self::Float32, Value::Literal(number)) => {
+                let float: f32 = number::float(number, f32::DIGITS, false).ok()?;
                 out.extend(float.to_le_bytes());
             }
-            (Self::Bool, [first @ (b't' | b'f'), ..]) => out.push(u8::from(*first == b't')),
-            (Self::Time(time), _) => time.write(bytes, out)?,
-            (Self::Date { days, bytes }, [b'"', text @ .., b'"']) => {
+            (Self::Bool, Value::Literal([first @ (b't' | b'f'), ..])) => {
+                out.push(u8::from(*first == b't'));
+            }
+            (Self::Time(time), Value::Literal(number)) => {
+                time.write(time.ticks_of_number(number)?, out)?;
+            }
+            (_, Value::PlainText(text) | Value::Text(text)) => self.write_quoted(text, out)?,
+            (Self::String, Value::Json(json)) => write_text(json.as_bytes(), out),
+            (Self::Array(_) | Self::Map(_), Value::Json(json)) => {
+                self.write_json(json, 0, out)?;
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    /// Appends the text of a JSON string, for a column that is no `String`.
+    #[inline]
+    fn write_quoted(&self, text: &[u8], out: &mut Vec<u8>) -> Option<()> {
+        match self {
+            Self::Integer(integer) if integer.takes_in_quotes(text) => integer.write(text, out)?,
+            Self::Time(time) => time.write(time.ticks_of_text(text)?, out)?,
+            Self::Date { days, bytes } => {
                 let day = iso_days(text).filter(|day| days.contains(day))?;
                 write_integer(day.into(), *bytes, out);
             }
-            (Self::Uuid, [b'"', text @ .., b'"']) => write_uuid(text, out)?,
-            (Self::Enum { numbers, bytes }, [b'"', .., b'"']) if is_plain => {
-                let number = numbers.get(written.get(1..written.len() - 1)?)?;
+            Self::Uuid => write_uuid(text, out)?,
+            Self::Enum { numbers, bytes } => {
+                let number = numbers.get(str::from_utf8(text).ok()?)?;
                 write_integer((*number).into(), *bytes, out);
             }
             _ => return None,
@@ -207,18 +218,9 @@ impl Integer {
         })
     }
 
-    #[inline]
-    fn write(&self, written: &[u8], out: &mut Vec<u8>) -> Option<()> {
-        let number = match written {
-            [b'-' | b'0'..=b'9', ..] => written,
-            [b'"', text @ .., b'"'] if self.takes_in_quotes(text) => text,
-            _ => return None,
-        };
-        self.write_units(number::units(number, self.scale, false).ok()?, out)
-    }
-
     #[inline(always)]
-    fn write_units(&self, units: i128, out: &mut Vec<u8>) -> Option<()> {
+    fn write(&self, number: &[u8], out: &mut Vec<u8>) -> Option<()> {
+        let units = number::units(number, self.scale, false).ok()?;
         self.range.contains(&units).then_some(())?;
         write_integer(units, self.bytes, out);
         Some(())
@@ -257,16 +259,14 @@ impl Time {
         })
     }
 
+    fn ticks_of_number(&self, number: &[u8]) -> Option<i64> {
+        number.iter().all(u8::is_ascii_digit).then_some(())?;
+        kind::exact(self.scalar, number, Ok(())).ok()?;
+        str::from_utf8(number).ok()?.parse().ok()
+    }
+
     #[inline]
-    fn write(&self, written: &[u8], out: &mut Vec<u8>) -> Option<()> {
-        let ticks = match written {
-            [b'"', text @ .., b'"'] => self.ticks_of_text(text)?,
-            _ if written.iter().all(u8::is_ascii_digit) => {
-                kind::exact(self.scalar, written, Ok(())).ok()?;
-                str::from_utf8(written).ok()?.parse().ok()?
-            }
-            _ => return None,
-        };
+    fn write(&self, ticks: i64, out: &mut Vec<u8>) -> Option<()> {
         let fits = self.ticks.contains(&ticks);
         fits.then(|| write_integer(ticks.into(), self.bytes, out))
     }
@@ -312,7 +312,7 @@ fn write_items(
             let (key, has_escapes) = cursor.written_name()?;
             write_string(key, has_escapes, out)?;
         }
-        cursor = Cursor::at(json, item.write(json, cursor.passed(), out)?);
+        cursor = Cursor::at(json, item.write_json(json, cursor.passed(), out)?);
         count += 1;
     }
     if count < 0x80 {

@@ -3,19 +3,13 @@
 
 mod csv;
 mod encoder;
-mod flat;
 pub(crate) mod gzip;
 pub(crate) mod headers;
-mod names;
-mod nested;
-mod objects;
+mod mapping;
 pub(crate) mod plan;
-mod record_reader;
 pub(crate) mod rows;
 mod scalar;
-mod skip;
 mod swar;
 mod time;
 mod value;
-mod vector;
 mod zone;

@@ -20,18 +20,13 @@
 //! | | `writer` | keeps the table up to date, and encodes batches |
 //! | | `needs` | lists the host interfaces that the sinks import |
 //! | `encode` | `plan` | chooses how records are sent to the table |
-//! | | `names` | compares the input's field names with the columns |
 //! | | `encoder` | writes records as JSON lines, value by value |
 //! | | `zone` | chooses a load's time zone |
-//! | | `record_reader` | assigns a record's fields to the columns |
+//! | | `mapping` | lists the columns that a load fills |
 //! | | `value`, `scalar`, `time` | check values, and rewrite them for Doris |
-//! | | `objects` | finds unknown keys and trailing text in JSON lines |
-//! | | `flat`, `skip` | skip JSON lines with known keys quickly |
-//! | | `nested` | finds the end of a JSON object or array |
 //! | | `rows` | frames records as rows, without checking values |
 //! | | `headers` | builds the headers for a load's format and columns |
 //! | | `csv`, `swar` | re-encode CSV rows, eight bytes at a time |
-//! | | `vector` | searches and compares many bytes at once |
 //! | | `gzip` | compresses a load's body |
 //! | `table` | `catalogue` | fetches the table's schema, and keeps the latest |
 //! | | `ddl` | writes the statements that create or alter the table |

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use weir_sdk::Error;
 use weir_sdk::error::{broken, refused};
-use weir_sdk::table::model::{Change, Column, Domain};
+use weir_table::model::{Change, Column, Domain};
 
 use crate::table::Table;
 

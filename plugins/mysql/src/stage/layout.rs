@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use weir_sdk::table::Fill;
-use weir_sdk::table::changes::{Deletes, Part};
 use weir_sdk::table::refused::ID_COLUMN;
+use weir_table::Fill;
+use weir_table::changes::{Deletes, Part};
 
 use super::{Names, refused};
 use crate::config::Config;
@@ -114,7 +114,7 @@ impl Layout {
                 .map(|column| column.name.clone())
                 .collect(),
             index: index.map(|index| index.name.clone()).unwrap_or_default(),
-            version: config.keys.version.clone(),
+            version: config.options.keys.version.clone(),
             deletes: mapping.deletes.clone(),
             keeps_all: config.keeps_missing()
                 || matches!(mapping.deletes, Some(Deletes::Soft(_)))

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use weir_sdk::table::changes::Deletes;
+use weir_table::changes::Deletes;
 
 use super::Names;
 use super::layout::{Layout, ORDER, REASON};

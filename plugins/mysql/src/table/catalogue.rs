@@ -2,12 +2,12 @@
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
-use weir_sdk::table::Fill;
+use weir_table::Fill;
 
 use crate::connection::Connection;
 use crate::sql::{list, name, text};
 
-pub(crate) type Column = weir_sdk::table::Column<Kind>;
+pub(crate) type Column = weir_table::Column<Kind>;
 
 const INNODB: &str = "\n) ENGINE=InnoDB";
 const COUNTER: &str = " AUTO_INCREMENT=";

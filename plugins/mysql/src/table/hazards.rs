@@ -2,8 +2,9 @@
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
-use weir_sdk::table::changes::{Deletes, Part};
-use weir_sdk::table::{Fill, Mode};
+use weir_sdk::table::Mode;
+use weir_table::Fill;
+use weir_table::changes::{Deletes, Part};
 
 use super::Table;
 use super::catalogue::{Column, Definition, Unique, json_check};

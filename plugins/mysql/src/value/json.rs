@@ -3,13 +3,16 @@
 //! 1.5000000000000001e-30.
 
 use weir_sdk::formats::json::{items, members};
-use weir_sdk::table::number::{check_float, float};
+use weir_table::Misfit;
+use weir_table::number::{check_float, float};
 
 use super::Checked;
 use crate::sql::write_text;
 
-const CHANGED: &str = "MySQL's JSON would change the last digits of a number; to allow that, put \
-                       the column in `round`";
+const CHANGED: Misfit = Misfit::roundable(
+    "MySQL's JSON would change the last digits of a number",
+    "to allow that, put the column in `round`",
+);
 /// MySQL's JSON parser ignores the decimals after this many significant digits.
 const MAX_DIGITS: usize = 18;
 
@@ -28,7 +31,7 @@ pub(super) fn write(json: &[u8], out: &mut Vec<u8>) -> Checked {
 fn build(json: &[u8], depth: usize, out: &mut Vec<u8>) -> Checked {
     let is_exact = check_numbers(json).is_ok();
     let (function, parts): (_, Vec<_>) = match json.first() {
-        _ if depth > MAX_DEPTH => return Err("MySQL's JSON has at most 100 levels"),
+        _ if depth > MAX_DEPTH => return Err("MySQL's JSON has at most 100 levels".into()),
         Some(b'{') if !is_exact => (
             "json_object",
             members(json)

@@ -1,9 +1,9 @@
 //! Writes numbers. The server would round them to integers and floats without a warning.
 
 use weir_sdk::formats::Number;
-use weir_sdk::table::bytes::bits_from_base64;
-use weir_sdk::table::model::boolean;
-use weir_sdk::table::number::{NO_NUMBER, check_float, check_scale, integer};
+use weir_table::bytes::bits_from_base64;
+use weir_table::model::boolean;
+use weir_table::number::{NO_NUMBER, check_float, check_scale, integer};
 
 use super::Checked;
 use crate::sql::write_text;

@@ -3,8 +3,8 @@
 use std::cell::Cell;
 use std::io::Write as _;
 
-use weir_sdk::table::time::Shape;
-use weir_sdk::table::zone::TableZone;
+use weir_table::time::Shape;
+use weir_table::zone::TableZone;
 
 use super::Checked;
 
@@ -66,7 +66,7 @@ impl TimeColumn {
                 [_, _, _, _, _, b'0', b'0', ..] | [_, _, _, _, _, _, _, _, b'0', b'0', ..]
             )
         {
-            return Err("the month or the day is 0; make such a date null in a `map` step");
+            return Err("the month or the day is 0; make such a date null in a `map` step".into());
         }
         if let Some(mark) = out.get_mut(start + DATE_BYTES).filter(|_| shape.date) {
             *mark = b' ';

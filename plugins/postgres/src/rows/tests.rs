@@ -1,5 +1,5 @@
-use weir_sdk::table::{Converter, Fill};
 use weir_sdk::{Error, Format, Input};
+use weir_table::{Converter, Fill};
 
 use super::*;
 use crate::config::tests::config;
@@ -37,7 +37,7 @@ fn convert(keys: &str, header: &str, record: &str) -> Result<String, String> {
             Mapping::new(
                 columns.into(),
                 |column| Type::of(column, &config),
-                &config.keys,
+                &config.options,
                 &config.relation(),
                 &input,
             )
@@ -46,7 +46,8 @@ fn convert(keys: &str, header: &str, record: &str) -> Result<String, String> {
     let mut out = Vec::new();
     Converter::new(CopyText, &mapping)
         .append(Some(record.as_bytes()), &mut out)
-        .inspect_err(|_| assert_eq!(out, b""))?;
+        .inspect_err(|_| assert_eq!(out, b""))
+        .map_err(|reason| reason.to_string())?;
     Ok(String::from_utf8_lossy(&out).replace('\t', "|"))
 }
 
@@ -207,7 +208,7 @@ fn csv_without_column_names_is_refused() -> Result<(), Error> {
     let mapping = Mapping::new(
         Vec::new(),
         |column| Type::of(column, &config),
-        &config.keys,
+        &config.options,
         &config.relation(),
         &Input {
             format: Format::Csv,

@@ -36,10 +36,9 @@ pub(super) fn move_fitting(
     // If the handle's key has no unique index, its rows count as refused only once the config names
     // another key. Until then no later epoch can be written either, so the rows wait.
     let names_other_key = match config.sql.mode {
-        Mode::Upsert if config.keys.key.is_empty() => {
-            ![&[][..], &handle.key].contains(&&*config.keys.key_in(&table::columns(db, config)?))
-        }
-        _ => config.keys.key != handle.key,
+        Mode::Upsert if config.options.keys.key.is_empty() => ![&[][..], &handle.key]
+            .contains(&&*config.options.keys.key_in(&table::columns(db, config)?)),
+        _ => config.options.keys.key != handle.key,
     };
     let is_lasting = |error: &Error| {
         error.code == GENERATED_ALWAYS || (error.code == NO_SUCH_KEY && names_other_key)

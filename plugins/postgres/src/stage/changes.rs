@@ -2,8 +2,8 @@
 //! separately, in the order of the versions, and then of arrival.
 
 use weir_sdk::Error;
-use weir_sdk::table::changes::Deletes;
 use weir_sdk::table::effects::Effects;
+use weir_table::changes::Deletes;
 
 use super::fit::{Fit, Pair};
 use super::{MARK, ORDER};

@@ -3,7 +3,7 @@
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
-use weir_sdk::table::Fill;
+use weir_table::Fill;
 
 use super::{Column, Kind};
 use crate::config::Config;

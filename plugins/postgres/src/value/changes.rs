@@ -2,7 +2,9 @@
 
 use serde_json::Value as Json;
 use weir_sdk::table::geometry::Geometry;
-use weir_sdk::table::{Value, bytes};
+use weir_table::{Value, bytes};
+
+use weir_table::Misfit;
 
 use super::Checked;
 use crate::table::Kind;
@@ -29,12 +31,15 @@ impl Loss {
 
     #[cold]
     pub(crate) fn check(self, value: Value<'_>) -> Checked {
-        const MOVED: &str = "Debezium converts a `timetz` to UTC, so the copy loses its offset; \
-                             to accept that, list the column in `round`";
+        const MOVED: Misfit = Misfit::roundable(
+            "Debezium converts a `timetz` to UTC, so the copy loses its offset",
+            "to accept that, list the column in `round`",
+        );
         match (self, value) {
-            (Self::Name, Value::Null) => Err("Debezium sends null for the type `name`; use \
-                                              `text` at the source, or list the column in \
-                                              `round` to accept null"),
+            (Self::Name, Value::Null) => Err(Misfit::roundable(
+                "Debezium sends null for the type `name`",
+                "use `text` at the source, or list the column in `round` to accept null",
+            )),
             (Self::Offset, Value::Text([.., b'Z']) | Value::PlainText([.., b'Z'])) => Err(MOVED),
             (Self::Offset, Value::Json(list)) if list.contains('Z') => Err(MOVED),
             _ => Ok(()),
@@ -182,10 +187,10 @@ pub(super) fn write_bits(length: Option<usize>, value: &[u8], out: &mut Vec<u8>)
         }
         // Binary digits of the wrong length could be mistaken for base64.
         ([_, ..], Some(_)) if value.iter().all(|digit| b"01".contains(digit)) => {
-            return Err(NO_BITS);
+            return Err(NO_BITS.into());
         }
         (_, Some(length)) => out.extend(bytes::bits_from_base64(value, length).ok_or(NO_BITS)?),
-        (_, None) => return Err(VARYING),
+        (_, None) => return Err(VARYING.into()),
     }
     Ok(())
 }

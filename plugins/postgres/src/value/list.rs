@@ -1,7 +1,7 @@
 //! Writes arrays, ranges and vectors, from JSON lists and from PostgreSQL's own syntax.
 
 use weir_sdk::formats::json;
-use weir_sdk::table::{Value, decode};
+use weir_table::{Value, decode};
 
 use super::{Checked, Float, Rule, Type};
 
@@ -20,8 +20,8 @@ impl Type {
             Rule::Object(object) => object
                 .spell(value)
                 .map(|text| out.extend_from_slice(text.as_bytes()))
-                .ok_or(NESTED),
-            _ => Err(NESTED),
+                .ok_or(NESTED.into()),
+            _ => Err(NESTED.into()),
         }
     }
 
@@ -63,7 +63,7 @@ impl Type {
                 ref rule => decode(item, |value| match value {
                     Value::Text(text) if self.is_range => rule.write_elements(text, &mut element),
                     Value::Text(text) | Value::Literal(text) => rule.write(text, &mut element),
-                    _ => Err(NESTED),
+                    _ => Err(NESTED.into()),
                 })?,
             }
             quote(&element, out);
@@ -147,7 +147,7 @@ fn quote(element: &[u8], out: &mut Vec<u8>) {
 fn write_vector(list: &str, float: Option<Float>, out: &mut Vec<u8>) -> Checked {
     for item in json::items(list.as_bytes()).map_err(|_| NESTED)? {
         if !item.starts_with(|first: char| first == '-' || first.is_ascii_digit()) {
-            return Err("a vector accepts only numbers");
+            return Err("a vector accepts only numbers".into());
         }
         float.map_or(Ok(()), |float| float.check(item.as_bytes()))?;
     }

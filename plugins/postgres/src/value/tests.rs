@@ -26,10 +26,11 @@ fn column(name: &str, modifier: i32, keys: &str) -> Result<Type, Error> {
     )
 }
 
-fn write(kind: &Type, value: &str) -> Result<String, &'static str> {
+fn write(kind: &Type, value: &str) -> Result<String, String> {
     let mut out = Vec::new();
     kind.write(value.as_bytes(), &mut out)
         .map(|()| String::from_utf8_lossy(&out).into())
+        .map_err(|why| why.to_string())
 }
 
 #[test]
@@ -104,7 +105,7 @@ fn a_value_passes_only_if_the_server_keeps_it() -> Result<(), Error> {
 fn a_value_is_spelled_for_the_server_and_rounded_only_on_request() -> Result<(), Error> {
     let round = r#""round":["c"],"#;
     let seconds = r#""time_unit":"s","#;
-    let base64 = r#""bytea":"base64","#;
+    let base64 = r#""binary":"base64","#;
     for (base, modifier, keys, value, expected) in [
         ("int4", -1, "", "3.0", Ok("3")),
         ("int4", -1, "", "-1.2e3", Ok("-1200")),

@@ -3,8 +3,8 @@
 
 use std::cell::Cell;
 
-use weir_sdk::table::time::{Shape, infinity};
-use weir_sdk::table::zone::TableZone;
+use weir_table::time::{Shape, infinity};
+use weir_table::zone::TableZone;
 
 use super::Checked;
 
@@ -63,7 +63,7 @@ fn write_any(column: &TimeColumn, value: &[u8], out: &mut Vec<u8>) -> Checked {
     let start = out.len();
     column.write_usual(format!("{LEAP_YEAR}{rest}").as_bytes(), out)?;
     if !out.split_at(start).1.starts_with(LEAP_YEAR.as_bytes()) {
-        return Err(OTHER_YEAR);
+        return Err(OTHER_YEAR.into());
     }
     out.splice(
         start..start + LEAP_YEAR.len(),

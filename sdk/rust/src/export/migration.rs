@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use crate::error::broken;
 use crate::migration::{Answers, Migrate, Outcome, Request};
 use crate::{Error, ErrorKind};
-pub use bindings::exports::weir::migration::migration::{self as wit, Failure, Guest};
+pub use bindings::exports::weir::table::migration::{self as wit, Failure, Guest};
 
 #[allow(
     unsafe_code,
@@ -15,12 +15,9 @@ pub use bindings::exports::weir::migration::migration::{self as wit, Failure, Gu
     reason = "generated"
 )]
 pub mod bindings {
-    // The generated macros are named after their world, and the timer's world is also called
-    // `exports`.
     wit_bindgen::generate!({
-        path: "../../wit/migration/since-v0.1.0",
-        inline: "package weir:sdk-migration; world migrations { include weir:migration/exports@0.1.0; }",
-        with: { "weir:migration/migration@0.1.0": generate },
+        path: "../../wit/table/since-v0.2.0",
+        world: "migrations",
         pub_export_macro: true,
         additional_derives: [PartialEq, Eq],
     });

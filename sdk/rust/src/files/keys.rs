@@ -12,8 +12,6 @@ use super::settings::FileFormat;
 use super::{Compression, Extension, Settings, Template};
 use crate::Error;
 use crate::error::refused;
-#[cfg(feature = "parquet")]
-use crate::table;
 
 /// Flatten it into a sink's config. The sink adds the key `prefix` itself.
 #[derive(Deserialize, JsonSchema)]
@@ -73,7 +71,7 @@ pub struct Keys {
     /// For Parquet: what to do with a record that has a field without a column.
     #[cfg(feature = "parquet")]
     #[schemars(extend("default" = "reject"))]
-    pub(super) unknown_fields: Option<table::Unknown>,
+    pub(super) unknown_fields: Option<weir_table::Unknown>,
     /// For Parquet: the time unit of numbers in individual columns. It overrides `time_unit` for
     /// those columns.
     #[cfg(feature = "parquet")]
@@ -85,11 +83,11 @@ pub struct Keys {
     /// For Parquet: the order of day and month in dates such as 01/02/2024. dmy: the day is first.
     /// mdy: the month is first.
     #[cfg(feature = "parquet")]
-    pub(super) date_order: Option<table::DateOrder>,
+    pub(super) date_order: Option<weir_table::DateOrder>,
     /// For Parquet: the decimal separator of numbers in CSV fields and JSON strings. comma:
     /// 1.234,5. point: 1,234.5.
     #[cfg(feature = "parquet")]
-    pub(super) decimal_mark: Option<table::DecimalMark>,
+    pub(super) decimal_mark: Option<weir_table::DecimalMark>,
 }
 
 /// The values of the `compression` option.

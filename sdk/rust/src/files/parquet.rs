@@ -33,7 +33,6 @@ use std::sync::Arc;
 use super::Template;
 use super::encoding::{ChunkSize, Encoding, File, Seen, Take};
 use super::router::Inputs;
-use crate::table::{Converter, Mapping};
 use crate::{Batch, Error, Format, Input, Rejection, Role};
 use cells::{Cells, Target};
 pub use field::{Content, Field};
@@ -42,6 +41,7 @@ pub use row::Row;
 pub use statistics::{Statistics, Summary, integer};
 use table::Column;
 pub(super) use table::{ColumnUnit, Columns, Missing, Table};
+use weir_table::{Converter, Mapping, Reason};
 
 /// A row group ends at this many rows, or at this many bytes of rows.
 const GROUP_ROWS: usize = 131_072;
@@ -158,12 +158,11 @@ impl Encoding for Encoder {
                         },
                         [&row, &[]],
                     )?
+                    .map(Reason::from)
                 }
                 Err(reason) => Some(reason),
             };
-            if let Some(reason) = reason {
-                rejections.push(Rejection { index, reason });
-            }
+            rejections.extend(reason.map(|reason| reason.reject(index)));
         }
         Ok(rejections)
     }

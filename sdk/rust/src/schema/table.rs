@@ -6,11 +6,11 @@
 pub use weir_contract::host::{ask_for_types, declared, follow, has_filled, header, separator};
 pub use weir_contract::schema::{Fit, has_first_rules, try_first_records};
 
-use bindings::weir::table::facts;
 #[cfg(all(feature = "table", feature = "tls"))]
-pub(crate) use rules_bindings::weir::table::encryption;
+pub(crate) use bindings::weir::table::encryption;
+use bindings::weir::table::facts;
 #[cfg(feature = "table")]
-pub(crate) use rules_bindings::weir::table::refused_rows;
+pub(crate) use bindings::weir::table::refused_rows;
 
 #[allow(
     unsafe_code,
@@ -20,18 +20,7 @@ pub(crate) use rules_bindings::weir::table::refused_rows;
     reason = "generated"
 )]
 mod bindings {
-    wit_bindgen::generate!({ path: "../../wit/table/since-v0.1.0", world: "imports" });
-}
-
-#[allow(
-    unsafe_code,
-    missing_docs,
-    unreachable_pub,
-    clippy::all,
-    reason = "generated"
-)]
-mod rules_bindings {
-    wit_bindgen::generate!({ path: "../../wit/table/since-v0.2.0", world: "for-rules" });
+    wit_bindgen::generate!({ path: "../../wit/table/since-v0.2.0", world: "imports" });
 }
 
 pub(crate) fn ask<T: Default>(host: impl FnOnce() -> T) -> T {
@@ -60,7 +49,7 @@ pub fn limit_connections(free: u32) -> bool {
 pub fn take_version<E>(
     is_wanted: impl FnOnce(&str) -> Result<bool, E>,
 ) -> Result<Option<String>, E> {
-    use rules_bindings::weir::table::versions;
+    use bindings::weir::table::versions;
     match ask(versions::offered) {
         Some(field) if is_wanted(&field)? => {
             ask(versions::take);
@@ -92,7 +81,7 @@ fn report_earlier_run<E>(
     look: impl FnOnce(&str) -> Result<Option<String>, E>,
     has_label: bool,
 ) -> Result<(), E> {
-    use rules_bindings::weir::table::earlier_runs;
+    use bindings::weir::table::earlier_runs;
     if let Some(mark) = ask(earlier_runs::label_mark)
         && let Some(sign) = look(&mark)?
     {

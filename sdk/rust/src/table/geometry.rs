@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 
-use super::bytes;
+use weir_table::bytes;
 
 /// A spatial value, such as a point or a polygon.
 pub struct Geometry {

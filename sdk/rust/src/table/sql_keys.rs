@@ -4,10 +4,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::Keys;
-use super::model::Table;
 use crate::config::Duration;
 use crate::{Error, Profile, Setup};
+use weir_table::Keys;
+use weir_table::model::Table;
 
 /// Flatten it into a sink's config.
 #[derive(Deserialize, JsonSchema)]

@@ -7,10 +7,8 @@ use std::rc::Rc;
 
 use weir_formats::types::{Column, Details, Schema};
 
-use bindings::weir::input::files;
 use bindings::weir::schema::columns;
-use bindings::weir::table0_1_0::facts;
-use bindings::weir::table0_2_0::rules;
+use bindings::weir::table::{facts, rules};
 
 #[allow(
     unsafe_code,
@@ -22,16 +20,13 @@ use bindings::weir::table0_2_0::rules;
 mod bindings {
     wit_bindgen::generate!({
         path: [
-            "../../wit/input/since-v0.1.0",
             "../../wit/schema/since-v0.1.0",
-            "../../wit/table/since-v0.1.0",
             "../../wit/table/since-v0.2.0",
         ],
         inline: "package weir:contract;
             world facts {
-                import weir:input/files@0.1.0;
                 import weir:schema/columns@0.1.0;
-                import weir:table/facts@0.1.0;
+                import weir:table/facts@0.2.0;
                 import weir:table/rules@0.2.0;
             }",
         world: "weir:contract/facts",
@@ -68,13 +63,17 @@ pub fn in_hand() -> Vec<Option<Rc<Schema>>> {
         metadata,
     };
     let fetch = |index| {
-        let facts::Details { key, bits } = facts::details_of(index);
+        let facts::Details {
+            key,
+            bits,
+            only_nulls,
+        } = facts::details_of(index);
         columns::get(index)
             .into_iter()
             .map(column)
             .collect::<Schema>()
             .with_details(&Details::new(key, bits))
-            .with_only_nulls(files::only_nulls(index))
+            .with_only_nulls(only_nulls)
     };
     KNOWN.with_borrow_mut(|known| {
         if known.len() > SCHEMAS_KEPT {
@@ -130,7 +129,7 @@ pub fn header() -> Option<Vec<String>> {
 /// Returns the separator in the source's CSV files, or `None` if the source reads none. The rows
 /// that a sink receives always have commas.
 pub fn separator() -> Option<char> {
-    files::separator()
+    facts::separator()
 }
 
 /// Writes a line to the plugin's log. The macros of [`log`](crate::log) call this.

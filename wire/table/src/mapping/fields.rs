@@ -8,10 +8,10 @@ use weir_formats::names::{bare, has_indent};
 
 use super::{ColumnOrigin, CsvFieldUse, Mapping, Written};
 use crate::changes::{Part, no_mark};
-use crate::{Dialect, Missing, Unknown, Value};
+use crate::{Dialect, Missing, Reason, Unknown, Value};
 use weir_contract::Error;
 use weir_contract::error::refused;
-use weir_contract::schema::Schema;
+use weir_contract::schema::{self, Schema};
 
 /// The most fields that one instance warns about.
 const MAX_WARNED_FIELDS: usize = 20;
@@ -19,7 +19,8 @@ const MAX_WARNED_FIELDS: usize = 20;
 const MAX_NAME_BYTES: usize = 100;
 /// A phrase that occurs in the reason whenever a record is rejected for an unknown field.
 pub const NO_COLUMN: &str = "has no column that the sink writes";
-const OTHER_CASE: &str = "differs from its column only in case or spacing";
+/// The most fields that a mapping keeps in `unknown_fields`. In some inputs, each record has a new one.
+const MAX_UNKNOWN_FIELDS: usize = 100;
 
 thread_local! {
     /// The fields that this instance has warned about. The set is not part of a mapping, because a
@@ -44,7 +45,7 @@ impl Filling {
         dialect: &D,
         to: &D::Type,
         out: &mut Vec<u8>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         match self {
             Self::Null => dialect.value(to, Value::Null, out),
             Self::DefaultOrStored => dialect.value(to, Value::Default, out),
@@ -62,9 +63,29 @@ impl<T> Mapping<T> {
         fields: &[String],
         schema: Option<&Schema>,
     ) -> Result<Vec<CsvFieldUse>, Error> {
+        let has_other_spelling = || {
+            !fields.iter().any(|field| self.indexes.contains_key(field))
+                && fields.iter().any(|field| self.similar(field).is_some())
+        };
         self.check_any_written(fields)
             .and_then(|()| self.plan_fields(fields, schema))
-            .map_err(|why| refused(header_mismatch(header, &why)))
+            .map_err(|why| refused(header_mismatch(header, &why, has_other_spelling())))
+    }
+
+    /// Returns the field of the schema that fills each written column.
+    pub(crate) fn fields_in<'a>(
+        &self,
+        schema: Option<&'a Schema>,
+    ) -> Vec<Option<&'a schema::Column>> {
+        let fields = schema.map(Schema::columns).unwrap_or_default();
+        let names = Vec::from_iter(fields.iter().map(|field| &field.name));
+        let mut typed = vec![None; self.written.len()];
+        for (field, index) in fields.iter().zip(self.matcher.pair(&names)) {
+            if let Some(slot) = index.and_then(|index| typed.get_mut(index)) {
+                *slot = Some(field);
+            }
+        }
+        typed
     }
 
     /// Matches a CSV header that differs from the first header. Returns, for each of its fields,
@@ -151,7 +172,7 @@ impl<T> Mapping<T> {
         }
         if let Some(field) = fields.iter().find(|field| self.similar(field).is_some()) {
             return Err(format!(
-                "the field {field:?} {OTHER_CASE}; {}",
+                "the field {field:?} differs from its column only in case or spacing; {}",
                 self.advice(field)
             ));
         }
@@ -206,6 +227,10 @@ impl<T> Mapping<T> {
         if self.omitted.iter().any(|omitted| omitted == field) {
             return Ok(());
         }
+        let mut seen = self.unknown_fields.borrow_mut();
+        if seen.len() < MAX_UNKNOWN_FIELDS && !seen.contains(field) {
+            seen.insert(field.to_owned());
+        }
         if self.unknown == Unknown::Reject {
             return Err(format!(
                 "the field {field:?} {NO_COLUMN}; {}, or set `unknown_fields: ignore` to drop it",
@@ -245,7 +270,17 @@ impl<T> Mapping<T> {
                 } else {
                     &format!("{field:?}")
                 };
-                format!("set `columns: {{ {column}: {field} }}` to write it")
+                if self.origin == ColumnOrigin::ByName {
+                    format!("set `renamed: {{ {field}: {column} }}` to write it")
+                } else {
+                    format!("set `columns: {{ {column}: {field} }}` to write it")
+                }
+            }
+            _ if self.origin == ColumnOrigin::ByName => {
+                let columns = Vec::from_iter(self.columns().map(String::as_str)).join(", ");
+                format!(
+                    "to write it, add a column, or map it in `renamed` to one of {columns:.300}"
+                )
             }
             _ => "to write it, add a column or map it in `columns`".into(),
         }
@@ -269,8 +304,8 @@ impl<T> Mapping<T> {
             typed.is_none()
                 && schema.is_some_and(|schema| schema.columns().iter().any(|field| field.key))
         };
-        if *part == Part::Key && *has_default && self.missing_in_schema.is_some() && has_other_key()
-        {
+        let takes_default = self.missing_in_schema.is_some() || self.origin == ColumnOrigin::ByName;
+        if *part == Part::Key && *has_default && takes_default && has_other_key() {
             return Ok(Filling::DefaultOrStored);
         }
         if self.takes_changes {
@@ -344,7 +379,7 @@ fn is_first_mention(field: &str) -> bool {
 }
 
 /// Returns the message for a CSV header that does not fit the table, with the likely cause.
-fn header_mismatch(header: &[String], why: &str) -> String {
+fn header_mismatch(header: &[String], why: &str, has_other_spelling: bool) -> String {
     let advice = match header {
         _ if header.iter().any(|name| name.contains([';', '\t', '|'])) => {
             "If the fields are not separated by commas, set the source's `separator`"
@@ -354,9 +389,7 @@ fn header_mismatch(header: &[String], why: &str) -> String {
              To accept that, list the fields in the source's `columns`; a `map` step can then trim \
              them"
         }
-        _ if crate::faults::says(why, OTHER_CASE) => {
-            "To rename all fields, set the source's `columns`"
-        }
+        _ if has_other_spelling => "To rename all fields, set the source's `columns`",
         _ => {
             "If the first row is a title, set the source's `skip_lines`; if it is a record, give \
              the source `header: false` and `columns`"

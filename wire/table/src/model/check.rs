@@ -1,28 +1,36 @@
 //! Checks whether a column can store a value without changing it.
 
-use std::fmt;
-
 use weir_formats::time::{Order, Unit};
 use weir_formats::{Number, Value, json};
 
 use super::{Column, Domain, Scalar};
 use crate::time::{self, Shape};
-use crate::{DecimalMark, bytes, number};
+use crate::{DecimalMark, Misfit, Reason, bytes, number};
 use weir_contract::schema::Clock;
 
 /// The reason for rejecting a value of a boolean column.
-pub const NO_BOOLEAN: &str = "the value is not true, false, 1 or 0";
+pub const NO_BOOLEAN: Misfit = Misfit::new("the value is not true, false, 1 or 0", "");
 /// The reason for rejecting a value of a UUID column.
-pub const NO_UUID: &str = "the value is not a UUID";
-const NO_INTEGER: &str = "the value is not an integer in the range of the column's type";
-const NO_NULL: &str =
-    "a null would become another value; make the type Nullable, or set `missing_fields: default`";
-const UNKNOWN_FIELD: &str =
-    "the struct or the tuple lacks this field; add it, or set `unknown_fields: ignore`";
-const NO_NUMERAL: &str = "the text would lose a leading zero, a sign or a space as a number";
+pub const NO_UUID: Misfit = Misfit::new("the value is not a UUID", "");
+const NO_INTEGER: Misfit = Misfit::new(
+    "the value is not an integer in the range of the column's type",
+    "",
+);
+const NO_NULL: Misfit = Misfit::new(
+    "a null would become another value",
+    "make the type Nullable, or set `missing_fields: default`",
+);
+const UNKNOWN_FIELD: Misfit = Misfit::new(
+    "the struct or the tuple lacks this field",
+    "add it, or set `unknown_fields: ignore`",
+);
+const NO_NUMERAL: Misfit = Misfit::new(
+    "the text would lose a leading zero, a sign or a space as a number",
+    "",
+);
 
 /// The result of checking one value. The error is the reason why the value does not fit.
-type Checked = Result<(), &'static str>;
+type Checked = Result<(), Misfit>;
 
 /// A sink's own check of a value that is not nested. The function receives the column's type, the
 /// value's text and the result of the shared check, and returns the final result.
@@ -63,12 +71,12 @@ pub struct Fault {
     /// The column's name, followed by the path of the nested field, such as `items.price`.
     pub path: String,
     /// The reason why the value does not fit, worded for the user.
-    pub why: &'static str,
+    pub why: Misfit,
 }
 
-impl fmt::Display for Fault {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "column {}: {}", self.path, self.why)
+impl From<Fault> for Reason {
+    fn from(Fault { path, why }: Fault) -> Self {
+        Self::from(why).in_column(&path)
     }
 }
 
@@ -88,10 +96,10 @@ impl FieldPath<'_> {
         }
     }
 
-    fn fault(self, why: &'static str) -> Fault {
+    fn fault(self, why: impl Into<Misfit>) -> Fault {
         Fault {
             path: self.text(),
-            why,
+            why: why.into(),
         }
     }
 }
@@ -227,7 +235,9 @@ impl Checker<'_> {
         }
         match (scalar, value) {
             (Scalar::Other | Scalar::Json, _) => Ok(()),
-            (_, Value::Nested(_)) if self.is_declared => Err("the value is an object or a list"),
+            (_, Value::Nested(_)) if self.is_declared => {
+                Err("the value is an object or a list".into())
+            }
             (Scalar::Text(most), _) => require(
                 most.is_none_or(|most| {
                     text.len() <= most || String::from_utf8_lossy(text).chars().count() <= most
@@ -319,8 +329,8 @@ impl Checker<'_> {
     }
 }
 
-fn require(holds: bool, why: &'static str) -> Checked {
-    if holds { Ok(()) } else { Err(why) }
+fn require(holds: bool, why: impl Into<Misfit>) -> Checked {
+    if holds { Ok(()) } else { Err(why.into()) }
 }
 
 /// Whether text can be stored as a number without losing a leading zero, a plus sign or a space.

@@ -242,7 +242,7 @@ impl<'a> SchemaComparer<'a> {
     /// mistake would otherwise go unnoticed, because hexadecimal digits are often valid base64,
     /// too.
     fn check_bytes(&self) -> Result<(), String> {
-        let Some((key, given)) = self.options.rules.bytes else {
+        let Some(given) = self.options.rules.bytes else {
             return Ok(());
         };
         if !self.options.ddl.are_set() {
@@ -260,7 +260,7 @@ impl<'a> SchemaComparer<'a> {
                 .find(|pair| given != due && pair.field.kind.as_ref().is_some_and(is_binary))
             {
                 return Err(format!(
-                    "the bytes of {name:?} are encoded as {word}; set `{key}: {word}`, or declare \
+                    "the bytes of {name:?} are encoded as {word}; set `binary: {word}`, or declare \
                      the field as a string"
                 ));
             }

@@ -4,8 +4,8 @@ use weir_formats::{Value, json};
 
 use super::validator::ValueEdit;
 use super::{Checker, Column, Fault, Options, OrdinaryValues, Scalar};
-use crate::Unknown;
 use crate::number::Guard;
+use crate::{Reason, Unknown};
 use weir_contract::schema;
 
 /// The checks and rewrites that the values of one field need.
@@ -38,8 +38,6 @@ pub(super) struct FieldRule {
     pub(super) mismatch: Option<String>,
     /// How the field's values are rewritten for the column.
     pub(super) edit: Option<ValueEdit>,
-    /// Whether the field is renamed to the name of its column.
-    pub(super) renames: bool,
     /// Whether a time that arrives as a number stays a number, because its column is numeric.
     pub(super) keeps_numeric_times: bool,
 }
@@ -47,7 +45,7 @@ pub(super) struct FieldRule {
 /// Why a value cannot be written. Each variant holds the message for the user.
 pub(super) enum Violation {
     /// The value violates its own type, so the record is rejected.
-    BadRecord(String),
+    BadRecord(Reason),
     /// The value is valid, but the table cannot hold it.
     TableMismatch(String),
 }
@@ -68,7 +66,7 @@ impl FieldRule {
     /// Returns the rule, or `None` if it neither checks nor rewrites anything.
     pub(super) fn if_needed(self) -> Option<Self> {
         let checks = self.is_declared || self.is_required || self.may_stop();
-        (checks || self.edit.is_some() || self.renames || self.keeps_numeric_times).then_some(self)
+        (checks || self.edit.is_some() || self.keeps_numeric_times).then_some(self)
     }
 
     /// Whether a value of this field can show that the table must change, and so stop the pipeline.
@@ -81,7 +79,7 @@ impl FieldRule {
 
     /// JSON values that [`FieldRule::check_value`] accepts, and that need no rewrite.
     pub(super) fn ordinary_values(&self) -> OrdinaryValues {
-        if self.mismatch.is_some() || self.edit.is_some() || self.renames {
+        if self.mismatch.is_some() || self.edit.is_some() {
             return OrdinaryValues::NONE;
         }
         let mut values = OrdinaryValues::of(&self.typed_column.domain);
@@ -113,7 +111,7 @@ impl FieldRule {
         if is_null && self.is_required {
             return Err(Violation::BadRecord(format!(
                 "column {name}: the field is missing or null, but `types` says that it is required"
-            )));
+            ).into()));
         }
         if let Some(sql) = &self.drop_not_null_sql
             && *value == Value::Null
@@ -129,16 +127,16 @@ impl FieldRule {
             return Err(Violation::TableMismatch(mismatch.clone()));
         }
         if self.refuses_words && matches!(value, Value::Text(text) if is_word(text)) {
-            return Err(Violation::BadRecord(format!(
-                "column {name}: its type is {kind:.200}, but the value is a word"
-            )));
+            return Err(Violation::BadRecord(
+                format!("column {name}: its type is {kind:.200}, but the value is a word").into(),
+            ));
         }
         let as_declared = || match value {
             Value::Text(text) if self.allows_server_syntax && !text.starts_with('[') => Ok(()),
             Value::Text(text) if is_cell && domain.scalar() == Some(Scalar::Json) => {
                 json::check(text.as_bytes(), json::Depth::Any).map_err(|_| Fault {
                     path: name.clone(),
-                    why: "the value is not valid JSON",
+                    why: "the value is not valid JSON".into(),
                 })
             }
             _ => Checker {
@@ -163,7 +161,13 @@ impl FieldRule {
         };
         if self.is_declared {
             as_declared().and_then(|()| as_cell()).map_err(|fault| {
-                Violation::BadRecord(format!("{fault}; its declared type is {kind:.200}"))
+                Violation::BadRecord(match options.advice_for_values {
+                    Some(advice) => {
+                        format!("column {}: {}; {advice}", fault.path, fault.why.what).into()
+                    }
+                    None => Reason::from(fault)
+                        .reworded(|fault| format!("{fault}; its declared type is {kind:.200}")),
+                })
             })?;
         }
         let Err(Fault { path, .. }) = self

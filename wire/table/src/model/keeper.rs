@@ -302,8 +302,8 @@ impl Keeper {
         batch: Batch<'_>,
         write: impl FnOnce(Batch<'_>) -> Result<Vec<Rejection>, Error>,
     ) -> Result<Vec<Rejection>, Error> {
-        let rejections = self.validate(schema, batch, write)?;
-        faults::conclude(rejections, &self.options.rules.round)
+        let round = self.options.rules.round.clone();
+        faults::conclude(&round, || self.validate(schema, batch, write))
     }
 
     fn validate(

@@ -63,9 +63,10 @@ pub struct Options {
     pub header: Option<Vec<String>>,
     /// Whether a new table gets a sorting key, even though it keeps every record.
     pub sorts_by_key: bool,
-    /// Whether the target parses the records itself, so that each field must have the name of its
-    /// column.
-    pub sends_records: bool,
+    /// Whether a time that arrives as a number stays a number if its column is numeric.
+    pub keeps_numeric_times: bool,
+    /// For a sink without the options for tables: the advice for a value that violates its type.
+    pub advice_for_values: Option<&'static str>,
     /// Whether the sink is deferred: its records are decided before it sees them.
     pub is_deferred: bool,
     /// Whether only the operator can change the stored rows, so that `weir resync` cannot help.

@@ -14,6 +14,7 @@ use crate::faults::RecordFaults;
 use crate::respell;
 use edit::EditedBatch;
 pub(super) use edit::ValueEdit;
+use weir_contract::context::is_repair;
 use weir_contract::error::refused;
 use weir_contract::schema::{self, Respelled, Schema};
 use weir_contract::{Batch, Error, Format, Input, Rejection};
@@ -198,37 +199,36 @@ impl BatchValidator {
                 };
                 // A sink that applies deletes uses only their key and version. A sink that appends
                 // them as rows also keeps their other values, if they have any.
-                let is_absent = || matches!(value, Value::Missing | Value::Null) && !rule.renames;
+                let is_absent = || matches!(value, Value::Missing | Value::Null);
                 if is_delete && !rule.is_key && (options.rules.deleted.is_some() || is_absent()) {
                     continue;
                 }
-                match rule.check_value(&value, checker, options) {
-                    Ok(()) => {}
-                    Err(Violation::BadRecord(why) | Violation::TableMismatch(why))
-                        if weir_contract::context::is_repair() =>
+                let reason = match rule.check_value(&value, checker, options) {
+                    Ok(()) => None,
+                    Err(Violation::TableMismatch(why))
+                        if options.follows() && !is_rejected && !is_repair() =>
                     {
-                        if !std::mem::replace(&mut has_warned, true) {
-                            weir_contract::warn!(
-                                "Weir is writing a lost transaction again, and accepts a record \
-                                 as the first attempt did, although {why}"
-                            );
-                        }
-                    }
-                    Err(Violation::TableMismatch(why)) if options.follows() && !is_rejected => {
                         return Err(refused(why));
                     }
-                    Err(Violation::BadRecord(reason) | Violation::TableMismatch(reason)) => {
+                    Err(Violation::TableMismatch(why)) => Some(why.into()),
+                    Err(Violation::BadRecord(reason)) => Some(reason),
+                };
+                match reason {
+                    Some(reason) if !is_repair() => {
                         faults.note(&rule.typed_column.name, Err(reason));
                         is_rejected = true;
                     }
+                    Some(why) if !std::mem::replace(&mut has_warned, true) => weir_contract::warn!(
+                        "Weir is writing a lost transaction again, and accepts a record as the \
+                         first attempt did, although {why}"
+                    ),
+                    _ => {}
                 }
                 let new = rule.edit.and_then(|edit| edit.apply(&value, input.format));
-                if new.is_some() || rule.renames {
-                    edits.push((*rule, new));
-                }
+                edits.extend(new.map(|new| (rule.field.as_str(), new)));
             }
             if let Err(reason) = faults.finish() {
-                rejections.push(Rejection { index, reason });
+                rejections.push(reason.reject(index));
                 edited.remove(index);
             } else if !edits.is_empty() {
                 edited.replace(index, &edits);

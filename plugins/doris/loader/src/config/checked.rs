@@ -6,9 +6,8 @@
 use std::collections::BTreeMap;
 
 use weir_sdk::http::Endpoint;
-use weir_sdk::table::model::Spelling;
-use weir_sdk::table::zone::ZoneOption;
-use weir_sdk::table::{Unknown, ddl};
+use weir_table::zone::ZoneOption;
+use weir_table::{Missing, TableOptions, Unknown};
 
 use crate::config::endpoint;
 use crate::config::error::DorisConfigError;
@@ -35,22 +34,13 @@ pub(crate) struct DorisConfig {
     /// targets, and never shown in messages.
     pub(crate) authorization: String,
     pub(crate) columns: Option<String>,
-    pub(crate) key: Vec<String>,
-    /// The name of the record field that marks a record as a delete.
-    pub(crate) deleted: Option<String>,
-    pub(crate) version: Option<String>,
-    pub(crate) ddl: ddl::Keys,
+    pub(crate) options: TableOptions,
     pub(crate) create_database: bool,
     pub(crate) layout: TableLayout,
-    pub(crate) renamed: BTreeMap<String, String>,
     pub(crate) unchecked: bool,
-    pub(crate) round: Vec<String>,
-    pub(crate) spelling: Spelling,
-    pub(crate) time_zone: ZoneOption,
     pub(crate) reads_escaped_quotes: bool,
     pub(crate) compression: Compression,
     pub(crate) load_headers: Vec<(String, String)>,
-    pub(crate) unknown_fields: Unknown,
     pub(crate) strict: bool,
     pub(crate) max_filter_ratio: f64,
     pub(crate) load_timeout_s: u32,
@@ -72,8 +62,9 @@ impl DorisConfig {
     /// keys.
     pub(crate) fn check(raw: Keys) -> Result<Self, DorisConfigError> {
         check_single_keys(&raw)?;
-        let deleted = raw.deleted.field().map(str::to_owned);
-        let ddl = ddl::Keys::new(raw.create, raw.add_columns);
+        let mut options = raw.options;
+        let completed = options.complete(options.takes_changes());
+        completed.map_err(|error| DorisConfigError::TableOptions(error.message))?;
         let mut config = Self {
             fe: endpoints("fe", &raw.fe)?,
             be: endpoints("be", &raw.be)?,
@@ -83,12 +74,8 @@ impl DorisConfig {
             database: raw.database,
             table: raw.table,
             columns: raw.columns,
-            unknown_fields: raw.unknown_fields,
-            key: raw.key,
-            deleted,
-            version: raw.version,
-            ddl,
-            create_database: raw.create && raw.create_database,
+            create_database: options.ddl.create && raw.create_database,
+            options,
             layout: TableLayout {
                 partition_by: raw.partition_by,
                 distribute_by: raw.distribute_by,
@@ -98,15 +85,7 @@ impl DorisConfig {
                 variant_columns: raw.variant_columns,
                 properties: raw.table_properties,
             },
-            renamed: raw.renamed,
             unchecked: raw.unchecked,
-            round: raw.round,
-            spelling: Spelling {
-                time_unit: raw.time_unit.map(Into::into),
-                date_order: raw.date_order.map(Into::into),
-                decimal_mark: raw.decimal_mark,
-            },
-            time_zone: raw.time_zone,
             reads_escaped_quotes: raw.reads_escaped_quotes,
             compression: raw.compression,
             strict: raw.strict,
@@ -128,7 +107,7 @@ impl DorisConfig {
 
     /// Refuses combinations of keys that exclude each other.
     fn check_together(&self) -> Result<(), DorisConfigError> {
-        if self.ddl.are_set() && (self.columns.is_some() || self.maps_json()) {
+        if self.options.ddl.are_set() && (self.columns.is_some() || self.maps_json()) {
             return Err(DorisConfigError::DdlWithMapping);
         }
         self.check_headers_of_changes()?;
@@ -140,38 +119,43 @@ impl DorisConfig {
 
     /// Whether the records are a change stream: upserts and deletes of rows by key.
     pub(crate) fn takes_changes(&self) -> bool {
-        !self.key.is_empty() || self.deleted.is_some() || self.version.is_some()
+        self.options.takes_changes()
+    }
+
+    /// The name of the field that marks a record as a delete.
+    pub(crate) fn deleted(&self) -> Option<&str> {
+        self.options.keys.deleted.field()
     }
 
     /// Whether the configuration needs the table's own definition, for which the records' types
     /// cannot stand in.
     pub(crate) fn needs_definition(&self) -> bool {
-        self.takes_changes() || self.ddl.are_set()
+        self.takes_changes() || self.options.ddl.are_set()
     }
 
     /// Whether a key is set that only works if the sink parses each value of a record.
     pub(crate) fn has_rules_for_values(&self) -> bool {
-        !self.renamed.is_empty() || self.has_spelling()
+        let options = &self.options;
+        !options.model.renamed.is_empty()
+            || !options.keys.omit.is_empty()
+            || options.missing_fields() == Missing::SetNull
+            || self.has_spelling()
     }
 
     /// What happens to a field without a column. The [first
     /// rules](weir_sdk::schema::table::has_first_rules) let Doris drop it in a plain load.
     pub(crate) fn unknown_fields_by(&self, has_first_rules: bool) -> Unknown {
-        if has_first_rules && self.deleted.is_none() && !self.ddl.are_set() {
+        if has_first_rules && self.deleted().is_none() && !self.options.ddl.are_set() {
             Unknown::Ignore
         } else {
-            self.unknown_fields
+            self.options.keys.unknown_fields
         }
     }
 
     /// Whether a key says how the input writes times, dates or decimal numbers.
     pub(crate) fn has_spelling(&self) -> bool {
-        let Spelling {
-            time_unit,
-            date_order,
-            decimal_mark,
-        } = self.spelling;
-        time_unit.is_some() || date_order.is_some() || decimal_mark.is_some()
+        let keys = &self.options.keys;
+        keys.time_unit.is_some() || keys.date_order.is_some() || keys.decimal_mark.is_some()
     }
 
     /// The kinds of rows that this configuration allows Doris to drop from a load.
@@ -228,10 +212,10 @@ impl DorisConfig {
         };
         for (_, name) in self.load_headers.extract_if(.., is_zone) {
             let zone = ZoneOption::Named(name.trim().parse().map_err(DorisConfigError::Zone)?);
-            if self.time_zone != ZoneOption::Unset && self.time_zone != zone {
+            if self.options.time_zone != ZoneOption::Unset && self.options.time_zone != zone {
                 return Err(DorisConfigError::TwoZones);
             }
-            self.time_zone = zone;
+            self.options.time_zone = zone;
         }
         Ok(())
     }
@@ -300,7 +284,7 @@ fn check_single_keys(raw: &Keys) -> Result<(), DorisConfigError> {
     if let Some(columns) = &raw.columns {
         check_value("columns", columns)?;
     }
-    if let Some(version) = &raw.version {
+    if let Some(version) = &raw.options.keys.version {
         check_value("function_column.sequence_col", version)?;
     }
     Ok(())

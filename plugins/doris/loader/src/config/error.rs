@@ -6,6 +6,8 @@ use crate::config::keys::LONGEST_PREPARED_LIFETIME;
 /// Configuration errors that the schema does not catch. Each names the key.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DorisConfigError {
+    #[error("{0}")]
+    TableOptions(String),
     #[error("the configuration cannot be read: {0}")]
     Json(#[from] serde_json::Error),
     #[error("option `{key}`: {source}")]

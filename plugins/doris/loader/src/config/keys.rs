@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use weir_sdk::table::changes::Deleted;
-use weir_sdk::table::zone::ZoneOption;
-use weir_sdk::table::{DateOrder, DecimalMark, TimeUnit, Unknown};
+use weir_table::TableOptions;
 
 /// The largest `load_timeout` in seconds. This is the default maximum of the front ends (FE
 /// `Config.java`, `max_stream_load_timeout_second`).
@@ -19,8 +17,7 @@ const URL_START: &str = "^https?://";
 
 /// The JSON object as it is written. Users read the doc comments of its keys in the schema.
 #[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(title = "Apache Doris sink")]
+#[schemars(deny_unknown_fields, title = "Apache Doris sink")]
 // The numbers are the defaults of Doris's `label_num_threshold` and
 // `streaming_label_keep_max_second`.
 #[schemars(extend("x-weir-checks-replay" = true))]
@@ -68,31 +65,13 @@ pub struct Keys {
     /// The user's password.
     #[serde(default)]
     pub(super) password: String,
+    #[serde(flatten)]
+    pub(super) options: TableOptions,
     /// Doris's `columns` header: column names and expressions, in the order of the fields. By
     /// default, CSV uses the names in the header, and each JSON field goes to the column with the
     /// same name.
     #[schemars(length(min = 1))]
     pub(super) columns: Option<String>,
-    /// The columns of the table's unique key. With `deleted`, you must list them if Doris does not
-    /// report them, as in releases before 2025.
-    #[serde(default)]
-    #[schemars(extend("default" = null))]
-    pub(super) key: Vec<String>,
-    /// The field that marks a record as a delete, such as __deleted. If the table has a column of
-    /// that name, a delete keeps the row and marks it (a soft delete). With false, no record is a
-    /// delete.
-    #[serde(default)]
-    pub(super) deleted: Deleted,
-    /// The table's sequence column, which orders the changes to a row. A record has no effect if
-    /// the stored row has a greater value.
-    #[schemars(length(min = 1))]
-    pub(super) version: Option<String>,
-    /// Create the table from the records' types, if it does not exist. See docs/reference/types.md.
-    #[serde(default)]
-    pub(super) create: bool,
-    /// Add a column for each new field in the records' types.
-    #[serde(default)]
-    pub(super) add_columns: bool,
     /// For `create`: the table's PROPERTIES, such as `replication_num: "1"`.
     #[serde(default)]
     pub(super) table_properties: BTreeMap<String, String>,
@@ -118,28 +97,11 @@ pub struct Keys {
     /// Create VARIANT columns instead of JSON.
     #[serde(default)]
     pub(super) variant_columns: bool,
-    /// Write a field to a column with a different name, for example after a rename at the source.
-    #[serde(default)]
-    #[schemars(extend("examples" = [{ "customer": "buyer" }]))]
-    pub(super) renamed: BTreeMap<String, String>,
     /// Accept loads whose fields and values the sink cannot check, because it cannot read the
     /// table's definition, or because Doris parses the records itself. Doris may then change or
     /// drop values without an error.
     #[serde(default)]
     pub(super) unchecked: bool,
-    /// Columns whose numbers may be rounded, and whose times may be truncated.
-    #[serde(default)]
-    pub(super) round: Vec<String>,
-    /// The unit of a number in a DATE or DATETIME column. It counts from 1970 in UTC.
-    pub(super) time_unit: Option<TimeUnit>,
-    /// The order of day and month in dates such as 01/02/2024. dmy: the day is first. mdy: the
-    /// month is first.
-    pub(super) date_order: Option<DateOrder>,
-    /// The decimal separator of numbers in CSV fields and JSON strings. comma: 1.234,5. point:
-    /// 1,234.5.
-    pub(super) decimal_mark: Option<DecimalMark>,
-    #[serde(default)]
-    pub(super) time_zone: ZoneOption,
     /// Whether Doris reads a quote behind a backslash inside an ARRAY, a MAP or a STRUCT, as it does
     /// since apache/doris#61995. Otherwise the sink rejects a nested text with both kinds of quotes.
     #[serde(default)]
@@ -154,10 +116,6 @@ pub struct Keys {
     /// authentication.
     #[serde(default)]
     pub(super) load_headers: BTreeMap<String, String>,
-    /// What to do with a record that has a field without a column: `reject` the record, or `ignore`
-    /// the field. With `reject`, an unknown CSV column stops the pipeline.
-    #[serde(default)]
-    pub(super) unknown_fields: Unknown,
     /// Doris's strict mode, for the values that the sink cannot check. A value that cannot be
     /// converted to its column's type fails the transaction instead of becoming NULL.
     #[serde(default = "yes")]

@@ -104,7 +104,7 @@ pub(crate) fn load_headers(
     // A flexible partial update finds the delete sign and the version in each row, and Doris
     // refuses the headers that name them (BE `stream_load.cpp`).
     let is_flexible = config.updates_flexible_columns();
-    if config.deleted.is_some() && !is_flexible {
+    if config.deleted().is_some() && !is_flexible {
         // Doris ignores `hidden_columns` if `columns` names a field.
         match columns
             .as_mut()
@@ -115,7 +115,13 @@ pub(crate) fn load_headers(
             None => add("hidden_columns", DELETE_SIGN),
         }
     }
-    if let Some(version) = config.version.as_ref().filter(|_| !is_flexible) {
+    if let Some(version) = config
+        .options
+        .keys
+        .version
+        .as_ref()
+        .filter(|_| !is_flexible)
+    {
         // Doris orders rows by the table's own sequence column, whatever this header names. The
         // header only makes Doris refuse a table without one.
         add("function_column.sequence_col", version);

@@ -3,21 +3,20 @@
 //! On the *encoding path*, the `encoder` checks each value, and writes JSON. Only the loads that the
 //! option `unchecked` accepts take the *pass-through path*, on which a record keeps its format.
 
-use std::collections::BTreeSet;
-
 use weir_sdk::error::refused;
+use weir_sdk::formats::names::Matcher;
 use weir_sdk::schema::{self, Schema};
-use weir_sdk::table::Unknown;
-use weir_sdk::table::model::Scalar;
-use weir_sdk::{Batch, Error};
+use weir_sdk::{Batch, Error, Format, Input};
+use weir_table::Mapping;
+use weir_table::model::Scalar;
 
 use crate::config::checked::DorisConfig;
 use crate::config::column_list::field_names;
 use crate::config::error::DorisConfigError;
 use crate::encode::encoder::JsonRowEncoder;
 use crate::encode::headers::{BodyFormat, columns, load_headers, named};
-use crate::encode::objects::JsonLineChecker;
-use crate::encode::rows::{EncodedRows, ends_of, rows};
+use crate::encode::mapping::{LoadColumn, mapping};
+use crate::encode::rows::{EncodedRows, rows};
 use crate::encode::zone::LoadZone;
 use crate::table::catalogue::TableCatalogue;
 use crate::table::definition::{DorisColumn, DorisTable, is_hidden};
@@ -27,14 +26,16 @@ use crate::table::kind::TypeShape;
 /// plan when the table changes.
 pub(crate) struct LoadPlan {
     pub(crate) headers: Vec<(String, String)>,
-    pub(crate) line_checker: JsonLineChecker,
+    /// Says which field fills which column. It is `None` if only Doris knows that.
+    pub(crate) mapping: Option<Mapping<LoadColumn>>,
+    /// The configuration, with the names of the CSV header in `columns` if the load lists them.
+    config: DorisConfig,
     /// See [`schema::table::has_first_rules`].
     pub(crate) has_first_rules: bool,
     format: BodyFormat,
-    /// The encoder for the encoding path. It is `None` if only Doris knows which field fills which
-    /// column.
+    /// The encoder for the encoding path. It is `None` if only Doris can parse the records.
     encoder: Option<JsonRowEncoder>,
-    /// The CSV header that was last checked against the table.
+    /// The CSV header of the mapping, which is empty for JSON.
     header: Option<Vec<String>>,
     /// The number of trailing CSV fields without a name.
     unnamed: usize,
@@ -111,54 +112,57 @@ impl LoadPlan {
         let table = &catalogue.table;
         let has_first_rules = schema::table::has_first_rules();
         let zone = LoadZone::new(config, catalogue.zone.as_deref(), has_first_rules);
-        let names = table.respell(header, config);
-        let (mut headers, encoder) = if can_encode(format, config) && !table.columns.is_empty() {
-            let mut as_json = config.clone();
-            if lists_csv_names(header, config) {
-                as_json.columns = columns(config, format, &names)?;
+        let names = respell(header, table, config);
+        let unnamed = match config.columns {
+            Some(_) => 0,
+            None => header.len() - named(header).len(),
+        };
+        let mut config = config.clone();
+        let (mut headers, encoder) = if can_encode(format, &config) && !table.columns.is_empty() {
+            if lists_csv_names(header, &config) {
+                if config.columns.is_none() {
+                    // Doris accepts any name in the list, so check the header against the table first.
+                    let mut with_hidden = config.clone();
+                    let hidden = names.iter().filter(|name| is_hidden(name)).cloned();
+                    with_hidden.options.keys.omit.extend(hidden);
+                    mapping(table, &with_hidden, &input(format, &names, table))?;
+                }
+                config.columns = columns(&config, format, &names)?;
             }
-            let encoder = JsonRowEncoder::new(table, &as_json, &zone, has_first_rules)?;
+            let encoder = JsonRowEncoder::new(table, &config, &zone, has_first_rules);
             (
-                load_headers(&as_json, BodyFormat::Json, &names)?,
+                load_headers(&config, BodyFormat::Json, &names)?,
                 Some(encoder),
             )
         } else {
-            (load_headers(config, format, &names)?, None)
+            (load_headers(&config, format, &names)?, None)
         };
         refuse_dots(&headers, table)?;
         headers.extend(zone.header.map(|zone| ("timezone".to_owned(), zone)));
-        let known = match config.unknown_fields_by(has_first_rules) {
-            Unknown::Reject => table.known_names(format, config),
-            Unknown::Ignore => BTreeSet::new(),
-        };
         let mut plan = Self {
             headers,
-            line_checker: JsonLineChecker::new(known),
+            mapping: None,
             has_first_rules,
             format,
             encoder,
             header: None,
-            unnamed: match config.columns {
-                Some(_) => 0,
-                None => header.len() - named(header).len(),
-            },
+            unnamed,
+            config,
         };
-        if plan.encoder.is_none() {
-            plan.set_header(header, table, config)?;
-        }
+        plan.set_header(header, table)?;
         Ok(plan)
     }
 
-    /// Checks the header of the following CSV rows against the table, and passes it to the encoder.
+    /// Matches the following records with the table. `header` has the names of CSV rows.
     pub(crate) fn set_header(
         &mut self,
         header: &[String],
         table: &DorisTable,
-        config: &DorisConfig,
     ) -> Result<(), Error> {
-        if !self.format.is_csv() || self.header.as_deref() == Some(header) {
+        if self.header.as_deref() == Some(header) {
             return Ok(());
         }
+        let config = &self.config;
         if let Some(first) = &self.header
             && (self.encoder.is_none()
                 || lists_csv_names(first, config)
@@ -169,45 +173,75 @@ impl LoadPlan {
                  values into the wrong columns; use the same header in all files",
             ));
         }
-        let listed = field_names(config.columns.as_deref().unwrap_or_default());
-        let names = match header {
-            _ if !listed.is_empty() => listed.into_iter().map(str::to_owned).collect(),
-            [] if !config.takes_changes() => table
-                .columns
-                .iter()
-                .map(|column| column.name.clone())
-                .collect(),
-            _ => table.respell(header, config),
-        };
-        table.check_names(self.format, named(&names), config)?;
-        if let Some(encoder) = &mut self.encoder {
-            encoder.set_header(&names)?;
+        if !table.columns.is_empty() && !config.maps_json() {
+            let listed = field_names(config.columns.as_deref().unwrap_or_default());
+            let mut names = Vec::from_iter(listed.into_iter().map(str::to_owned));
+            if names.is_empty() {
+                names = header.to_vec();
+            } else {
+                names.extend(vec![String::new(); self.unnamed]);
+            }
+            self.mapping = Some(mapping(table, config, &input(self.format, &names, table))?);
         }
         self.header = Some(header.to_vec());
         Ok(())
     }
 
-    /// Encodes a batch for the load's body, and rejects the records that do not fit.
-    pub(crate) fn rows<'a>(
-        &mut self,
-        schema: Option<&Schema>,
-        batch: Batch<'a>,
-    ) -> Result<EncodedRows<'a>, Error> {
-        let mut rows = match &mut self.encoder {
-            Some(encoder) => encoder.rows(
-                schema,
-                Batch {
-                    ends: &ends_of(batch),
-                    ..batch
-                },
-            )?,
-            None => rows(self.format, self.unnamed, batch)?,
-        };
-        if !self.format.is_csv() {
-            rows.reject_lines(self.line_checker.check(&rows.bytes))?;
-        }
-        Ok(rows)
+    /// The fields without a column that records have had since the plan was made.
+    pub(crate) fn unknown_fields(&self) -> Vec<String> {
+        let all = self
+            .mapping
+            .iter()
+            .map(|it| it.unknown_fields.borrow().clone());
+        all.flatten().collect()
     }
+
+    /// Encodes a batch for the load's body, and rejects the records that do not fit. `batch.ends`
+    /// must be filled in.
+    pub(crate) fn rows(
+        &self,
+        schema: Option<&Schema>,
+        batch: Batch<'_>,
+    ) -> Result<EncodedRows, Error> {
+        match self.encoder.as_ref().zip(self.mapping.as_ref()) {
+            Some((encoder, mapping)) => encoder.rows(mapping, schema, batch),
+            None => rows(self.format, self.unnamed, batch),
+        }
+    }
+}
+
+/// Describes the records for the table layer. CSV rows without names have the table's columns.
+fn input(format: BodyFormat, header: &[String], table: &DorisTable) -> Input {
+    let columns = match header {
+        [] => table.columns.iter().map(|it| it.name.clone()).collect(),
+        names => names.to_vec(),
+    };
+    let format = if format.is_csv() {
+        Format::Csv
+    } else {
+        Format::Json
+    };
+    Input { format, columns }
+}
+
+/// Replaces each name in a CSV header with the name of the column that it matches, if the two differ
+/// in more than case, as they do with the option `renamed`.
+fn respell(header: &[String], table: &DorisTable, config: &DorisConfig) -> Vec<String> {
+    let matcher = Matcher::new(table.columns.iter().map(|column| &*column.name))
+        .with_renamed(&config.options.model.renamed);
+    let respell = |(name, index): (&String, Option<usize>)| {
+        let is_known = table.column(name).is_some() || config.deleted() == Some(name);
+        let column = index.and_then(|index| table.columns.get(index));
+        column
+            .filter(|_| !is_known)
+            .map_or(name, |it| &it.name)
+            .clone()
+    };
+    header
+        .iter()
+        .zip(matcher.pair(header))
+        .map(respell)
+        .collect()
 }
 
 /// Refuses a column name with a dot in the header `columns`. Since April 2025, Doris matches no

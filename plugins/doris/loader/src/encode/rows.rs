@@ -1,153 +1,66 @@
 //! The pass-through path, which frames records for a load's body without checking their values:
 //! either one row per line, or as [`csv`] encodes them.
-//!
-//! A batch framed by line feeds can usually be sent unchanged, without a copy. A
-//! blank line may pass this way. It is detected at the end, because Doris skips it and the row
-//! counts differ.
 
 use std::borrow::Cow;
 
-use weir_sdk::error::broken;
+use weir_sdk::formats::json::quick;
+use weir_sdk::formats::short;
 use weir_sdk::{Batch, Error, Framing, Rejection};
 
 use crate::encode::csv;
 use crate::encode::headers::BodyFormat;
-use crate::encode::vector;
 
 /// The encoded rows of one batch, ready for a load's body, and the records that were rejected.
 #[derive(Debug, Default)]
-pub(crate) struct EncodedRows<'a> {
-    pub(crate) bytes: Cow<'a, [u8]>,
+pub(crate) struct EncodedRows {
+    pub(crate) bytes: Vec<u8>,
     /// The number of rows in `bytes`, which is the number of records minus the rejections.
     pub(crate) count: u32,
     pub(crate) rejections: Vec<Rejection>,
 }
 
-impl EncodedRows<'_> {
-    pub(crate) fn into_owned(self) -> EncodedRows<'static> {
-        EncodedRows {
-            bytes: self.bytes.into_owned().into(),
-            ..self
-        }
-    }
-
-    /// Removes lines from `bytes`, and rejects their records. `lines` has the index of each line in
-    /// ascending order, with the reason. The indexes count only the lines in `bytes`, and not the
-    /// records that were rejected earlier.
-    pub(crate) fn reject_lines(&mut self, lines: Vec<(usize, String)>) -> Result<(), Error> {
-        if lines.is_empty() {
-            return Ok(());
-        }
-        let earlier: Vec<u32> = self
-            .rejections
-            .iter()
-            .map(|rejection| rejection.index)
-            .collect();
-        let mut indexes = (0..self.count + earlier.len() as u32)
-            .filter(|index| earlier.binary_search(index).is_err());
-        let mut kept = Vec::with_capacity(self.bytes.len());
-        let mut rejected = lines.into_iter().peekable();
-        for (number, line) in self
-            .bytes
-            .split_inclusive(|byte| *byte == b'\n')
-            .enumerate()
-        {
-            let index = indexes
-                .next()
-                .ok_or_else(|| broken("a batch has more lines than records"))?;
-            match rejected.next_if(|(bad, _)| *bad == number) {
-                Some((_, reason)) => self.rejections.push(Rejection { index, reason }),
-                None => kept.extend_from_slice(line),
-            }
-        }
-        self.count -= (self.rejections.len() - earlier.len()) as u32;
-        self.rejections.sort_by_key(|rejection| rejection.index);
-        self.bytes = kept.into();
-        Ok(())
-    }
-}
-
-/// The reason for rejecting a record without a value, such as a Kafka tombstone.
-pub(crate) const NO_VALUE: &str = "the record's value is null, so it cannot become a row";
+const NO_VALUE: &str = "the record's value is null, so it cannot become a row";
 const EMPTY: &str = "the record is empty, and Doris skips empty lines";
+const TRAILING_TEXT: &str = "the record has text after its first JSON object, which Doris would \
+                             drop; give each object a record of its own";
 
-/// Frames the records of a batch as rows of the given format. Borrows the batch's bytes if they
-/// need no change. `unnamed` is the number of trailing CSV fields that the header does not name.
-pub(crate) fn rows<'a>(
+/// Frames the records of a batch as rows of the given format. `batch.ends` must be filled in.
+/// `unnamed` is the number of trailing CSV fields that the header does not name.
+pub(crate) fn rows(
     format: BodyFormat,
     unnamed: usize,
-    batch: Batch<'a>,
-) -> Result<EncodedRows<'a>, Error> {
-    let Batch {
-        count,
-        framing,
-        bytes: records,
-        ends,
-        absent,
-        ..
-    } = batch;
-    let lines = framing == Framing::LineFeed;
-    if lines && format != BodyFormat::Csv && absent.is_empty() && !has_blank_line(records, ends)? {
-        if count > 0 && records.last() != Some(&b'\n') {
-            return Err(broken("a batch framed by line feeds does not end in one"));
-        }
-        return Ok(EncodedRows {
-            bytes: records.into(),
-            count,
-            rejections: vec![],
-        });
-    }
-    let ends = ends_of(batch);
-    if ends.len() != count as usize {
-        return Err(broken(format!(
-            "a batch of {count} records has {} ends",
-            ends.len()
-        )));
-    }
-    let mut bytes = Vec::with_capacity(records.len() + ends.len());
-    let mut rejections = Vec::new();
-    // Most batches have no line feed in any record. One search of the whole batch shows that, and
-    // is quicker than a search of each record.
-    let replaces_line_feeds = format == BodyFormat::Json && vector::contains(records, b'\n');
-    let mut absent = absent.iter().copied().peekable();
-    let mut start = 0;
-    for (index, &end) in (0..count).zip(ends.iter()) {
-        let record = slice(records, start, end)?;
-        start = end;
-        let record = if lines {
-            record.strip_suffix(b"\n").unwrap_or(record)
-        } else {
-            record
+    batch: Batch<'_>,
+) -> Result<EncodedRows, Error> {
+    let mut rows = EncodedRows::default();
+    for (index, record) in batch.values()? {
+        let out = &mut rows.bytes;
+        let pushed = match (record, format) {
+            (None, _) => Err(NO_VALUE),
+            (Some(record), _) if record.iter().all(|byte| b"\r\n".contains(byte)) => Err(EMPTY),
+            (Some(record), BodyFormat::Json) if has_trailing_text(record) => Err(TRAILING_TEXT),
+            (Some(record), BodyFormat::Json) => {
+                push_line(out, record);
+                Ok(())
+            }
+            (Some(record), BodyFormat::Csv) => csv::push_row(out, record, unnamed),
+            (Some(record), BodyFormat::CsvAsGiven) => {
+                out.extend_from_slice(record);
+                out.push(b'\n');
+                Ok(())
+            }
         };
-        let pushed = if absent.next_if_eq(&index).is_some() {
-            Err(NO_VALUE)
-        } else if is_blank(record) {
-            Err(EMPTY)
-        } else if format == BodyFormat::Csv {
-            csv::push_row(&mut bytes, record, unnamed)
-        } else {
-            push_line(&mut bytes, record, replaces_line_feeds);
-            Ok(())
-        };
-        if let Err(reason) = pushed {
-            rejections.push(Rejection {
-                index,
-                reason: reason.into(),
-            });
+        match pushed.map_err(str::to_owned) {
+            Ok(()) => rows.count += 1,
+            Err(reason) => rows.rejections.push(Rejection { index, reason }),
         }
     }
-    Ok(EncodedRows {
-        bytes: bytes.into(),
-        count: count - rejections.len() as u32,
-        rejections,
-    })
+    Ok(rows)
 }
 
-/// Appends one record and a line feed. With `replaces_line_feeds`, each line feed inside the record
-/// becomes a space, which is equivalent in valid JSON. In CSV, such a line feed is inside quotes,
-/// where Doris treats it as part of the value.
-pub(super) fn push_line(bytes: &mut Vec<u8>, record: &[u8], replaces_line_feeds: bool) {
-    if replaces_line_feeds && weir_formats::short::find(record, b'\n').is_some() {
+/// Appends one JSON record and a line feed. Each line feed inside the record becomes a space, which
+/// is equivalent in valid JSON.
+pub(super) fn push_line(bytes: &mut Vec<u8>, record: &[u8]) {
+    if short::find(record, b'\n').is_some() {
         let replace = |byte: &u8| if *byte == b'\n' { b' ' } else { *byte };
         bytes.extend(record.iter().map(replace));
     } else {
@@ -156,21 +69,11 @@ pub(super) fn push_line(bytes: &mut Vec<u8>, record: &[u8], replaces_line_feeds:
     bytes.push(b'\n');
 }
 
-/// Whether the batch has an empty record. A batch without ends is not checked.
-fn has_blank_line(bytes: &[u8], ends: &[u32]) -> Result<bool, Error> {
-    let mut start = 0;
-    for end in ends.iter().copied() {
-        // A blank record longer than a line break contains white space, which Doris refuses itself.
-        if end.saturating_sub(start) <= 2 && is_blank(slice(bytes, start, end)?) {
-            return Ok(true);
-        }
-        start = end;
-    }
-    Ok(false)
-}
-
-fn is_blank(record: &[u8]) -> bool {
-    record.iter().all(|byte| matches!(byte, b'\r' | b'\n'))
+/// Whether a record has more than white space after a valid JSON object. Doris refuses invalid JSON
+/// itself (BE `new_json_reader.cpp`).
+fn has_trailing_text(record: &[u8]) -> bool {
+    let record = record.trim_ascii();
+    record.starts_with(b"{") && quick::value(record, 0).is_some_and(|(end, _)| end < record.len())
 }
 
 /// The end offset of each record in a batch. The host omits them for records that are framed by
@@ -190,12 +93,6 @@ fn line_ends(bytes: &[u8]) -> Vec<u32> {
         .filter(|(_, byte)| **byte == b'\n')
         .map(|(at, _)| at as u32 + 1)
         .collect()
-}
-
-fn slice(bytes: &[u8], start: u32, end: u32) -> Result<&[u8], Error> {
-    bytes
-        .get(start as usize..end as usize)
-        .ok_or_else(|| broken("a batch's ends do not fit its bytes"))
 }
 
 #[cfg(test)]
@@ -228,25 +125,26 @@ mod tests {
         }
     }
 
-    fn rows(
-        format: BodyFormat,
-        unnamed: usize,
-        batch: RecordBatch,
-    ) -> Result<EncodedRows<'static>, Error> {
-        super::rows(format, unnamed, Batch::from(&*Box::leak(Box::new(batch))))
+    fn rows(format: BodyFormat, unnamed: usize, batch: RecordBatch) -> Result<EncodedRows, Error> {
+        let batch = Batch::from(&batch);
+        let ends = &ends_of(batch);
+        super::rows(format, unnamed, Batch { ends, ..batch })
     }
 
-    fn text<'a>(rows: &'a EncodedRows<'_>) -> &'a str {
+    fn text(rows: &EncodedRows) -> &str {
         std::str::from_utf8(&rows.bytes).unwrap()
     }
 
     #[test]
-    fn lines_are_passed_on_in_their_own_buffer() {
-        let batch = batch(Framing::LineFeed, &["{}\n", "\n", "[1]\r\n"], false, &[]);
-        let before = batch.values.bytes.as_ptr();
+    fn text_after_an_object_is_rejected() {
+        let lines = ["{}\n", "{} {}\n", "{\"a\":\"} {\"} \r\n", "{}x\n"];
+        let batch = batch(Framing::LineFeed, &lines, false, &[]);
         let rows = rows(BodyFormat::Json, 0, batch).unwrap();
-        assert_eq!((text(&rows), rows.count), ("{}\n\n[1]\r\n", 3));
-        assert_eq!(rows.bytes.as_ptr(), before, "the buffer was copied");
+        assert_eq!(text(&rows), "{}\n{\"a\":\"} {\"} \r\n");
+        assert_eq!(
+            Vec::from_iter(rows.rejections.iter().map(|it| it.index)),
+            [1, 3]
+        );
     }
 
     #[test]

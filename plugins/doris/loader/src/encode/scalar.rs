@@ -1,20 +1,27 @@
 //! Checks a scalar value against its column's type, and rewrites it where Doris would otherwise
-//! misread it. The SDK's [`Checker`] has the rules for what fits a type.
+//! misread it. The table layer's [`Checker`] has the rules for what fits a type.
 
 use weir_sdk::formats::{Number, Value, json};
 use weir_sdk::schema::table::has_first_rules;
-use weir_sdk::table::model::{Checker, Column, Scalar, Spelling, boolean};
-use weir_sdk::table::number;
-use weir_sdk::table::time::infinity;
+use weir_table::model::{Checker, Column, Scalar, Spelling, boolean};
+use weir_table::time::infinity;
+use weir_table::{Misfit, Reason, number};
 
 use crate::encode::time::{self, TimeWriter};
 use crate::table::kind::DorisType;
 
-const NO_DECIMAL: &str = "the value is not a decimal number; JSON without a schema needs \
-                          Debezium's `decimal.handling.mode=string`";
-const INFINITE: &str = "Doris has no infinite times; to store the first or the last day of its \
-                        calendar instead, put the column in `round`";
-const TOO_LONG: &str = "the value is too long for the column, whose length is measured in bytes";
+const NO_DECIMAL: Misfit = Misfit::new(
+    "the value is not a decimal number",
+    "JSON without a schema needs Debezium's `decimal.handling.mode=string`",
+);
+const INFINITE: Misfit = Misfit::roundable(
+    "Doris has no infinite times",
+    "to store the first or the last day of its calendar instead, put the column in `round`",
+);
+const TOO_LONG: Misfit = Misfit::new(
+    "the value is too long for the column, whose length is measured in bytes",
+    "",
+);
 
 /// Which faulty values make the sink reject a record. If the sink lets a value pass, Doris fails
 /// the load for an invalid one, and rounds or cuts a valid one that does not fit. Only the
@@ -41,6 +48,8 @@ pub(crate) struct ValueWriter<'a> {
     pub(crate) strictness: Strictness,
     /// The key of this name.
     pub(crate) reads_escaped_quotes: bool,
+    /// Whether the field has the type `json`, so that a string is never a document.
+    pub(crate) is_json: bool,
     /// The rules for the column's dates and times.
     pub(crate) times: TimeWriter<'a>,
 }
@@ -56,7 +65,7 @@ impl ValueWriter<'_> {
         scalar: Scalar,
         value: &Value<'_>,
         is_item: bool,
-    ) -> Result<Option<String>, String> {
+    ) -> Result<Option<String>, Reason> {
         let Some(text) = text_of(value) else {
             return Ok(None);
         };
@@ -68,7 +77,7 @@ impl ValueWriter<'_> {
             if matches!(scalar, Scalar::Time(..)) {
                 self.times
                     .check_zone(kind, self.spelling, text)
-                    .map_err(|why| format!("column {path}: {why}"))?;
+                    .map_err(|why| Reason::from(why).in_column(path))?;
             }
             let times = if is_item {
                 self.times.for_item()
@@ -88,19 +97,19 @@ impl ValueWriter<'_> {
             _ => false,
         };
         if rejects {
-            return Err(format!("column {path}: {why}"));
+            return Err(Reason::from(why).in_column(path));
         }
         Ok(None)
     }
 
-    /// Checks that a value fits the type `scalar`, with Doris's deviations from the SDK's rules.
+    /// Checks that a value fits the type `scalar`, with Doris's deviations from the shared rules.
     fn check(
         &self,
         kind: &DorisType,
         scalar: Scalar,
         value: &Value<'_>,
         may_round: bool,
-    ) -> Result<(), &'static str> {
+    ) -> Result<(), Misfit> {
         let text = text_of(value).unwrap_or_default();
         let round = may_round.then(String::new);
         let checker = Checker {
@@ -147,7 +156,7 @@ impl ValueWriter<'_> {
             (Scalar::Text(_) | Scalar::Json, Value::Boolean(_)) => Some(text.to_owned()),
             // For a JSON column, Doris parses the contents of a string. A string that holds JSON
             // becomes that document, and any other string needs a second pair of quotes.
-            (Scalar::Json, Value::Text(_)) if !is_json() => {
+            (Scalar::Json, Value::Text(_)) if self.is_json || !is_json() => {
                 Some(serde_json::Value::from(text).to_string())
             }
             (Scalar::Time(clock, decimals), _) => {

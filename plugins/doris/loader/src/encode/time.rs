@@ -3,9 +3,9 @@
 use weir_sdk::formats::Number;
 use weir_sdk::formats::time::{Parts, TimeZone, Unit, iso_micros};
 use weir_sdk::schema::Clock;
-use weir_sdk::table::model::Spelling;
-use weir_sdk::table::time::{Shape, infinity, without_zone_of_day};
-use weir_sdk::table::zone::TableZone;
+use weir_table::model::Spelling;
+use weir_table::time::{Shape, infinity, without_zone_of_day};
+use weir_table::zone::TableZone;
 
 use crate::table::kind::DorisType;
 
@@ -39,7 +39,7 @@ impl TimeWriter<'_> {
         kind: &DorisType,
         spelling: Spelling,
         text: &str,
-    ) -> Result<(), &'static str> {
+    ) -> Result<(), weir_table::Misfit> {
         if self.table_zone.known().is_some() {
             return Ok(());
         }

@@ -4,7 +4,8 @@
 //! what follows, needs all fields of a struct in their order, and turns an invalid item into NULL.
 
 use weir_sdk::formats::{Number, Value, json};
-use weir_sdk::table::model::{OrdinaryValues, Scalar};
+use weir_table::Reason;
+use weir_table::model::{OrdinaryValues, Scalar};
 
 use crate::encode::scalar::{Strictness, ValueWriter, text_of};
 use crate::table::kind::{DorisType, TypeShape};
@@ -18,7 +19,7 @@ impl ValueWriter<'_> {
         kind: &DorisType,
         value: &Value<'_>,
         out: &mut Vec<u8>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         match kind.shape {
             TypeShape::Single(scalar) => {
                 match self.check_scalar(column, kind, scalar, value, false)? {
@@ -54,7 +55,7 @@ impl ValueWriter<'_> {
         kind: &DorisType,
         value: &Value<'_>,
         out: &mut Vec<u8>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         let document = text_of(value)
             .map(str::trim)
             .filter(|text| json::check(text.as_bytes(), json::Depth::Limited).is_ok());
@@ -81,9 +82,9 @@ impl ValueWriter<'_> {
         kind: &DorisType,
         written: &str,
         out: &mut String,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         let value = json::value(written)
-            .ok_or_else(|| format!("column {path}: the string is not valid Unicode"))?;
+            .ok_or_else(|| Reason::from(weir_table::NOT_UNICODE).in_column(path))?;
         match (&kind.shape, written.bytes().next()) {
             (TypeShape::Single(scalar), _) => self.item(path, kind, *scalar, &value, out),
             (TypeShape::Array(item), Some(b'[')) => self.list(path, item, written, out),
@@ -94,10 +95,9 @@ impl ValueWriter<'_> {
             (TypeShape::Nested, _) | (_, Some(b'n')) => {
                 self.item(path, kind, Scalar::Other, &value, out)
             }
-            _ => Err(format!(
-                "column {path}: the value is not a valid {}",
-                kind.base()
-            )),
+            _ => Err(
+                Reason::from(format!("the value is not a valid {}", kind.base())).in_column(path),
+            ),
         }
     }
 
@@ -107,7 +107,7 @@ impl ValueWriter<'_> {
         item: &DorisType,
         written: &str,
         out: &mut String,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         enclose(
             ['[', ']'],
             json::items(written.as_bytes())?,
@@ -122,7 +122,7 @@ impl ValueWriter<'_> {
         [key, value]: [&DorisType; 2],
         written: &str,
         out: &mut String,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         let scalar = if let TypeShape::Single(scalar) = key.shape {
             scalar
         } else {
@@ -148,7 +148,7 @@ impl ValueWriter<'_> {
         fields: &[(String, DorisType)],
         written: &str,
         out: &mut String,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         let mut members: Vec<_> = json::members(written.as_bytes())?.collect();
         enclose(['{', '}'], fields.iter(), out, |(name, kind), out| {
             let given = members
@@ -165,10 +165,11 @@ impl ValueWriter<'_> {
             )
         })?;
         match members.first() {
-            Some((name, _)) => Err(format!(
-                "column {path}: the STRUCT column has no field {name:?}; drop the field in a \
+            Some((name, _)) => Err(Reason::from(format!(
+                "the STRUCT column has no field {name:?}; drop the field in a \
                  `map` step"
-            )),
+            ))
+            .in_column(path)),
             None => Ok(()),
         }
     }
@@ -181,7 +182,7 @@ impl ValueWriter<'_> {
         scalar: Scalar,
         value: &Value<'_>,
         out: &mut String,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         let other = self.check_scalar(path, kind, scalar, value, true)?;
         match (other.as_deref().or(text_of(value)), value) {
             (None, _) => out.push_str("null"),
@@ -191,10 +192,11 @@ impl ValueWriter<'_> {
             (Some(text), _)
                 if scalar.is_number() && Number::parse(text.trim().as_bytes()).is_none() =>
             {
-                return Err(format!(
-                    "column {path}: some versions of Doris store NULL for an item that is NaN or \
-                     infinite"
-                ));
+                return Err(Reason::from(
+                    "some versions of Doris store NULL for an item that is NaN or \
+                     infinite",
+                )
+                .in_column(path));
             }
             (Some(text), Value::Number(_) | Value::Boolean(_)) if other.is_none() => {
                 out.push_str(text)
@@ -206,15 +208,16 @@ impl ValueWriter<'_> {
 
     /// Appends a text in quotes. Before apache/doris#61995, Doris ends an item at the next quote of
     /// the same kind, even behind a backslash. So the text gets the kind that it does not contain.
-    fn quote(&self, path: &str, text: &str, out: &mut String) -> Result<(), String> {
+    fn quote(&self, path: &str, text: &str, out: &mut String) -> Result<(), Reason> {
         let mark = match (text.contains('"'), text.contains('\'')) {
             (true, false) => '\'',
             (true, true) if !self.reads_escaped_quotes && self.strictness != Strictness::None => {
-                return Err(format!(
-                    "column {path}: a text has both kinds of quotes, which most versions of Doris \
+                return Err(Reason::from(
+                    "a text has both kinds of quotes, which most versions of Doris \
                      split wrongly in a nested value; use a JSON column, or set \
-                     `reads_escaped_quotes: true` if your Doris has the fix apache/doris#61995"
-                ));
+                     `reads_escaped_quotes: true` if your Doris has the fix apache/doris#61995",
+                )
+                .in_column(path));
             }
             _ => '"',
         };
@@ -237,8 +240,8 @@ fn enclose<P>(
     [open, close]: [char; 2],
     parts: impl Iterator<Item = P>,
     out: &mut String,
-    mut write: impl FnMut(P, &mut String) -> Result<(), String>,
-) -> Result<(), String> {
+    mut write: impl FnMut(P, &mut String) -> Result<(), Reason>,
+) -> Result<(), Reason> {
     out.push(open);
     for (index, part) in parts.enumerate() {
         if index > 0 {

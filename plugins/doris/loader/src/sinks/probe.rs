@@ -2,7 +2,6 @@
 
 use weir_sdk::error::refused;
 use weir_sdk::http::Transport;
-use weir_sdk::table::changes::no_mark;
 use weir_sdk::{Error, ErrorKind, Setup, schema};
 
 use crate::client::cluster::DorisClient;
@@ -27,10 +26,16 @@ impl<T: Transport> DorisClient<T> {
     ) -> Result<(), Error> {
         let reply = self.schema(deadline)?;
         writer.catalogue.update_from_schema(self, reply, deadline)?;
-        let headers = writer
-            .open(&self.config, setup)?
-            .map(|plan| plan.headers.clone());
-        if self.config.ddl.are_set()
+        let is_json = !writer.format.is_csv();
+        let plan = writer.open(&self.config, setup)?;
+        if let Some(mapping) = plan
+            .and_then(|plan| plan.mapping.as_ref())
+            .filter(|_| is_json)
+        {
+            mapping.warn_of_misfit(&setup.input.columns);
+        }
+        let headers = plan.map(|plan| plan.headers.clone());
+        if self.config.options.ddl.are_set()
             && let Err(error) = self.check_statements(deadline)
         {
             match writer.pending_statement(&self.config) {
@@ -47,9 +52,6 @@ impl<T: Transport> DorisClient<T> {
             return Ok(());
         };
         refuse_unchecked(writer.format, &writer.catalogue, &self.config)?;
-        if !writer.format.is_csv() {
-            self.probe_keys(writer, &setup.input.columns)?;
-        }
         schema::table::try_first_records(|schema, batch| {
             Ok(writer.encode(&self.config, schema, batch)?.rejections)
         })?;
@@ -68,31 +70,6 @@ impl<T: Transport> DorisClient<T> {
             deadline,
         )
         .map(drop)
-    }
-
-    /// Compares the keys of the first JSON records with the table.
-    fn probe_keys(&self, writer: &TableWriter, keys: &[String]) -> Result<(), Error> {
-        if let Some(mark) = &self.config.deleted
-            && !keys.is_empty()
-            && !keys.contains(mark)
-        {
-            weir_sdk::warn!("the first records would be rejected: {}", no_mark(mark));
-        }
-        let table = &writer.catalogue.table;
-        let typed = schema::expected();
-        // The sink renames a typed or `renamed` field to its column, so check the column's name.
-        let as_sent = |(key, respelled): (&String, String)| match table.column(&respelled) {
-            Some(column)
-                if writer.keeper.is_some()
-                    && (typed.get(key).is_some() || self.config.renamed.contains_key(key)) =>
-            {
-                column.name.clone()
-            }
-            _ => key.clone(),
-        };
-        let respelled = table.respell(keys, &self.config);
-        let sent: Vec<_> = keys.iter().zip(respelled).map(as_sent).collect();
-        table.check_names(writer.format, &sent, &self.config)
     }
 
     /// Checks that two-phase commit by label works, by aborting an unused label, and that label

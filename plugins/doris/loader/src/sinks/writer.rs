@@ -9,9 +9,9 @@ use weir_sdk::http::Transport;
 use weir_sdk::migration::{Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Respelled, Schema};
-use weir_sdk::table::faults;
-use weir_sdk::table::model::{Keeper, Statement};
 use weir_sdk::{Batch, Error, ErrorKind, Input, Setup};
+use weir_table::faults;
+use weir_table::model::{Keeper, Statement};
 
 use crate::client::cluster::DorisClient;
 use crate::client::deadline::CallDeadline;
@@ -54,7 +54,7 @@ impl TableWriter {
         let table = Rc::default();
         let is_mapped = config.columns.is_some()
             || config.maps_json()
-            || (format == BodyFormat::CsvAsGiven && !config.ddl.are_set());
+            || (format == BodyFormat::CsvAsGiven && !config.options.ddl.are_set());
         let keeper = (!is_mapped).then(|| ddl::keeper(config, Rc::clone(&table), setup));
         let has_fixed_header = is_mapped || config.unchecked || plan::lists_csv_names(&[], config);
         if !has_fixed_header {
@@ -106,7 +106,7 @@ impl TableWriter {
         let has_unknown_keys = self
             .plan
             .as_ref()
-            .is_some_and(|plan| plan.line_checker.has_unknown_keys());
+            .is_some_and(|plan| !plan.unknown_fields().is_empty());
         let lifetime_ms = if has_unknown_keys {
             SCHEMA_RECHECK_MS
         } else {
@@ -159,7 +159,9 @@ impl TableWriter {
         let previous = self.table.replace(table.clone());
         if previous.columns.is_empty() && table.model == KeyModel::Unique {
             changes::warn(table, config);
-            if config.version.is_none() && !config.gives_header("function_column.sequence_col") {
+            if config.options.keys.version.is_none()
+                && !config.gives_header("function_column.sequence_col")
+            {
                 weir_sdk::log::warn_if_unordered(&format!("table {}.{name}", config.database));
             }
         }
@@ -195,8 +197,7 @@ impl TableWriter {
             return Ok(None);
         }
         let header = self.header();
-        let mut plan = LoadPlan::new(self.format, &header, &self.catalogue, config)?;
-        plan.set_header(&header, &self.catalogue.table, config)?;
+        let plan = LoadPlan::new(self.format, &header, &self.catalogue, config)?;
         Ok(Some(self.plan.insert(plan)))
     }
 
@@ -369,21 +370,26 @@ impl TableWriter {
         schema: Option<&Schema>,
         batch: Batch<'_>,
         deadline: CallDeadline,
-    ) -> Result<EncodedRows<'static>, Error> {
+    ) -> Result<EncodedRows, Error> {
+        let unknown_fields =
+            |plan: &Option<LoadPlan>| plan.iter().flat_map(LoadPlan::unknown_fields).collect();
+        let earlier: Vec<_> = unknown_fields(&self.plan);
         let rows = self
             .encode(&client.config, schema, batch)
             .map_err(|error| self.unless_outdated(error, client, deadline))?;
-        let Some(LoadPlan { line_checker, .. }) = &mut self.plan else {
-            return Ok(rows);
-        };
-        let unknown = std::mem::take(&mut line_checker.new_unknown_keys);
+        let mut unknown: Vec<_> = unknown_fields(&self.plan);
+        unknown.retain(|name| !earlier.contains(name));
         if !unknown.is_empty() {
             self.refresh(client, deadline)?;
-            let known = self
-                .catalogue
-                .table
-                .known_names(self.format, &client.config);
-            if let Some(added) = known.iter().find(|name| unknown.contains(name)) {
+            let is_added = |name: &&String| {
+                self.catalogue
+                    .table
+                    .columns
+                    .iter()
+                    .any(|it| it.name == **name)
+                    && self.table.borrow().column(name).is_none()
+            };
+            if let Some(added) = unknown.iter().find(is_added) {
                 // Doris would drop the new column's values until this load ends.
                 let table = &client.config.table;
                 return Err(unavailable(format!(
@@ -401,7 +407,7 @@ impl TableWriter {
         config: &DorisConfig,
         schema: Option<&Schema>,
         batch: Batch<'_>,
-    ) -> Result<EncodedRows<'static>, Error> {
+    ) -> Result<EncodedRows, Error> {
         let header = self.header();
         let plan = self
             .plan
@@ -409,8 +415,8 @@ impl TableWriter {
             .ok_or_else(|| weir_sdk::error::broken("no load has begun"))?;
         let mut rows = EncodedRows::default();
         let mut write = |batch: Batch<'_>| {
-            plan.set_header(&header, &self.table.borrow(), config)?;
-            rows = plan.rows(schema, batch)?.into_owned();
+            plan.set_header(&header, &self.table.borrow())?;
+            rows = plan.rows(schema, batch)?;
             Ok(std::mem::take(&mut rows.rejections))
         };
         let batch = Batch {
@@ -419,10 +425,9 @@ impl TableWriter {
         };
         let rejections = match &mut self.keeper {
             Some(keeper) => keeper.pass(schema, batch, write)?,
-            None => {
-                let rejections = write(Respelled::default().of(batch, schema, &self.input))?;
-                faults::conclude(rejections, &config.round)?
-            }
+            None => faults::conclude(&config.options.keys.round, || {
+                write(Respelled::default().of(batch, schema, &self.input))
+            })?,
         };
         Ok(EncodedRows { rejections, ..rows })
     }

@@ -170,7 +170,7 @@ impl TableCatalogue {
     ) -> Result<DorisTable, Error> {
         self.described_schema = None;
         self.missing = Some(match statement_answer(reply) {
-            StatementAnswer::NoTable if client.config.ddl.create => MissingObject::Table,
+            StatementAnswer::NoTable if client.config.options.ddl.create => MissingObject::Table,
             StatementAnswer::NoDatabase if client.config.create_database => MissingObject::Database,
             StatementAnswer::NoDatabase => return Err(failure(reply)),
             _ => {
@@ -229,13 +229,13 @@ impl<T: Transport> DorisClient<T> {
     /// Sets `version` to the field that the host offers, if the sink applies deletes, and the table
     /// has that column or is to be created.
     pub(crate) fn take_version(&mut self) -> Result<(), Error> {
-        if self.config.deleted.is_none() || self.config.version.is_some() {
+        if self.config.deleted().is_none() || self.config.options.keys.version.is_some() {
             return Ok(());
         }
-        self.config.version = weir_sdk::schema::table::take_version(|field| {
+        self.config.options.keys.version = weir_sdk::schema::table::take_version(|field| {
             let deadline = self.start_call();
             let table = self.read_table(deadline)?.table.to_model();
-            Ok::<_, Error>(table.wants_version(field, self.config.ddl.create))
+            Ok::<_, Error>(table.wants_version(field, self.config.options.ddl.create))
         })?;
         Ok(())
     }

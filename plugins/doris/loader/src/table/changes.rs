@@ -3,7 +3,7 @@
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
-use weir_sdk::table::changes::{check_replay, warn_of_text_mark};
+use weir_table::changes::warn_of_text_mark;
 
 use crate::client::messages::warn_once;
 use crate::client::verdict::NEEDS_SEQUENCE;
@@ -21,9 +21,11 @@ pub(crate) fn check_table(table: &DorisTable, config: &DorisConfig) -> Result<Ve
         )));
     }
     if let Some(column) = config
+        .options
+        .keys
         .key
         .iter()
-        .chain(&config.version)
+        .chain(&config.options.keys.version)
         .find(|column| table.column(column).is_none())
     {
         return Err(refused(format!(
@@ -35,25 +37,23 @@ pub(crate) fn check_table(table: &DorisTable, config: &DorisConfig) -> Result<Ve
         some.iter()
             .all(|one| all.iter().any(|other| other.eq_ignore_ascii_case(one)))
     };
-    let is_same = within(&config.key, &reported) && within(&reported, &config.key);
-    if !is_same && !config.key.is_empty() && !reported.is_empty() {
+    let is_same =
+        within(&config.options.keys.key, &reported) && within(&reported, &config.options.keys.key);
+    if !is_same && !config.options.keys.key.is_empty() && !reported.is_empty() {
         return Err(refused(format!(
             "the unique key of the table {name} is {}; correct or remove the option `key`",
             reported.join(", ")
         )));
     }
-    if reported.is_empty() && config.key.is_empty() && config.deleted.is_some() {
+    if reported.is_empty() && config.options.keys.key.is_empty() && config.deleted().is_some() {
         return Err(refused(format!(
             "this version of Doris does not report the key of the table {name}; list its columns \
              in `key`"
         )));
     }
     check_sequence(table, config).map_err(refused)?;
-    if let Some(mark) = &config.deleted {
-        check_replay(config.version.is_some(), table.column(mark).is_some())?;
-    }
     Ok(if reported.is_empty() {
-        config.key.clone()
+        config.options.keys.key.clone()
     } else {
         reported
     })
@@ -63,8 +63,8 @@ pub(crate) fn check_table(table: &DorisTable, config: &DorisConfig) -> Result<Ve
 /// has deletes, and otherwise a warning.
 fn check_sequence(table: &DorisTable, config: &DorisConfig) -> Result<(), String> {
     let name = &config.table;
-    let Some(version) = &config.version else {
-        if config.deleted.is_none()
+    let Some(version) = &config.options.keys.version else {
+        if config.deleted().is_none()
             || matches!(
                 table.sequence,
                 SequenceColumn::None | SequenceColumn::Unknown
@@ -96,7 +96,7 @@ fn check_sequence(table: &DorisTable, config: &DorisConfig) -> Result<(), String
          by that column, and would ignore deletes; set `version` to that column, or create the \
          table with `function_column.sequence_col` set to {version}"
     );
-    if config.deleted.is_some() {
+    if config.deleted().is_some() {
         return Err(why);
     }
     warn_once(why);
@@ -105,7 +105,7 @@ fn check_sequence(table: &DorisTable, config: &DorisConfig) -> Result<(), String
 
 /// Warns about each property of the table that can make Doris silently ignore or reorder a delete.
 pub(crate) fn warn(table: &DorisTable, config: &DorisConfig) {
-    let Some(mark) = &config.deleted else { return };
+    let Some(mark) = config.deleted() else { return };
     if table
         .column(mark)
         .is_some_and(|column| !column.is_non_text())
@@ -116,7 +116,7 @@ pub(crate) fn warn(table: &DorisTable, config: &DorisConfig) {
         table.sequence,
         SequenceColumn::Unknown | SequenceColumn::OfKind(_)
     );
-    if config.version.is_none() {
+    if config.options.keys.version.is_none() {
         let unknown = if is_unknown {
             " If the table does have a sequence column, deletes are lost unless you set `version` \
              to it."

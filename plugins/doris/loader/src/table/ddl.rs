@@ -10,11 +10,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use weir_sdk::schema::{Clock, Schema, Type};
-use weir_sdk::table::ddl::Rules;
-use weir_sdk::table::model::{
-    self, Change, Constant, Keeper, Options, Scalar, Target, with_suffix,
-};
 use weir_sdk::{Error, Setup};
+use weir_table::model::{self, Change, Constant, Keeper, Scalar, Target, with_suffix};
 
 use crate::client::statement::quote_name;
 use crate::config::checked::DorisConfig;
@@ -48,20 +45,9 @@ pub(crate) fn keeper(
         config: config.clone(),
         table,
     };
-    let rules = Rules {
-        relation: statements.relation(&config.table),
-        is_keyed: config.takes_changes(),
-        key: config.key.clone(),
-        deleted: config.deleted.clone(),
-        version: config.version.clone(),
-        round: config.round.clone(),
-        unknown_fields: config.unknown_fields,
-        ..Rules::default()
-    };
-    let mut options = Options::new(config.ddl, model::Keys::default(), rules, setup);
-    options.keys.renamed.clone_from(&config.renamed);
-    options.spelling = config.spelling;
-    options.sends_records = true;
+    let relation = statements.relation(&config.table);
+    let mut options = config.options.for_keeper(relation, None, setup);
+    options.keeps_numeric_times = true;
     Keeper::new(options, statements, setup)
 }
 
@@ -73,7 +59,12 @@ pub(crate) fn table_of_types(config: &DorisConfig, types: &Schema) -> DorisTable
         table: Rc::default(),
     };
     let columns = types.columns().iter().filter_map(|field| {
-        let name = config.renamed.get(&field.name).unwrap_or(&field.name);
+        let name = config
+            .options
+            .model
+            .renamed
+            .get(&field.name)
+            .unwrap_or(&field.name);
         Some(from_model(&builder.column(name, field.kind.as_ref()?, &[])))
     });
     DorisTable {
@@ -123,9 +114,8 @@ impl DdlBuilder {
 
 impl Target for DdlBuilder {
     fn column(&self, name: &str, kind: &Type, key: &[&Type]) -> model::Column {
-        let DorisConfig {
-            layout, version, ..
-        } = &self.config;
+        let layout = &self.config.layout;
+        let version = &self.config.options.keys.version;
         let document = if layout.variant_columns {
             "VARIANT"
         } else {
@@ -186,7 +176,7 @@ impl Target for DdlBuilder {
 
     /// A JSON or VARIANT column can have no default, and an instant depends on the load's zone.
     fn add_with_default(&self, column: &model::Column, default: &Constant) -> Option<String> {
-        let is_utc = self.config.time_zone.at_server(None).is_utc();
+        let is_utc = self.config.options.time_zone.at_server(None).is_utc();
         let can_be_default = match default {
             Constant::Json(_) => false,
             Constant::Time(Clock::Utc, _) => is_utc,

@@ -1,7 +1,7 @@
 //! The definition of a Doris table, as far as the sink knows it. `shown` parses it from the results
 //! of `SHOW` statements, and `schema` parses a part of it from the reply of `_schema`.
 
-use weir_sdk::table::model;
+use weir_table::model;
 
 use crate::table::kind::{DorisType, TypeShape};
 

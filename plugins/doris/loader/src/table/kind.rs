@@ -2,7 +2,7 @@
 //! have different names in different replies.
 
 use weir_sdk::schema::Clock;
-use weir_sdk::table::model::{Column, Domain, Scalar};
+use weir_table::model::{Column, Domain, Scalar};
 
 use crate::client::statement::quote_name;
 

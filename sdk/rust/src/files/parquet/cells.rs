@@ -15,9 +15,10 @@ use weir_formats::time::{iso_days, iso_micros};
 use super::kind::{Kind, WIDE_BYTES};
 use super::table::{Column, ColumnUnit, Table};
 use crate::files::router::Inputs;
-use crate::table::model::{Scalar, boolean, uuid};
-use crate::table::time::Shape;
-use crate::table::{Dialect, Value, bytes, check_nested, decode, number};
+use weir_table::Reason;
+use weir_table::model::{Scalar, boolean, uuid};
+use weir_table::time::Shape;
+use weir_table::{Dialect, Value, bytes, check_nested, decode, number};
 
 pub(super) const NULL: u8 = 0;
 const PRESENT: u8 = 1;
@@ -45,14 +46,14 @@ const BEYOND_LONG: &str =
 const BEYOND_DECIMAL: &str =
     "the number has too many digits before the decimal point; give the column a wider decimal";
 
-type Checked = Result<(), &'static str>;
+type Checked = Result<(), weir_table::Misfit>;
 
 /// Replaces `row` with the cells that `convert` appends.
 #[inline]
 pub(super) fn write_row(
     row: &mut Vec<u8>,
-    convert: impl FnOnce(&mut Vec<u8>) -> Result<(), String>,
-) -> Result<(), String> {
+    convert: impl FnOnce(&mut Vec<u8>) -> Result<(), Reason>,
+) -> Result<(), Reason> {
     row.clear();
     row.extend([0; LENGTH_BYTES]);
     convert(row)?;
@@ -88,7 +89,7 @@ impl Dialect for Cells<'_> {
     }
 
     #[inline(always)]
-    fn value(&self, to: &Target, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    fn value(&self, to: &Target, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), Reason> {
         if let Some(index) = to.input {
             self.keep_for_router(index, value);
         }
@@ -186,7 +187,7 @@ impl Cells<'_> {
     }
 
     #[inline(never)]
-    fn any(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    fn any(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), Reason> {
         match (column.kind, value) {
             (Kind::Nested(tree), _) => self
                 .0
@@ -210,7 +211,7 @@ impl Cells<'_> {
         if is_empty || matches!(value, Value::Null | Value::Default | Value::Unused) {
             out.push(NULL);
             return if column.required {
-                Err(REQUIRED)
+                Err(REQUIRED.into())
             } else {
                 Ok(())
             };
@@ -228,7 +229,7 @@ impl Cells<'_> {
         match (value, column.kind) {
             (Value::Json(text), Json) => self.plain(column, text.as_bytes(), out),
             (Value::Cell(text), Json) => json::check(text, Depth::Any)
-                .map_err(|_| NO_JSON)
+                .map_err(|_| NO_JSON.into())
                 .and_then(|()| self.plain(column, text, out)),
             (
                 Value::Cell(text) | Value::Text(text) | Value::PlainText(text),
@@ -245,7 +246,7 @@ impl Cells<'_> {
                 | Value::Literal(text),
                 _,
             ) => self.plain(column, text, out),
-            _ => Err(NESTED),
+            _ => Err(NESTED.into()),
         }
     }
 
@@ -293,7 +294,7 @@ impl Cells<'_> {
                 number::units(text, scale.into(), may_round)?,
                 kind.physical(),
             ) {
-                (units, _) if units.unsigned_abs() >= limit => return Err(BEYOND_DECIMAL),
+                (units, _) if units.unsigned_abs() >= limit => return Err(BEYOND_DECIMAL.into()),
                 (units, Physical::INT32) => out.extend((units as i32).to_le_bytes()),
                 (units, Physical::INT64) => out.extend((units as i64).to_le_bytes()),
                 (units, _) => out.extend(
@@ -349,14 +350,14 @@ impl Cells<'_> {
                 .ok_or(NO_BYTES)?;
                 match length {
                     None => out.extend((bytes.len() as u32).to_le_bytes()),
-                    Some(length) if length != bytes.len() => return Err(OTHER_LENGTH),
+                    Some(length) if length != bytes.len() => return Err(OTHER_LENGTH.into()),
                     Some(_) => {}
                 }
                 out.extend(bytes);
             }
             Kind::String | Kind::Json | Kind::Nested(_) | Kind::Unsupported => {
                 if !is_ascii(text) && json::utf8(text).is_err() {
-                    return Err(NO_UTF8);
+                    return Err(NO_UTF8.into());
                 }
                 out.extend((text.len() as u32).to_le_bytes());
                 out.extend_from_slice(text);

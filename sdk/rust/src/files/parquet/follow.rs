@@ -11,9 +11,9 @@ use super::{Encoder, Missing, Table};
 use crate::error::refused;
 use crate::files::Settings;
 use crate::schema::{self, Column, Respelled, Schema};
-use crate::table::model::{BatchValidator, Options};
-use crate::table::{Unknown, faults};
 use crate::{Batch, Error, Input, Rejection};
+use weir_table::model::{BatchValidator, Options};
+use weir_table::{Unknown, faults};
 
 pub(in crate::files) struct Follower {
     pub(in crate::files) settings: Settings,
@@ -58,8 +58,8 @@ impl Follower {
         batch: Batch<'_>,
         write: impl FnOnce(Batch<'_>, Option<Encoder>) -> Result<Vec<Rejection>, Error>,
     ) -> Result<Vec<Rejection>, Error> {
-        let rejections = self.validate(batch, write)?;
-        faults::conclude(rejections, &self.options.rules.round)
+        let round = self.options.rules.round.clone();
+        faults::conclude(&round, || self.validate(batch, write))
     }
 
     fn validate(

@@ -16,7 +16,7 @@ use super::cells::Cells;
 use super::field::{Content, Field};
 use super::kind::Kind;
 use super::table::Column;
-use crate::table::Value;
+use weir_table::{Reason, Value};
 
 pub(super) const END: u8 = u8::MAX;
 
@@ -71,7 +71,7 @@ impl Tree {
         cells: &Cells<'_>,
         value: Value<'_>,
         out: &mut Vec<u8>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         let written = match value {
             Value::Json(text) => text,
             Value::Cell(text @ [_, ..]) => {
@@ -91,7 +91,7 @@ impl Tree {
         cells: &Cells<'_>,
         json: &str,
         out: &mut Vec<u8>,
-    ) -> Result<usize, String> {
+    ) -> Result<usize, Reason> {
         shredder::shred(self, cells, json, out)
     }
 }
@@ -153,17 +153,18 @@ impl Node {
 
     /// The caller names the column.
     #[cold]
-    fn blame(&self, why: &str) -> String {
+    fn blame(&self, why: impl Into<Reason>) -> Reason {
         if self.path.contains('.') {
-            format!("in {}, {why}", self.path)
+            why.into()
+                .reworded(|why| format!("in {}, {why}", self.path))
         } else {
-            why.to_owned()
+            why.into()
         }
     }
 
     /// The reason for a value of another shape.
     #[cold]
-    fn misfit(&self) -> String {
+    fn misfit(&self) -> Reason {
         self.blame(match self.shape {
             Shape::Leaf(_) => "the value is not valid JSON",
             Shape::List(_) => "the value is not a list",
@@ -173,7 +174,7 @@ impl Node {
 
     /// The entries of a map. One whose keys are no strings comes as a list of objects with `key`
     /// and `value`.
-    fn entries<'a>(&self, written: &'a str) -> Result<Vec<(Cow<'a, str>, &'a str)>, String> {
+    fn entries<'a>(&self, written: &'a str) -> Result<Vec<(Cow<'a, str>, &'a str)>, Reason> {
         let pair = |item: &'a str| {
             let [(first, key), (second, value)] =
                 <[_; 2]>::try_from(Vec::from_iter(json::members(item.as_bytes()).ok()?)).ok()?;

@@ -16,8 +16,8 @@ use super::tests::{convert, parquet, read};
 use crate::files::encoding::Encoding as _;
 use crate::files::lines::{self, Separator};
 use crate::files::tests::JSON;
-use crate::table::{Converter, Value};
 use crate::{Batch, Error, Framing};
+use weir_table::{Converter, Value};
 
 /// Half of them stay as they are.
 fn damaged(draw: &mut Rng, text: &str, letters: &[u8]) -> Vec<u8> {

@@ -22,8 +22,8 @@ use crate::files::Keys;
 use crate::files::compression::GZIP_LEVEL;
 use crate::files::keys::Codec;
 use crate::schema;
-use crate::table::zone::TableZone;
-use crate::table::{self, DecimalMark, Unknown, model};
+use weir_table::zone::TableZone;
+use weir_table::{DecimalMark, Unknown, model};
 
 /// Each column of each row group takes memory until its file ends.
 const MAX_COLUMNS: usize = 2_000;
@@ -365,7 +365,7 @@ fn typed(given: &[(String, String)]) -> Result<schema::Schema, Error> {
     given.iter().map(column).collect()
 }
 
-impl From<Missing> for table::Missing {
+impl From<Missing> for weir_table::Missing {
     fn from(missing: Missing) -> Self {
         match missing {
             Missing::SetNull => Self::Default,

@@ -14,8 +14,8 @@ pub use crate::files::parquet::{Content, Field, Row, Statistics, Summary, intege
 use crate::files::settings::FileFormat;
 use crate::files::{Keys, Settings, Template};
 use crate::schema::Schema;
-use crate::table::model::Options;
 use crate::{Error, Input, Role};
+use weir_table::model::Options;
 
 /// Assigns rows to partitions. Each partition gets its own files.
 pub trait Partitioner: Send {
@@ -76,7 +76,7 @@ impl Settings {
         self
     }
 
-    /// Returns the options for a [`Keeper`](crate::table::model::Keeper) that follow from these
+    /// Returns the options for a [`Keeper`](weir_table::model::Keeper) that follow from these
     /// settings, such as how the records write numbers and times.
     pub fn options(&self, input: &Input) -> Options {
         self.table

@@ -54,9 +54,8 @@ impl SchemaComparer<'_> {
             is_key,
             ..FieldRule::new(field, name)
         };
-        rule.renames = options.sends_records && options.header.is_none() && field.name != name;
         let has_count = |kind: &Type| kind.contains(&|kind| matches!(kind, Type::Time(_, Some(_))));
-        rule.keeps_numeric_times = options.sends_records
+        rule.keeps_numeric_times = options.keeps_numeric_times
             && field.kind.as_ref().is_some_and(has_count)
             && column.domain.contains(&Scalar::is_number)
             && !column.domain.contains(&is_time);

@@ -4,7 +4,6 @@ use data_encoding::BASE64;
 use weir_formats::{Value, csv, json, spell_uuid};
 
 use crate::bytes;
-use crate::model::field_rule::FieldRule;
 use crate::model::uuid;
 use weir_contract::{Batch, Column, Format, Framing, Input};
 
@@ -97,35 +96,23 @@ impl<'a> EditedBatch<'a> {
     }
 
     /// Rewrites the record at `index`, which must be valid JSON or CSV. Each edit has a field's
-    /// rule, and its new value unless the field is only renamed.
-    pub(super) fn replace(&mut self, index: u32, edits: &[(&FieldRule, Option<Vec<u8>>)]) {
+    /// name and its new value.
+    pub(super) fn replace(&mut self, index: u32, edits: &[(&str, Vec<u8>)]) {
         self.copy_up_to(index);
         let record = self.batch.value(index).unwrap_or_default();
-        let edit_of = |name: &str| edits.iter().find(|(rule, _)| rule.field == name);
+        let new_value = |name: &str| Some(&*edits.iter().find(|(field, _)| *field == name)?.1);
         let out = &mut self.copy.bytes;
         if self.input.format == Format::Csv {
             for (name, written) in self.input.columns.iter().zip(csv::split(record).flatten()) {
-                out.extend_from_slice(
-                    edit_of(name)
-                        .and_then(|(_, new)| new.as_deref())
-                        .unwrap_or(written),
-                );
+                out.extend_from_slice(new_value(name).unwrap_or(written));
                 out.push(b',');
             }
             out.pop();
         } else {
             out.push(b'{');
             for (name, written) in json::members(record).into_iter().flatten() {
-                let edit = edit_of(&name);
-                json::write_name(
-                    edit.filter(|(rule, _)| rule.renames)
-                        .map_or(&*name, |(rule, _)| &rule.typed_column.name),
-                    out,
-                );
-                out.extend_from_slice(
-                    edit.and_then(|(_, new)| new.as_deref())
-                        .unwrap_or(written.as_bytes()),
-                );
+                json::write_name(&name, out);
+                out.extend_from_slice(new_value(&name).unwrap_or(written.as_bytes()));
             }
             out.push(b'}');
         }

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use weir_sdk::schema::{Column, Type};
-use weir_sdk::table::zone::ZoneOption;
-use weir_sdk::testing;
+use weir_sdk::{Format, Input, testing};
+use weir_table::zone::ZoneOption;
 
 use super::*;
 use crate::table::tests::table;
@@ -13,12 +13,14 @@ const VALUES: &str = include_str!("../../../../../../wire/table/src/model/ordina
 
 /// Encodes one batch. Returns each record's line, or the reason for its rejection.
 fn encode(
-    encoder: &mut JsonRowEncoder,
+    (encoder, mapping): &(JsonRowEncoder, Mapping<LoadColumn>),
     schema: &Schema,
     records: &[String],
 ) -> Vec<Result<String, String>> {
     let batch = testing::batch("split", 0, records.iter().map(String::as_str));
-    let rows = encoder.rows(Some(schema), Batch::from(&batch)).unwrap();
+    let rows = encoder
+        .rows(mapping, Some(schema), Batch::from(&batch))
+        .unwrap();
     let mut lines = str::from_utf8(&rows.bytes).unwrap().lines();
     let outcome = |index| match rows.rejections.iter().find(|it| it.index == index) {
         Some(rejection) => Err(rejection.reason.clone()),
@@ -55,12 +57,17 @@ fn a_record_gives_the_same_row_alone_and_in_a_batch() {
                 ..table.clone()
             };
             let schema = Schema::from_iter([Column::new(name, kind.parse::<Type>().unwrap())]);
-            let mut encoder = JsonRowEncoder::new(&table, &config, &zone, false).unwrap();
+            let input = Input {
+                format: Format::Json,
+                columns: Vec::new(),
+            };
+            let mapping = crate::encode::mapping::mapping(&table, &config, &input).unwrap();
+            let encoder = (JsonRowEncoder::new(&table, &config, &zone, false), mapping);
             let values = VALUES.lines().chain(VALUES.lines()).chain(["[1,\n2]"]);
             let records = Vec::from_iter(values.map(|value| format!(r#"{{"{name}": {value}}}"#)));
-            for (record, line) in records.iter().zip(encode(&mut encoder, &schema, &records)) {
+            for (record, line) in records.iter().zip(encode(&encoder, &schema, &records)) {
                 copied += usize::from(line.as_ref() == Ok(record));
-                let alone = encode(&mut encoder, &schema, std::slice::from_ref(record)).remove(0);
+                let alone = encode(&encoder, &schema, std::slice::from_ref(record)).remove(0);
                 assert_eq!(meaning(line), meaning(alone), "{record}");
             }
         }

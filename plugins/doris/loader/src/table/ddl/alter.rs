@@ -4,7 +4,7 @@
 
 use std::hash::{DefaultHasher, Hasher as _};
 
-use weir_sdk::table::model::{Change, PLACEHOLDER};
+use weir_table::model::{Change, PLACEHOLDER};
 
 use crate::client::statement::{quote_name, quote_names};
 use crate::table::ddl::builder::{DdlBuilder, KEY_TEXT, declare, declare_all, from_model};

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use weir_sdk::table::model;
+use weir_table::model;
 
 use crate::client::statement::{quote_literal, quote_name};
 use crate::config::checked::DorisConfig;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use weir_sdk::Error;
 use weir_sdk::error::refused;
-use weir_sdk::table::model;
+use weir_table::model;
 
 use crate::client::messages::warn_once;
 use crate::client::statement::{quote_literal, quote_name, quote_names};
@@ -67,7 +67,7 @@ impl DdlBuilder {
         for (key, value) in &layout.properties {
             properties.insert(key, value);
         }
-        if let Some(version) = &self.config.version {
+        if let Some(version) = &self.config.options.keys.version {
             properties.insert("function_column.sequence_col", version);
         }
         let properties: Vec<_> = properties
@@ -92,7 +92,7 @@ impl DdlBuilder {
             sort_by,
             ..
         } = &self.config.layout;
-        if self.config.deleted.is_some() && self.config.version.is_none() {
+        if self.config.deleted().is_some() && self.config.options.keys.version.is_none() {
             return Err(NEEDS_VERSION.to_owned());
         }
         let named = [
@@ -105,7 +105,7 @@ impl DdlBuilder {
             ),
             ("distribute_by", Vec::from_iter(distribute_by)),
             ("sort_by", Vec::from_iter(sort_by)),
-            ("version", Vec::from_iter(&self.config.version)),
+            ("version", Vec::from_iter(&self.config.options.keys.version)),
         ];
         for (key, name) in named
             .iter()

@@ -13,7 +13,8 @@ use super::{END, Node, Shape, Tree};
 use crate::files::parquet::cells::{Cells, NULL};
 use crate::files::parquet::kind::Kind;
 use crate::files::parquet::table::Missing;
-use crate::table::{NO_COLUMN, NOT_UNICODE, Unknown, Value, value_of, warn_of_dropped};
+use weir_table::Reason;
+use weir_table::{NO_COLUMN, NOT_UNICODE, Unknown, Value, value_of, warn_of_dropped};
 
 /// A larger buffer is freed after its row.
 const KEPT_BYTES: usize = 8 << 10;
@@ -75,7 +76,7 @@ pub(super) fn shred(
     cells: &Cells<'_>,
     json: &str,
     out: &mut Vec<u8>,
-) -> Result<usize, String> {
+) -> Result<usize, Reason> {
     BUFFERS.with_borrow_mut(|buffers| {
         // A tree has no more leaves than nodes.
         if buffers.seen_in.len() <= tree.root.number {
@@ -103,7 +104,7 @@ struct Shredder<'a> {
 impl Shredder<'_> {
     /// Takes the cursor's next value.
     #[inline(always)]
-    fn add(&mut self, node: &Node, cursor: &mut Cursor<'_>, levels: Levels) -> Result<(), String> {
+    fn add(&mut self, node: &Node, cursor: &mut Cursor<'_>, levels: Levels) -> Result<(), Reason> {
         let Shape::Leaf(column) = &node.shape else {
             return self.add_nested(node, cursor, levels);
         };
@@ -123,7 +124,7 @@ impl Shredder<'_> {
         node: &Node,
         cursor: &mut Cursor<'_>,
         levels: Levels,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         let inside = levels.present(node);
         let mut count = 0;
         match (&node.shape, cursor.peek()) {
@@ -160,7 +161,7 @@ impl Shredder<'_> {
                     count += 1;
                 }
             }
-            _ => return Err(node.misfit()),
+            _ => return Err(node.misfit().into()),
         }
         if count == 0 {
             self.stop(node, inside);
@@ -175,7 +176,7 @@ impl Shredder<'_> {
         names: &Matcher,
         cursor: &mut Cursor<'_>,
         inside: Levels,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         self.buffers.structs += 1;
         let this = self.buffers.structs;
         let mut next = 0;
@@ -195,7 +196,7 @@ impl Shredder<'_> {
             }
             let field = fields.get(next).ok_or_else(|| node.misfit())?;
             if !self.see(field, this) {
-                return Err(twice(&field.name));
+                return Err(twice(&field.name).into());
             }
             self.add(field, cursor, inside)?;
             (next, found) = (next + 1, found + 1);
@@ -215,9 +216,9 @@ impl Shredder<'_> {
         others: Others<'_>,
         this: u64,
         inside: Levels,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         let Shape::Struct(fields, names, may_differ) = &node.shape else {
-            return Err(node.misfit());
+            return Err(node.misfit().into());
         };
         for (name, written) in others {
             let is_free = |place| {
@@ -235,10 +236,12 @@ impl Shredder<'_> {
                     self.add_written(field, written, inside)?;
                 }
                 None if self.cells.0.unknown == Unknown::Reject => {
-                    return Err(node.blame(&format!(
-                        "its field {name:?} {NO_COLUMN}; add it to the struct, or set \
+                    return Err(node
+                        .blame(format!(
+                            "its field {name:?} {NO_COLUMN}; add it to the struct, or set \
                          `unknown_fields: ignore`"
-                    )));
+                        ))
+                        .into());
                 }
                 None => warn_of_dropped(&format!("{}.{name}", node.path), || {
                     "to write it, add it to the struct".into()
@@ -248,11 +251,13 @@ impl Shredder<'_> {
         for field in fields {
             if self.see(field, this) {
                 if self.cells.0.missing == Missing::Reject && !crate::context::is_repair() {
-                    return Err(node.blame(&format!(
-                        "its field {:?} is missing; to write null instead, remove \
+                    return Err(node
+                        .blame(format!(
+                            "its field {:?} is missing; to write null instead, remove \
                          `missing_fields: reject`",
-                        field.name
-                    )));
+                            field.name
+                        ))
+                        .into());
                 }
                 self.add_written(field, field.default.as_deref().unwrap_or("null"), inside)?;
             }
@@ -270,16 +275,17 @@ impl Shredder<'_> {
     }
 
     #[inline(never)]
-    fn add_written(&mut self, node: &Node, written: &str, levels: Levels) -> Result<(), String> {
+    fn add_written(&mut self, node: &Node, written: &str, levels: Levels) -> Result<(), Reason> {
         self.add(node, &mut Cursor::new(written), levels)
     }
 
-    fn add_null(&mut self, node: &Node, levels: Levels) -> Result<(), String> {
+    fn add_null(&mut self, node: &Node, levels: Levels) -> Result<(), Reason> {
         if node.required {
             return Err(format!(
                 "its field {:?} is required, but is missing or null",
                 node.name
-            ));
+            )
+            .into());
         }
         self.stop(node, levels);
         Ok(())
@@ -320,9 +326,9 @@ fn leaf(
     node: &Node,
     value: Value<'_>,
     levels: Levels,
-) -> Result<(), &'static str> {
+) -> Result<(), weir_table::Misfit> {
     let (Shape::Leaf(column), Some(out)) = (&node.shape, entries.get_mut(node.leaves.start)) else {
-        return Err("a leaf is missing");
+        return Err("a leaf is missing".into());
     };
     out.extend([levels.repetition, levels.definition]);
     cells

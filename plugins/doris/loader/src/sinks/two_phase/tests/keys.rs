@@ -291,7 +291,7 @@ fn hidden_columns_leave_the_checks_of_csv_on() {
                 target()
             )
             .unwrap_err()
-            .contains("has no column w;")
+            .contains(r#"the field "w" has no column"#)
         );
     }
     opened(

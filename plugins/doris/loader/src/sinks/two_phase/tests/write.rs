@@ -578,13 +578,14 @@ fn a_csv_header_that_the_table_does_not_have_is_refused_before_anything_is_loade
     let (kind, message) = opened(&["id;customer"], "", vec![table()]).unwrap_err();
     assert_eq!(kind, ErrorKind::Refused);
     assert!(
-        message.contains("no column id;customer; its columns are id, customer")
+        message.contains(r#""id;customer" does not match"#)
+            && message.contains("table: id, customer")
             && message.contains("`separator`"),
         "{message}"
     );
     let (_, message) = opened(&["id", "custmer"], "", vec![table()]).unwrap_err();
     assert!(
-        message.contains("no column custmer") && !message.contains("`separator`"),
+        message.contains(r#""custmer" has no column"#) && !message.contains("`separator`"),
         "{message}"
     );
 
