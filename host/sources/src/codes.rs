@@ -27,7 +27,7 @@ weir_protocol::codes! {
         "Convert the file, or skip it with `exclude`. In a ZIP archive, select the members to read with `members`.";
     BAD_JSON = "source-bad-json", User, Never,
         "With `validate: true`, a line is not exactly one JSON value. Or the file contains a JSON list with invalid syntax.",
-        "Correct the JSON. For JSON lines, you can instead set `validate: false`, which leaves the check to the sink.";
+        "Correct the JSON, or remove `validate: true`. For Kafka records with a schema registry's prefix, set `format: registry`, or `schema_prefix: strip` if they are JSON.";
     CSV_FIELDS = "source-csv-fields", User, Never,
         "A CSV row has too few or too many fields.",
         "Correct the row or the header, or set `separator` to the character between the fields. If the line is a footer, such as a total, skip it with `footer`.";
@@ -39,7 +39,7 @@ weir_protocol::codes! {
         "Write each backslash of a value twice. If backslashes are ordinary text in the file, write `escape: none`.";
     CSV_HEADER = "source-csv-header", User, Never,
         "A CSV header is unusable, or differs from the first file's header.",
-        "Give every file the same header, and read files with other columns in a separate pipeline. If that header repeats a name or lacks one, list the column names under `columns`. In a ZIP archive, select the members to read with `members`.";
+        "If a sink needs the same header in every file, read files with other columns in a separate pipeline. If a header repeats a name or lacks one, list the column names under `columns`. In a ZIP archive, select the members to read with `members`.";
     TRUNCATED = "source-truncated", User, Never,
         "A file was truncated or overwritten before Weir had delivered all of it.",
         "Put a copy of the old contents in the same folder, under a rotated name such as `app.log.1`. Or, to accept the loss of the unread data, answer the question with `weir resolve`. To prevent this error, rotate files by renaming them.";

@@ -62,6 +62,11 @@ mod on_servers {
     }
 
     #[test]
+    fn kafka_to_kafka() {
+        follow(Page::read("docs/guides/kafka-to-kafka.md"));
+    }
+
+    #[test]
     fn kafka_to_clickhouse() {
         follow(Page::read("docs/guides/kafka-to-clickhouse.md"));
     }
