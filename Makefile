@@ -203,14 +203,14 @@ BESIDE_flink := scripts/flink-connector.sh test
 BESIDE_flink-long := scripts/flink-connector.sh doris
 
 # What each suite needs beyond `make test`.
-for-doris: install-kafka
+for-doris: install-kafka install-postgres
 for-table-sinks: table-guests install-postgres install-kafka
 	@for file in build/guests/postgres-*.wasm; do "$(DEBUG)/weir" plugins inspect $$file >/dev/null || exit; done
 for-postgres: install-postgres install-kafka
 for-mysql: install-mysql install-kafka
 for-s3: install-s3 install-postgres install-parquet install-kafka
 for-iceberg: install-s3 install-iceberg install-kafka
-for-clickhouse: install-clickhouse install-kafka
+for-clickhouse: install-clickhouse install-kafka install-postgres
 for-kafka: install-kafka install-postgres
 for-changes: install-kafka install-parquet install-debezium install-confluent install-postgres install-mysql compiled-steps
 for-languages: dev sdk-guests valkey-rust steps $(addprefix install-,postgres mysql s3 clickhouse registry)

@@ -7,6 +7,7 @@ pub mod target;
 use std::fmt::Debug;
 use std::sync::Mutex;
 
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
 use crate::compare::{Comparison, Records};
@@ -147,6 +148,21 @@ impl<P: Product> Database<P> {
         let config = with(&self.config, keys);
         let address = format!("{}:{}", config["host"].as_str().unwrap(), config["port"]);
         (config, address)
+    }
+
+    /// The URL with which the owner logs in.
+    pub fn login_url(&self) -> String {
+        let [user, password] =
+            [&self.name, &self.password].map(|it| utf8_percent_encode(it, NON_ALPHANUMERIC));
+        let address = self.config(&json!({})).1;
+        let options = match P::PLUGIN {
+            "mysql" => "?allowPublicKeyRetrieval=true",
+            _ => "",
+        };
+        format!(
+            "{}://{user}:{password}@{address}/{user}{options}",
+            P::PLUGIN
+        )
     }
 
     /// A sink, as the contents of a YAML flow mapping.

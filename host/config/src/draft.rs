@@ -51,7 +51,7 @@ impl Draft {
     }
 
     /// Parses the text of a file. Relative paths start at `folder`.
-    pub(crate) fn from_text(
+    pub fn from_text(
         file: &Path,
         folder: PathBuf,
         text: String,
@@ -451,7 +451,15 @@ pub(crate) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String),
         Report::new(file, "", vec![error])
     };
     let unreadable = |message: String| {
-        let help = format!("specify the file with `--config FILE`; {example} one to begin with");
+        let mut help =
+            format!("specify the file with `--config FILE`; {example} one to begin with");
+        if let Some(name) = file
+            .to_str()
+            .filter(|it| it.parse::<weir_protocol::PipelineId>().is_ok())
+        {
+            help +=
+                &format!(". To run only the pipeline {name}, write `weir run --pipeline {name}`");
+        }
         report(message, help)
     };
     let bytes = read_at_most(file, MAX_FILE_BYTES)

@@ -25,6 +25,7 @@ mod timer;
 use async_trait::async_trait;
 use wasmtime::Store;
 use wasmtime::component::{Func, Instance, InstancePre};
+use weir_contract::stored::StoredTable;
 pub use weir_contract::{Error as RawError, ErrorKind};
 use weir_protocol::{Label, Transaction, Verdict};
 use weir_records::migration::{Outcome, Request};
@@ -270,6 +271,27 @@ impl Guest {
         match self {
             Self::Table(.., table) => Some(table.target),
             _ => None,
+        }
+    }
+
+    /// The table's definition, or `None` for a sink that cannot read its rows back.
+    pub(crate) async fn stored(&self, store: &mut Store<State>) -> Answer<Option<StoredTable>> {
+        Ok(match (self.migrations(), self) {
+            (Some(migrations), _) => migrations.stored(store).await?.map(Some),
+            (_, Self::Table(.., table)) => table.stored(store).await?.map(Some),
+            _ => Ok(None),
+        })
+    }
+
+    pub(crate) async fn read_page(
+        &mut self,
+        store: &mut Store<State>,
+        request: (Vec<String>, u32),
+    ) -> Answer<Vec<u8>> {
+        match (self.migrations(), self) {
+            (Some(migrations), _) => migrations.read_page(store, request).await,
+            (_, Self::Table(.., table)) => table.read_page(store, request).await,
+            _ => Ok(Ok(Vec::new())),
         }
     }
 

@@ -15,6 +15,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
+use weir_contract::stored::StoredTable;
 use weir_protocol::Code;
 use weir_records::migration::{CopyState, Outcome, Request};
 use weir_records::schema::{Fit, Schema};
@@ -490,6 +491,28 @@ impl Instance {
             .run(
                 &live.gate.clone(),
                 target.read_rows(&mut live.store, columns, page),
+            )
+            .await;
+        self.conclude(Call::Read, live, outcome)
+    }
+
+    pub(crate) async fn stored(&mut self) -> Result<Option<StoredTable>, PluginError> {
+        let mut live = self.take(Call::Read)?;
+        let outcome = self
+            .run(&live.gate.clone(), live.guest.stored(&mut live.store))
+            .await;
+        self.conclude(Call::Read, live, outcome)
+    }
+
+    pub(crate) async fn read_page(
+        &mut self,
+        request: (Vec<String>, u32),
+    ) -> Result<Vec<u8>, PluginError> {
+        let mut live = self.take(Call::Read)?;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest.read_page(&mut live.store, request),
             )
             .await;
         self.conclude(Call::Read, live, outcome)

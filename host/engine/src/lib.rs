@@ -41,6 +41,7 @@ mod engine;
 
 mod capabilities;
 mod plugin;
+mod reader;
 mod step;
 mod unordered;
 
@@ -66,6 +67,7 @@ pub use kind::{AnyPlugin, Kind};
 pub use limits::Limits;
 pub use native::{NativeFactory, NativeSink, Natives};
 pub use plugin::{Plugin, Probed};
+pub use reader::TableReader;
 pub use step::{ConfigSpan, OpenStep, StepDescription, StepError, StepPlugin, StepSetup};
 pub use unordered::Unordered;
 pub use version::Contract;

@@ -416,6 +416,22 @@ impl Plugin {
         state.and_then(|state| closed.map(|()| state))
     }
 
+    /// Opens a committer to read the sink's table. Returns `None` if the sink cannot do that.
+    pub async fn open_reader(
+        &self,
+        request: &OpenRequest,
+        (grants, limits): (&Grants, &Limits),
+    ) -> Result<Option<crate::TableReader>, PluginError> {
+        let (mut instance, profile) = self
+            .open(self.maker()?, request, Role::Committer, grants, limits)
+            .await?;
+        Ok(instance.stored().await?.map(|table| crate::TableReader {
+            instance,
+            table,
+            keeps_copy: profile.table.keeps_copy,
+        }))
+    }
+
     /// Opens an instance for a conformance suite: of any role, to be called in any order, and to be
     /// interrupted.
     pub async fn open_unordered(

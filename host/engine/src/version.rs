@@ -15,7 +15,7 @@ pub(crate) const TIMER: &str = "weir:timer/timer@0.1.0";
 pub(crate) const JOINT: &str = "weir:sink/joint@0.3.0";
 pub(crate) const LOOK: &str = "weir:table/look@0.2.0";
 pub(crate) const TABLE_TARGET: &str = "weir:table/target@0.2.0";
-pub(crate) const MIGRATION: &str = "weir:table/migration@0.2.0";
+pub(crate) const MIGRATION: &str = "weir:table/copy@0.2.0";
 
 /// The main interface of a plugin. The host supports one version of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -45,7 +45,7 @@ pub enum Call {
     Tick,
     /// `look` of `weir:table`
     Look,
-    /// `migrate` and the other functions of `weir:table/migration`
+    /// `migrate` and the other functions of `weir:table/copy`
     Migrate,
     /// `read-table` and `read-rows` of `weir:table`, when they are called on their own
     Read,

@@ -9,6 +9,15 @@ use weir_formats::json;
 
 use crate::{Batch, ColumnBuilder, Framing};
 
+/// A source's report that its events do not show all that has happened to a table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopyMark {
+    /// The names among which a pipeline with `route` finds the tables. `None` stands for all tables.
+    pub names: Option<Vec<String>>,
+    /// The reason, as a clause without a full stop.
+    pub reason: String,
+}
+
 /// A sink's table, as `weir resync` finds it.
 #[derive(Debug, PartialEq, Eq)]
 pub enum CopyState {

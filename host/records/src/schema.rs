@@ -32,7 +32,7 @@ pub struct TableWishes {
     pub follows: bool,
     /// Its writers look at each new schema.
     pub looks: bool,
-    /// It keeps a copy of a table, and follows that table's migrations through `weir:table/migration`.
+    /// It keeps a copy of a table, and follows that table's migrations through `weir:table/copy`.
     pub keeps_copy: bool,
     /// It changes stored rows within its transactions, so those of earlier epochs must be committed
     /// before the next epoch begins.

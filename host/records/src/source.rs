@@ -169,6 +169,12 @@ pub trait Source: Send + Sync {
     /// Makes the source note the rows of Debezium's snapshots that it reads. Called before `open`.
     fn watch_snapshots(&self) {}
 
+    /// Returns the marks that the source has noted since the last call. It notes each before it hands
+    /// out the records that follow its cause.
+    fn take_marks(&self) -> Vec<crate::migration::CopyMark> {
+        Vec::new()
+    }
+
     /// The rows of snapshots that the source has read from each topic, after
     /// [`Source::watch_snapshots`]. A pipeline that routes by the source's table gets them by table.
     fn snapshots(&self) -> BTreeMap<String, SnapshotRows> {
@@ -233,6 +239,12 @@ pub trait Source: Send + Sync {
 
     /// Describes a position for messages, for example as a file name and byte offset.
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String;
+
+    /// Names a record for a message that stops the pipeline. The record lies behind `from`, so a
+    /// source may read it again from there, to find its line.
+    async fn name_record(&self, split: &SplitId, _from: Option<&Position>, record: u64) -> String {
+        format!("record {record} of {}", self.describe(split, None))
+    }
 }
 
 /// The order of records between splits. Splits are in the order of [`Source::discover`].

@@ -11,11 +11,13 @@
 //! | `rows` | collects the rows of a batch |
 //! | `layer` | runs these parts for each call of an instance |
 //! | `guard` | checks the values and the migrations for a sink of the pattern `changes` |
+//! | [`compare`] | compares the rows of a copy with those of its source |
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 mod cell;
 mod column_rule;
+pub mod compare;
 mod guard;
 mod layer;
 mod options;

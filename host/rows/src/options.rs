@@ -45,6 +45,12 @@ impl TableOptions {
         Ok((options, Value::Object(rest).to_string()))
     }
 
+    /// Describes a table sink's table for reading its rows back.
+    pub fn stored(&self, table: &crate::TableDefinition) -> weir_contract::stored::StoredTable {
+        let zone = self.shared.time_zone.at_server(table.time_zone.as_deref());
+        table.model().stored(table.name.clone(), zone.known())
+    }
+
     /// Whether the table has one row for each key.
     pub fn is_keyed(&self) -> bool {
         self.shared.keys.is_keyed

@@ -25,6 +25,7 @@
 //! | `reset` | `reset` | starts a pipeline over |
 //! | `rewind` | `rewind` | moves a pipeline to an older epoch, a time or offsets |
 //! | `migration` | `migration` | explains a schema migration, and clears the warnings about a copy |
+//! | `compare` | `compare` | compares a copy with its source table |
 //! | `resync` | `resync` | loads a copy again from a new snapshot |
 //! | `resolve` | `resolve` | lists a pipeline's questions, and records the answers |
 //! | `copy_state` | `copy-state` | copies state files to another state store |
@@ -67,6 +68,7 @@ mod check;
 mod checkpoint;
 mod close;
 mod columns;
+mod compare;
 mod confirm;
 mod copy_state;
 mod dev;
@@ -128,7 +130,7 @@ pub fn start() -> ExitCode {
 /// Like [`start`], but `run` uses native sinks instead of plugins, for benchmarks. See
 /// [`weir_engine::NativeSink`].
 pub fn start_with(natives: Natives) -> ExitCode {
-    let mut cli = Cli::parse();
+    let mut cli = Cli::try_parse().unwrap_or_else(|error| help::with_tip(error).exit());
     if let Command::Run(args) = &mut cli.command {
         crate::tunables::apply();
         args.engine.natives = natives;
@@ -207,6 +209,7 @@ async fn dispatch(
         Command::Close(args) => close::close(args, output).await,
         Command::Rewind(args) => rewind::set_pipeline_back(args, output).await,
         Command::Migration(args) => migration::migration(args, output).await,
+        Command::Compare(args) => compare::compare(args, output).await,
         Command::Resync(args) => resync::resync(args, output).await,
         Command::Backup(args) => backup::backup(args, output).await,
         Command::CopyState(args) => copy_state::copy_state(args, output).await,

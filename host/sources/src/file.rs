@@ -24,7 +24,7 @@ use async_trait::async_trait;
 use weir_formats::cut::{CutLimits, Dialect, Records, Window};
 use weir_protocol::{Position, Positions, Slice, SplitId};
 use weir_records::source::{
-    BlockedSplit, MAX_RECORD_BYTES, Source, SourceError, SplitOrder, SplitReader,
+    BatchLimits, BlockedSplit, MAX_RECORD_BYTES, Read, Source, SourceError, SplitOrder, SplitReader,
 };
 use weir_records::{Format, Input};
 
@@ -52,6 +52,8 @@ pub use scan::history::FileState;
 
 /// Minimum time between two scans of one discovery.
 const SHORTEST_WAIT: Duration = Duration::from_millis(100);
+/// The size of the batches in which a record is searched.
+const SEARCH_BYTES: usize = 1 << 20;
 
 /// Reads the files that match a pattern.
 pub struct FileSource {
@@ -98,6 +100,38 @@ impl FileSource {
             .transpose()?;
         let settings = self.settings.clone();
         blocking(|| open::open(settings, tracker, from)).await
+    }
+
+    /// Reads a record again, and returns the words for the line in which it ends. Returns `None` for a
+    /// file without lines, and for one that can no longer be read.
+    async fn find_line(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+        record: u64,
+    ) -> Option<String> {
+        let mut tracker = Tracker::new(self.scanner.clone(), split.clone()).ok()?;
+        tracker.is_replay = true;
+        let mut reader = self.open_with(tracker, from).await.ok()?;
+        let mut lines_before = 0;
+        while let Some(left) = record.checked_sub(reader.next_record()) {
+            lines_before = FilePosition::decode(split, &reader.position())
+                .ok()?
+                .cursor
+                .line;
+            let limits = BatchLimits {
+                bytes: SEARCH_BYTES,
+                record_bytes: u32::MAX as usize,
+                records: u32::try_from(left.max(1)).unwrap_or(u32::MAX),
+                ends: false,
+            };
+            if let Read::Idle | Read::End = reader.read(&limits).await.ok()? {
+                return None;
+            }
+        }
+        let end = FilePosition::decode(split, &reader.position()).ok()?;
+        // The last line may have no line feed.
+        (end.cursor.line > 0).then(|| end.show_line(end.cursor.line.max(lines_before + 1)))
     }
 
     /// Returns the first row of the first file that has one, and the column names for the sinks.
@@ -292,6 +326,14 @@ impl Source for FileSource {
             None => tokio::time::sleep(self.settings.config.poll()).await,
         }
         Ok(())
+    }
+
+    async fn name_record(&self, split: &SplitId, from: Option<&Position>, record: u64) -> String {
+        let file = self.describe(split, None);
+        match self.find_line(split, from, record).await {
+            Some(line) => format!("the record in {line} of {file}"),
+            None => format!("record {record} of {file}"),
+        }
     }
 
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String {

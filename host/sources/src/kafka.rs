@@ -378,6 +378,12 @@ impl Source for KafkaSource {
         self.readers.decoder.snapshots.watch();
     }
 
+    fn take_marks(&self) -> Vec<weir_records::migration::CopyMark> {
+        let mut marks = self.readers.decoder.gaps.take_marks();
+        marks.extend(self.shared.state().incomplete.take());
+        marks
+    }
+
     fn snapshots(&self) -> BTreeMap<String, SnapshotRows> {
         self.readers.decoder.snapshots.by_topic()
     }

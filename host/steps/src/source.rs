@@ -249,6 +249,10 @@ impl Source for Stepped {
         self.inner.watch_snapshots();
     }
 
+    fn take_marks(&self) -> Vec<weir_records::migration::CopyMark> {
+        self.inner.take_marks()
+    }
+
     fn snapshots(&self) -> BTreeMap<String, SnapshotRows> {
         self.inner.snapshots()
     }

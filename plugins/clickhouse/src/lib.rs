@@ -16,6 +16,7 @@ mod ddl;
 mod insert;
 mod kind;
 mod ranges;
+mod read_back;
 mod repeats;
 mod row_binary;
 mod text_rows;
@@ -23,6 +24,7 @@ mod times;
 
 use weir_http_sender::Http;
 use weir_sdk::deferred::{DeferredSink, Part};
+use weir_sdk::migration::stored::{KeyCursor, StoredTable};
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::{Error, Format, Profile, Role, Setup, schema};
 use weir_table::model::{Column, Keeper, Table};
@@ -45,6 +47,8 @@ struct ClickHouse {
     ready: Option<KnownTable>,
     /// How often the server has refused a part in RowBinary, and then taken it as JSON.
     binary_refusals: u32,
+    /// The table that is being read back, and how far.
+    scan: Option<(StoredTable, KeyCursor)>,
 }
 
 /// What the sink has learned from a look at the table.
@@ -146,6 +150,14 @@ impl Migrate for ClickHouse {
     fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
         Ok(self.see()?.then(|| ddl::move_aside(&self.config, suffix)))
     }
+
+    fn stored(&mut self) -> Result<StoredTable, Error> {
+        self.definition()
+    }
+
+    fn read_page(&mut self, columns: &[String], page: u32) -> Result<Vec<u8>, Error> {
+        self.next_page(columns, page == 0)
+    }
 }
 
 impl DeferredSink for ClickHouse {
@@ -184,6 +196,7 @@ impl DeferredSink for ClickHouse {
             setup: setup.clone(),
             ready: None,
             binary_refusals: 0,
+            scan: None,
         };
         schema::table::look_for_earlier_rows(|| sink.find_rows())?;
         if setup.role != Role::Probe {

@@ -16,6 +16,7 @@ pub(crate) const EOF: u8 = 0xfe;
 pub(crate) const ERROR: u8 = 0xff;
 const NULL: u8 = 0xfb;
 const QUERY: u8 = 3;
+const READ_BYTES: usize = 1 << 16;
 const MORE_RESULTS: u64 = 8;
 /// The largest payload of a packet. A longer message continues in the next packet, but no reply to
 /// the sink's queries is that long.
@@ -42,7 +43,7 @@ pub(crate) struct Reply {
 impl Connection {
     pub(crate) fn new(socket: Socket) -> Self {
         Self {
-            socket: BufReader::new(socket),
+            socket: BufReader::with_capacity(READ_BYTES, socket),
             sequence: 0,
         }
     }
@@ -54,7 +55,7 @@ impl Connection {
         change: impl FnOnce(Socket) -> Result<Socket, Error>,
     ) -> Result<Self, Error> {
         Ok(Self {
-            socket: BufReader::new(change(self.socket.into_inner())?),
+            socket: BufReader::with_capacity(READ_BYTES, change(self.socket.into_inner())?),
             ..self
         })
     }
@@ -148,6 +149,24 @@ impl Connection {
                 ref row if has_columns => rows.push(Fields(row).texts().ok_or_else(foreign)?),
                 _ => {}
             }
+        }
+    }
+
+    /// Sends a query with one result set, whose rows [`Connection::next_row`] then reads.
+    pub(crate) fn start_rows(&mut self, query: &str) -> Result<(), Error> {
+        self.sequence = 0;
+        self.send(&[&[QUERY], query.as_bytes()])?;
+        // The descriptions of the columns end as the rows do.
+        while self.next_row()?.is_some() {}
+        Ok(())
+    }
+
+    pub(crate) fn next_row(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        let packet = self.receive()?;
+        match *packet {
+            [ERROR, ref body @ ..] => Err(ServerError::new(body).into()),
+            [EOF, _, _, _, _] => Ok(None),
+            _ => Ok(Some(packet)),
         }
     }
 
@@ -248,9 +267,15 @@ impl<'a> Fields<'a> {
         }
     }
 
-    fn text(&mut self) -> Option<String> {
+    /// Reads a value of a row. The inner `None` is NULL.
+    pub(crate) fn value(&mut self) -> Option<Option<&'a [u8]>> {
+        let is_null = self.0.first() == Some(&NULL);
         let length = self.count()?.try_into().ok()?;
-        Some(String::from_utf8_lossy(self.bytes(length)?).into_owned())
+        Some(Some(self.bytes(length)?).filter(|_| !is_null))
+    }
+
+    fn text(&mut self) -> Option<String> {
+        Some(String::from_utf8_lossy(self.value()?.unwrap_or_default()).into_owned())
     }
 
     fn texts(mut self) -> Option<Vec<String>> {

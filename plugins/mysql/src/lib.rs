@@ -16,6 +16,7 @@ mod labels;
 mod load;
 mod login;
 mod probe;
+mod read_back;
 mod rights;
 mod rows;
 mod server;

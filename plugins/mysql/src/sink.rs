@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use weir_sdk::error::{broken, unavailable};
+use weir_sdk::migration::stored::StoredTable;
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
@@ -20,6 +21,7 @@ use crate::config::Config;
 use crate::error::{self, LOCK_TIMEOUT, READ_ONLY};
 use crate::handle::Handle;
 use crate::load::Loader;
+use crate::read_back::{self, Scan};
 use crate::session::{Primary, Session};
 use crate::sql::text;
 use crate::table::catalogue::Definition;
@@ -47,6 +49,7 @@ pub(crate) struct Sink {
     sessions: Sessions<Primary>,
     cleaning: Cleaning,
     keeper: Keeper,
+    scan: Option<Scan>,
     /// The target table as the last `begin` has found it.
     table: Option<Rc<Table>>,
 }
@@ -75,6 +78,7 @@ impl Sink {
             missing_grant: None,
             sessions,
             keeper,
+            scan: None,
             cleaning: Cleaning::default(),
             table: None,
         };
@@ -231,6 +235,18 @@ impl Migrate for Sink {
 
     fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
         ddl::move_aside(&mut self.sessions.take(&self.config)?, &self.config, suffix)
+    }
+
+    fn stored(&mut self) -> Result<StoredTable, Error> {
+        self.in_session(read_back::definition)
+    }
+
+    fn read_page(&mut self, columns: &[String], page: u32) -> Result<Vec<u8>, Error> {
+        if page == 0 {
+            let db = self.sessions.take(&self.config)?;
+            self.scan = Some(Scan::start(db, &self.config, columns)?);
+        }
+        self.scan.as_mut().map_or(Ok(Vec::new()), Scan::next_page)
     }
 }
 

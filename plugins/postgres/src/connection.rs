@@ -172,7 +172,7 @@ impl Connection {
             if let Some(message) = Message::parse(&mut self.received).map_err(cut_off)? {
                 return Ok(message);
             }
-            let mut buffer = [0; 4096];
+            let mut buffer = [0; 1 << 16];
             let length = self.socket.read(&mut buffer).map_err(cut_off)?;
             self.received.extend_from_slice(buffer.split_at(length).0);
         }

@@ -19,6 +19,7 @@ mod labels;
 mod locks;
 mod login;
 mod probe;
+mod read_back;
 mod rows;
 mod session;
 mod settle;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use weir_sdk::migration::stored::StoredTable;
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
@@ -18,6 +19,7 @@ use crate::config::Config;
 use crate::connection::Connection;
 use crate::copy::Loader;
 use crate::handle::Handle;
+use crate::read_back::{self, Scan};
 use crate::session::{Primary, server_zone};
 use crate::sql::text;
 use crate::stage::sequences;
@@ -35,6 +37,7 @@ pub(crate) struct Sink {
     sessions: Sessions<Primary>,
     cleaning: Cleaning,
     keeper: Keeper,
+    scan: Option<Scan>,
 }
 
 impl Sink {
@@ -73,6 +76,7 @@ impl Sink {
             lanes: setup.lanes,
             sessions,
             keeper,
+            scan: None,
             cleaning: Cleaning::default(),
         };
         // A committer must finish pending transactions whatever the input and the table are, so it
@@ -165,6 +169,18 @@ impl Migrate for Sink {
 
     fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
         ddl::move_aside(&mut self.sessions.take(&self.config)?, &self.config, suffix)
+    }
+
+    fn stored(&mut self) -> Result<StoredTable, Error> {
+        self.in_session(read_back::definition)
+    }
+
+    fn read_page(&mut self, columns: &[String], page: u32) -> Result<Vec<u8>, Error> {
+        if page == 0 {
+            let db = self.sessions.take(&self.config)?;
+            self.scan = Some(Scan::start(db, &self.config, columns)?);
+        }
+        self.scan.as_mut().map_or(Ok(Vec::new()), Scan::next_page)
     }
 }
 

@@ -140,7 +140,13 @@ macro_rules! export {
                 $crate::export::migration::migrate(&$slot, request)
             }
             fn move_aside(suffix: String) -> Result<Option<String>, $crate::export::migration::Failure> {
-                $crate::export::migration::move_aside(&$slot, &suffix)
+                $crate::export::migration::call(&$slot, |sink| $crate::migration::Migrate::move_aside(sink, &suffix))
+            }
+            fn stored() -> Result<$crate::export::migration::wit::StoredTable, $crate::export::migration::Failure> {
+                $crate::export::migration::stored(&$slot)
+            }
+            fn read_page(columns: Vec<String>, page: u32) -> Result<Vec<u8>, $crate::export::migration::Failure> {
+                $crate::export::migration::call(&$slot, |sink| $crate::migration::Migrate::read_page(sink, &columns, page))
             }
         }
         $crate::export::migration::bindings::export!($exports with_types_in $crate::export::migration::bindings);

@@ -199,6 +199,9 @@ pub trait Upload {
     /// `until_ms`, on the transport's clock.
     fn write(&mut self, bytes: &[u8], until_ms: u64) -> Written;
 
+    /// Lets the response's body have up to `bytes` bytes, instead of [`REPLY_LIMIT`].
+    fn set_reply_limit(&mut self, _bytes: usize) {}
+
     /// Ends the body, and waits for the response until the deadline `until_ms`.
     fn finish(self, until_ms: u64) -> Result<Response, TransportError>;
 

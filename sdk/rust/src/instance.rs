@@ -156,6 +156,14 @@ impl<S: Sink + Migrate> Migrate for Instance<S> {
     fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
         self.sink.move_aside(suffix)
     }
+
+    fn stored(&mut self) -> Result<crate::migration::stored::StoredTable, Error> {
+        self.sink.stored()
+    }
+
+    fn read_page(&mut self, columns: &[String], page: u32) -> Result<Vec<u8>, Error> {
+        self.sink.read_page(columns, page)
+    }
 }
 
 impl<S: Timer> Instance<S> {

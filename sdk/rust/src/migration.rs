@@ -1,10 +1,9 @@
-//! Lets a sink keep its copy of a database table equal through the source's schema migrations.
-//! `migration.wit` in `wit/table` has the full rules.
-//!
-//! A sink that uses the module `table::model` needs no logic of its own: its `Keeper` has a method
-//! for each function of [`Migrate`].
+//! Lets a sink keep its copy of a database table equal through the source's schema migrations, and
+//! read it back. `copy.wit` in `wit/table` has the full rules. The shipped sinks use this; a table
+//! sink gets both from the host.
 
 pub use weir_contract::migration::{Answers, Applied, Outcome, Request};
+pub use weir_contract::stored;
 
 use crate::Error;
 
@@ -22,4 +21,11 @@ pub trait Migrate {
     /// Returns a statement that renames the table by adding `suffix` to its name, or `None` if the
     /// table does not exist. This must change nothing.
     fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error>;
+
+    /// Reads the table's definition.
+    fn stored(&mut self) -> Result<stored::StoredTable, Error>;
+
+    /// Reads a page of the committed rows, with [`stored::push_value`] for each of `columns`. Page 0
+    /// starts anew, and an empty page is the end.
+    fn read_page(&mut self, columns: &[String], page: u32) -> Result<Vec<u8>, Error>;
 }

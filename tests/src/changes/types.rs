@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::{Program, Registry, reading_postgres};
-use crate::host::Host;
+use crate::host::{Host, weir};
 use crate::kafka::{Kafka, unique_name};
 use crate::moments::Moments;
 use crate::mysql::Flavor;
@@ -183,6 +183,22 @@ impl<P: Product> Trial<'_, P> {
                     self.mode
                 )
             });
+        }
+        // In the other modes, Debezium sends some values in another form than the source has.
+        if self.mode == MODES[0] {
+            let url = db.login_url();
+            let arguments = [
+                "compare",
+                "json",
+                "--source",
+                &url,
+                "--source-table",
+                "t",
+                "--delay",
+                "0s",
+            ];
+            let end = weir(&project.join("weir.yaml"), &arguments).await;
+            assert_eq!(end.code, Some(0), "{end:?}");
         }
     }
 

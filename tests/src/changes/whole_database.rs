@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{Program, Registry, reading_postgres};
 use crate::database::Database;
-use crate::host::Host;
+use crate::host::{Host, weir};
 use crate::kafka::{Kafka, unique_name};
 use crate::moments::Moments;
 use crate::postgres::Server;
@@ -93,6 +93,16 @@ pub async fn run(topics: Topics, kills: usize) -> String {
             .map(|row| columns.map(|name| &*row[name]).join("|"));
         assert_eq!(Vec::from_iter(copy), due, "t{table} in Doris");
         rows += due.len();
+    }
+    if topics == Topics::OneForAll {
+        let url = source.db.login_url();
+        let end = weir(
+            &config,
+            &["compare", "shop", "--source", &url, "--delay", "0s"],
+        )
+        .await;
+        let equal = end.stdout.matches(" equals ").count();
+        assert!(equal == 2 * source.tables, "{end:?}");
     }
     format!(
         "{rows} rows of {} tables are equal after {kills} kills",

@@ -11,6 +11,7 @@ use weir_tests::project::Project;
 use weir_tests::{doris, paths};
 
 const STOPPED: i32 = 5;
+const MAY_DIFFER: i32 = 10;
 
 /// A topic, and the pipeline `shop`, which routes it into PostgreSQL.
 struct Mixed {
@@ -76,6 +77,14 @@ impl Mixed {
     async fn run(&self, source: &str, keys: &str, code: i32) -> String {
         self.configure(source, keys, "");
         self.project.run(code).await
+    }
+
+    /// The JSON of each mark of a copy.
+    async fn marks(&self) -> Vec<String> {
+        let config = self.project.join("weir.yaml");
+        let shown = weir(&config, &["migration", "shop", "--json"]).await.json();
+        let marks = shown["may_differ"].as_array().unwrap();
+        marks.iter().map(Value::to_string).collect()
     }
 
     fn rows(&self, table: &str) -> Vec<String> {
@@ -230,6 +239,59 @@ async fn a_truncate_stops_unless_its_table_is_skipped() {
     mixed.run("changes: canal", route, 0).await;
     mixed.db.sql(&quoted("DELETE FROM").replace('…', "a"));
     assert_eq!([mixed.rows("a"), mixed.rows("b")], [["2|new"], ["1|kept"]]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_statement_that_removes_rows_marks_only_its_table() {
+    let mixed = Mixed::new(1);
+    let alter = |table: &str, change: &str| {
+        let sql = format!("ALTER TABLE `shop`.`{table}` {change}");
+        json!({ "database": "shop", "table": table, "type": "ALTER", "isDdl": true, "sql": sql })
+    };
+    mixed.send([
+        insert("a", 1, "old"),
+        insert("b", 1, "kept"),
+        alter("a", "DROP PARTITION p2020"),
+        alter("b", "ADD INDEX by_v (v)"),
+        insert("a", 2, "new"),
+    ]);
+    mixed.configure("changes: canal", "route: {}", "");
+    mixed.project.crash_at("ledger.decide.after").await;
+    mixed.project.run(MAY_DIFFER).await;
+    let marks = mixed.marks().await;
+    assert_eq!(marks.len(), 1, "{marks:?}");
+    says(&marks[0], &["DROP PARTITION p2020"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_that_changes_among_several_partitions_marks_the_copy() {
+    let mixed = Mixed::new(2);
+    let moved = canal(
+        "t",
+        "UPDATE",
+        json!([{ "id": "2", "v": "x" }]),
+        json!([{ "id": "1" }]),
+    );
+    let records = [(0, insert("t", 1, "x")), (1, moved)];
+    let records = records.map(|(partition, it)| Record {
+        partition,
+        ..Record::of(it)
+    });
+    Kafka::shared().write(&mixed.topic, records);
+    mixed.run("changes: canal", "route: {}", MAY_DIFFER).await;
+    says(&mixed.marks().await.concat(), &["partition by table"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partial_update_destroys_no_value() {
+    let mixed = Mixed::new(1);
+    mixed.send([insert("t", 1, "kept")]);
+    mixed.run("changes: canal", "route: {}", 0).await;
+    let partial = canal("t", "UPDATE", json!([{ "id": "1" }]), json!([{}]));
+    mixed.send([insert("t", 2, "whole"), partial]);
+    let log = mixed.run("changes: canal", "route: {}", STOPPED).await;
+    says(&log, &["kafka-suspect-records", "binlog_row_image=FULL"]);
+    assert_eq!(mixed.rows("t")[0], "1|kept");
 }
 
 #[tokio::test(flavor = "multi_thread")]

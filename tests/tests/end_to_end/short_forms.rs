@@ -70,6 +70,24 @@ async fn a_plain_folder_serves_and_a_copy_of_the_config_needs_its_own_ledger() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_file_in_place_of_a_pipeline_and_the_reverse_get_a_tip() {
+    let (project, config) = init("file").await;
+    let status = expect(&config, &["status", "weir.yaml"], 2).await;
+    says(&status, &["write `--config weir.yaml`"]);
+    let mut run = std::process::Command::new(paths::binary("weir"));
+    let end = run
+        .args(["run", "orders"])
+        .current_dir(project.path())
+        .output()
+        .unwrap();
+    says(
+        &String::from_utf8_lossy(&end.stderr),
+        &["weir run --pipeline orders"],
+    );
+    expect(&config, &["run", "--pipeline", "orders"], 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_written_grant_or_a_plugin_from_a_file_gets_nothing_by_itself() {
     let (project, config) = init("http").await;
     says(&expect(&config, &["check"], 8).await, &["keys_kept"]);

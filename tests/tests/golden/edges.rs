@@ -110,6 +110,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weir-config",
             "weir-verify",
             "weir-service",
+            "weir-rows",
         ],
     ),
     ("doris-emulator", &[]),

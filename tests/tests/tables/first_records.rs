@@ -29,7 +29,7 @@ async fn check(kind: Kind) {
             &[
                 "record-rejected",
                 "sink t would reject 2 of the next 3 records",
-                &format!("record 1 of {}", path.display()),
+                &format!("the record in line 3 of {}", path.display()),
             ],
         );
         if stored > 0 {

@@ -74,6 +74,11 @@ impl Job {
         Kafka::shared().write(&self.topic, records);
     }
 
+    /// Does what Kafka's retention does, in the partition of the even ids.
+    pub(super) fn delete_events_before(&self, offset: i64) {
+        Kafka::shared().delete_before(&self.topic, offset);
+    }
+
     /// Returns the message if the pipeline stops.
     pub(super) async fn run(&mut self) -> Option<String> {
         let mut host = Host::start(&self.config(), &[]);

@@ -2,6 +2,7 @@
 
 mod cases;
 mod changes;
+mod compare;
 mod defaults;
 mod first_records;
 mod headers;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 use weir_tests::clickhouse::{ClickHouse, PASSWORD};
 use weir_tests::parquet::Place;
@@ -176,27 +175,13 @@ impl Target {
 
     /// The URL for `weir init`, and the table's name.
     pub(super) fn url(&self) -> (String, &str) {
-        let login = |(config, address): (Value, String)| {
-            let [user, password] = ["user", "password"]
-                .map(|key| utf8_percent_encode(config[key].as_str().unwrap(), NON_ALPHANUMERIC));
-            format!("{user}:{password}@{address}/{user}")
-        };
         match self {
             Self::Doris(table) => (
                 format!("{}://root@{}/shop", table.plugin, table.servers[0]),
                 &table.name,
             ),
-            Self::Postgres(db) => (
-                format!("postgresql://{}", login(db.config(&json!({})))),
-                "t",
-            ),
-            Self::MySql(db) => (
-                format!(
-                    "mysql://{}?allowPublicKeyRetrieval=true",
-                    login(db.config(&json!({})))
-                ),
-                "t",
-            ),
+            Self::Postgres(db) => (db.login_url(), "t"),
+            Self::MySql(db) => (db.login_url(), "t"),
             Self::ClickHouse(table) => (
                 format!("clickhouse://weir:{PASSWORD}@{}", CLICKHOUSE.address),
                 table,

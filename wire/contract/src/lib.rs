@@ -22,6 +22,7 @@ pub mod id;
 pub mod log;
 pub mod migration;
 pub mod schema;
+pub mod stored;
 mod types;
 
 pub use batch::{Batch, Column, Framing, HeaderColumns, RecordBatch};

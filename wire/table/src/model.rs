@@ -46,6 +46,8 @@ pub use validator::BatchValidator;
 
 use weir_contract::Error;
 use weir_contract::schema::Type;
+use weir_contract::stored::{StoredColumn, StoredTable};
+use weir_formats::time::TimeZone;
 
 /// The placeholder for a default value in a statement that Weir prints for the user to run. The
 /// user replaces it with the value that the older rows have at the source.
@@ -132,6 +134,27 @@ impl Table {
     /// column, or the table is missing and the sink `creates` it.
     pub fn wants_version(&self, field: &str, creates: bool) -> bool {
         self.column(field).is_some() || (creates && self.columns.is_empty())
+    }
+
+    /// Describes the table for reading its rows back. `zone` is the sink's time zone, if it is known.
+    pub fn stored(&self, name: String, zone: Option<&TimeZone>) -> StoredTable {
+        let column = |column: &Column| StoredColumn {
+            name: column.name.clone(),
+            sql: column.sql.clone(),
+            kind: column.domain.stored_type(),
+            decimals: match column.domain.scalar() {
+                Some(Scalar::Signed(_) | Scalar::Unsigned(_)) => Some(0),
+                Some(Scalar::Decimal(_, scale)) => scale.try_into().ok(),
+                Some(Scalar::Time(_, decimals)) => decimals.try_into().ok(),
+                _ => None,
+            },
+            zone: zone.map(TimeZone::to_string),
+        };
+        StoredTable {
+            name,
+            columns: self.columns.iter().map(column).collect(),
+            key: self.key.clone(),
+        }
     }
 
     /// Returns the column with exactly this name.

@@ -488,7 +488,7 @@ mod tests {
 
     #[test]
     fn a_zone_shifts_only_the_times_that_need_it() -> Result<(), Misfit> {
-        let east = TableZone::of_files(Some("+08:00".parse()?));
+        let east = TableZone::of_files(Some("+08:00".parse().map_err(|_| "not a zone")?));
         let unknown = TableZone::of_files(None);
         for (clock, value, in_the_east, needs_zone) in [
             (

@@ -1,7 +1,8 @@
-//! The optional export `weir:table/migration`.
+//! The optional export `weir:table/copy`.
 
 use wasmtime::Store;
 use wasmtime::component::{ComponentType, Instance, Lift, Lower, TypedFunc};
+use weir_contract::stored::{StoredColumn, StoredTable};
 use weir_records::migration::{Applied, Outcome, Request};
 use weir_records::secrets::hide;
 use weir_records::text::clean_line;
@@ -65,8 +66,29 @@ struct Failure {
     is_temporary: bool,
 }
 
+#[derive(ComponentType, Lift)]
+#[component(record)]
+struct RawColumn {
+    name: String,
+    #[component(name = "sql-type")]
+    sql: String,
+    kind: String,
+    decimals: Option<u8>,
+    zone: Option<String>,
+}
+
+#[derive(ComponentType, Lift)]
+#[component(record)]
+struct RawTable {
+    name: String,
+    columns: Vec<RawColumn>,
+    key: Vec<String>,
+}
+
 #[derive(Clone, Copy)]
 pub(crate) struct Migrations {
+    stored: TypedFunc<(), Fallible<RawTable>>,
+    read_page: TypedFunc<(Vec<String>, u32), Fallible<Vec<u8>>>,
     keeps_copy: TypedFunc<(), (bool,)>,
     migrate: TypedFunc<(RawRequest,), Fallible<RawOutcome>>,
     move_aside: TypedFunc<(String,), Fallible<Option<String>>>,
@@ -85,6 +107,8 @@ impl Migrations {
             return Ok(None);
         }
         Ok(Some(Self {
+            stored: function(store, instance, MIGRATION, "stored")?.typed(&*store)?,
+            read_page: function(store, instance, MIGRATION, "read-page")?.typed(&*store)?,
             keeps_copy: function(store, instance, MIGRATION, "keeps-copy")?.typed(&*store)?,
             migrate: function(store, instance, MIGRATION, "migrate")?.typed(&*store)?,
             move_aside: function(store, instance, MIGRATION, "move-aside")?.typed(&*store)?,
@@ -93,6 +117,41 @@ impl Migrations {
 
     pub(crate) async fn keeps_copy(self, store: &mut Store<State>) -> Answer<bool> {
         Ok(Ok(self.keeps_copy.call_async(store, ()).await?.0))
+    }
+
+    pub(crate) async fn stored(self, store: &mut Store<State>) -> Answer<StoredTable> {
+        let column = |raw: RawColumn| StoredColumn {
+            name: raw.name,
+            sql: shown(&raw.sql),
+            kind: raw.kind.parse().ok(),
+            decimals: raw.decimals,
+            zone: raw.zone,
+        };
+        let table = |raw: RawTable| StoredTable {
+            name: shown(&raw.name),
+            columns: bounded(raw.columns).into_iter().map(column).collect(),
+            key: bounded(raw.key),
+        };
+        Ok(self
+            .stored
+            .call_async(store, ())
+            .await?
+            .0
+            .map(table)
+            .map_err(error))
+    }
+
+    pub(crate) async fn read_page(
+        self,
+        store: &mut Store<State>,
+        request: (Vec<String>, u32),
+    ) -> Answer<Vec<u8>> {
+        Ok(self
+            .read_page
+            .call_async(store, request)
+            .await?
+            .0
+            .map_err(error))
     }
 
     pub(crate) async fn migrate(

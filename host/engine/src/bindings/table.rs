@@ -6,6 +6,7 @@ mod thread;
 
 use wasmtime::Store;
 use weir_contract::host::{self, Facts};
+use weir_contract::stored::{StoredTable, push_value};
 use weir_contract::{Setup, context};
 use weir_protocol::{Label, Transaction};
 use weir_records::migration::{Outcome, Request};
@@ -115,6 +116,27 @@ impl TableGuest {
             search.report(&format!("table {} has rows", table.name), false);
         }
         Ok(Ok(()))
+    }
+
+    pub(super) async fn stored(&self, store: &mut Store<State>) -> Answer<StoredTable> {
+        let table = answered!(self.target.read_table(store).await?);
+        let stored = self.opened.as_ref().map(|it| it.options.stored(&table));
+        Ok(Ok(stored.unwrap_or_default()))
+    }
+
+    pub(super) async fn read_page(
+        &self,
+        store: &mut Store<State>,
+        (columns, number): (Vec<String>, u32),
+    ) -> Answer<Vec<u8>> {
+        let mut page = Vec::new();
+        for value in answered!(self.target.read_rows(store, columns, number).await?)
+            .iter()
+            .flatten()
+        {
+            push_value(&mut page, value.as_deref().map(str::as_bytes));
+        }
+        Ok(Ok(page))
     }
 
     pub(super) async fn look(&mut self, store: &mut Store<State>) -> Answer<Fit> {

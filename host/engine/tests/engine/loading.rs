@@ -80,6 +80,12 @@ async fn what_is_no_plugin_is_said_to_be_what_it_is() {
             "older than the version that this Weir supports: 0.3.0",
         ),
         (
+            "old-table.wasm",
+            sink("weir:table/facts@0.1.0", "weir:sink/sink@0.3.0"),
+            codes::CONTRACT_VERSION,
+            "`weir:table@0.2.0` has replaced",
+        ),
+        (
             "wants.wasm",
             sink("wasi:keyvalue/store@0.2.0", "weir:sink/sink@0.3.0"),
             codes::PLUGIN_IMPORT,

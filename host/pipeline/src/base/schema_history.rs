@@ -18,7 +18,7 @@ use weir_ledger::{Ledger, LedgerError, LedgerReader};
 use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId, SplitId};
 use weir_records::migration::{Answers, Applied, NewNames, SnapshotRows, TableColumns};
 
-pub use doubts::Doubt;
+pub use doubts::{Comparison, Doubt, DoubtOrigin};
 pub(crate) use schema::StoredSchema;
 
 /// The most schemas that a history keeps. An older one counts as unknown if it returns.
@@ -43,6 +43,9 @@ pub struct SchemaHistory {
     /// The migration that the sinks have not all followed yet.
     pub(crate) pending: Option<PendingMigration>,
     doubts: Vec<Doubt>,
+    /// When a comparison has last found each sink's copy equal, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    equal_at: BTreeMap<SinkId, i64>,
     /// The resync whose snapshot has not arrived yet.
     pub(crate) resync: Option<Resync>,
     /// The last epoch before the newest resync. Its records and all earlier ones went to another
@@ -415,7 +418,9 @@ impl SchemaHistory {
         self.removed.retain(|name| !new.schema.has(name));
         // A doubt follows its column through a rename, and ends with it.
         self.doubts.retain_mut(|doubt| {
-            let name = doubt.column.as_deref().unwrap_or_default();
+            let Some(name) = doubt.column.as_deref() else {
+                return true;
+            };
             let name = applied
                 .get(&doubt.sink)
                 .map_or(Some(name), |it| it.new_name(name));

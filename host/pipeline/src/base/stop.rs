@@ -234,8 +234,7 @@ impl Stop {
     /// `idempotent` is a sink that already shows undecided records, if there is one.
     pub(crate) fn rejected(
         sink: &SinkId,
-        place: &str,
-        record: u64,
+        record: &str,
         reason: &str,
         idempotent: Option<&SinkId>,
     ) -> Self {
@@ -250,7 +249,7 @@ impl Stop {
             ),
         };
         let message = format!(
-            "sink {sink} permanently rejects record {record} of {place}: {reason}. {advice}, and \
+            "sink {sink} permanently rejects {record}: {reason}. {advice}, and \
              start Weir again"
         );
         Self::new(codes::RECORD_REJECTED, Then::EndPipeline, message).of_sink(sink)

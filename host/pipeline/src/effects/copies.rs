@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::SinkId;
 use weir_records::Batch;
+use weir_records::migration::CopyMark;
 use weir_records::migration::{NewNames, field_names, with_new_names};
 use weir_records::schema::Schema;
 use weir_steps::route::SinkTables;
@@ -67,6 +68,16 @@ impl CopyTrackers {
     pub(crate) fn with_begun_migration(&self) -> Option<&CopyTracker> {
         self.all()
             .find(|it| it.read(SchemaHistory::has_begun_migration))
+    }
+
+    /// Doubts the copies that a source's mark names.
+    pub(crate) fn mark(&self, CopyMark { names, reason }: &CopyMark) {
+        for tracker in self.all() {
+            let is_named = |names: &Vec<String>| names.contains(&tracker.table);
+            if tracker.table.is_empty() || names.as_ref().is_none_or(is_named) {
+                tracker.change(|history| history.doubt_table(&tracker.sinks, reason));
+            }
+        }
     }
 
     /// Returns the pipeline's history if it has changed since the last call. The caller must save

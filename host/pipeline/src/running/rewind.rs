@@ -97,6 +97,8 @@ async fn record(
         generation: now.generation,
         ..planned
     };
+    let schemas = SchemaHistory::load(ledger.as_ref(), &history.pipeline).await;
+    let schemas = schemas.map_err(Stop::from_ledger)?;
     if decision.rewound_to == Some(Epoch::GENESIS) {
         filled::forget(ledger.as_ref(), &history, None)
             .await
@@ -105,6 +107,9 @@ async fn record(
             .await
             .map_err(Stop::from_ledger)?;
     }
+    mark_resynced(ledger.as_ref(), &history, &schemas, &decision)
+        .await
+        .map_err(Stop::from_ledger)?;
     ids::forget(ledger.as_ref(), &history)
         .await
         .map_err(Stop::from_ledger)?;
@@ -135,6 +140,48 @@ async fn record(
         );
     }
     Ok(decision)
+}
+
+/// Marks each copy that may get events from before its last resync, because they can bring back rows
+/// that the source no longer has. `before` is the schema history before the rewind.
+async fn mark_resynced(
+    ledger: &dyn Ledger,
+    facts: &PipelineFacts,
+    before: &SchemaHistory,
+    rewind: &Decision,
+) -> Result<(), LedgerError> {
+    let passes = |resync: Epoch| match rewind.rewound_to {
+        Some(epoch) => epoch <= resync,
+        None => rewind.seeks.values().any(Seek::goes_back),
+    };
+    let tables = before
+        .all_tables()
+        .filter(|(_, it)| it.resynced_after().is_some_and(passes));
+    let tables = Vec::from_iter(tables.map(|(table, _)| table));
+    if tables.is_empty() {
+        return Ok(());
+    }
+    let mut schemas = SchemaHistory::load(ledger, &facts.pipeline).await?;
+    for sink in facts
+        .manifest
+        .sinks
+        .iter()
+        .filter(|sink| !sink.dead_letters)
+    {
+        let table = facts
+            .manifest
+            .past
+            .tables
+            .get(&sink.sink)
+            .map_or("", String::as_str);
+        if tables.contains(&table) {
+            let reason = "a rewind may have brought back rows from before its last resync";
+            schemas
+                .of_table_mut(table)
+                .doubt_table(std::slice::from_ref(&sink.sink), reason);
+        }
+    }
+    schemas.save(ledger, facts).await
 }
 
 /// Empties the schema history, so that the copies follow each migration again.

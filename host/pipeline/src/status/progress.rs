@@ -138,6 +138,9 @@ pub struct PipelineProgress {
     /// The reasons why the pipeline's copies may differ from their source.
     #[serde(rename = "may_differ", skip_serializing_if = "Vec::is_empty")]
     pub doubts: Vec<Doubt>,
+    /// When `weir compare` has last found each sink's copy equal, in milliseconds since 1970.
+    #[serde(rename = "equal_at_ms", skip_serializing_if = "BTreeMap::is_empty")]
+    pub equal_at: BTreeMap<SinkId, i64>,
     /// The progress of the pipeline's window, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowProgress>,

@@ -158,6 +158,12 @@ pub(super) enum Command {
                       migration orders --renamed lang=language"
     )]
     Migration(super::migration::MigrationArgs),
+    /// Compare each copy with its source table, value by value, while writes go on
+    #[command(
+        after_help = "Ends with the exit code 10 unless every copy is equal.\n\nExample: weir \
+                            compare orders --source postgres://reader@db/shop"
+    )]
+    Compare(super::compare::CompareArgs),
     /// Load the copy of a database table again, from a new snapshot by Debezium
     #[command(
         after_help = "The first call pauses the pipeline, and prints the statement that moves the \
@@ -215,7 +221,7 @@ impl FileArgs {
     }
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(super) struct ConfigArgs {
     /// The configuration file
     #[arg(long, short, value_name = "FILE", default_value = DEFAULT_CONFIG)]

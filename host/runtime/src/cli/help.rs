@@ -1,8 +1,9 @@
-//! The first page of the help, which lists the commands in groups.
+//! The first page of the help, which lists the commands in groups, and a tip for a common mistake.
 
 use std::fmt::Write as _;
 
 use clap::Subcommand as _;
+use clap::error::{ContextKind, ContextValue};
 
 use super::args::Command;
 
@@ -11,7 +12,7 @@ const GROUPS: [(&str, &str); 5] = [
     ("Run pipelines", "init check run status explain test"),
     (
         "Operate",
-        "pause resume offsets epochs transactions checkpoint backup close flink",
+        "pause resume offsets epochs transactions compare checkpoint backup close flink",
     ),
     (
         "Repair",
@@ -61,4 +62,18 @@ mod tests {
             );
         }
     }
+}
+
+/// Adds a tip to the error for a configuration file that was given in place of a pipeline's name.
+pub(super) fn with_tip(mut error: clap::Error) -> clap::Error {
+    if let Some(ContextValue::String(file)) = error.get(ContextKind::InvalidValue)
+        && (file.ends_with(".yaml") || file.ends_with(".yml"))
+    {
+        let tip = format!("to name the configuration file, write `--config {file}`");
+        error.insert(
+            ContextKind::Suggested,
+            ContextValue::StyledStrs(vec![tip.into()]),
+        );
+    }
+    error
 }

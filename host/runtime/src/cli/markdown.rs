@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use clap::CommandFactory as _;
 
 use super::Cli;
-use super::args::EXAMPLE;
+use super::args::{DEFAULT_CONFIG, EXAMPLE};
 use crate::error::Exit;
 
 const BEGINNING: &str = "\
@@ -16,7 +16,9 @@ This page lists every `weir` command with its options, as `--help` prints them.
 
 Commands write data to stdout, and messages and logs to stderr. With `--json`, a command prints
 its data or its error to stdout as one JSON object. `weir run` shows progress only on a terminal.
-The options that are listed under [`weir`](#weir) work with every command.
+The options that are listed under [`weir`](#weir) work with every command. `--config` works with
+each command that reads a configuration, and `--cache` and `--no-cache` with each that loads plugins.
+These three are listed only under [`weir run`](#weir-run).
 
 ## Exit codes
 
@@ -49,8 +51,14 @@ pub fn markdown() -> String {
 }
 
 fn hide_global_options(command: &mut clap::Command) {
+    let is_run = command.get_name() == "run";
     let hide = |option: clap::Arg| {
-        if option.is_global_set() || option.get_id() == "help" {
+        let is_common = match option.get_id().as_str() {
+            "cache" | "no_cache" => !is_run,
+            "config" => !is_run && option.get_default_values() == [DEFAULT_CONFIG],
+            id => id == "help",
+        };
+        if option.is_global_set() || is_common {
             option.hide(true)
         } else {
             option

@@ -115,14 +115,8 @@ pub(super) async fn migration(args: MigrationArgs, output: Output) -> Result<Exi
     args.apply(&mut schemas)?;
     let was_paused = is_paused(&*reader, id).await?;
     let is_running = !was_paused && living_host(&*reader).await?.is_some();
-    if is_running {
-        args.pause.complete().await?;
-    }
-    let recorded = record(&args, &config).await;
-    if is_running {
-        end_pause(&config, id).await?;
-    }
-    let doubts = recorded?.doubts();
+    let recorded = change_history(&args.pause, &config, |schemas| args.apply(schemas)).await?;
+    let doubts = recorded.doubts();
     if output.json {
         output.data(&json!({ "pipeline": id, "recorded": true, "may_differ": doubts }).to_string());
     } else if is_running {
@@ -141,22 +135,35 @@ pub(super) async fn migration(args: MigrationArgs, output: Output) -> Result<Exi
     Ok(Exit::Done)
 }
 
-/// Changes the history in the ledger while no host can run the pipeline, and returns it.
-async fn record(args: &MigrationArgs, config: &LedgerConfig) -> Result<SchemaHistory, Failure> {
-    let id = &args.pause.pipeline;
+/// Changes a pipeline's history in the ledger, and returns it. A running pipeline is paused meanwhile.
+pub(super) async fn change_history(
+    pause: &PauseArgs,
+    config: &LedgerConfig,
+    change: impl FnOnce(&mut SchemaHistory) -> Result<(), Failure>,
+) -> Result<SchemaHistory, Failure> {
+    let id = &pause.pipeline;
+    let reader = open_read_only(config).await?;
+    let is_running = !is_paused(&*reader, id).await? && living_host(&*reader).await?.is_some();
+    if is_running {
+        pause.complete().await?;
+    }
     let work = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
-        let facts = history(&*open_read_only(config).await?, id).await?;
+        let facts = history(&*reader, id).await?;
         let mut schemas = SchemaHistory::load(&**ledger, id)
             .await
             .map_err(ledger_failure)?;
-        args.apply(&mut schemas)?;
+        change(&mut schemas)?;
         schemas
             .save(&**ledger, &facts)
             .await
             .map_err(ledger_failure)?;
         Ok(schemas)
     };
-    with_pipeline(config, id, async |access| access.with_lease(work).await).await
+    let changed = with_pipeline(config, id, async |access| access.with_lease(work).await).await;
+    if is_running {
+        end_pause(config, id).await?;
+    }
+    changed
 }
 
 fn show(id: &PipelineId, schemas: &SchemaHistory, output: Output) {

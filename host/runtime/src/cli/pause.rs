@@ -27,14 +27,14 @@ use crate::error::Exit;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 // Each command that pauses a pipeline has these arguments.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(super) struct PauseArgs {
     /// The name of the pipeline
     pub(super) pipeline: PipelineId,
     /// How long to wait until the pause is complete, such as `30s`; the pause stays in force after
     /// a timeout
     #[arg(long, value_name = "TIME", default_value = "2m")]
-    timeout: humantime::Duration,
+    pub(super) timeout: humantime::Duration,
     #[command(flatten)]
     pub(super) config: ConfigArgs,
     #[command(flatten)]

@@ -3,8 +3,8 @@
 //! `checks` refuses a pipeline that a snapshot would not refill, and `signal` writes the request
 //! for Debezium. The operator moves the old tables aside between two calls of the command.
 
-mod checks;
-mod signal;
+pub(super) mod checks;
+pub(super) mod signal;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

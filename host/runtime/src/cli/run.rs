@@ -230,7 +230,11 @@ fn print_counts(last: &Progress, output: Output) {
             letters => format!(", {} of them dead letters", grouped(letters)),
         };
         let records = grouped(pipeline.records);
-        let decided = pipeline.decided;
+        // A run that has failed early has not read the last epoch from the ledger.
+        let checkpoint = match pipeline.decided {
+            0 => String::new(),
+            epoch => format!(", last checkpoint at epoch {epoch}"),
+        };
         let late = pipeline
             .late_dropped
             .map(|late| format!(", {} dropped", counted(late, "late record")))
@@ -240,8 +244,7 @@ fn print_counts(last: &Progress, output: Output) {
             .map(|lines| format!(", {} skipped", counted(lines, "other line")))
             .unwrap_or_default();
         output.tell(&format!(
-            "{id}: {}, {records} records read{letters}{late}{skipped}, last checkpoint at epoch \
-             {decided}",
+            "{id}: {}, {records} records read{letters}{late}{skipped}{checkpoint}",
             pipeline.state
         ));
         if !letters.is_empty() {

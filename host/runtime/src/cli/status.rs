@@ -420,6 +420,13 @@ impl PipelineReport {
         if let Some((_, message)) = self.schemas.stop().filter(|_| self.live_status.is_none()) {
             remarks.push(format!("{id}: stopped at a migration: {message}"));
         }
+        for (sink, at_ms) in self.schemas.equal_at() {
+            let at = std::time::UNIX_EPOCH + std::time::Duration::from_millis(at_ms.unsigned_abs());
+            let at = humantime::format_rfc3339_seconds(at);
+            remarks.push(format!(
+                "{id}: the copy of sink {sink} was last proven equal at {at}"
+            ));
+        }
         for doubt in self.schemas.doubts() {
             remarks.push(format!("{id}: {doubt}. {}", doubt.advice(id)));
         }
@@ -508,6 +515,9 @@ impl PipelineReport {
             }
             if self.pause.is_some() {
                 fields.insert("paused".to_owned(), true.into());
+            }
+            if let Some(equal_at) = Some(self.schemas.equal_at()).filter(|it| !it.is_empty()) {
+                fields.insert("equal_at_ms".to_owned(), json!(equal_at));
             }
             if let doubts @ [_, ..] = self.schemas.doubts().as_slice() {
                 fields.insert("may_differ".to_owned(), json!(doubts));

@@ -79,7 +79,7 @@ fn print_tables(facts: &PipelineFacts, owed: &Owed, configured: bool, output: Ou
             facts.pipeline
         ));
     }
-    if !owes {
+    if !owes && owed.under_way.is_none() {
         output.tell(&format!("{}: no pending commits or aborts", facts.pipeline));
     }
     if let Some(under_way) = &owed.under_way {

@@ -239,7 +239,13 @@ fn states(registry: &mut Registry, progress: &Progress) {
         blocked,
     );
     let doubts: Family<MetricLabels, Gauge> = Family::default();
+    let equal_at: Family<MetricLabels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
+        for (sink, at_ms) in &pipeline.equal_at {
+            let mut labels = labels.clone();
+            labels.push(("sink", sink.to_string()));
+            equal_at.get_or_create(&labels).set(at_ms / 1000);
+        }
         for doubt in &pipeline.doubts {
             let mut labels = labels.clone();
             labels.push(("sink", doubt.sink.to_string()));
@@ -252,6 +258,11 @@ fn states(registry: &mut Registry, progress: &Progress) {
         "copy_may_differ",
         "1 for each column in which a copy may differ from its source",
         doubts,
+    );
+    registry.register(
+        "copy_equal_timestamp_seconds",
+        "When `weir compare` has last found a copy equal to its source",
+        equal_at,
     );
     let states: Family<MetricLabels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {

@@ -191,7 +191,9 @@ async fn probe_sinks(
                     statements,
                     rejected,
                 } = probed;
-                trial.report_sink(endpoints, &sink, &rejected, findings);
+                trial
+                    .report_sink(endpoints, &sink, &rejected, findings)
+                    .await;
                 findings
                     .statements
                     .insert((id.clone(), sink.clone()), statements);

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use weir_pipeline::Endpoints as _;
 use weir_pipeline::codes::RECORD_REJECTED;
-use weir_protocol::{Code, Positions, SinkId};
+use weir_protocol::{Code, Position, Positions, SinkId, SplitId};
 use weir_records::schema::Wanted;
-use weir_records::source::{BatchLimits, Read, SourceError};
+use weir_records::source::{BatchLimits, Read, Source, SourceError};
 use weir_records::{Batch, Column};
 use weir_steps::Inputs;
 use weir_steps::codes::STEP_REJECTED;
@@ -26,6 +26,8 @@ const MAX_RECORDS: usize = 1000;
 pub(super) struct RecordTrial {
     /// The description of the split, for messages.
     split_name: String,
+    /// The source, the split, and the position at which the trial has begun.
+    origin: Option<(Box<dyn Source>, SplitId, Option<Position>)>,
     /// Each record's number in the split, and its value.
     read: Vec<(u64, Option<Vec<u8>>)>,
     /// The values that the sinks get after the steps, each with the number of its source record.
@@ -100,7 +102,7 @@ impl RecordTrial {
     }
 
     /// Reports the records that a probe has rejected.
-    pub(super) fn report_sink(
+    pub(super) async fn report_sink(
         &self,
         endpoints: &ConfiguredPipeline,
         sink: &SinkId,
@@ -113,12 +115,14 @@ impl RecordTrial {
         else {
             return;
         };
+        let Some((source, split, from)) = &self.origin else {
+            return;
+        };
+        let first = source.name_record(split, from.as_ref(), *number).await;
         let count = rejected.len();
         let tried = counted(self.passed.len() as u64, "record");
         let message = format!(
-            "sink {sink} would reject {count} of the next {tried}. The first is record {number} \
-             of {}: {why}",
-            self.split_name
+            "sink {sink} would reject {count} of the next {tried}. The first is {first}: {why}"
         );
         let continues = endpoints.config.dead_letter.is_some();
         report(endpoints, continues, RECORD_REJECTED, message, findings);
@@ -159,6 +163,7 @@ impl RecordTrial {
                 }
             }
             if !self.read.is_empty() || !self.refusals.is_empty() {
+                self.origin = Some((source, split.clone(), unread.positions.get(split).cloned()));
                 break;
             }
         }

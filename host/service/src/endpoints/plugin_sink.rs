@@ -182,6 +182,14 @@ impl PluginSink {
             .await
     }
 
+    /// Opens an instance that reads the table back, or returns `None` if the sink cannot do that.
+    pub async fn open_reader(&self) -> Result<Option<weir_engine::TableReader>, PluginError> {
+        let access = (&self.config.grants, &self.config.limits);
+        self.plugin
+            .open_reader(&self.request(Lane(0)), access)
+            .await
+    }
+
     /// Gets the profile without any grants, so the plugin cannot reach its target. Fails if the
     /// plugin tries to.
     pub(crate) async fn profile_offline(&self) -> Result<Profile, PluginError> {

@@ -3,13 +3,15 @@
 //!
 //! `metadata` adds fields. A record with a schema, or a change, goes through `convert`. `unpack`
 //! finds its schema, perhaps in the `registry`, `describe` names its columns, and `halt` says why
-//! it stops the pipeline. `binlog` converts the messages of Canal and Maxwell. `snapshots` notes the rows of snapshots, and
+//! it stops the pipeline. `binlog` converts the messages of Canal and Maxwell. `gaps` notices what events
+//! cannot show. `snapshots` notes the rows of snapshots, and
 //! `tables` finds the table of a change. `relayed` takes the records of
 //! Flink, and `supplied` those of `weir test`.
 
 mod binlog;
 pub(super) mod convert;
 mod describe;
+mod gaps;
 pub(super) mod halt;
 pub(super) mod metadata;
 pub(super) mod registry;
@@ -54,6 +56,7 @@ pub(crate) struct Decoder {
     /// What the sinks ask of schemas.
     pub(super) describes: std::sync::OnceLock<weir_records::schema::Wanted>,
     pub(super) snapshots: snapshots::Snapshots,
+    pub(super) gaps: gaps::Gaps,
     pub(super) databases: tables::Databases,
     /// Whether a batch may hold records of several schemas.
     pub(super) mixes_schemas: AtomicBool,
@@ -81,6 +84,7 @@ impl Decoder {
             traps: traps::Traps::new(config),
             describes: Default::default(),
             snapshots: Default::default(),
+            gaps: Default::default(),
             databases: Default::default(),
             mixes_schemas: AtomicBool::new(false),
             fields,

@@ -17,6 +17,7 @@
 //! | | `load` | streams the body of a two-phase load |
 //! | | `prepared` | checks a load's row counts, and makes its handle |
 //! | | `probe` | checks the target before a run |
+//! | | `read_back` | reads the table's rows, for a comparison |
 //! | | `writer` | keeps the table up to date, and encodes batches |
 //! | | `needs` | lists the host interfaces that the sinks import |
 //! | `encode` | `plan` | chooses how records are sent to the table |

@@ -6,6 +6,7 @@ pub(crate) mod load;
 mod needs;
 mod prepared;
 mod probe;
+mod read_back;
 mod settle;
 pub(crate) mod two_phase;
 mod writer;

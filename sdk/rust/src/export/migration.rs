@@ -1,11 +1,11 @@
-//! The exports of a sink that follows the source's schema migrations.
+//! The exports of a sink that keeps a copy of a database table.
 
 use std::cell::RefCell;
 
 use crate::error::broken;
 use crate::migration::{Answers, Migrate, Outcome, Request};
 use crate::{Error, ErrorKind};
-pub use bindings::exports::weir::table::migration::{self as wit, Failure, Guest};
+pub use bindings::exports::weir::table::copy::{self as wit, Failure, Guest};
 
 #[allow(
     unsafe_code,
@@ -17,7 +17,7 @@ pub use bindings::exports::weir::table::migration::{self as wit, Failure, Guest}
 pub mod bindings {
     wit_bindgen::generate!({
         path: "../../wit/table/since-v0.2.0",
-        world: "migrations",
+        world: "copies",
         pub_export_macro: true,
         additional_derives: [PartialEq, Eq],
     });
@@ -57,14 +57,23 @@ pub fn migrate<S: Migrate>(
     })
 }
 
-pub fn move_aside<S: Migrate>(
-    slot: &'static Slot<S>,
-    suffix: &str,
-) -> Result<Option<String>, Failure> {
-    call(slot, |sink| sink.move_aside(suffix))
+pub fn stored<S: Migrate>(slot: &'static Slot<S>) -> Result<wit::StoredTable, Failure> {
+    let table = call(slot, S::stored)?;
+    let column = |column: crate::migration::stored::StoredColumn| wit::StoredColumn {
+        name: column.name,
+        sql_type: column.sql,
+        kind: column.kind.map(|kind| kind.to_string()).unwrap_or_default(),
+        decimals: column.decimals,
+        zone: column.zone,
+    };
+    Ok(wit::StoredTable {
+        name: table.name,
+        columns: table.columns.into_iter().map(column).collect(),
+        key: table.key,
+    })
 }
 
-fn call<S, T>(
+pub fn call<S, T>(
     slot: &'static Slot<S>,
     function: impl FnOnce(&mut S) -> Result<T, Error>,
 ) -> Result<T, Failure> {

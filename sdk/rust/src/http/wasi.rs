@@ -29,6 +29,7 @@ impl Transport for WasiHttp {
         let sent_ms = now_ms();
         await_response(
             Exchange::start(request, None, false, limits)?,
+            REPLY_LIMIT,
             sent_ms,
             sent_ms.saturating_add(limits.total_ms),
         )
@@ -38,6 +39,7 @@ impl Transport for WasiHttp {
         Ok(WasiUpload {
             exchange: Exchange::start(request, None, true, limits)?,
             sent_ms: now_ms(),
+            reply_limit: REPLY_LIMIT,
         })
     }
 }
@@ -46,6 +48,7 @@ impl Transport for WasiHttp {
 pub struct WasiUpload {
     exchange: Exchange,
     sent_ms: u64,
+    reply_limit: usize,
 }
 
 impl WasiUpload {
@@ -91,23 +94,28 @@ impl Upload for WasiUpload {
         Written::All
     }
 
+    fn set_reply_limit(&mut self, bytes: usize) {
+        self.reply_limit = bytes;
+    }
+
     fn finish(mut self, until_ms: u64) -> Result<Response, TransportError> {
         self.exchange.finish_body()?;
-        await_response(self.exchange, self.sent_ms, until_ms)
+        await_response(self.exchange, self.reply_limit, self.sent_ms, until_ms)
     }
 
     fn early_response(self, until_ms: u64) -> Result<Response, TransportError> {
-        await_response(self.exchange, self.sent_ms, until_ms)
+        await_response(self.exchange, self.reply_limit, self.sent_ms, until_ms)
     }
 }
 
 fn await_response(
     mut exchange: Exchange,
+    limit: usize,
     sent_ms: u64,
     until_ms: u64,
 ) -> Result<Response, TransportError> {
     loop {
-        if let Some(answer) = exchange.read(REPLY_LIMIT)? {
+        if let Some(answer) = exchange.read(limit)? {
             return Ok(Response {
                 status: answer.status,
                 location: answer.header("location").map(str::to_owned),

@@ -156,7 +156,7 @@ impl Session<'_> {
             Action::ShowColumns => Ok(show::columns(spec)),
             Action::ShowJobs => Ok(self.state.statements.show(spec, self.at)),
             Action::AnyRow => self.any_row(spec),
-            Action::Select(columns) => self.select(spec, &columns),
+            Action::Select(columns, page) => self.select(spec, &columns, &page),
             Action::Insert(columns, from) => {
                 self.as_owner("LOAD", |own| own.insert(spec, &columns, &from))
             }

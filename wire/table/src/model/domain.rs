@@ -102,6 +102,23 @@ impl Domain {
         })
     }
 
+    /// The type that says how to read the text of a stored value, if there is one.
+    pub(super) fn stored_type(&self) -> Option<Type> {
+        Some(match self {
+            Self::List(item) => Type::List(item.domain.stored_type()?.into()),
+            Self::Map(_) | Self::Struct(_) | Self::Single(Scalar::Json) => Type::Json,
+            Self::Single(Scalar::Boolean) => Type::Boolean,
+            Self::Single(Scalar::Float) => Type::Float,
+            Self::Single(Scalar::Double) => Type::Double,
+            Self::Single(scalar) if scalar.is_number() => Type::AnyDecimal,
+            Self::Single(Scalar::Text(_)) => Type::String,
+            Self::Single(Scalar::Bytes) => Type::HexBytes,
+            Self::Single(Scalar::Uuid | Scalar::UuidText) => Type::Uuid,
+            Self::Single(Scalar::Time(clock, _)) => Type::Time(*clock, None),
+            Self::Single(_) => return None,
+        })
+    }
+
     /// Returns the domain's scalar type, or `None` for a list, a map or a struct.
     pub fn scalar(&self) -> Option<Scalar> {
         if let Self::Single(scalar) = self {

@@ -1,5 +1,7 @@
 //! The reasons why a copy may differ from its source, and the rules by which the host adds one.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use weir_protocol::{PipelineId, SinkId};
 
@@ -21,6 +23,38 @@ pub struct Doubt {
     pub column: Option<String>,
     /// The reason, as a clause without a full stop.
     pub reason: String,
+    /// What has raised the doubt.
+    #[serde(default)]
+    pub origin: DoubtOrigin,
+}
+
+/// What has raised a doubt.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DoubtOrigin {
+    /// A change of the events' schema.
+    #[default]
+    Migration,
+    /// `weir resync`, whose snapshot has not arrived yet.
+    Resync,
+    /// Events that do not show all that has happened to the table.
+    Events,
+    /// `weir compare`, which has found rows that differ.
+    Comparison,
+}
+
+/// What `weir compare` has found out about one copy.
+pub struct Comparison {
+    /// The sink that keeps the copy.
+    pub sink: SinkId,
+    /// When the comparison has begun, in milliseconds since 1970.
+    pub began_at: i64,
+    /// How the rows differ, as a clause, or `None` if all are equal in `columns`.
+    pub difference: Option<String>,
+    /// The source's columns that were compared.
+    pub columns: Vec<String>,
+    /// Whether those are all that the copy should have.
+    pub has_all_columns: bool,
 }
 
 impl std::fmt::Display for Doubt {
@@ -44,12 +78,16 @@ impl Doubt {
             Some(table) => format!("{pipeline} --table={table}"),
             None => pipeline.to_string(),
         };
-        match self.column {
-            Some(_) => format!(
-                "To load the table again from a new snapshot, run `weir resync {pipeline}`. If you \
-                 have checked or corrected the column, run `weir migration {pipeline} --clear`"
+        match self.origin {
+            DoubtOrigin::Comparison => {
+                format!("To load the table again from a new snapshot, run `weir resync {pipeline}`")
+            }
+            DoubtOrigin::Migration | DoubtOrigin::Events => format!(
+                "To check it, run `weir compare {pipeline} --source URL`. To load the table again \
+                 from a new snapshot, run `weir resync {pipeline}`. If you have checked or corrected \
+                 it yourself, run `weir migration {pipeline} --clear`"
             ),
-            None => format!(
+            DoubtOrigin::Resync => format!(
                 "Send Debezium the signal that `weir resync` has printed. If the source's table is \
                  empty, or the events do not mark the snapshot's end, run `weir migration \
                  {pipeline} --clear` once the snapshot has arrived"
@@ -81,6 +119,7 @@ impl SchemaHistory {
                 table: None,
                 column: None,
                 reason: INCOMPLETE.to_owned(),
+                origin: DoubtOrigin::Resync,
             });
         incomplete.chain(self.doubts.iter().cloned())
     }
@@ -100,6 +139,59 @@ impl SchemaHistory {
         for history in self.tables.values_mut() {
             history.clear_doubts(columns);
         }
+    }
+
+    /// When a comparison has last found each sink's copy equal, in milliseconds since 1970.
+    pub fn equal_at(&self) -> BTreeMap<SinkId, i64> {
+        let all = self.all_tables().flat_map(|(_, history)| &history.equal_at);
+        all.map(|(sink, at)| (sink.clone(), *at)).collect()
+    }
+
+    /// Records a comparison of this table. `before` is the table's history when the comparison began.
+    /// Only the doubts of that time can be cleared, because the comparison has not seen the causes of
+    /// later ones.
+    pub fn record_comparison(&mut self, before: &Self, comparison: Comparison) {
+        let sink = comparison.sink;
+        let is_equal = comparison.difference.is_none() && self.count == before.count;
+        let is_proven = is_equal && comparison.has_all_columns;
+        let is_disproved = |doubt: &Doubt| match &doubt.column {
+            _ if doubt.origin == DoubtOrigin::Comparison => true,
+            _ if !before.doubts.contains(doubt) => false,
+            Some(column) => is_proven || (is_equal && comparison.columns.contains(column)),
+            None => is_proven,
+        };
+        self.doubts
+            .retain(|doubt| doubt.sink != sink || !is_disproved(doubt));
+        if is_proven && self.resynced_after == before.resynced_after {
+            if let Some(resync) = self.resync.as_mut().filter(|it| it.has_offsets) {
+                resync.sinks.retain(|own| *own != sink);
+            }
+            self.resync
+                .take_if(|it| it.has_offsets && it.sinks.is_empty());
+            self.equal_at.insert(sink.clone(), comparison.began_at);
+        }
+        self.doubts
+            .extend(comparison.difference.map(|reason| Doubt {
+                sink,
+                table: None,
+                column: None,
+                reason,
+                origin: DoubtOrigin::Comparison,
+            }));
+    }
+
+    /// Doubts the whole table of each sink, because its events do not show all that has happened. The
+    /// newest such reason replaces an older one, so that their number stays small.
+    pub(crate) fn doubt_table(&mut self, sinks: &[SinkId], reason: &str) {
+        self.doubts
+            .retain(|it| it.origin != DoubtOrigin::Events || !sinks.contains(&it.sink));
+        self.doubts.extend(sinks.iter().map(|sink| Doubt {
+            sink: sink.clone(),
+            table: None,
+            column: None,
+            reason: reason.to_owned(),
+            origin: DoubtOrigin::Events,
+        }));
     }
 
     /// Doubts each column that was converted after the schema of a record that arrives now.
@@ -152,6 +244,7 @@ impl SchemaHistory {
                     table: None,
                     column: Some(column.to_owned()),
                     reason: reason.to_owned(),
+                    origin: DoubtOrigin::Migration,
                 });
             }
         }

@@ -78,6 +78,9 @@ pub(super) async fn trackers(
 /// records of that decision are not read again.
 pub(super) async fn save(context: &GenerationContext) -> Result<(), Stop> {
     let copies = context.effects.schemas.copies.as_ref();
+    for mark in context.replay.source.read().await.take_marks() {
+        copies.inspect(|copies| copies.mark(&mark));
+    }
     let Some(history) = copies.and_then(CopyTrackers::take_unsaved) else {
         return Ok(());
     };
@@ -115,7 +118,10 @@ fn publish(progress: &Publisher, history: &SchemaHistory) {
             tracing::warn!(%pipeline, "{doubt}. {}", doubt.advice(pipeline));
         }
     }
-    progress.update(|progress| progress.doubts = doubts);
+    progress.update(|progress| {
+        progress.doubts = doubts;
+        progress.equal_at = history.equal_at();
+    });
 }
 
 /// Follows the migration that has begun, or else the oldest one for which a split waits, if that is

@@ -101,7 +101,7 @@ impl<'a> Driver<'a> {
             .recall(state.positions(), scan_state.as_deref());
         let generation = facts.get().generation;
         let decided = state.head().epoch;
-        tracing::info!(pipeline = %setup.pipeline, %generation, %decided, unconfirmed = state.unconfirmed().count(), "generation raised");
+        tracing::info!(pipeline = %setup.pipeline, %generation, last_checkpoint = %decided, pending_commits = state.unconfirmed().count(), "generation raised");
         warn_of_short_lifetimes(&setup, &facts.get().manifest, &opened.profiles);
         if facts.get().manifest.sinks.iter().any(deferred::is_deferred) {
             notes

@@ -188,15 +188,15 @@ pub(super) async fn refuse(
     for (sink, Rejection { index, reason }) in rejections {
         let record = batch.number(index);
         if setup.context.settings.dead_letters.is_none() {
-            let place = setup.replay.source.read().await.describe(split, None);
+            let source = setup.replay.source.read().await;
+            let place = source
+                .name_record(split, part.log.start_of(split), record)
+                .await;
             let stop = match &sink {
-                Some(sink) => Stop::rejected(sink, &place, record, &reason, ids.idempotent_sink()),
+                Some(sink) => Stop::rejected(sink, &place, &reason, ids.idempotent_sink()),
                 None => Stop::from_source(
                     split,
-                    SourceError::stop(
-                        code,
-                        format!("record {record} of {place}: {rejecter}: {reason}"),
-                    ),
+                    SourceError::stop(code, format!("{place}: {rejecter}: {reason}")),
                 ),
             };
             return Err(stop.without_dead_letters());

@@ -104,6 +104,12 @@ impl ReadLog {
         }
     }
 
+    /// The position of a split before its first record in this epoch.
+    pub(super) fn start_of(&self, split: &SplitId) -> Option<&Position> {
+        let mut slices = self.slices.iter().map(|(growing, _)| &growing.slice);
+        slices.find(|slice| slice.split == *split)?.from.as_ref()
+    }
+
     /// Adds one read, and returns true if it begins a slice. [`ReadLog::moved`] must follow at the
     /// end of the turn.
     pub(super) fn add(&mut self, reading: RecordsRead<'_>) -> bool {

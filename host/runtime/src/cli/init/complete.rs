@@ -59,7 +59,8 @@ pub(super) async fn init(
     let mut config = target.config(&hint, schema, &names, |path| path_for_config(file, path))?;
     if !args.key.is_empty() && hint.upsert.is_none() {
         return Err(unusable(
-            "this sink only appends rows; remove `--key`, or choose PostgreSQL, MySQL or Doris",
+            "`--key` works only for PostgreSQL, MySQL and Doris; remove it, and see whether the \
+             sink's page has an option `key`",
         ));
     }
     if let Some(old) = &old

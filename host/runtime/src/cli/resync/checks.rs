@@ -106,8 +106,27 @@ pub(super) async fn refuse_shared_tables(
     config: &Config,
     facts: &PipelineFacts,
 ) -> Result<(), Failure> {
-    let id = &facts.pipeline;
-    for other in config.pipelines.keys().filter(|other| *other != id) {
+    let Some((other, table)) = shared_table(reader, config, facts).await? else {
+        return Ok(());
+    };
+    let why = format!(
+        "pipeline {other} also writes to {table}, and the snapshot would not bring its rows back. \
+         Give each pipeline a table of its own, or read both topics in one pipeline"
+    );
+    Err(not_possible(&facts.pipeline, &why))
+}
+
+/// Finds another pipeline that writes to one of this pipeline's tables, and that table's name.
+pub(in crate::cli) async fn shared_table(
+    reader: &dyn LedgerReader,
+    config: &Config,
+    facts: &PipelineFacts,
+) -> Result<Option<(PipelineId, String)>, Failure> {
+    for other in config
+        .pipelines
+        .keys()
+        .filter(|other| **other != facts.pipeline)
+    {
         let theirs = reader.peek(other).await.map_err(ledger_failure)?;
         let theirs = theirs.map(|facts| facts.manifest.sinks).unwrap_or_default();
         let mut own = facts
@@ -116,15 +135,10 @@ pub(super) async fn refuse_shared_tables(
             .iter()
             .filter(|sink| !sink.dead_letters);
         if let Some(sink) = own.find(|sink| theirs.iter().any(|it| it.writes_where(sink))) {
-            let why = format!(
-                "pipeline {other} also writes to {}, and the snapshot would not bring its rows \
-                 back. Give each pipeline a table of its own, or read both topics in one pipeline",
-                sink.shown()
-            );
-            return Err(not_possible(id, &why));
+            return Ok(Some((other.clone(), sink.shown().to_string())));
         }
     }
-    Ok(())
+    Ok(None)
 }
 
 /// The names of the sinks whose table the operator must create.

@@ -80,7 +80,7 @@ pub(super) fn for_routed_table(
 }
 
 /// Divides a topic's name of Debezium's form `PREFIX.SCHEMA.TABLE`. The prefix may contain dots.
-fn prefix_and_table(topic: &str) -> Option<(&str, &str)> {
+pub(in crate::cli) fn prefix_and_table(topic: &str) -> Option<(&str, &str)> {
     let (dot, _) = topic.rmatch_indices('.').nth(1)?;
     Some((topic.get(..dot)?, topic.get(dot + 1..)?))
 }

@@ -7,6 +7,7 @@ use weir_records::schema::Wanted;
 
 use super::convert::{Converter, Refusal};
 use super::metadata::Origin;
+use super::tables::SourceTable;
 use crate::kafka::position::KafkaPosition;
 
 const NO_VALUE: &str = "it has no value, which neither Canal nor Maxwell writes; to drop such \
@@ -32,8 +33,19 @@ impl Converter<'_> {
         let changes = match &message.event {
             Event::Rows(changes) => changes,
             Event::Truncate => return Err(context.truncate(place, version, &message.source)),
-            Event::Other => return Err(Refusal::Skip(None)),
+            Event::Statement { sql, is_harmless } if context.is_first_read() => {
+                decoder.gaps.note_statement(place, sql, *is_harmless);
+                return Err(Refusal::Skip(None));
+            }
+            Event::Statement { .. } | Event::Other => return Err(Refusal::Skip(None)),
         };
+        let table = SourceTable::of(&message.source);
+        // Maxwell keeps the progress of a bootstrap in a table of its own, and sends its rows too.
+        if self.config.routing.is_some()
+            && (&*table.database, &*table.name) == ("maxwell", "bootstrap")
+        {
+            return Err(Refusal::Skip(None));
+        }
         context.note_source(place, &message.source, record.timestamp)?;
         if decoder
             .describes
@@ -65,6 +77,13 @@ impl Converter<'_> {
             rows += 1;
             Ok::<(), Refusal>(())
         })?;
+        if context.is_first_read() {
+            // An update of a key gives two rows.
+            let has_changed_key = rows as usize > changes.count();
+            decoder
+                .gaps
+                .note_rows(&decoder.traps, place, table, (changes, has_changed_key));
+        }
         if rows == 0 {
             return Err(Refusal::Skip(None));
         }

@@ -333,6 +333,11 @@ pub(super) struct EventContext<'a> {
 }
 
 impl EventContext<'_> {
+    /// Whether the record is read for the first time, and not for a repair or a replay.
+    pub(super) fn is_first_read(self) -> bool {
+        self.reading == Reading::First
+    }
+
     /// Notes the snapshot and the database that an event's field `source` names.
     #[inline]
     pub(super) fn note_source(
@@ -346,7 +351,13 @@ impl EventContext<'_> {
         }
         let snapshots = &self.decoder.snapshots;
         let Some(routing) = &self.config.routing else {
-            snapshots.note(&place.partition.topic, source, timestamp);
+            let topic = &place.partition.topic;
+            snapshots.note(topic, source, timestamp);
+            if !self.config.has_rows_in_lines() {
+                self.decoder
+                    .gaps
+                    .note_table_of_topic(&self.decoder.traps, topic, source);
+            }
             return Ok(());
         };
         let table = SourceTable::of(source);

@@ -21,7 +21,7 @@ const TABLES_KEPT: usize = 20_000;
 pub(super) struct SourceTable {
     pub(super) name: String,
     /// The table's database, followed by its schema if it has one.
-    database: String,
+    pub(super) database: String,
 }
 
 /// The database of each table that the source has read. The scan state keeps them.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use weir_kafka::{Moment, Partition};
 use weir_protocol::question::{LOAD, Question};
 use weir_protocol::{Hash, SplitId};
+use weir_records::migration::CopyMark;
 use weir_records::source::SourceError;
 
 use super::{Shared, group};
@@ -43,7 +44,21 @@ pub(crate) async fn begin(
     group::refuse_earlier_run(shared, partitions, shared.config.timeout.0).await?;
     let origin = shared.config.origin().map_err(unchecked)?;
     let places: BTreeMap<SplitId, i64> = match &origin {
-        Origin::Moment(Moment::Earliest) => BTreeMap::new(),
+        Origin::Moment(Moment::Earliest) => {
+            if is_first_run && shared.config.changes.is_some() && !new.is_empty() {
+                let earliest = offsets(Moment::Earliest).await?;
+                let cut = earliest.iter().find(|(_, offset)| **offset > 0);
+                shared.state().incomplete = cut.map(|(partition, offset)| CopyMark {
+                    names: None,
+                    reason: format!(
+                        "Kafka had deleted the events before offset {offset} of {}/{} when the copy \
+                         began, so it may lack the rows that have not changed since",
+                        partition.topic, partition.index
+                    ),
+                });
+            }
+            BTreeMap::new()
+        }
         Origin::Moment(moment) => {
             // A partition with no record at or after the start time begins at its end. Fetch the
             // end first, so that no record is missed between the requests.

@@ -23,6 +23,8 @@ const FETCH_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(crate) struct State {
+    /// Present if Kafka had already deleted events when a new copy began, until the pipeline takes it.
+    pub(crate) incomplete: Option<weir_records::migration::CopyMark>,
     /// The decided position of each split, or its beginning.
     pub(crate) places: BTreeMap<SplitId, KafkaPosition>,
     /// Splits whose beginning is not decided yet.

@@ -232,7 +232,7 @@ impl<T: Transport> DorisClient<T> {
         &mut self,
         path: &str,
         headers: &[(&str, &str)],
-        body: &str,
+        (body, reply_limit): (&str, usize),
         deadline: CallDeadline,
     ) -> Result<DorisReply, Error> {
         self.try_front_ends(|client, server| {
@@ -254,7 +254,10 @@ impl<T: Transport> DorisClient<T> {
                 .transport
                 .upload(&request, limits)
                 .and_then(|mut upload| match upload.write(body.as_bytes(), until_ms) {
-                    weir_sdk::http::Written::All => upload.finish(until_ms),
+                    weir_sdk::http::Written::All => {
+                        upload.set_reply_limit(reply_limit);
+                        upload.finish(until_ms)
+                    }
                     _ => upload.early_response(until_ms),
                 });
             answer

@@ -7,7 +7,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use serde_json::{Value, json};
 use weir_sdk::Error;
 use weir_sdk::error::{refused, unavailable};
-use weir_sdk::http::Transport;
+use weir_sdk::http::{REPLY_LIMIT, Transport};
 
 use crate::client::cluster::DorisClient;
 use crate::client::deadline::CallDeadline;
@@ -17,6 +17,9 @@ use crate::client::verdict::refusal;
 
 /// A database that exists in every cluster, for statements that cannot rely on the configured one.
 pub(crate) const SYSTEM_DATABASE: &str = "information_schema";
+/// The most rows that a front end returns for one statement.
+pub(crate) const MAX_RESULT_ROWS: usize = 10_000;
+const MAX_RESULT_BYTES: usize = 16 << 20;
 const FIRST_PAUSE_MS: u64 = 40;
 const LONGEST_PAUSE_MS: u64 = 1_000;
 
@@ -32,8 +35,29 @@ impl<T: Transport> DorisClient<T> {
         sql: &str,
         deadline: CallDeadline,
     ) -> Result<DorisReply, Error> {
+        self.send_request(database, &json!({ "stmt": sql }), REPLY_LIMIT, deadline)
+    }
+
+    /// Like [`DorisClient::send_statement`], for a query with a large result.
+    pub(crate) fn send_query(
+        &mut self,
+        database: &str,
+        sql: &str,
+        deadline: CallDeadline,
+    ) -> Result<DorisReply, Error> {
+        let request = json!({ "stmt": sql, "limit": MAX_RESULT_ROWS });
+        self.send_request(database, &request, MAX_RESULT_BYTES, deadline)
+    }
+
+    fn send_request(
+        &mut self,
+        database: &str,
+        request: &Value,
+        reply_limit: usize,
+        deadline: CallDeadline,
+    ) -> Result<DorisReply, Error> {
         let path = format!("/api/query/default_cluster/{database}");
-        let body = json!({ "stmt": sql }).to_string();
+        let body = request.to_string();
         let mut pause_ms = FIRST_PAUSE_MS;
         loop {
             let reply = self.post(
@@ -42,7 +66,7 @@ impl<T: Transport> DorisClient<T> {
                     ("Content-Type", "application/json"),
                     ("X-Doris-Stream", "false"),
                 ],
-                &body,
+                (&body, reply_limit),
                 deadline,
             )?;
             if statement_answer(&reply) != StatementAnswer::Busy {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use weir_sdk::deferred::{DeferredSink, Part};
 use weir_sdk::error::{Cause, refused, unavailable};
 use weir_sdk::http::{Endpoint, WasiHttp};
+use weir_sdk::migration::stored::StoredTable;
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::{Error, ErrorKind, Profile, Role, Setup, Wishes};
 
@@ -121,6 +122,14 @@ impl Migrate for Decoupled {
 
     fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
         self.writer.move_aside(&mut self.client, suffix)
+    }
+
+    fn stored(&mut self) -> Result<StoredTable, Error> {
+        self.writer.stored(&mut self.client)
+    }
+
+    fn read_page(&mut self, columns: &[String], page: u32) -> Result<Vec<u8>, Error> {
+        self.writer.read_page(&mut self.client, columns, page)
     }
 }
 

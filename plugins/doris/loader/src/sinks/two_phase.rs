@@ -3,6 +3,7 @@
 
 use weir_sdk::error::{broken, refused};
 use weir_sdk::http::{Transport, WasiHttp};
+use weir_sdk::migration::stored::StoredTable;
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
@@ -139,6 +140,16 @@ impl<T: Transport> Migrate for TwoPhase<T> {
     fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
         let writer = self.writer.as_mut().ok_or_else(no_writer)?;
         writer.move_aside(&mut self.client, suffix)
+    }
+
+    fn stored(&mut self) -> Result<StoredTable, Error> {
+        let writer = self.writer.as_mut().ok_or_else(no_writer)?;
+        writer.stored(&mut self.client)
+    }
+
+    fn read_page(&mut self, columns: &[String], page: u32) -> Result<Vec<u8>, Error> {
+        let writer = self.writer.as_mut().ok_or_else(no_writer)?;
+        writer.read_page(&mut self.client, columns, page)
     }
 }
 

@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use weir_sdk::error::{Cause, refused, unavailable};
 use weir_sdk::http::Transport;
+use weir_sdk::migration::stored::{KeyCursor, StoredTable};
 use weir_sdk::migration::{Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Respelled, Schema};
@@ -44,6 +45,8 @@ pub(crate) struct TableWriter {
     /// have a newer one.
     table: Rc<RefCell<DorisTable>>,
     plan: Option<LoadPlan>,
+    /// The table that is being read back, and how far.
+    pub(super) scan: Option<(StoredTable, KeyCursor)>,
 }
 
 impl TableWriter {
@@ -67,6 +70,7 @@ impl TableWriter {
             keeper,
             table,
             plan: None,
+            scan: None,
         })
     }
 
@@ -122,7 +126,7 @@ impl TableWriter {
         Ok(())
     }
 
-    fn fetch_table<T: Transport>(
+    pub(super) fn fetch_table<T: Transport>(
         &mut self,
         client: &mut DorisClient<T>,
         deadline: CallDeadline,

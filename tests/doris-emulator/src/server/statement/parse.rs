@@ -21,11 +21,19 @@ pub(super) enum Action {
     ShowColumns,
     ShowJobs,
     /// These columns, each cast to STRING.
-    Select(Vec<String>),
+    Select(Vec<String>, Page),
     /// These columns of that table.
     Insert(Vec<String>, String),
     Drop,
     Alter(Change),
+}
+
+/// The rows that a SELECT wants: at most `limit`, in the order of `key`, and after the key `after`.
+#[derive(Default)]
+pub(super) struct Page {
+    pub(super) key: Vec<String>,
+    pub(super) after: Vec<String>,
+    pub(super) limit: Option<usize>,
 }
 
 pub(super) enum Change {
@@ -95,9 +103,46 @@ impl Parser<'_> {
                 let columns = self
                     .expect("SELECT")?
                     .several(|own| own.expect("CAST(")?.before("AS STRING)", Self::name))?;
-                Statement::On(self.expect("FROM")?.table()?, Action::Select(columns))
+                let table = self.expect("FROM")?.table()?;
+                Statement::On(table, Action::Select(columns, self.page()?))
             }
         })
+    }
+
+    fn page(&mut self) -> Outcome<Page> {
+        let mut page = Page::default();
+        if self.skip("WHERE") {
+            page.after = self.key_after()?;
+        }
+        if self.skip("ORDER BY") {
+            page.key = self.several(Self::name)?;
+            page.limit = Some(self.expect("LIMIT")?.number()?);
+        }
+        Ok(page)
+    }
+
+    /// Reads `a > 1 OR a = 1 AND (b > "x")`, and returns its values.
+    fn key_after(&mut self) -> Outcome<Vec<String>> {
+        self.name()?;
+        let mut values = vec![self.expect(">")?.literal()?];
+        if !self.rest.trim_start().starts_with("ORDER") && self.skip("OR") {
+            self.name()?;
+            self.expect("=")?.literal()?;
+            values.extend(self.expect("AND (")?.before(")", Self::key_after)?);
+        }
+        Ok(values)
+    }
+
+    fn literal(&mut self) -> Outcome<String> {
+        let rest = self.rest.trim_start();
+        let end = rest.find(|it: char| !it.is_ascii_digit() && !"-.".contains(it));
+        match rest.split_at(end.unwrap_or(rest.len())) {
+            ("", _) => self.text(),
+            (number, rest) => {
+                self.rest = rest;
+                Ok(number.to_owned())
+            }
+        }
     }
 
     fn change(&mut self) -> Outcome<Change> {

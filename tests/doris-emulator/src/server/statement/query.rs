@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
+use super::parse::Page;
 use super::{Outcome, Session, show};
 use crate::rows::{RowsAs, View, value_of};
 use crate::server::request::random_label;
@@ -15,20 +16,21 @@ use crate::types::RowFormat;
 type Row = BTreeMap<String, Box<RawValue>>;
 
 impl Session<'_> {
-    pub(super) fn select(&mut self, spec: &TableSpec, columns: &[String]) -> Outcome {
-        let cells = |row: Row| {
-            columns
-                .iter()
-                .map(|name| {
-                    row.get(name)
-                        .and_then(|raw| value_of(raw).text().map(str::to_owned))
-                })
-                .collect::<Value>()
+    /// Keys are ordered as text. The order differs from Doris's, but a client may rely on none.
+    pub(super) fn select(&mut self, spec: &TableSpec, columns: &[String], page: &Page) -> Outcome {
+        let cells = |row: &Row, names: &[String]| {
+            let text = |name| Some(value_of(row.get(name)?).text()?.to_owned());
+            Vec::from_iter(names.iter().map(text))
         };
+        let after = Vec::from_iter(page.after.iter().cloned().map(Some));
+        let mut rows = self.rows(&spec.table, columns)?;
+        rows.retain(|row| after.is_empty() || cells(row, &page.key) > after);
+        rows.sort_by_cached_key(|row| cells(row, &page.key));
+        rows.truncate(page.limit.unwrap_or(usize::MAX));
         Ok(show::result(
             columns.iter().map(String::as_str),
             "VARCHAR",
-            self.rows(&spec.table, columns)?.into_iter().map(cells),
+            rows.iter().map(|row| Value::from(cells(row, columns))),
         ))
     }
 

@@ -16,6 +16,8 @@ const CREATE: &[u8] = br#""c""#;
 const SNAPSHOT: &[u8] = br#""r""#;
 /// The most table definitions that a reader keeps. A full cache is cleared.
 const TABLES_KEPT: usize = 4096;
+/// The kinds of messages with a statement that lack Canal's flag `isDdl`. All but the first are Maxwell's.
+const STATEMENT_KINDS: [&str; 4] = ["XAROLLBACK", "table-alter", "table-drop", "database-drop"];
 
 /// The program that has written the messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,7 +63,14 @@ pub enum Event<'a> {
     Rows(RowChanges<'a>),
     /// The table was emptied.
     Truncate,
-    /// No row has changed. The message is a DDL statement, a heartbeat or a mark.
+    /// The source has run another statement, for which it sends no rows.
+    Statement {
+        /// The statement's text.
+        sql: String,
+        /// Whether the rows stay as they are, apart from what their next schema shows.
+        is_harmless: bool,
+    },
+    /// No row has changed. The message is a heartbeat or a mark.
     Other,
 }
 
@@ -86,6 +95,7 @@ struct Fields<'a> {
     key_names: &'a str,
     types: &'a str,
     is_ddl: &'a str,
+    sql: &'a str,
     event_time: &'a str,
     time: &'a str,
 }
@@ -111,7 +121,11 @@ impl Messages {
         };
         let op = match (self.producer, fields.kind.trim_matches('"')) {
             (Producer::Canal, "TRUNCATE") => return other(Event::Truncate),
-            (Producer::Canal, _) if fields.is_ddl == "true" => return other(Event::Other),
+            (_, kind) if fields.is_ddl == "true" || STATEMENT_KINDS.contains(&kind) => {
+                let sql = json::unescape(fields.sql.as_bytes()).unwrap_or_default();
+                let is_harmless = is_harmless(kind, &sql);
+                return other(Event::Statement { sql, is_harmless });
+            }
             (Producer::Canal, "INSERT") | (Producer::Maxwell, "insert") => CREATE,
             (Producer::Canal, "INIT") | (Producer::Maxwell, "bootstrap-insert") => SNAPSHOT,
             (Producer::Canal, "UPDATE") | (Producer::Maxwell, "update") => UPDATE,
@@ -186,6 +200,7 @@ impl<'a> Fields<'a> {
                 "pkNames" | "primary_key_columns" => fields.key_names = written,
                 "mysqlType" => fields.types = written,
                 "isDdl" => fields.is_ddl = written,
+                "sql" => fields.sql = written,
                 "es" => fields.event_time = written,
                 "ts" => fields.time = written,
                 _ => {}
@@ -241,6 +256,22 @@ impl Table {
 }
 
 impl RowChanges<'_> {
+    /// The number of rows in the message.
+    pub fn count(&self) -> usize {
+        self.rows.len()
+    }
+
+    /// Whether the rows are updated.
+    pub fn is_update(&self) -> bool {
+        self.op == UPDATE
+    }
+
+    /// The number of columns in the first row, unless the rows are deleted.
+    pub fn columns(&self) -> Option<usize> {
+        let (row, _) = self.rows.first().filter(|_| self.op != DELETE)?;
+        Some(json::members(row.as_bytes()).ok()?.count())
+    }
+
     /// Calls `take` with each flat row and its operation, in the order in which they apply.
     pub fn write<E: From<String>>(
         &self,
@@ -316,6 +347,30 @@ impl RowChanges<'_> {
             *byte = b' ';
         }
         Ok(row)
+    }
+}
+
+/// Whether a statement of this kind is known to leave each row in its table. A column that is named
+/// like a keyword only makes a harmless statement look unknown.
+fn is_harmless(kind: &str, sql: &str) -> bool {
+    let sql = sql.to_ascii_uppercase();
+    let words = Vec::from_iter(sql.split_whitespace());
+    let moves_rows = |pair: &[&str]| match pair {
+        ["RENAME", what] => !matches!(*what, "COLUMN" | "INDEX" | "KEY"),
+        [
+            _,
+            "PARTITION" | "TABLESPACE" | "IGNORE" | "DATABASE" | "SCHEMA",
+        ] => true,
+        _ => false,
+    };
+    match kind {
+        "CREATE" => !words.contains(&"REPLACE"),
+        "CINDEX" | "DINDEX" => true,
+        "ALTER" | "table-alter" => !words.windows(2).any(moves_rows),
+        "QUERY" => !words
+            .windows(2)
+            .any(|pair| pair.first() == Some(&"DROP") && moves_rows(pair)),
+        _ => false,
     }
 }
 
