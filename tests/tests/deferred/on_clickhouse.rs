@@ -284,7 +284,9 @@ async fn load(records: u64, kills: u64) -> usize {
             assert!(host.kill().await);
         }
     }
-    configure(&project, &server, "json", records, "");
+    // A part whose response is lost can become dead letters as a whole, and must stay below their limit.
+    let keys = if kills > 0 { "max_records: 300" } else { "" };
+    configure(&project, &server, "json", records, keys);
     let mut host = Host::start(&project.join("weir.yaml"), &[]);
     while !host.has_ended() {
         let before = dead_letters(&project).len();
@@ -293,7 +295,8 @@ async fn load(records: u64, kills: u64) -> usize {
         })
         .await;
     }
-    assert_eq!(host.wait().await.code, Some(0));
+    let end = host.wait().await;
+    assert_eq!(end.code, Some(0), "{}", end.log);
 
     let [rows, in_view] =
         ["t", "v"].map(|table| server.sql(&format!("SELECT id FROM {table} ORDER BY id")));

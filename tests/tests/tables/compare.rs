@@ -11,8 +11,8 @@ use super::source::{events, snapshot};
 use super::target::Kind;
 
 const FIELDS: &str = "name string; price decimal(10,2); ratio double; at local_timestamp";
-/// More than one page of each target's rows.
-const ROWS: u32 = 12_000;
+/// These fill more than one page of 1 MiB.
+const ROWS: u32 = 3000;
 
 /// A source table, and the pipeline that copies it.
 struct Copy<P> {
@@ -100,7 +100,10 @@ async fn finds_what_events_have_not_shown<P: Product>(kind: Kind, source: Databa
     let mut copy = Copy::new(kind, source, ROWS).await;
     let (code, result) = copy.compare("0s").await;
     assert_eq!((code, &result["rows"]), (0, &json!(ROWS)), "{result}");
-    says(&copy.job.command("weir status").await.stdout, &["equal"]);
+    says(
+        &copy.job.command("weir status").await.stderr,
+        &["last proven equal"],
+    );
 
     copy.source.sql(&format!(
         "delete from t where id = 4; insert into t values {}; update t set price = 0.08 where id \
@@ -108,7 +111,7 @@ async fn finds_what_events_have_not_shown<P: Product>(kind: Kind, source: Databa
         values(ROWS)
     ));
     let (code, result) = copy.compare("0s").await;
-    let due = [r#"["id=12000"]"#, r#"["id=4"]"#, r#"["id=7","id=8"]"#];
+    let due = [r#"["id=3000"]"#, r#"["id=4"]"#, r#"["id=7","id=8"]"#];
     assert_eq!(
         (code, examples(&result)),
         (MAY_DIFFER, due.map(String::from))
@@ -122,7 +125,7 @@ async fn finds_what_events_have_not_shown<P: Product>(kind: Kind, source: Databa
         .send([change("d", &row(4)), change("c", &row(ROWS))].concat());
     assert_eq!(copy.job.run().await, None);
     let end = copy.job.succeed(&copy.command("0s")).await.unwrap();
-    says(&end.stdout, &["equals", "in all 12000 rows"]);
+    says(&end.stdout, &["equals", "in all 3000 rows"]);
     assert_eq!(copy.job.marks().await, [""; 0]);
 }
 

@@ -73,19 +73,11 @@ async fn check(kind: Kind) {
         cells("zeit", "local_timestamp"),
         [plain("local_timestamp", "2024-03-31T02:30:00"), "-".into()]
     );
-    if kind == Kind::ClickHouse {
-        assert_eq!(
-            [cells("preis", "string"), cells("menge", "string")],
-            [["1.234,50", "19,99"], ["1.200", "-"]]
-        );
-        says(&said, &["cannot parse the format of these values"]);
-    } else {
-        assert_eq!(
-            [cells("preis", "decimal"), cells("menge", "string")],
-            [["1234.5", "19.99"], ["1.200", "-"]]
-        );
-        assert_eq!(cells("tag", "date"), ["2024-02-13", "2024-02-01"]);
-    }
+    assert_eq!(
+        [cells("preis", "decimal"), cells("menge", "string")],
+        [["1234.5", "19.99"], ["1.200", "-"]]
+    );
+    assert_eq!(cells("tag", "date"), ["2024-02-13", "2024-02-01"]);
 
     let (rows, _) = load(kind, GEO_JSON, "id").await;
     let city = if matches!(kind, Kind::Postgres | Kind::MySql) {

@@ -48,14 +48,14 @@ pub(super) async fn open(
         values.extend([("SCHEMA", schema), ("TABLE", table)]);
         options.insert(schema_option, "${SCHEMA}");
     }
-    // This pipeline never runs. Its sink is only opened to read.
+    // This pipeline never runs. Its sink is only opened to read, and its paths are never used.
     let text = json!({ "pipelines": { "source": {
         "source": { "file": { "path": "unread.json", "format": "json" } },
         "sinks": { "source": { "plugin": plugin, "config": options } },
     } } });
     let draft = Draft::from_text(
         Path::new("--source"),
-        PathBuf::new(),
+        PathBuf::from("/"),
         text.to_string(),
         &Values(values),
     )?;
