@@ -256,6 +256,9 @@ fn put_error(out: &mut Vec<u8>, error: &WorkerError) {
     put_bytes(out, hide(&error.message).as_bytes());
     if let Some(schema) = &error.awaited {
         put_bytes(out, serde_json::json!(**schema).to_string());
+    } else if error.follows_progress {
+        put_bytes(out, "");
+        out.put_u8(true.into());
     }
 }
 

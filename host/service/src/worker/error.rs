@@ -36,6 +36,8 @@ pub struct WorkerError {
     pub(crate) call: Option<Call>,
     /// The delay before a retry, if the target asked for one.
     pub(crate) retry_after: Option<Duration>,
+    /// Whether the call finished some of its work before it failed.
+    pub(crate) follows_progress: bool,
     pub(crate) message: String,
     /// The schema that the sink must see in its next `begin`.
     pub(crate) awaited: Option<Arc<Schema>>,
@@ -48,6 +50,7 @@ impl WorkerError {
             code,
             call: None,
             retry_after: None,
+            follows_progress: false,
             message,
             awaited: None,
         }
@@ -76,6 +79,7 @@ impl WorkerError {
         let code = error.code();
         let call = Some(error.call());
         let retry_after = error.retry_after();
+        let follows_progress = error.follows_progress();
         let message = match code {
             // The host's message for a conflict speaks of its ledger, which a worker does not have.
             weir_records::codes::PLUGIN_CONFLICT => format!("sink {sink}: {error}"),
@@ -98,6 +102,7 @@ impl WorkerError {
             code,
             call,
             retry_after,
+            follows_progress,
             message,
             awaited: None,
         }

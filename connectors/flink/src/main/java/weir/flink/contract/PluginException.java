@@ -13,6 +13,7 @@ public final class PluginException extends WeirException {
     private final boolean mayRetry;
     private final long retryAfterMs;
     private String awaited = "";
+    private boolean followsProgress;
 
     /** {@code call} is the plugin's function that failed, or empty. */
     public PluginException(String code, String call, boolean mayRetry, long retryAfterMs, String message) {
@@ -25,6 +26,16 @@ public final class PluginException extends WeirException {
     public PluginException awaiting(String schema) {
         awaited = schema;
         return this;
+    }
+
+    public PluginException afterProgress(boolean hasProgress) {
+        followsProgress = hasProgress;
+        return this;
+    }
+
+    /** Whether the call finished some of its work before it failed. */
+    public boolean followsProgress() {
+        return followsProgress;
     }
 
     /** The schema that the sink must see in its next {@code begin}, or empty. */

@@ -19,13 +19,17 @@ final class Retry {
 
     private Retry() {}
 
-    /** Throws the last error after five minutes. {@code what} names the call in the log. */
+    /** Throws the last error after five minutes without progress. {@code what} names the call in the log. */
     static <T> T patiently(Clock clock, String what, Call<T> call) throws IOException {
         long deadline = clock.nowMs() + PATIENCE_MS;
         for (long pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, LONGEST_PAUSE_MS)) {
             try {
                 return call.run();
             } catch (PluginException e) {
+                if (e.followsProgress()) {
+                    deadline = clock.nowMs() + PATIENCE_MS;
+                    pause = FIRST_PAUSE_MS;
+                }
                 long left = deadline - clock.nowMs();
                 if (left <= 0 || e.isConflict() || e.isBlockedPart() || e.code().equals("handle-format")) {
                     throw e;

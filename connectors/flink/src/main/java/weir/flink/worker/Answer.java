@@ -66,7 +66,9 @@ final class Answer {
 
     Answer orThrow() throws PluginException {
         if (kind == ERROR) {
-            throw new PluginException(text(), text(), bool(), u32(), text()).awaiting(hasMore() ? text() : "");
+            throw new PluginException(text(), text(), bool(), u32(), text())
+                    .awaiting(hasMore() ? text() : "")
+                    .afterProgress(hasMore() && bool());
         }
         return this;
     }
