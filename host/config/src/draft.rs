@@ -239,10 +239,20 @@ impl Draft {
             .get("pipelines")
             .and_then(|all| all.get(pipeline))
             .is_some()
-            || self
-                .patterns
-                .keys()
-                .any(|template| may_be_copy(pipeline, template))
+            || self.pattern_of(pipeline).is_some()
+    }
+
+    /// Whether this is the name of a pipeline whose `each` is a pattern.
+    pub fn is_pattern(&self, pipeline: &str) -> bool {
+        self.patterns.contains_key(pipeline)
+    }
+
+    /// The pattern that could have made a pipeline which the file does not write out.
+    pub fn pattern_of(&self, pipeline: &str) -> Option<&str> {
+        let mut patterns = self.patterns.keys();
+        let pattern = patterns.find(|pattern| may_be_copy(pipeline, pattern))?;
+        let written = self.root.get("pipelines")?.get(pipeline);
+        written.is_none().then_some(pattern)
     }
 
     /// The node at a path, whether or not it has errors.
@@ -340,8 +350,13 @@ impl Draft {
 
     /// Whether no error has been reported at a path or below it.
     pub(crate) fn is_valid_at(&self, at: &[PathSegment]) -> bool {
+        self.error_at(at).is_none()
+    }
+
+    /// The first error at a path or below it.
+    pub(crate) fn error_at(&self, at: &[PathSegment]) -> Option<&ConfigError> {
         let path = path_text(at);
-        !self.errors.iter().any(|error| {
+        self.errors.iter().find(|error| {
             error
                 .path
                 .strip_prefix(&path)

@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weir_protocol::{Hash, PipelineId};
+use weir_pipeline::stop::{Stop, Then};
+use weir_protocol::{Code, Hash, PipelineId};
 use weir_sources::SourceConfig;
 use weir_sources::kafka::KafkaSourceConfig;
 use weir_steps::route::joined_name;
@@ -13,13 +14,18 @@ use weir_steps::route::joined_name;
 use crate::draft::{Draft, under};
 use crate::each::{MAX_NAMES, SAMPLE_NAME, WrittenPattern};
 use crate::node::PathSegment;
-use crate::{Config, PipelineConfig, codes};
+use crate::{Catalog, Config, PipelineConfig, ProcessVariables, Report, codes};
+
+const OVERRIDE: &str = ", or give it its own options under `each.overrides`";
 
 /// For each configured pipeline with a pattern, its copies with their values of `${each}`.
 pub type Copies = BTreeMap<String, BTreeMap<PipelineId, String>>;
 
 /// The topics that each pipeline has read, according to the ledger.
 pub type ReadTopics = BTreeMap<PipelineId, BTreeSet<String>>;
+
+/// The problems of a pattern, under the names of the pipelines that show them.
+pub type Problems = BTreeMap<PipelineId, Stop>;
 
 /// A configured pipeline whose `each` is a pattern of topics.
 #[derive(Clone, Debug)]
@@ -30,6 +36,9 @@ pub struct TopicPattern {
     pub source: KafkaSourceConfig,
     /// The copies that the configuration has, with their values of `${each}`.
     pub copies: BTreeMap<PipelineId, String>,
+    /// What keeps topics from their copies. The key is the name of the copy that cannot run, or the
+    /// pattern's own name if the problem concerns all new topics.
+    pub problems: Problems,
     name: PipelineId,
     /// The parts of a topic's name before and after the wildcard.
     around: (String, String),
@@ -92,6 +101,7 @@ impl Draft {
             around: (before.to_owned(), after.to_owned()),
             copies: self.copies.get(name.as_str()).cloned().unwrap_or_default(),
             source: *source,
+            problems: Problems::new(),
             sample,
             name,
             written,
@@ -105,15 +115,38 @@ impl TopicPattern {
         may_be_copy(pipeline.as_str(), self.name.as_str())
     }
 
-    /// The copies that the pattern needs: those that it has, those that the ledger knows, and one
-    /// for each other topic in `listed`. `outputs` has the topics that the sample copy writes to.
-    /// The error says why some topic cannot get a copy.
-    pub fn needed_copies(
+    /// Finds the copies that the pattern needs: those that it has, those that the ledger knows, and
+    /// one for each other topic in `listed`. `outputs` has the topics that the sample copy writes
+    /// to. Also returns why some topics get none.
+    pub async fn needed_copies(
         &self,
-        config: &Config,
+        (config, draft, catalog): (&Config, &Draft, &dyn Catalog),
         ledger: &ReadTopics,
         (listed, outputs): (&[String], &[String]),
-    ) -> Result<BTreeMap<PipelineId, String>, String> {
+    ) -> Result<(BTreeMap<PipelineId, String>, Problems), Report> {
+        let mut copies = self.known_copies(config, ledger);
+        let (mut new, mut problems) = self.new_copies(config, ledger, &copies, (listed, outputs));
+        if new.is_empty() {
+            return Ok((copies, problems));
+        }
+        // Anybody can create a topic, so an error that its name causes is no mistake in the file.
+        let only_new = Copies::from([(self.name.to_string(), new.clone())]);
+        let mut trial = draft.with_copies(only_new, &ProcessVariables)?;
+        trial.read_pipelines(Some(&config.ledger), catalog).await;
+        new.retain(|id, name| {
+            let at = ["pipelines", id.as_str()].map(|key| PathSegment::Key(key.to_owned()));
+            let Some(error) = trial.error_at(&at) else {
+                return true;
+            };
+            let why = format!("{}: {}", error.path, error.message);
+            problems.insert(id.clone(), self.refusal(error.code, name, &why, OVERRIDE));
+            false
+        });
+        copies.extend(new);
+        Ok((copies, problems))
+    }
+
+    fn known_copies(&self, config: &Config, ledger: &ReadTopics) -> BTreeMap<PipelineId, String> {
         let mut copies = self.copies.clone();
         let is_written_out =
             |id| config.pipelines.contains_key(id) && !self.copies.contains_key(id);
@@ -128,38 +161,57 @@ impl TopicPattern {
                 copies.entry(id.clone()).or_insert_with(|| name.to_owned());
             }
         }
+        copies
+    }
+
+    /// Names a copy for each topic in `listed` that has none among `known`.
+    fn new_copies(
+        &self,
+        config: &Config,
+        ledger: &ReadTopics,
+        known: &BTreeMap<PipelineId, String>,
+        (listed, outputs): (&[String], &[String]),
+    ) -> (BTreeMap<PipelineId, String>, Problems) {
         let matching = BTreeSet::from_iter(listed.iter().filter_map(|it| self.name_in(it, config)));
-        let all_names = matching
-            .iter()
-            .copied()
-            .chain(copies.values().map(String::as_str));
-        let written = BTreeSet::from_iter(all_names.flat_map(|name| {
+        let known_names = BTreeSet::from_iter(known.values().map(String::as_str));
+        let all_names = &matching | &known_names;
+        let written = BTreeSet::from_iter(all_names.iter().flat_map(|name| {
             let own = outputs.iter();
             own.map(move |topic| topic.replace(SAMPLE_NAME, name).to_ascii_lowercase())
         }));
-        let (before, after) = &self.around;
-        for name in matching {
-            let is_output =
-                written.contains(&format!("{before}{name}{after}").to_ascii_lowercase());
-            if is_output || copies.values().any(|known| known == name) {
+        let mut copies = BTreeMap::new();
+        let mut problems = Problems::new();
+        for &name in matching.difference(&known_names) {
+            if written.contains(&self.topic(name).to_ascii_lowercase()) {
                 continue;
             }
-            self.refuse_namesake(name, &copies)?;
             let id =
                 |is_taken| joined_name(self.name.as_str(), name, is_taken).parse::<PipelineId>();
             let is_free = |id: &PipelineId| {
-                !copies.contains_key(id)
+                !known.contains_key(id)
+                    && !copies.contains_key(id)
                     && !config.pipelines.contains_key(id)
                     && ledger.get(id).is_none_or(BTreeSet::is_empty)
             };
             let id = [false, true].into_iter().flat_map(id).find(is_free);
-            let id = id.ok_or_else(|| self.refusal(name, "its pipeline's name is taken"))?;
-            if copies.len() == MAX_NAMES {
-                return Err(self.refusal(name, "the pattern already has 1,000 topics"));
-            }
-            copies.insert(id, name.to_owned());
+            let refusal = |why, more| self.refusal(codes::CONFIG_BAD_VALUE, name, why, more);
+            let (id, problem) = match (id, self.namesake(name, &all_names)) {
+                (None, _) => (None, refusal("its pipeline's name is taken", "")),
+                _ if known.len() + copies.len() >= MAX_NAMES => {
+                    (None, refusal("the pattern already has 1,000 topics", ""))
+                }
+                (id, Some(other)) => {
+                    let why = format!("it differs from {other} only in case");
+                    (id, refusal(&why, OVERRIDE))
+                }
+                (Some(id), None) => {
+                    copies.insert(id, name.to_owned());
+                    continue;
+                }
+            };
+            problems.insert(id.unwrap_or_else(|| self.name.clone()), problem);
         }
-        Ok(copies)
+        (copies, problems)
     }
 
     /// What the wildcard matches in a topic that should have a copy. A topic has none if a pipeline
@@ -175,30 +227,27 @@ impl TopicPattern {
         (!name.is_empty() && !self.written.except.contains(name) && !is_replaced).then_some(name)
     }
 
-    /// Many targets ignore the case of names, so two such topics could fill one table.
-    fn refuse_namesake(
-        &self,
-        name: &str,
-        copies: &BTreeMap<PipelineId, String>,
-    ) -> Result<(), String> {
+    /// Another name that differs only in case. Many targets ignore case, so both topics could fill
+    /// one table. Of two new topics, neither gets a copy, or two hosts could choose differently.
+    fn namesake<'a>(&self, name: &str, all: &BTreeSet<&'a str>) -> Option<&'a str> {
         let is_usual = |name: &str| !self.written.overridden.contains(name);
-        let mut others = copies.values();
-        match others.find(|other| other.eq_ignore_ascii_case(name) && is_usual(other)) {
-            Some(other) if is_usual(name) => Err(format!(
-                "{}, or give it another table under `each.overrides`",
-                self.refusal(name, &format!("it differs from {other} only in case"))
-            )),
-            Some(_) | None => Ok(()),
-        }
+        let mut others = all.iter().copied().filter(|other| *other != name);
+        others.find(|other| other.eq_ignore_ascii_case(name) && is_usual(other) && is_usual(name))
     }
 
-    fn refusal(&self, name: &str, why: &str) -> String {
+    fn topic(&self, name: &str) -> String {
         let (before, after) = &self.around;
-        format!(
-            "pipeline {} cannot read the topic {before}{name}{after}, because {why}. Add \
-             \"{name}\" to `each.except`",
-            self.name
-        )
+        format!("{before}{name}{after}")
+    }
+
+    fn refusal(&self, code: Code, name: &str, why: &str, further_advice: &str) -> Stop {
+        let message = format!(
+            "pipeline {} cannot read the topic {}: {why}. Add \"{name}\" to \
+             `each.except`{further_advice}, and run `weir reload`",
+            self.name,
+            self.topic(name)
+        );
+        Stop::new(code, Then::EndPipeline, message)
     }
 }
 

@@ -13,6 +13,7 @@
 //! | `test` | `test` | runs the tests in a configuration |
 //! | `explain` | `explain` | prints the page of an error code |
 //! | `status` | `status` | shows the state of each pipeline, and the lease holder |
+//! | `reload` | `reload` | reloads the configuration of a running host |
 //! | `pause` | `pause`, `resume` | stops and starts one pipeline |
 //! | `offsets` | `offsets` | shows the offsets and lags of Kafka partitions |
 //! | `epochs` | `epochs` | lists decided epochs |
@@ -45,7 +46,8 @@
 //! | `access` | takes the lease of a paused pipeline, or of the whole ledger |
 //! | `one_shot` | runs pipelines as one step of a command |
 //! | `display` | draws the progress of `weir run` |
-//! | `watch`, `reload` | notice changed files, and reload the configuration |
+//! | `watch` | notices changed files |
+//! | `topics`, `copies` | find the copies of a pattern, and repeat a command for each |
 //!
 //! # How to add a command
 //!
@@ -68,6 +70,7 @@ mod checkpoint;
 mod close;
 mod columns;
 mod confirm;
+mod copies;
 mod copy_state;
 mod dev;
 mod display;
@@ -164,7 +167,7 @@ async fn main(cli: Cli) -> Exit {
     };
     let display = MultiProgress::new();
     let result = match telemetry::start(&logs, &display) {
-        Ok(()) => dispatch(cli.command, output, display).await,
+        Ok(()) => copies::dispatch_for_each(cli.command, output, display).await,
         Err(message) => Err(Failure::Coded {
             code: code::USAGE_BAD_LOG,
             message,
@@ -194,6 +197,7 @@ async fn dispatch(
         Command::Verify(args) => verify::verify(args, output).await,
         Command::Status(args) => status::status(args, output).await,
         Command::Offsets(args) => offsets::offsets(args, output).await,
+        Command::Reload(args) => reload::command::reload(args, output).await,
         Command::Pause(args) => pause::pause(args, output).await,
         Command::Resume(args) => pause::resume(args, output).await,
         Command::Transactions(args) => transactions::transactions(args, output).await,

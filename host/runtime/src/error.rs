@@ -52,6 +52,8 @@ pub mod code {
         PLUGIN_NOT_FETCHED = "plugin-not-fetched", User, Later, "`weir plugins add` cannot download or read the plugin.";
         PLUGIN_NOT_ADDED = "plugin-not-added", User, Never, "`weir plugins add` cannot put the plugin into the folder.";
         RELOAD_REFUSED = "reload-refused", User, Never, "The host refused a changed configuration, and keeps the old one.";
+        RELOAD_NOT_MADE = "reload-not-made", User, Later, "The command cannot reach a running host to reload its configuration.",
+            "Run the command on the machine and in the container of the active host, as its user. `weir status` names that host.";
         STANDBY_OUTDATED = "standby-outdated", User, Never, "A standby does not take over, because the active host has replaced the standby's configuration.";
         QUESTION_NOT_OPEN = "question-not-open", User, Never, "The pipeline has no such open question, or the question has no such choice.",
             "Run `weir resolve PIPELINE` to list the open questions and their choices.";

@@ -21,7 +21,7 @@ use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use maud::Markup;
 use serde::{Deserialize, Serialize};
@@ -152,6 +152,7 @@ pub async fn serve(
     let routes = Router::new()
         .route("/", get(status_page))
         .route("/pipelines/{pipeline}", get(pipeline_page))
+        .route("/pipelines/{pipeline}/", get(without_slash))
         .route("/health", get(health))
         .route("/live", get(live))
         .route("/ready", get(ready))
@@ -202,6 +203,13 @@ async fn pipeline_page(
             None => (StatusCode::NOT_FOUND, page.unknown_pipeline(&name)),
         }
     })
+}
+
+/// The links of a pipeline's page are relative, so the page cannot be served below its own path.
+async fn without_slash(Path(name): Path<String>) -> Redirect {
+    let page =
+        PipelineId::try_from(name).map_or_else(|_| "../../".to_owned(), |id| format!("../{id}"));
+    Redirect::to(&page)
 }
 
 async fn page_script() -> Response {
@@ -300,7 +308,7 @@ async fn status(State(host): State<Arc<AdminState>>) -> Response {
         "uptime_ms": milliseconds(now.saturating_duration_since(host.started)),
         "standing_by": progress.standing_by,
         "ledger_silent_ms": milliseconds(progress.ledger.silence(now)),
-        "refused_reload": progress.refused_reload,
+        "refused_reload": progress.refused_reload(),
         "pipelines": pipelines,
     });
     json_response(StatusCode::OK, &body)

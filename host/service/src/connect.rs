@@ -32,9 +32,10 @@ use weir_pipeline::{
     Endpoints as _, Settings, Sink as _, budget, codes, configurations, missing, questions,
 };
 use weir_protocol::{Code, Fault, PipelineId, SinkId};
-use weir_records::Profile;
+use weir_records::{PluginError, Profile};
+use weir_steps::Inputs;
 
-use crate::endpoints::{ConfiguredPipeline, Plugins, pipelines};
+use crate::endpoints::{ConfiguredPipeline, PluginSink, Plugins, pipelines};
 use crate::ledger;
 use pipeline::{StoredPipeline, check_pipeline};
 
@@ -163,27 +164,34 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
 /// Opens and closes a committer of each sink of a pipeline, and returns the first failure. A target
 /// that is merely unavailable does not count as a failure.
 pub async fn try_sinks(endpoints: &ConfiguredPipeline) -> Result<(), Stop> {
-    let inputs = endpoints
-        .config
-        .settings
-        .steps
-        .inputs(&endpoints.input())
-        .await
-        .map_err(Stop::from_discovery)?;
-    let sinks = endpoints
-        .config
-        .all_sinks()
-        // A template names no real table, so it can be opened only if it would create one.
-        .filter(|(id, config)| {
-            config.creates_table() || !endpoints.config.templates.contains_key(id)
-        })
-        .filter_map(|(id, config)| endpoints.sink(id, config, &inputs));
-    let tried = sinks.map(async |sink| {
-        let opened_and_closed = async { sink.open_committer().await?.close().await };
-        match opened_and_closed.await {
-            Err(error) if error.fault() != Fault::Target => Err(Stop::from_plugin(&sink.id, error)),
-            _ => Ok(()),
-        }
+    let steps = &endpoints.config.settings.steps;
+    let inputs = steps.inputs(&endpoints.input()).await;
+    let open = async |sink: &PluginSink| sink.open_committer().await?.close().await;
+    try_each(endpoints, &inputs.map_err(Stop::from_discovery)?, open).await
+}
+
+/// Like [`try_sinks`], but lets each sink check its target against the format of the source's
+/// records, as a writer does at a start. Without that format, nothing is checked.
+pub async fn try_targets(endpoints: &ConfiguredPipeline) -> Result<(), Stop> {
+    let Ok((_, Some(inputs))) = pipeline::ask_source(endpoints).await else {
+        return Ok(());
+    };
+    try_each(endpoints, &inputs, async |sink| {
+        sink.probe().await.map(drop)
+    })
+    .await
+}
+
+async fn try_each(
+    endpoints: &ConfiguredPipeline,
+    inputs: &Inputs,
+    open: impl AsyncFn(&PluginSink) -> Result<(), PluginError>,
+) -> Result<(), Stop> {
+    let sinks = endpoints.config.all_sinks();
+    let sinks = sinks.filter_map(|(id, config)| endpoints.sink(id, config, inputs));
+    let tried = sinks.map(async |sink| match open(&sink).await {
+        Err(error) if error.fault() != Fault::Target => Err(Stop::from_plugin(&sink.id, error)),
+        _ => Ok(()),
     });
     join_all(tried).await.into_iter().collect()
 }
@@ -213,6 +221,9 @@ pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Finding
     findings
         .notes
         .extend(connections::warnings(config, plugins, &findings));
+    for (id, stop) in config.patterns.values().flat_map(|it| &it.problems) {
+        findings.problems.push(Problem::of(Some(id), stop.clone()));
+    }
     findings.problems.dedup();
     findings
 }

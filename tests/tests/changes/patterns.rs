@@ -10,6 +10,8 @@ use weir_tests::kafka::{Kafka, Record, unique_name};
 use weir_tests::project::Project;
 use weir_tests::{doris, paths};
 
+use crate::end_to_end::admin::{get, serve_admin};
+
 /// Topics with a common prefix, and the pipeline `shop`, which appends each to its own table.
 struct Prefixed {
     prefix: String,
@@ -132,9 +134,8 @@ async fn a_move_from_a_list_to_a_pattern_keeps_names_and_positions() {
     assert_eq!((pipelines.len(), pipelines[0].as_str()), (3, "shop-items"));
 
     topics.create("items", 5);
-    let refused = weir(&topics.project.join("weir.yaml"), &["run"]).await;
     says(
-        &refused.stderr,
+        &topics.project.run(5).await,
         &["differs from Items only in case", "each.overrides"],
     );
     topics.configure(
@@ -146,6 +147,110 @@ async fn a_move_from_a_list_to_a_pattern_keeps_names_and_positions() {
         [topics.ids("items"), topics.ids("other")],
         [&["1", "2"][..], &["5"]]
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_name_of_a_pattern_stands_for_all_its_copies_also_for_later_ones() {
+    let topics = Prefixed::new();
+    topics.create("items", 1);
+    topics.create("stock", 2);
+    let config = topics.configure("'@.*'", "");
+    let command = async |arguments: &[&str]| {
+        let end = weir(&config, arguments).await;
+        assert_eq!(end.code, Some(0), "{end:?}");
+        end.stdout + &end.stderr
+    };
+    let all = || {
+        ["items", "stock", "later"]
+            .map(|it| topics.ids(it))
+            .concat()
+    };
+    let mut host = Host::start(&config, &["--pipeline", "shop"]);
+    host.runs_until("both tables appear", async || all() == ["1", "2"])
+        .await;
+    command(&["pause", "shop"]).await;
+    topics.send("items", 3);
+    topics.create("later", 4);
+    host.says("the pipeline is paused pipeline=shop-later")
+        .await;
+    says(
+        &command(&["resume", "shop-items"]).await,
+        &["stays paused", "`weir resume shop`"],
+    );
+    assert!(host.kill().await);
+
+    let mut host = Host::start_as("second", &config, &[], &[]);
+    host.says("the pipeline is paused pipeline=shop-later")
+        .await;
+    says(
+        &command(&["status", "shop"]).await,
+        &["shop-items  paused", "shop-stock  paused"],
+    );
+    says(
+        &command(&["offsets", "shop"]).await,
+        &[
+            "shop-items: the total lag is 1",
+            "shop-stock: the total lag is 0",
+        ],
+    );
+    assert_eq!(all(), ["1", "2"]);
+    command(&["resume", "shop"]).await;
+    host.runs_until("all rows appear", async || all() == ["1", "3", "2", "4"])
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_that_cannot_have_a_pipeline_is_one_stopped_copy_until_it_is_left_out() {
+    let topics = Prefixed::new();
+    let out = topics.project.folder("out");
+    let long = "x".repeat(130);
+    let names = Vec::from_iter((0..11).map(|number| format!("t{number}")));
+    for name in names
+        .iter()
+        .map(String::as_str)
+        .chain([&*long, "Twin", "twin"])
+    {
+        topics.create(name, 1);
+    }
+    let configure = |except: &str| {
+        let each = format!("{{ pattern: '@.*', except: [{except}] }}");
+        let sink = "plugin: file, config: { directory: /out, prefix: '${each}' }, grant: { \
+                    folders: { /out: ./out } }";
+        let config = topics.configure_with(&each, "", sink);
+        serve_admin(&config);
+        config
+    };
+    let config = configure("");
+    let mut host = Host::start(&config, &[]);
+    let admin = host.admin().await;
+    let files = || {
+        let all = out.read_dir().unwrap().map(|it| it.unwrap().file_name());
+        all.filter(|it| !it.to_string_lossy().starts_with('.'))
+            .count()
+    };
+    host.runs_until("the other topics arrive", async || files() == 11)
+        .await;
+    let (status, health) = get(&admin, "/health");
+    assert_eq!(status, 503);
+    says(
+        &health,
+        &[&long, "differs from Twin only in case", "each.except"],
+    );
+    host.runs_until("the status sums the copies up", async || {
+        let status = weir(&config, &["status"]).await;
+        let has = |text| status.stderr.contains(text);
+        has("shop: 11 running") && has("shop-twin: stopped") && !status.stdout.contains("shop-t1")
+    })
+    .await;
+
+    configure(&format!("{long}, Twin"));
+    says(
+        &weir(&config, &["reload"]).await.stderr,
+        &["added shop-twin"],
+    );
+    host.runs_until("the twin arrives", async || files() == 12)
+        .await;
+    assert_eq!(get(&admin, "/health").0, 200);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -85,6 +85,26 @@ async fn a_reload_leaves_a_pipeline_paused_and_the_resume_uses_the_new_configura
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_resume_reads_a_changed_configuration_and_a_mistake_keeps_the_pause() {
+    let job = followed(OUT, "");
+    job.write("in/a", orders(1..=5));
+    let _host = Host::start(&job.config, &[]);
+    shows(&job, &orders(1..=5)).await;
+    job.weir(&["pause", "p"], 0).await;
+    job.write("in/b", "no json\n".to_owned() + &orders(6..=9));
+
+    job.edit("weir.yaml", "checkpoint:", &format!("{DEAD}, chekpoint:"));
+    let refused = job.weir(&["resume", "p"], 3).await;
+    says(&refused.stderr, &["reload-refused", "chekpoint"]);
+    assert!(is_paused(&job).await);
+
+    job.edit("weir.yaml", "chekpoint:", "checkpoint:");
+    let resumed = job.weir(&["resume", "p"], 0).await;
+    says(&resumed.stderr, &["reloaded: changed p", "p: resumed"]);
+    shows(&job, &orders(1..=9)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_pause_and_a_resume_start_a_stopped_pipeline_again() {
     let job = followed(OUT, "");
     let other = "pipelines:\n  other: { source: { generate: { rate: 1 } }, sinks: { out: { plugin: \

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use weir_tests::host::{Host, eventually, signal, weir};
+use weir_tests::host::{Host, eventually, says, signal, weir};
 use weir_tests::moments::Moments;
 use weir_tests::pipeline::edit;
 
@@ -82,6 +82,25 @@ async fn a_pipeline_is_added_and_removed_while_another_runs_undisturbed() {
     finish(&orders, host).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_says_what_has_changed_or_why_the_reload_was_refused() {
+    let (orders, mut host) = running().await;
+    let reloads = async |code, parts: &[&str]| {
+        let end = weir(&orders.config, &["reload"]).await;
+        assert_eq!(end.code, Some(code), "{end:?}");
+        says(&end.stderr, parts);
+    };
+    reloads(0, &["no pipeline has changed"]).await;
+    edit(&orders.config, PIPELINES, WITH_SECOND);
+    edit(&orders.config, "generate: { rate: 100 }", "generat: {}");
+    reloads(3, &["reload-refused", "generat"]).await;
+    edit(&orders.config, "generat: {}", "generate: { rate: 100 }");
+    edit(&orders.config, "rate: 1_000", "rate: 2_000");
+    reloads(0, &["added second; changed orders"]).await;
+    assert!(host.kill().await);
+    reloads(8, &["reload-not-made", "no host is running"]).await;
+}
+
 mod on_postgres {
     use serde_json::json;
     use weir_tests::database::Database;
@@ -111,6 +130,12 @@ mod on_postgres {
         );
         signal(host.pid(), "HUP");
         host.says("reload-refused").await;
+        // Only a writer needs the table, so a committer would open.
+        let password = db.config(&keys).0["password"].to_string();
+        edit(&config, "wrong", &password);
+        edit(&config, r#""orders""#, r#""absent""#);
+        let refused = weir(&config, &["reload"]).await;
+        says(&refused.stderr, &["reload-refused", "absent"]);
         project.write("2.jsonl", "{\"id\":2}\n");
         host.runs_until("the second row is visible", async || {
             db.count("orders") == 2

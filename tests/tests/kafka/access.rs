@@ -74,6 +74,46 @@ async fn each_login_and_a_client_certificate_work_over_tls_with_a_private_author
 
 mod servers_long {
     use super::*;
+    use crate::end_to_end::admin::{get, serve_admin};
+
+    fn change_password(kafka: &Kafka, password: &str) {
+        let user = "--entity-type users --entity-name weir";
+        let setting = format!("SCRAM-SHA-512=[password={password}]");
+        kafka.tool(
+            &format!("ConfigCommand --alter {user} --add-config {setting}"),
+            "",
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_pattern_shows_a_rejected_password_and_finds_its_topics_with_the_new_one() {
+        let kafka = Kafka::start(&["--secure"]);
+        let pipe = Pipe::new(&kafka);
+        for file in ["ca.pem", "password"] {
+            std::fs::copy(kafka.folder.join(file), pipe.project.join(file)).unwrap();
+        }
+        let source = format!(
+            "kafka: {{ brokers: ['{}'], discover_every: 1s, {}, {CA} }}",
+            kafka.secure[1],
+            login("SCRAM-SHA-512", "weir", "${file:password}")
+        );
+        let config = pipe.config_of(&source, &pipe.sink(""), "each: 'shop.*'");
+        serve_admin(&config);
+        let mut host = Host::start(&config, &[]);
+        let admin = host.admin().await;
+        change_password(&kafka, "second-password");
+        kafka.write(&kafka.create("shop.items", 1, &[]), [Record::of(1)]);
+        host.runs_until("the health shows the rejection", async || {
+            get(&admin, "/health").1.contains("kafka-refused")
+        })
+        .await;
+        pipe.project.write("password", "second-password");
+        pipe.shows(1).await;
+        host.runs_until("the rejection is gone", async || {
+            !get(&admin, "/health").1.contains("kafka-refused")
+        })
+        .await;
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn the_sources_password_changes_in_either_order_of_file_and_broker() {
@@ -85,14 +125,7 @@ mod servers_long {
         let keys = login("SCRAM-SHA-512", "weir", "${file:password}");
         let [source, _] = ends(&pipe, &kafka.secure[1], &keys, CA);
         let config = pipe.config_of(&source.replace("follow: false, ", ""), &pipe.sink(""), "");
-        let change_broker = |password: &str| {
-            let user = "--entity-type users --entity-name weir";
-            let setting = format!("SCRAM-SHA-512=[password={password}]");
-            kafka.tool(
-                &format!("ConfigCommand --alter {user} --add-config {setting}"),
-                "",
-            );
-        };
+        let change_broker = |password| change_password(&kafka, password);
         let delivers = async |number: usize| {
             kafka.write(&pipe.input, [Record::of(number)]);
             pipe.shows(number).await;

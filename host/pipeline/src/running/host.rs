@@ -48,7 +48,7 @@ pub struct Host {
     /// Every pipeline that the configuration has. A reload sends them again: a pipeline whose
     /// `endpoints` are the same allocation is unchanged.
     pub pipelines: watch::Receiver<Pipelines>,
-    /// The pipelines to run; empty means all.
+    /// The pipelines and patterns to run; empty means all.
     pub only: Vec<PipelineId>,
     /// Receives progress updates.
     pub progress: watch::Sender<Progress>,
@@ -155,7 +155,14 @@ impl Host {
     }
 
     fn runs(&self, pipeline: &PipelineId) -> bool {
-        self.only.is_empty() || self.only.contains(pipeline)
+        let is_of_selected_pattern = || {
+            let all = self.pipelines.borrow();
+            let pattern = all
+                .get(pipeline)
+                .and_then(|it| it.settings.template.as_ref());
+            pattern.is_some_and(|pattern| self.only.contains(pattern))
+        };
+        self.only.is_empty() || self.only.contains(pipeline) || is_of_selected_pattern()
     }
 
     /// Reports the obligations of pipelines that are missing from the configuration. Those removed

@@ -12,7 +12,7 @@ use weir_protocol::PipelineId;
 
 use crate::base::clock;
 use crate::status::progress::{
-    Blocked, NOTICE_AFTER, PipelineProgress, PipelineState, Progress, WindowProgress,
+    Blocked, NOTICE_AFTER, PipelineProgress, PipelineState, Progress, ReloadReport, WindowProgress,
 };
 
 /// The shortest time between two writes of the host status.
@@ -34,7 +34,13 @@ const OUTDATED_AFTER_MS: i64 = 30_000;
 
 /// The status of a host's pipelines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HostStatus(BTreeMap<PipelineId, PipelineStatus>);
+pub struct HostStatus {
+    /// The outcome of the last reload. Its key is no valid name of a pipeline.
+    #[serde(rename = "@reload", default, skip_serializing_if = "Option::is_none")]
+    pub reload: Option<ReloadReport>,
+    #[serde(flatten)]
+    pipelines: BTreeMap<PipelineId, PipelineStatus>,
+}
 
 /// The status of one pipeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,12 +79,13 @@ pub struct PipelineStatus {
 impl HostStatus {
     fn of(host: &Progress, now: Instant) -> Self {
         let status = |id, pipeline| PipelineStatus::of(host, id, pipeline, now);
-        Self(
-            host.pipelines
-                .iter()
+        let pipelines = host.pipelines.iter();
+        Self {
+            reload: host.reload.clone(),
+            pipelines: pipelines
                 .map(|(id, pipeline)| (id.clone(), status(id, pipeline)))
                 .collect(),
-        )
+        }
     }
 
     fn states(&self) -> impl Iterator<Item = (&PipelineId, PipelineState, &Option<String>, usize)> {
@@ -89,7 +96,10 @@ impl HostStatus {
     /// The age of this status, if it is too old to describe the present. Its host has then crashed,
     /// is frozen, or cannot write to the ledger. `now_ms` counts from 1970 UTC.
     pub fn outdated_for(&self, now_ms: i64) -> Option<Duration> {
-        let written_ms = self.0.values().find_map(|status| status.written_ms)?;
+        let written_ms = self
+            .pipelines
+            .values()
+            .find_map(|status| status.written_ms)?;
         let age_ms = now_ms.saturating_sub(written_ms);
         (age_ms >= OUTDATED_AFTER_MS).then(|| Duration::from_millis(age_ms.unsigned_abs()))
     }
@@ -101,12 +111,12 @@ impl HostStatus {
 
     /// The status of one pipeline.
     pub fn get(&self, pipeline: &PipelineId) -> Option<&PipelineStatus> {
-        self.0.get(pipeline)
+        self.pipelines.get(pipeline)
     }
 
     /// The status of every pipeline.
     pub fn iter(&self) -> impl Iterator<Item = (&PipelineId, &PipelineStatus)> {
-        self.0.iter()
+        self.pipelines.iter()
     }
 }
 
@@ -163,7 +173,7 @@ impl PipelineStatus {
             oldest_open_s: progress.oldest_open(now).map(|age| age.as_secs()),
             stalled_s,
             source_silent_s: noticed(progress.source_silence(now)),
-            reload_refused: host.refused_reload.is_some(),
+            reload_refused: host.refused_reload().is_some(),
             written_ms: host.wall_time_ms.map(|time| time - time % TIME_STEP_MS),
         }
     }
@@ -180,7 +190,7 @@ pub async fn keep_writing(
     loop {
         let now = HostStatus::of(&progress.borrow_and_update(), clock::now());
         let has_news = now != written;
-        let has_new_state = !now.states().eq(written.states());
+        let has_new_state = !now.states().eq(written.states()) || now.reload != written.reload;
         if has_new_state || (has_news && clock::now() >= figures_due) {
             // Names and texts cannot fail to serialize.
             let bytes = serde_json::to_vec(&now).unwrap_or_default();
@@ -193,7 +203,7 @@ pub async fn keep_writing(
             figures_due = clock::now() + FIGURES_WRITE_INTERVAL;
         }
         // The progress of 200 pipelines changes a thousand times a second.
-        let pause = PAUSE_PER_PIPELINE * written.0.len() as u32;
+        let pause = PAUSE_PER_PIPELINE * written.pipelines.len() as u32;
         clock::sleep(pause.clamp(WRITE_INTERVAL, LONGEST_PAUSE)).await;
         // The order of the branches does not matter, because both lead to the same check.
         tokio::select! {

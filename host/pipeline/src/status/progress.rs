@@ -23,7 +23,7 @@ use weir_records::source::{PartitionLag, SourceError};
 
 use crate::base::clock;
 use crate::base::schema_history::Doubt;
-use crate::base::stop::Stop;
+use crate::base::stop::{Stop, Then};
 use crate::status::budget::Prepared;
 pub use window::WindowProgress;
 
@@ -49,9 +49,9 @@ pub struct Progress {
     /// or knows who does.
     #[serde(skip)]
     pub ledger: Contact,
-    /// Why the last reload was refused, until a reload succeeds.
+    /// The outcome of the last reload, or of the start. `None` in a process that takes no reloads.
     #[serde(skip)]
-    pub refused_reload: Option<String>,
+    pub reload: Option<ReloadReport>,
     /// Whether this standby does not take over, because its configuration has been replaced.
     #[serde(skip)]
     pub is_outdated: bool,
@@ -72,6 +72,11 @@ impl Progress {
         copy
     }
 
+    /// Why the last reload was refused, until a reload succeeds.
+    pub fn refused_reload(&self) -> Option<&str> {
+        self.reload.as_ref()?.refusal.as_deref()
+    }
+
     /// Whether the host has reached its ledger, and the ledger still responds. That holds for a
     /// standby too, and does not depend on the pipelines.
     pub fn sees_ledger(&self, now: Instant) -> bool {
@@ -79,18 +84,22 @@ impl Progress {
     }
 }
 
-/// Publishes the outcome of each reload. Cheap to clone.
-#[derive(Clone, Debug)]
-pub struct ReloadReporter(pub watch::Sender<Progress>);
-
-impl ReloadReporter {
-    /// Records why a reload was refused. `None` stands for a successful reload, which clears an
-    /// earlier refusal.
-    pub fn report(&self, refusal: Option<&str>) {
-        let refusal = refusal.map(|reason| reason.trim_end().to_owned());
-        self.0
-            .send_modify(|progress| progress.refused_reload = refusal);
-    }
+/// What a host has done with the configuration that it has read last.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ReloadReport {
+    /// When the host began to read the files, in milliseconds since 1970 UTC.
+    pub read_ms: i64,
+    /// Why the host keeps its old configuration.
+    pub refusal: Option<String>,
+    /// The new pipelines.
+    pub added: Vec<PipelineId>,
+    /// The pipelines that have started again with other options or plugins.
+    pub changed: Vec<PipelineId>,
+    /// The pipelines that have ended.
+    pub removed: Vec<PipelineId>,
+    /// The changed options that take effect only at the host's next start.
+    pub needs_restart: Vec<String>,
 }
 
 /// The progress of one pipeline.
@@ -215,6 +224,16 @@ pub struct PipelineProgress {
 impl PipelineProgress {
     pub(crate) fn failed(&mut self, stop: &Stop) {
         self.note_error(stop.code, stop.to_string());
+    }
+
+    /// Shows why a pattern of `each` has no pipeline for a topic, or cannot list its topics.
+    pub fn show_pattern_problem(&mut self, stop: &Stop) {
+        self.state = PipelineState::Stopped;
+        if stop.then == Then::Restart {
+            self.state = PipelineState::BackingOff;
+            self.source_contact.failed(stop);
+        }
+        self.failed(stop);
     }
 
     pub(crate) fn timer_failed(&mut self, sink: &SinkId, stop: &Stop) {

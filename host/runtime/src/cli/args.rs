@@ -90,13 +90,16 @@ pub(super) enum Command {
     /// Show the offset and the lag of each Kafka partition that a pipeline reads
     #[command(after_help = "Example: weir offsets orders")]
     Offsets(super::offsets::OffsetsArgs),
+    /// Make the running host read its configuration again, and show what has changed
+    #[command(after_help = "Run this on the machine of the host.\n\nExample: weir reload")]
+    Reload(super::reload::command::ReloadArgs),
     /// Pause one pipeline, and wait until its transactions are committed or aborted
     #[command(
         after_help = "The host keeps running its other pipelines. The ledger keeps the pause, so \
                       it survives restarts and takeovers.\n\nExample: weir pause orders"
     )]
     Pause(super::pause::PauseArgs),
-    /// Start a paused pipeline again
+    /// Start a paused pipeline again, with the current configuration
     #[command(after_help = "Example: weir resume orders")]
     Resume(super::pause::ResumeArgs),
     /// List the transactions that a pipeline still has to commit or abort

@@ -11,7 +11,7 @@ const GROUPS: [(&str, &str); 5] = [
     ("Run pipelines", "init check run status explain test"),
     (
         "Operate",
-        "pause resume offsets epochs transactions checkpoint backup close flink",
+        "reload pause resume offsets epochs transactions checkpoint backup close flink",
     ),
     (
         "Repair",

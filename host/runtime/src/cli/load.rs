@@ -14,7 +14,7 @@ use weir_records::codes;
 use super::Failure;
 use super::args::{DEFAULT_CONFIG, EngineArgs};
 use super::ledger::unknown_pipeline;
-use super::topics::{Discovery, add_routed_sinks, with_new_copies};
+use super::topics::{Discovery, routed_tables, with_new_copies};
 use crate::built_in;
 use crate::error::Exit;
 
@@ -41,9 +41,11 @@ pub(super) async fn load_with(
         ..
     } = loaded.with_copies(discovery).await?;
     if discovery != Discovery::Sample {
-        add_routed_sinks(&mut config)
-            .await
-            .map_err(super::ledger::ledger_failure)?;
+        let tables = routed_tables(&config).await;
+        for (id, tables) in tables.map_err(super::ledger::ledger_failure)? {
+            let pipeline = config.pipelines.entry(id);
+            pipeline.and_modify(|pipeline| pipeline.set_tables(&tables));
+        }
     }
     Ok((config, plugins))
 }
@@ -102,7 +104,7 @@ pub(super) struct LoadedConfig {
 impl LoadedConfig {
     /// Adds the pipelines that the patterns of `each` make.
     pub(super) async fn with_copies(self, discovery: Discovery) -> Result<Self, Failure> {
-        Ok(with_new_copies(&self, discovery).await?.unwrap_or(self))
+        with_new_copies(self, discovery).await
     }
 }
 
@@ -183,14 +185,15 @@ pub(super) async fn catalog(
     Ok(catalog)
 }
 
-/// The pipelines that the command line names, or all if it names none.
+/// The pipelines that the command line names, or all if it names none. The name of a pattern
+/// stands for its copies.
 pub(super) fn selected<'a>(
     config: &'a Config,
     names: &[PipelineId],
 ) -> Result<BTreeMap<&'a PipelineId, &'a PipelineConfig>, Failure> {
     match names
         .iter()
-        .find(|name| !config.pipelines.contains_key(name))
+        .find(|name| !config.pipelines.contains_key(name) && !config.patterns.contains_key(name))
     {
         Some(unknown) => Err(unknown_pipeline(
             unknown,
@@ -200,9 +203,18 @@ pub(super) fn selected<'a>(
         None => Ok(config
             .pipelines
             .iter()
-            .filter(|(id, _)| names.is_empty() || names.contains(id))
+            .filter(|(id, it)| is_selected(names, id, it.settings.template.as_ref()))
             .collect()),
     }
+}
+
+/// Whether `names` selects the pipeline `id`, which `pattern` may have made.
+pub(super) fn is_selected(
+    names: &[PipelineId],
+    id: &PipelineId,
+    pattern: Option<&PipelineId>,
+) -> bool {
+    names.is_empty() || names.iter().any(|name| name == id || Some(name) == pattern)
 }
 
 /// Loads the plugin called `name`. A file in `folder` takes precedence over a built-in sink, and

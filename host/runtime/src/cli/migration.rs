@@ -40,7 +40,7 @@ pub(super) struct MigrationArgs {
     #[arg(long, value_name = "NAME")]
     table: Option<String>,
     #[command(flatten)]
-    pause: PauseArgs,
+    pub(super) pause: PauseArgs,
 }
 
 fn rename(text: &str) -> Result<(String, String), &'static str> {

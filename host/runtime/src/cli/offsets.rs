@@ -22,9 +22,9 @@ use crate::error::{Exit, code};
 #[derive(Debug, Args)]
 pub(super) struct OffsetsArgs {
     /// The name of the pipeline
-    pipeline: PipelineId,
+    pub(super) pipeline: PipelineId,
     #[command(flatten)]
-    config: ConfigArgs,
+    pub(super) config: ConfigArgs,
     #[command(flatten)]
     engine: EngineArgs,
 }

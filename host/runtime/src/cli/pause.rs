@@ -1,10 +1,11 @@
-//! `weir pause PIPELINE` and `weir resume PIPELINE` stop and start one pipeline, while the host runs
-//! the others.
+//! `weir pause PIPELINE` and `weir resume PIPELINE` stop and start one pipeline, or all copies of a
+//! pattern, while the host runs the others.
 
 use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
+use tokio::time::Instant;
 use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_ledger::{Holder, LedgerReader, Times};
 use weir_pipeline::codes::PAUSE_INCOMPLETE;
@@ -19,12 +20,14 @@ use weir_service::units::{grouped, time};
 use super::Failure;
 use super::access::{with_notice, with_pipeline};
 use super::args::{ConfigArgs, EngineArgs};
+use super::copies::{copies, paused_pattern};
 use super::ledger::{ledger_failure, open, open_read_only, unknown_pipeline, with_queues};
 use super::one_shot::settle;
 use super::output::Output;
+use super::reload::command::reload_if_changed;
 use crate::error::Exit;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 // Each command that pauses a pipeline has these arguments.
 #[derive(Debug, Args)]
@@ -52,13 +55,25 @@ pub(super) struct ResumeArgs {
 impl PauseArgs {
     /// Records the pause, and waits until the pipeline's transactions are committed or aborted.
     pub(super) async fn complete(&self) -> Result<(), Failure> {
-        let id = &self.pipeline;
-        let (config, reader) = open_for(&self.config, id).await?;
+        let (draft, config, reader) = open_for(&self.config, &self.pipeline).await?;
         let ledger = open(&config).await?;
-        ledger.pause(id).await.map_err(ledger_failure)?;
-        let is_complete = with_notice(id, wait_for_host(self, &*reader)).await?;
-        if !is_complete {
-            complete_without_host(self, &config, &*reader).await?;
+        let deadline = clock::now() + *self.timeout;
+        let wait = async |id: &PipelineId| {
+            if with_notice(id, wait_for_host(id, deadline, &*reader)).await? {
+                return Ok(());
+            }
+            complete_without_host(self, id, &config, &*reader).await
+        };
+        ledger.pause(&self.pipeline).await.map_err(ledger_failure)?;
+        wait(&self.pipeline).await?;
+        // The host starts no further copy once it has followed the pattern's pause. Each copy also
+        // needs a pause of its own, whose lease the commands take.
+        let copies = copies(&self.pipeline, (&self.config.config, &draft), &*reader).await?;
+        for copy in &copies {
+            ledger.pause(copy).await.map_err(ledger_failure)?;
+        }
+        for copy in &copies {
+            wait(copy).await?;
         }
         Ok(())
     }
@@ -96,17 +111,29 @@ pub(super) async fn pause(args: PauseArgs, output: Output) -> Result<Exit, Failu
 
 pub(super) async fn resume(args: ResumeArgs, output: Output) -> Result<Exit, Failure> {
     let id = &args.pipeline;
-    let (config, reader) = open_for(&args.config, id).await?;
-    let was_paused = is_paused(&*reader, id).await?;
+    let (draft, config, reader) = open_for(&args.config, id).await?;
+    let pauses = reader.pauses().await.map_err(ledger_failure)?;
+    let mut paused = copies(id, (&args.config.config, &draft), &*reader).await?;
+    paused.push(id.clone());
+    paused.retain(|id| pauses.contains_key(id));
+    let was_paused = !paused.is_empty();
     if was_paused {
+        reload_if_changed(&args.config, &*reader, output).await?;
+    }
+    for id in &paused {
         end_pause(&config, id).await?;
     }
+    let paused_pattern = paused_pattern(id, &draft, &pauses);
     if output.json {
-        let data = json!({ "pipeline": id, "paused": false, "was_paused": was_paused });
+        let is_paused = paused_pattern.is_some();
+        let data = json!({ "pipeline": id, "paused": is_paused, "was_paused": was_paused });
         output.data(&data.to_string());
         return Ok(Exit::Done);
     }
     let result = match living_host(&*reader).await? {
+        _ if let Some(pattern) = paused_pattern => {
+            &format!("stays paused with its pattern, until you run `weir resume {pattern}`")
+        }
         _ if !was_paused => "was not paused, so nothing has changed",
         Some(_) => "resumed; `weir status` shows its progress",
         None => "resumed; no host is running, so the next `weir run` starts it",
@@ -120,10 +147,10 @@ pub(super) async fn resume(args: ResumeArgs, output: Output) -> Result<Exit, Fai
 async fn open_for(
     args: &ConfigArgs,
     id: &PipelineId,
-) -> Result<(LedgerConfig, Box<dyn LedgerReader>), Failure> {
+) -> Result<(Draft, LedgerConfig, Box<dyn LedgerReader>), Failure> {
     let draft = Draft::read(&args.config, &ProcessVariables)?;
     let mut names = draft.pipeline_names();
-    let config = draft.ledger()?;
+    let config = draft.clone().ledger()?;
     let reader = open_read_only(&config).await?;
     let paused = reader.pauses().await.map_err(ledger_failure)?;
     names.extend(paused.keys().map(PipelineId::to_string));
@@ -137,7 +164,7 @@ async fn open_for(
         let known = names.iter().map(String::as_str);
         return Err(unknown_pipeline(id, "the configuration", known));
     }
-    Ok((config, reader))
+    Ok((draft, config, reader))
 }
 
 /// The holder of the ledger's lease, unless that process has provably ended.
@@ -148,9 +175,11 @@ pub(super) async fn living_host(reader: &dyn LedgerReader) -> Result<Option<Hold
 }
 
 /// Waits until the host has completed the pause. Returns `false` if no host is running.
-async fn wait_for_host(args: &PauseArgs, reader: &dyn LedgerReader) -> Result<bool, Failure> {
-    let id = &args.pipeline;
-    let deadline = clock::now() + *args.timeout;
+async fn wait_for_host(
+    id: &PipelineId,
+    deadline: Instant,
+    reader: &dyn LedgerReader,
+) -> Result<bool, Failure> {
     loop {
         let Some(pause) = reader.pauses().await.map_err(ledger_failure)?.remove(id) else {
             return Err(ledger_failure(weir_ledger::LedgerError::NotPaused {
@@ -177,10 +206,10 @@ async fn wait_for_host(args: &PauseArgs, reader: &dyn LedgerReader) -> Result<bo
 /// Does a host's part of the pause in this process.
 async fn complete_without_host(
     args: &PauseArgs,
+    id: &PipelineId,
     config: &LedgerConfig,
     reader: &dyn LedgerReader,
 ) -> Result<(), Failure> {
-    let id = &args.pipeline;
     with_pipeline(config, id, async |access| {
         if pending(reader, id).await?.is_empty() {
             return Ok(());
@@ -218,9 +247,15 @@ async fn pending(reader: &dyn LedgerReader, id: &PipelineId) -> Result<Vec<Strin
                 grouped(commit.records)
             ));
         }
+        let delay = if facts.manifest.after_silence {
+            ". A host was replaced while it was silent, so Weir first waits until its calls must \
+             have ended, which takes the sink's `limits.call`"
+        } else {
+            ""
+        };
         for sweep in owed.sweeps.iter().chain(&owed.under_way) {
             lines.push(format!(
-                "the abort of any transactions that generation {} has left",
+                "the abort of any transactions that generation {} has left{delay}",
                 sweep.generation
             ));
         }

@@ -1,6 +1,7 @@
 //! Reads the configuration again after SIGHUP or a change of its files, and sends the pipelines to
 //! the host.
 
+pub(super) mod command;
 mod new_topics;
 mod rotation;
 mod standby;
@@ -8,26 +9,33 @@ mod standby;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
+use weir_config::topic_pattern::Problems;
 use weir_config::{Config, Draft, LedgerConfig, Report, StateLocation};
 use weir_pipeline::configurations::NewerConfiguration;
 use weir_pipeline::host::Pipelines;
-use weir_pipeline::progress::{Progress, ReloadReporter};
+use weir_pipeline::progress::{Progress, ReloadReport};
 use weir_pipeline::stop::Stop;
 use weir_protocol::PipelineId;
-use weir_service::connect::{configs, try_sinks};
+use weir_records::secrets::hide;
+use weir_service::connect::{configs, try_sinks, try_targets};
 use weir_service::endpoints::{ConfiguredPipeline, SourceStates, pipelines};
 use weir_service::rotation::{is_rejection, try_source};
 
 use super::Failure;
 use super::args::EngineArgs;
-use super::load::{LoadedConfig, load_draft};
-use super::topics::Discovery;
+use super::load::{LoadedConfig, is_selected, load_draft};
+use super::topics::{Discovery, routed_tables};
 use super::watch::ConfigWatcher;
 use crate::error::code;
 use rotation::{CurrentSecrets, RejectedReload};
+
+/// How long a reload waits for the sources and targets of all changed pipelines. Those that have not
+/// responded by then count as unavailable, which refuses no reload.
+const TARGETS_PATIENCE: Duration = Duration::from_secs(20);
 
 /// Holds the configuration that is in force, and replaces it on a reload.
 pub(super) struct Reloader {
@@ -38,7 +46,9 @@ pub(super) struct Reloader {
     /// The pipelines that `--pipeline` has selected. If the list is empty, all pipelines run.
     only: Vec<PipelineId>,
     host: watch::Sender<Pipelines>,
-    reporter: ReloadReporter,
+    progress: watch::Sender<Progress>,
+    /// The problems of patterns that `progress` shows.
+    problems: Problems,
     /// The last reload, if a server has rejected its credentials and no file has changed since.
     rejected: Option<RejectedReload>,
     /// The configuration in force with newer secrets, once a pipeline has needed them.
@@ -69,40 +79,40 @@ impl Reloader {
         watcher: ConfigWatcher,
         engine: EngineArgs,
         only: Vec<PipelineId>,
-        reporter: ReloadReporter,
+        progress: watch::Sender<Progress>,
     ) -> (Self, watch::Receiver<Pipelines>) {
         let mut states = SourceStates::new();
         let (host, received) =
             watch::channel(pipelines(&current.config, &current.plugins, &mut states));
-        (
-            Self {
-                current,
-                watcher,
-                states,
-                engine,
-                only,
-                host,
-                reporter,
-                rejected: None,
-                secrets: None,
-                topics_listed: weir_service::clock::now(),
-            },
-            received,
-        )
+        let mut reloader = Self {
+            current,
+            watcher,
+            states,
+            engine,
+            only,
+            host,
+            progress,
+            problems: Problems::new(),
+            rejected: None,
+            secrets: None,
+            topics_listed: weir_service::clock::now(),
+        };
+        reloader.report(ReloadReport::default());
+        reloader.show_problems(reloader.problems_of(&reloader.current.config));
+        (reloader, received)
     }
 
     /// Reloads whenever `asked` is notified, which SIGHUP does. With `follows_files`, a changed
     /// file also causes a reload; otherwise the change is only logged, once for each file.
     ///
     /// A standby also reloads without either, if its files hold the configuration that `newer`
-    /// says another host has switched to. And a pipeline whose `progress` shows rejected
-    /// credentials gets its secrets again.
+    /// says another host has switched to. And a pipeline or a pattern whose credentials are
+    /// rejected gets its secrets again.
     pub(super) async fn run(
-        mut self,
+        &mut self,
         asked: &Notify,
         follows_files: bool,
         mut newer: watch::Receiver<Option<NewerConfiguration>>,
-        progress: watch::Receiver<Progress>,
     ) -> Infallible {
         let mut logged = BTreeSet::new();
         loop {
@@ -112,8 +122,8 @@ impl Reloader {
                 Ok(()) = newer.changed() => ReloadEvent::NewerConfiguration,
                 files = self.watcher.changes() => ReloadEvent::Files(files),
                 () = self.retry_due() => ReloadEvent::RetryDue,
-                () = self.secrets_needed(&progress) => ReloadEvent::SecretsNeeded,
-                () = self.topics_due(&progress) => ReloadEvent::TopicsDue,
+                () = self.secrets_needed() => ReloadEvent::SecretsNeeded,
+                () = self.topics_due() => ReloadEvent::TopicsDue,
             };
             match event {
                 ReloadEvent::Signal => {
@@ -129,8 +139,8 @@ impl Reloader {
                     self.rejected = None;
                     for file in files.iter().filter(|&file| logged.insert(file.clone())) {
                         tracing::info!(
-                            "{} has changed; send SIGHUP to reload it, or start the host with \
-                             `weir run --watch` to reload automatically",
+                            "{} has changed; send SIGHUP or run `weir reload` to reload it, or start \
+                             the host with `weir run --watch` to reload automatically",
                             file.display()
                         );
                     }
@@ -146,7 +156,7 @@ impl Reloader {
                     continue;
                 }
                 ReloadEvent::SecretsNeeded => {
-                    self.renew_secrets(&progress).await;
+                    self.renew_secrets().await;
                     continue;
                 }
             }
@@ -213,12 +223,10 @@ impl Reloader {
 
     /// The selected pipelines that are new or different in `next`.
     fn changed(&self, next: &LoadedConfig) -> Vec<ConfiguredPipeline> {
-        let runs = |id| self.only.is_empty() || self.only.contains(id);
-        let changed = next
-            .config
-            .pipelines
-            .iter()
-            .filter(|(id, _)| runs(*id) && !self.is_unchanged(id, next));
+        let changed = next.config.pipelines.iter().filter(|(id, it)| {
+            is_selected(&self.only, id, it.settings.template.as_ref())
+                && !self.is_unchanged(id, next)
+        });
         changed
             .map(|(id, pipeline)| {
                 ConfiguredPipeline::new(id, pipeline, &next.config, &next.plugins)
@@ -240,39 +248,89 @@ impl Reloader {
 
     /// Opens the sinks of each changed pipeline, and the source if its secret may be the change.
     async fn try_changed(&self, next: &LoadedConfig) -> Result<(), (PipelineId, Stop)> {
-        for pipeline in self.changed(next) {
+        let tables = routed_tables(&next.config).await.unwrap_or_default();
+        // One table shows the mistakes of a routed sink. The others have the same config.
+        let with_one_table = |mut pipeline: ConfiguredPipeline| {
+            if let Some(route) = &pipeline.config.settings.route {
+                let known = tables.get(&pipeline.id).into_iter().flatten();
+                let first = known
+                    .filter(|it| route.writes(it))
+                    .take(1)
+                    .cloned()
+                    .collect();
+                pipeline.config.set_tables(&first);
+            }
+            pipeline
+        };
+        let changed = Vec::from_iter(self.changed(next).into_iter().map(with_one_table));
+        let LoadedConfig {
+            config, plugins, ..
+        } = &self.current;
+        for pipeline in &changed {
             let failed = |stop| (pipeline.id.clone(), stop);
-            try_sinks(&pipeline).await.map_err(failed)?;
-            let old = self.current.config.pipelines.get(&pipeline.id);
+            try_sinks(pipeline).await.map_err(failed)?;
+            let old = config.pipelines.get(&pipeline.id);
             let has_new_source =
                 old.is_some_and(|old| old.source_digest != pipeline.config.source_digest);
             if has_new_source && pipeline.config.has_credential_files {
-                try_source(&pipeline).await.map_err(failed)?;
+                try_source(pipeline).await.map_err(failed)?;
             }
         }
-        Ok(())
+        let targets = async {
+            for pipeline in &changed {
+                let id = &pipeline.id;
+                let Err(stop) = try_targets(pipeline).await else {
+                    continue;
+                };
+                // A problem that the pipeline has already is no reason to keep its configuration.
+                if let Some(old) = config.pipelines.get(id) {
+                    let old = with_one_table(ConfiguredPipeline::new(id, old, config, plugins));
+                    if try_targets(&old).await.is_err_and(|old| old == stop) {
+                        continue;
+                    }
+                }
+                return Err((id.clone(), stop));
+            }
+            Ok(())
+        };
+        let tried = tokio::time::timeout(TARGETS_PATIENCE, Box::pin(targets));
+        tried.await.unwrap_or(Ok(()))
     }
 
     /// Applies a configuration that has passed its checks, or logs why it was refused.
     fn conclude(&mut self, read: Result<LoadedConfig, String>) {
-        self.reporter
-            .report(read.as_ref().err().map(String::as_str));
-        match read {
+        let report = match read {
             Ok(next) => {
                 self.rejected = None;
                 self.secrets = None;
-                self.apply(next);
+                self.apply(next)
             }
-            Err(reason) => tracing::error!(
-                code = code::RELOAD_REFUSED.text,
-                "the reload was refused, so the host keeps the old configuration: {}",
-                reason.trim_end()
-            ),
-        }
+            Err(reason) => {
+                let reason = reason.trim_end();
+                tracing::error!(
+                    code = code::RELOAD_REFUSED.text,
+                    "the reload was refused, so the host keeps the old configuration: {reason}"
+                );
+                ReloadReport {
+                    refusal: Some(hide(reason).into_owned()),
+                    ..ReloadReport::default()
+                }
+            }
+        };
+        self.report(report);
+    }
+
+    /// Publishes what has become of the files that were read last.
+    fn report(&self, mut report: ReloadReport) {
+        report.read_ms = self.watcher.read_ms;
+        self.progress
+            .send_modify(|progress| progress.reload = Some(report));
     }
 
     /// Sends the pipelines of `next` to the host. Unchanged pipelines keep running.
-    fn apply(&mut self, mut next: LoadedConfig) {
+    fn apply(&mut self, mut next: LoadedConfig) -> ReloadReport {
+        let mut report = ReloadReport::default();
+        self.show_problems(self.problems_of(&next.config));
         self.share_ledger_credentials(&mut next.config);
         let old = &self.current.config;
         let new = &next.config;
@@ -282,6 +340,7 @@ impl Reloader {
         ] {
             if changed {
                 tracing::warn!("a change of `{key}` needs a restart");
+                report.needs_restart.push(key.to_owned());
             }
         }
         let source_digest = |config: &Config, id: &PipelineId| {
@@ -294,8 +353,6 @@ impl Reloader {
             .retain(|id, _| source_digest(old, id) == source_digest(new, id));
         let mut before = self.host.borrow().clone();
         let mut after = pipelines(new, &next.plugins, &mut self.states);
-        let mut added = Vec::new();
-        let mut changed = Vec::new();
         for (id, pipeline) in &mut after {
             match before.remove(id) {
                 Some(mut old) if self.is_unchanged(id, &next) => {
@@ -303,11 +360,13 @@ impl Reloader {
                     old.settings.definition = pipeline.settings.definition;
                     *pipeline = old;
                 }
-                Some(_) => changed.push(id.as_str()),
-                None => added.push(id.as_str()),
+                Some(_) => report.changed.push(id.clone()),
+                None => report.added.push(id.clone()),
             }
         }
-        let removed: Vec<&str> = before.keys().map(PipelineId::as_str).collect();
+        report.removed.extend(before.into_keys());
+        let [added, changed, removed] = [&report.added, &report.changed, &report.removed]
+            .map(|ids| Vec::from_iter(ids.iter().map(PipelineId::as_str)));
         let changed_plugins: Vec<&String> = next
             .digests
             .keys()
@@ -326,6 +385,7 @@ impl Reloader {
         self.current.digests = next.digests;
         self.current.origin = next.origin;
         self.host.send_replace(after);
+        report
     }
 
     /// Offers the ledger's credentials in `next` to its connections, which keep their own until the

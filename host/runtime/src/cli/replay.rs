@@ -58,7 +58,7 @@ const LETTERS_PER_WRITE: usize = 100;
 #[derive(Debug, Args)]
 pub(super) struct LettersArgs {
     /// The name of the pipeline
-    pipeline: PipelineId,
+    pub(super) pipeline: PipelineId,
     /// The files and folders that contain the dead letters. Default: the folder of `dead_letter`
     paths: Vec<PathBuf>,
     /// Select only the dead letters whose reason contains this text
@@ -68,7 +68,7 @@ pub(super) struct LettersArgs {
     #[arg(long, value_name = "NAME")]
     sink: Option<SinkId>,
     #[command(flatten)]
-    config: ConfigArgs,
+    pub(super) config: ConfigArgs,
     #[command(flatten)]
     engine: EngineArgs,
 }
@@ -76,7 +76,7 @@ pub(super) struct LettersArgs {
 #[derive(Debug, Args)]
 pub(super) struct ReplayArgs {
     #[command(flatten)]
-    letters: LettersArgs,
+    pub(super) letters: LettersArgs,
     /// Show what would happen, without writing anything
     #[arg(long)]
     dry: bool,

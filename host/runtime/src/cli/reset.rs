@@ -28,12 +28,12 @@ use crate::error::Exit;
 #[derive(Debug, Args)]
 pub(super) struct ResetArgs {
     /// The name of the pipeline
-    pipeline: PipelineId,
+    pub(super) pipeline: PipelineId,
     /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
-    config: ConfigArgs,
+    pub(super) config: ConfigArgs,
     #[command(flatten)]
     engine: EngineArgs,
 }

@@ -49,7 +49,7 @@ pub(super) struct ResyncArgs {
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
-    pause: PauseArgs,
+    pub(super) pause: PauseArgs,
 }
 
 pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Failure> {

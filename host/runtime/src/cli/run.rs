@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::sync::{Notify, watch};
 use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::lease::Wait;
-use weir_pipeline::progress::{Progress, ReloadReporter};
+use weir_pipeline::progress::Progress;
 use weir_pipeline::shutdown;
 use weir_pipeline::stop::{Stop, Then};
 use weir_protocol::PipelineId;
@@ -51,7 +51,7 @@ pub(super) async fn run(
     for (id, _) in config
         .patterns
         .iter()
-        .filter(|(_, it)| it.copies.is_empty())
+        .filter(|(_, it)| it.copies.is_empty() && it.problems.is_empty())
     {
         tracing::warn!(pipeline = %id, "no Kafka topic matches the pattern of `each` yet; waiting for one");
     }
@@ -83,12 +83,12 @@ pub(super) async fn run(
         .all(|it| !it.source.kind().follows());
     let ledger = config.ledger.clone();
     let lease_period = config.lease.period;
-    let (reloader, pipelines) = Reloader::new(
+    let (mut reloader, pipelines) = Reloader::new(
         loaded,
         watcher,
         args.engine,
         args.pipeline.clone(),
-        ReloadReporter(progress.clone()),
+        progress.clone(),
     );
     let (stopper, shutdown) = shutdown::channel();
     let reload = Notify::new();
@@ -117,11 +117,13 @@ pub(super) async fn run(
         biased;
         error = signals::handle(hangups, &stopper, &reload) => return Err(no_signals(error)),
         result = supervisor::run(&ledger, lease_period, options, shutdown) => result,
-        never = reloader.run(&reload, args.watch, newer, watched.clone()) => match never {},
+        never = reloader.run(&reload, args.watch, newer) => match never {},
         never = time_limit => match never {},
     };
+    let result = result.map(|outcome| reloader.with_refused_topics(outcome));
+    drop(reloader);
     if let Some(display) = display {
-        // The sender of the progress was dropped, so the display draws the last state and ends.
+        // The senders of the progress were dropped, so the display draws the last state and ends.
         let _ = display.await;
     }
     if let Some(server) = server {

@@ -20,23 +20,29 @@ use weir_service::window_status;
 
 use super::Failure;
 use super::args::StatusArgs;
+use super::copies::paused_pattern;
 use super::epochs::{dead_letters, delivered};
 use super::ledger::{history, ledger_failure, open_read_only, unknown_pipeline, window_state};
 use super::output::{Output, table};
 use super::resolve::describe;
 use crate::error::{Exit, code};
 
+/// A pattern with more copies is summed up in one line.
+const COPIES_LISTED: usize = 10;
+
 pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let reader = open_read_only(&draft.clone().ledger()?).await?;
     let known = reader.pipelines().await.map_err(ledger_failure)?;
-    let mut configured = Vec::from_iter(known.iter().map(|it| it.pipeline.to_string()));
-    configured.retain(|name| draft.may_have(name));
-    configured.extend(draft.pipeline_names());
     let mut asked = reader.questions().await.map_err(ledger_failure)?;
-    asked.retain(|id, _| args.pipeline.as_ref().is_none_or(|only| only == id));
+    let is_wanted = |id: &PipelineId| {
+        let mut only = args.pipeline.iter();
+        only.all(|only| only == id || draft.pattern_of(id.as_str()) == Some(only.as_str()))
+    };
+    asked.retain(|id, _| is_wanted(id));
     // A pipeline can have a question before its first start.
     if let Some(wanted) = args.pipeline.as_ref().filter(|_| asked.is_empty())
+        && !draft.is_pattern(wanted.as_str())
         && !known.iter().any(|summary| summary.pipeline == *wanted)
     {
         let names = known.iter().map(|summary| summary.pipeline.as_str());
@@ -44,7 +50,7 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
     }
     let mut open = BTreeMap::from_iter(asked.keys().map(|id| (id, questions::open(&asked, id))));
     open.retain(|_, questions| !questions.is_empty());
-    let mut pipelines = pipelines(reader.as_ref(), args.pipeline.as_ref(), &configured).await?;
+    let mut pipelines = pipelines(reader.as_ref(), is_wanted, &draft).await?;
     let holder = reader.holder().await.map_err(ledger_failure)?;
     let here = Holder::this_process().map_err(|error| Failure::Coded {
         code: code::INTERNAL,
@@ -75,10 +81,18 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
             }
             lease
         });
-        let pipelines: serde_json::Map<String, Value> = pipelines
+        let mut pipelines: serde_json::Map<String, Value> = pipelines
             .iter()
             .map(|one| (one.facts.pipeline.to_string(), one.json()))
             .collect();
+        // A topic that has got no pipeline is known only to the host.
+        for (id, live) in host_status
+            .iter()
+            .filter(|(id, it)| is_wanted(id) && it.note.is_some())
+        {
+            let shown = json!({ "state": live.state, "note": live.note });
+            pipelines.entry(id.to_string()).or_insert(shown);
+        }
         let mut data = json!({ "ledger": reader.id(), "lease": lease, "pipelines": pipelines });
         if let Some(fields) = data.as_object_mut().filter(|_| !open.is_empty()) {
             fields.insert("questions".to_owned(), json!(open));
@@ -86,15 +100,19 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         output.data(&data.to_string());
         return Ok(Exit::Done);
     }
+    let summaries = match args.pipeline {
+        None => sum_up_patterns(&draft, &mut pipelines),
+        Some(_) => Vec::new(),
+    };
     if args.verbose {
         show_epochs(&pipelines, output);
     } else {
         show_records(reader.as_ref(), &pipelines, output).await?;
     }
-    let reported = host_status
-        .iter()
-        .filter(|(id, _)| args.pipeline.as_ref().is_none_or(|only| only == *id));
-    for (id, live_status) in reported {
+    for summary in &summaries {
+        output.tell(summary);
+    }
+    for (id, live_status) in host_status.iter().filter(|(id, _)| is_wanted(id)) {
         if let Some(note) = &live_status.note {
             output.tell(&format!("{id}: {}: {note}", live_status.shown_state()));
         }
@@ -110,14 +128,41 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
     for text in pipelines.iter().flat_map(PipelineReport::remarks) {
         output.tell(&text);
     }
-    if host_status.iter().any(|(_, status)| status.reload_refused) {
-        output.tell(
-            "the host refused its last reload, and keeps the old configuration; its log and its \
-             status page give the reason",
-        );
+    if let Some(reason) = host_status.reload.and_then(|report| report.refusal) {
+        output.tell(&format!(
+            "the host refused its last reload, and keeps the old configuration: {reason}"
+        ));
     }
     output.tell(&about_lease(holder.as_ref(), gone, outdated_for));
     Ok(Exit::Done)
+}
+
+/// Takes the untroubled copies of each large pattern out of `pipelines`, and returns a line about
+/// each such pattern.
+fn sum_up_patterns(draft: &Draft, pipelines: &mut Vec<PipelineReport>) -> Vec<String> {
+    let pattern_of = |one: &PipelineReport| draft.pattern_of(one.facts.pipeline.as_str());
+    let mut patterns = BTreeMap::<&str, BTreeMap<String, usize>>::new();
+    for one in &*pipelines {
+        if let Some(pattern) = pattern_of(one) {
+            let states = patterns.entry(pattern).or_default();
+            *states.entry(one.state("not running")).or_default() += 1;
+        }
+    }
+    patterns.retain(|_, states| states.values().sum::<usize>() > COPIES_LISTED);
+    pipelines.retain(|one| {
+        one.has_problem() || pattern_of(one).is_none_or(|it| !patterns.contains_key(it))
+    });
+    let summary = |(pattern, states): (&str, BTreeMap<String, usize>)| {
+        let counts = states
+            .iter()
+            .map(|(state, count)| format!("{count} {state}"));
+        format!(
+            "{pattern}: {}. The table has only the pipelines with a problem; `weir status \
+             {pattern}` lists all",
+            Vec::from_iter(counts).join(", ")
+        )
+    };
+    patterns.into_iter().map(summary).collect()
 }
 
 /// Says who holds the lease. `outdated_for` is the age of the holder's status, if it is too old.
@@ -200,21 +245,20 @@ async fn show_records(
     Ok(())
 }
 
-/// Reads the state of the pipeline `only` from the ledger, or that of all pipelines. `configured`
-/// holds the names of the pipelines in the configuration.
+/// Reads the state of the wanted pipelines from the ledger.
 async fn pipelines(
     reader: &dyn LedgerReader,
-    only: Option<&PipelineId>,
-    configured: &[String],
+    is_wanted: impl Fn(&PipelineId) -> bool,
+    draft: &Draft,
 ) -> Result<Vec<PipelineReport>, Failure> {
     let known = reader.pipelines().await.map_err(ledger_failure)?;
     let mut pipelines = Vec::new();
-    let mut pauses = reader.pauses().await.map_err(ledger_failure)?;
+    let mut configured = Vec::from_iter(known.iter().map(|it| it.pipeline.to_string()));
+    configured.retain(|name| draft.may_have(name));
+    configured.extend(draft.pipeline_names());
+    let pauses = reader.pauses().await.map_err(ledger_failure)?;
     let letters = reader.open_letters().await.map_err(ledger_failure)?;
-    for summary in known
-        .iter()
-        .filter(|summary| only.is_none_or(|wanted| summary.pipeline == *wanted))
-    {
+    for summary in known.iter().filter(|summary| is_wanted(&summary.pipeline)) {
         // The facts should always exist, because a pipeline is never removed from a ledger.
         let Some(facts) = reader
             .peek(&summary.pipeline)
@@ -236,6 +280,9 @@ async fn pipelines(
         let decided_window = (facts.manifest.window.is_some() || state.windows > 0)
             .then(|| WindowProgress::from(&state));
         let open_letters = letters.get(&summary.pipeline).copied().unwrap_or(0);
+        let paused_as =
+            paused_pattern(&summary.pipeline, draft, &pauses).unwrap_or(&summary.pipeline);
+        let pause = pauses.get(&summary.pipeline).or(pauses.get(paused_as));
         pipelines.push(PipelineReport {
             facts,
             decided_window,
@@ -250,7 +297,8 @@ async fn pipelines(
             schemas: SchemaHistory::read(reader, &summary.pipeline)
                 .await
                 .map_err(ledger_failure)?,
-            pause: pauses.remove(&summary.pipeline),
+            pause: pause.cloned(),
+            paused_as: paused_as.clone(),
             live_status: None,
             is_state_unknown: false,
         });
@@ -269,6 +317,8 @@ struct PipelineReport {
     notes: Vec<Note>,
     schemas: SchemaHistory,
     pause: Option<Pause>,
+    /// The name with which `weir resume` ends that pause: the pipeline's own, or its pattern's.
+    paused_as: PipelineId,
     /// The progress of the pipeline's window, as of the newest decision.
     decided_window: Option<WindowProgress>,
     /// The pipeline's status as the running host reports it, if a host runs it.
@@ -288,6 +338,21 @@ impl PipelineReport {
             None if self.is_state_unknown => "unknown".to_owned(),
             None => not_running.to_owned(),
         }
+    }
+
+    fn has_problem(&self) -> bool {
+        let has_live_problem = |it: &PipelineStatus| {
+            it.note.is_some()
+                || it.stalled_s.or(it.source_silent_s).is_some()
+                || !it.blocked.is_empty()
+        };
+        let is_left_behind = !self.owed.transactions.is_empty();
+        self.live_status
+            .as_ref()
+            .map_or(is_left_behind, has_live_problem)
+            || self.open_letters > 0
+            || self.schemas.stop().is_some()
+            || !self.schemas.doubts().is_empty()
     }
 
     /// The progress of the window: from the running host, or else from the newest decision.
@@ -410,7 +475,10 @@ impl PipelineReport {
                 Some(holder) if !pause.is_held_by_host => {
                     format!("{id}: paused; {holder} is running a command on it")
                 }
-                _ if is_complete => format!("{id}: paused; `weir resume {id}` starts it again"),
+                _ if is_complete => format!(
+                    "{id}: paused; `weir resume {}` starts it again",
+                    self.paused_as
+                ),
                 _ => format!(
                     "{id}: paused, with pending commits or aborts; `weir transactions {id}` lists \
                      them"

@@ -1,15 +1,18 @@
 //! Gives each pattern of `each` its pipelines, and each routed pipeline its tables, from what the
 //! ledger and the brokers know.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use weir_config::topic_pattern::{Copies, ReadTopics, TopicPattern};
+use weir_config::topic_pattern::{Copies, Problems, ReadTopics};
 use weir_config::{Config, ProcessVariables};
 use weir_ledger::LedgerError;
 use weir_pipeline::questions;
 use weir_pipeline::routed::known_tables;
+use weir_pipeline::stop::{Stop, Then};
 use weir_protocol::{PipelineId, PipelineState};
 use weir_service::ledger::open_reader;
+use weir_sources::kafka::codes::NO_TOPIC;
 use weir_sources::kafka::topics_in;
 use weir_steps::position::all_of_source;
 
@@ -17,7 +20,7 @@ use super::Failure;
 use super::ledger::ledger_failure;
 use super::load::LoadedConfig;
 use super::offsets::source_failure;
-use crate::error::{Exit, code};
+use crate::error::Exit;
 
 /// Where the topics of a pattern come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,95 +34,124 @@ pub(super) enum Discovery {
     /// Like `Brokers`, but a host that follows its topics starts even if the ledger or the brokers
     /// are down, because it asks again later.
     Patient,
+    /// Like `Patient`, for a host that runs already. No error of the brokers is fatal.
+    Running,
 }
 
-/// Returns the configuration with all copies that its patterns need now, or `None` if it has them.
+/// Returns the configuration with all copies that its patterns need now, and with the problems that
+/// keep other topics from getting one.
 pub(super) async fn with_new_copies(
+    mut loaded: LoadedConfig,
+    discovery: Discovery,
+) -> Result<LoadedConfig, Failure> {
+    if discovery == Discovery::Sample {
+        let samples = loaded.config.patterns.iter();
+        let samples = samples.map(|(id, pattern)| (id.clone(), pattern.sample.clone()));
+        loaded.config.pipelines.extend(samples);
+        return Ok(loaded);
+    }
+    let found = find_copies(&loaded, discovery).await?;
+    found.add_to(&mut loaded).await?;
+    Ok(loaded)
+}
+
+/// The result of one search for topics, by the names of the patterns.
+#[derive(Default)]
+pub(super) struct FoundCopies {
+    copies: Copies,
+    problems: BTreeMap<PipelineId, Problems>,
+}
+
+impl FoundCopies {
+    pub(super) fn has_new_copies_for(&self, config: &Config) -> bool {
+        config.patterns.iter().any(|(id, pattern)| {
+            let needed = self.copies.get(id.as_str());
+            needed.is_some_and(|needed| *needed != pattern.copies)
+        })
+    }
+
+    pub(super) async fn add_to(mut self, loaded: &mut LoadedConfig) -> Result<(), Failure> {
+        if self.has_new_copies_for(&loaded.config) {
+            let (draft, catalog) = &loaded.origin;
+            let draft = draft.with_copies(self.copies, &ProcessVariables)?;
+            let checked = draft.clone().check(&**catalog).await?;
+            loaded.origin.0 = Arc::new(draft);
+            loaded.config.patterns = checked.patterns;
+            // The other pipelines keep their secrets, whose files may have changed since they were
+            // read.
+            for (id, pipeline) in checked.pipelines {
+                loaded.config.pipelines.entry(id).or_insert(pipeline);
+            }
+        }
+        for (id, pattern) in &mut loaded.config.patterns {
+            if let Some(problems) = self.problems.remove(id) {
+                pattern.problems = problems;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Asks the ledger and the brokers which copies the patterns need.
+pub(super) async fn find_copies(
     loaded: &LoadedConfig,
     discovery: Discovery,
-) -> Result<Option<LoadedConfig>, Failure> {
+) -> Result<FoundCopies, Failure> {
     let config = &loaded.config;
+    let mut found = FoundCopies::default();
     if config.patterns.is_empty() {
-        return Ok(None);
+        return Ok(found);
     }
-    let mut next = loaded.clone();
-    if discovery == Discovery::Sample {
-        let samples = config.patterns.iter();
-        let samples = samples.map(|(id, pattern)| (id.clone(), pattern.sample.clone()));
-        next.config.pipelines.extend(samples);
-        return Ok(Some(next));
-    }
-    let copies = needed_copies(config, discovery).await?;
-    let has_all = |(id, pattern): (&PipelineId, &TopicPattern)| {
-        copies
-            .get(id.as_str())
-            .is_none_or(|needed| *needed == pattern.copies)
-    };
-    if config.patterns.iter().all(has_all) {
-        return Ok(None);
-    }
-    let (draft, catalog) = &loaded.origin;
-    let draft = draft.with_copies(copies, &ProcessVariables)?;
-    let checked = draft.clone().check(&**catalog).await?;
-    next.origin.0 = Arc::new(draft);
-    next.config.patterns = checked.patterns;
-    // The other pipelines keep their secrets, whose files may have changed since they were read.
-    for (id, pipeline) in checked.pipelines {
-        next.config.pipelines.entry(id).or_insert(pipeline);
-    }
-    Ok(Some(next))
-}
-
-async fn needed_copies(config: &Config, discovery: Discovery) -> Result<Copies, Failure> {
     let mut patterns = config.patterns.values();
-    let is_patient = discovery == Discovery::Patient
-        && patterns.all(|pattern| pattern.sample.source.kind().follows());
+    let is_patient = discovery == Discovery::Running
+        || discovery == Discovery::Patient
+            && patterns.all(|pattern| pattern.sample.source.kind().follows());
     let ledger = match read_topics(config).await {
         Err(error @ LedgerError::Unavailable { .. }) if is_patient => {
             tracing::warn!(%error, "cannot look for new topics until the ledger can be reached");
-            return Ok(Copies::new());
+            return Ok(found);
         }
         read => read.map_err(ledger_failure)?,
     };
-    let mut copies = Copies::new();
     for (id, pattern) in &config.patterns {
         let listed = match discovery {
-            Discovery::Brokers | Discovery::Patient => {
-                pattern.source.list_topics(&config.folder).await
-            }
             Discovery::Sample | Discovery::Ledger => Ok(Default::default()),
+            _ => pattern.source.list_topics(&config.folder).await,
         };
+        // The pipelines that the ledger knows must start, to finish their pending commits.
+        let has_run =
+            discovery == Discovery::Running || ledger.keys().any(|it| pattern.may_have(it));
+        let mut failure = None;
         let (topics, outputs) = match listed {
-            // The pipelines that the ledger knows must start, to finish their pending commits.
-            Err(error)
-                if is_patient
-                    && (error.retry
-                        || ledger.keys().any(|it| pattern.may_have(it))
-                        || !pattern.copies.is_empty()) =>
-            {
-                tracing::warn!(pipeline = %id, %error, "cannot look for new topics");
+            Err(error) if is_patient && (error.retry || has_run) => {
+                let message = format!("cannot look for new topics: {error}");
+                failure = Some((id.clone(), Stop::new(error.code, Then::Restart, message)));
                 Default::default()
             }
             listed => listed.map_err(source_failure)?,
         };
-        let needed = pattern.needed_copies(config, &ledger, (&topics, &outputs));
-        let needed = needed.map_err(|message| Failure::Coded {
-            code: code::CONFIG_BAD_VALUE,
-            message,
-            exit: Exit::ConfigRefused,
-        })?;
+        let (draft, catalog) = &loaded.origin;
+        let needed =
+            pattern.needed_copies((config, draft, &**catalog), &ledger, (&topics, &outputs));
+        let (needed, mut problems) = Box::pin(needed).await?;
         if needed.is_empty() && discovery == Discovery::Patient && !is_patient {
+            let none = format!("no topic matches the pattern of pipeline {id}; correct its `each`");
+            let first = problems.into_values().next();
+            let (code, message) = first.map_or((NO_TOPIC, none), |it| (it.code, it.message));
             return Err(Failure::Coded {
-                code: weir_sources::kafka::codes::NO_TOPIC,
-                message: format!(
-                    "no topic matches the pattern of pipeline {id}; correct its `each`"
-                ),
+                code,
+                message,
                 exit: Exit::PipelineStopped,
             });
         }
-        copies.insert(id.to_string(), needed);
+        if let Some(failure) = failure {
+            problems.clone_from(&pattern.problems);
+            problems.extend([failure]);
+        }
+        found.copies.insert(id.to_string(), needed);
+        found.problems.insert(id.clone(), problems);
     }
-    Ok(copies)
+    Ok(found)
 }
 
 /// The topics of the ledger's pipelines that could be copies, but that the configuration lacks.
@@ -145,12 +177,15 @@ async fn read_topics(config: &Config) -> Result<ReadTopics, LedgerError> {
     Ok(topics)
 }
 
-/// Gives each routed pipeline the sinks of the tables that the ledger knows.
-pub(super) async fn add_routed_sinks(config: &mut Config) -> Result<(), LedgerError> {
-    let routed = config.pipelines.iter_mut();
+/// The tables that the ledger knows for each routed pipeline.
+pub(super) async fn routed_tables(
+    config: &Config,
+) -> Result<BTreeMap<PipelineId, BTreeSet<String>>, LedgerError> {
+    let mut all = BTreeMap::new();
+    let routed = config.pipelines.iter();
     let routed = Vec::from_iter(routed.filter(|(_, it)| it.settings.route.is_some()));
     if routed.is_empty() {
-        return Ok(());
+        return Ok(all);
     }
     let reader = open_reader(&config.ledger).await?;
     for (id, pipeline) in routed {
@@ -160,7 +195,7 @@ pub(super) async fn add_routed_sinks(config: &mut Config) -> Result<(), LedgerEr
         };
         let answers = questions::answers(&asked, id, &pipeline.settings);
         let tables = facts.map(|facts| known_tables(&pipeline.settings, &facts, &answers));
-        pipeline.set_tables(&tables.unwrap_or_default());
+        all.insert(id.clone(), tables.unwrap_or_default());
     }
-    Ok(())
+    Ok(all)
 }

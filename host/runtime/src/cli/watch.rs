@@ -24,6 +24,8 @@ pub(super) struct ConfigWatcher {
     config: PathBuf,
     /// The stamps of the watched files when the configuration was last read.
     known: FileStamps,
+    /// When that read began, in milliseconds since 1970 UTC.
+    pub(super) read_ms: i64,
 }
 
 /// The stamp of each path, or `None` if there is no regular file at that path.
@@ -47,11 +49,13 @@ impl ConfigWatcher {
         Self {
             config: config.to_owned(),
             known: FileStamps::new(),
+            read_ms: 0,
         }
     }
 
     /// Reads the configuration, and from now on watches it and the files that it names.
     pub(super) fn read(&mut self) -> Result<Draft, Report> {
+        self.read_ms = clock::now_ms();
         // The stamp is taken before the read, so that a write during the read counts as a change.
         let config = stamps([self.config.clone()]);
         let draft = Draft::read(&self.config, &ProcessVariables);
@@ -127,6 +131,12 @@ impl ConfigWatcher {
             .await
             .unwrap_or_else(|_| self.known.clone())
     }
+}
+
+/// Whether one of the files has changed at or after a time, in milliseconds since 1970 UTC.
+pub(super) fn has_changed_since(paths: impl IntoIterator<Item = PathBuf>, since_ms: i64) -> bool {
+    let mut changes = stamps(paths).into_values().flatten().map(|it| it.changed);
+    changes.any(|(seconds, nanos)| seconds * 1000 + nanos / 1_000_000 >= since_ms)
 }
 
 /// Reads the current stamp of each path.

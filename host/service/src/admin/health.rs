@@ -144,7 +144,7 @@ pub(super) fn host_reasons(progress: &Progress, now: Instant) -> Vec<HealthReaso
         let message = format!("this host stands by: {holder} holds the ledger's lease");
         add(ReasonKind::StandingBy, message);
     }
-    if let Some(reason) = &progress.refused_reload {
+    if let Some(reason) = progress.refused_reload() {
         let message = format!(
             "the last reload was refused, so the host keeps the old configuration: {reason}"
         );

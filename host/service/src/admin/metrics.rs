@@ -78,7 +78,7 @@ fn host(registry: &mut Registry, progress: &Progress, started_ms: i64, now: Inst
     add(
         "reload_refused",
         "1 from a refused reload until a reload succeeds",
-        progress.refused_reload.is_some().into(),
+        progress.refused_reload().is_some().into(),
     );
     add(
         "start_time_seconds",
@@ -540,17 +540,23 @@ mod tests {
     #[test]
     fn a_refused_reload_shows_until_one_succeeds() {
         let (sender, progress) = tokio::sync::watch::channel(Progress::default());
-        let reporter = weir_pipeline::progress::ReloadReporter(sender);
+        let report = |refusal: Option<&str>| {
+            let report = weir_pipeline::progress::ReloadReport {
+                refusal: refusal.map(str::to_owned),
+                ..Default::default()
+            };
+            sender.send_modify(|progress| progress.reload = Some(report));
+        };
         let now = crate::clock::now();
         let shows = |line| text(&progress.borrow(), 0, now).unwrap().contains(line);
 
-        reporter.report(Some("weir.yaml:3:1: unknown key\n"));
+        report(Some("weir.yaml:3:1: unknown key"));
         let reasons = health::reasons(&progress.borrow(), now + Duration::from_secs(86_400));
         assert_eq!(reasons[0].reason, ReasonKind::ReloadRefused);
         assert!(reasons[0].message.ends_with("weir.yaml:3:1: unknown key"));
         assert!(health::is_healthy(&reasons) && shows("\nweir_reload_refused 1\n"));
 
-        reporter.report(None);
+        report(None);
         assert_eq!(health::reasons(&progress.borrow(), now), []);
         assert!(shows("\nweir_reload_refused 0\n"));
     }

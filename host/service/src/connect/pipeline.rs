@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use futures_util::future::join_all;
+use futures_util::stream::{self, StreamExt as _};
+use weir_config::SourceConfig;
 use weir_engine::Probed;
 use weir_ledger::Times;
 use weir_ledger::{LedgerError, LedgerReader};
@@ -17,13 +18,17 @@ use weir_protocol::question::AnsweredEvents;
 use weir_protocol::{PipelineFacts, PipelineId, Positions, SinkId, SinkManifest};
 use weir_records::PluginError;
 use weir_records::schema::Schema;
-use weir_records::source::Source;
+use weir_records::source::{Source, SourceError};
+use weir_sources::kafka::codes::{BAD_END, BAD_START};
 use weir_steps::Inputs;
 
 use super::trial::RecordTrial;
 use super::{Findings, Problem, check_budget, keys, schemas};
 use crate::endpoints::{ConfiguredPipeline, PluginSink};
 use crate::sample;
+
+/// Each probe can take a connection, and a routed pipeline has a sink for each table.
+const PROBES_AT_ONCE: usize = 8;
 
 /// What the ledger knows about a pipeline. It is empty for a pipeline that has never run.
 #[derive(Default)]
@@ -74,7 +79,7 @@ pub(super) async fn check_pipeline(
     let facts = stored.facts.as_ref();
     let mut decided = stored.finished;
     let known = facts.map(|(facts, _)| facts);
-    let (mut source, inputs) = match ask_source(endpoints, &mut findings.notes).await {
+    let (mut source, mut inputs) = match ask_source(endpoints).await {
         Ok((source, Some(inputs))) => (source, inputs),
         Ok((_, None)) => {
             let waited = humantime::format_duration(sample::TIME_LIMIT);
@@ -86,6 +91,11 @@ pub(super) async fn check_pipeline(
         }
         Err(stop) => return findings.problems.push(Problem::of(Some(id), stop)),
     };
+    // The fields of a sample would mix all tables.
+    if !endpoints.is_routed() {
+        let steps = &endpoints.config.settings.steps;
+        findings.warn(id, keys::add(&mut inputs, source.as_mut(), steps).await);
+    }
     let scan = schemas::SchemaScan {
         endpoints,
         inputs: &inputs,
@@ -101,7 +111,7 @@ pub(super) async fn check_pipeline(
     } else {
         scan.by_sink(&decided, &mut findings.notes).await
     };
-    let (next, wanted) = match scanned {
+    let (next, wanted) = match check_range(endpoints, &decided).await.and(scanned) {
         Ok(next) => next,
         Err(error) => {
             return findings
@@ -156,7 +166,7 @@ pub(super) async fn check_pipeline(
     );
 }
 
-/// Probes all sinks of a pipeline at once, with their `next` schemas and the records of `trial`.
+/// Probes all sinks of a pipeline, with their `next` schemas and the records of `trial`.
 /// Returns the sinks' entries for the manifest.
 async fn probe_sinks(
     endpoints: &ConfiguredPipeline,
@@ -183,7 +193,11 @@ async fn probe_sinks(
         })
     });
     let mut sinks = Vec::new();
-    for (sink, sink_config, answer) in join_all(probes).await {
+    let answers: Vec<_> = stream::iter(probes)
+        .buffered(PROBES_AT_ONCE)
+        .collect()
+        .await;
+    for (sink, sink_config, answer) in answers {
         match answer {
             Ok((entry, probed)) => {
                 let Probed {
@@ -274,9 +288,8 @@ async fn plan(
 
 /// Opens the pipeline's source, and returns it with the record formats of the steps and sinks. The
 /// formats are `None` if the source does not report its own within `sample::TIME_LIMIT`.
-async fn ask_source(
+pub(super) async fn ask_source(
     endpoints: &ConfiguredPipeline,
-    notes: &mut Vec<String>,
 ) -> Result<(Box<dyn Source>, Option<Inputs>), Stop> {
     let mut source = endpoints.source().map_err(Stop::from_discovery)?;
     let Some(input) = sample::prepare(source.as_mut())
@@ -285,17 +298,26 @@ async fn ask_source(
     else {
         return Ok((source, None));
     };
-    let steps = &endpoints.config.settings.steps;
-    let mut inputs = steps.inputs(&input).await.map_err(Stop::from_discovery)?;
-    // The fields of a sample would mix all tables.
-    if endpoints.is_routed() {
-        return Ok((source, Some(inputs)));
+    let inputs = endpoints.config.settings.steps.inputs(&input).await;
+    Ok((source, Some(inputs.map_err(Stop::from_discovery)?)))
+}
+
+/// Fails if a Kafka source cannot begin at its `start`, or cannot reach its `end`. The other errors
+/// of a source are found by its probe.
+async fn check_range(
+    endpoints: &ConfiguredPipeline,
+    decided: &Positions,
+) -> Result<(), SourceError> {
+    let SourceConfig::Kafka(source) = &endpoints.config.source else {
+        return Ok(());
+    };
+    let offsets = source.offsets(&endpoints.folder, (decided, None));
+    match tokio::time::timeout(sample::TIME_LIMIT, offsets).await {
+        Ok(Err(error))
+            if [BAD_START, BAD_END].contains(&error.code) && error.question.is_none() =>
+        {
+            Err(error)
+        }
+        _ => Ok(()),
     }
-    let warnings = keys::add(&mut inputs, source.as_mut(), steps).await;
-    notes.extend(
-        warnings
-            .iter()
-            .map(|warning| format!("pipeline {}: {warning}", endpoints.id)),
-    );
-    Ok((source, Some(inputs)))
 }

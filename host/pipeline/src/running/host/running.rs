@@ -388,16 +388,17 @@ impl<'a> RunningPipelines<'a> {
     fn follow_pauses(&mut self, pauses: Pauses, queues: &mut QueueWatcher) {
         let before = std::mem::replace(&mut self.pauses, pauses);
         let has_changed =
-            |id: &&PipelineId| before.contains_key(*id) != self.pauses.contains_key(*id);
-        let changed = before.keys().chain(self.pauses.keys()).filter(has_changed);
-        for id in Vec::from_iter(changed.cloned()) {
+            |id: &&PipelineId| self.is_paused(id, &before) != self.is_paused(id, &self.pauses);
+        let all = before.keys().chain(self.pauses.keys());
+        let changed = all.chain(self.configured.keys()).filter(has_changed);
+        for id in BTreeSet::from_iter(changed.cloned()) {
             let of_pipeline = queues
                 .started
                 .extract_if(.., |_, queue| queue.pipeline == id);
             for (queue, _) in of_pipeline {
                 self.interrupt(&queue);
             }
-            if before.contains_key(&id) {
+            if self.is_paused(&id, &before) {
                 tracing::info!(pipeline = %id, "the pipeline's pause has ended");
                 // During the pause, a command may have run the pipeline or its replay queues.
                 self.first_quiet_times.note_other_process();
@@ -420,6 +421,14 @@ impl<'a> RunningPipelines<'a> {
         for id in self.unreleased(&before) {
             self.release(id);
         }
+    }
+
+    /// Whether a pipeline or its pattern is paused. The pattern's pause also holds back the copies
+    /// of topics that appear later.
+    fn is_paused(&self, id: &PipelineId, pauses: &Pauses) -> bool {
+        let pattern = self.configured.get(id).map(|it| &it.settings.template);
+        let mut names = [id].into_iter().chain(pattern.into_iter().flatten());
+        names.any(|name| pauses.contains_key(name))
     }
 
     /// The paused pipelines that this host does not run and must release, except for those that it
@@ -483,7 +492,7 @@ impl<'a> RunningPipelines<'a> {
         let QueueSource { queue, store } = source.clone();
         let of = self.host.pipelines.borrow().get(&queue.pipeline).cloned();
         let may_start = (self.host.runs(&queue.pipeline) || self.host.runs(&queue.id))
-            && !self.pauses.contains_key(&queue.pipeline)
+            && !self.is_paused(&queue.pipeline, &self.pauses)
             && !self.paused_tasks.contains(&queue.pipeline)
             && matches!(
                 self.states.get(&queue.id),
@@ -530,7 +539,7 @@ impl<'a> RunningPipelines<'a> {
 
     /// Starts the task of a pipeline. `stopped_by` is the error with which its last task has ended.
     fn start(&mut self, id: PipelineId, pipeline: Pipeline, stopped_by: Option<Stop>) {
-        if !self.pauses.contains_key(&id) {
+        if !self.is_paused(&id, &self.pauses) {
             let supervisors = self.supervisors.entry(id.clone()).or_default().clone();
             let supervisor = self.supervisor(id, pipeline);
             self.tasks.spawn(async move {
@@ -578,7 +587,7 @@ impl<'a> RunningPipelines<'a> {
     ) -> Result<(), Stop> {
         let drained =
             matches!(self.states.remove(&id), Some(SupervisorState::Draining(_))) && !finishing;
-        let is_for_pause = self.paused_tasks.remove(&id) || self.pauses.contains_key(&id);
+        let is_for_pause = self.paused_tasks.remove(&id) || self.is_paused(&id, &self.pauses);
         // A reload may have removed the pipeline before its task could release it.
         let is_unreleased = self.pauses.get(&id).is_some_and(|pause| !pause.is_released);
         if drained && is_unreleased && !self.configured.contains_key(&id) {

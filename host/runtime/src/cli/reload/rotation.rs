@@ -5,11 +5,10 @@
 
 use std::time::Duration;
 
-use tokio::sync::watch;
 use tokio::time::Instant;
-use weir_config::{Config, ProcessVariables};
+use weir_config::{Config, PipelineConfig, ProcessVariables};
 use weir_ledger::ROTATION_PATIENCE;
-use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
+use weir_pipeline::progress::{PipelineProgress, PipelineState};
 use weir_pipeline::queue;
 use weir_protocol::PipelineId;
 use weir_service::clock;
@@ -83,10 +82,10 @@ impl Reloader {
     }
 
     /// Returns when a pipeline needs its secrets again, and they may have changed. Cancel-safe.
-    pub(super) async fn secrets_needed(&self, progress: &watch::Receiver<Progress>) {
+    pub(super) async fn secrets_needed(&self) {
         loop {
             clock::sleep(POLL_INTERVAL).await;
-            let needing = self.needing_secrets(&progress.borrow());
+            let needing = self.needing_secrets();
             if needing.is_empty() {
                 continue;
             }
@@ -103,14 +102,14 @@ impl Reloader {
 
     /// Restarts the pipelines that need their secrets again with the present ones. The text and the
     /// plugins stay those in force, so no other change of the files takes effect.
-    pub(super) async fn renew_secrets(&mut self, progress: &watch::Receiver<Progress>) {
+    pub(super) async fn renew_secrets(&mut self) {
         let stamps = self.secret_stamps().await;
         let config = self.read_secrets().await;
         self.secrets = Some(CurrentSecrets {
             stamps,
             config: config.clone(),
         });
-        let needing = self.needing_secrets(&progress.borrow());
+        let needing = self.needing_secrets();
         let renewed = self.with_newer_secrets(needing);
         let Some(mut config) = config.filter(|_| !renewed.is_empty()) else {
             return;
@@ -121,6 +120,14 @@ impl Reloader {
             next.config
                 .pipelines
                 .extend(config.pipelines.remove_entry(&id));
+            if let Some((old, new)) = next
+                .config
+                .patterns
+                .get_mut(&id)
+                .zip(config.patterns.remove(&id))
+            {
+                (old.sample, old.source) = (new.sample, new.source);
+            }
         }
         self.apply(next);
         // The server has changed, so it may accept a rejected reload now.
@@ -129,9 +136,10 @@ impl Reloader {
         }
     }
 
-    /// The pipelines whose credentials a server rejects. On a standby, these are all pipelines,
+    /// The pipelines and patterns whose credentials a server rejects. On a standby, these are all,
     /// because it should take over with the secrets that a restart would read.
-    fn needing_secrets(&self, progress: &Progress) -> Vec<PipelineId> {
+    fn needing_secrets(&self) -> Vec<PipelineId> {
+        let progress = self.progress.borrow();
         let rejected = progress
             .pipelines
             .iter()
@@ -143,8 +151,10 @@ impl Reloader {
                     .iter()
                     .any(|other| *other == id || queue::is_of(other.as_str(), id.as_str()))
         };
-        let pipelines = self.current.config.pipelines.iter();
-        pipelines
+        let config = &self.current.config;
+        let samples = config.patterns.iter().map(|(id, it)| (id, &it.sample));
+        samples
+            .chain(&config.pipelines)
             .filter(|(id, pipeline)| pipeline.has_credential_files && is_needing(id))
             .map(|(id, _)| id.clone())
             .collect()
@@ -154,8 +164,8 @@ impl Reloader {
     fn with_newer_secrets(&self, mut pipelines: Vec<PipelineId>) -> Vec<PipelineId> {
         let read = self.secrets.as_ref().and_then(|read| read.config.as_ref());
         pipelines.retain(|id| {
-            let old = self.current.config.pipelines.get(id);
-            let new = read.and_then(|config| config.pipelines.get(id));
+            let old = pipeline_or_sample(&self.current.config, id);
+            let new = read.and_then(|config| pipeline_or_sample(config, id));
             old.zip(new)
                 .is_some_and(|(old, new)| old.digest != new.digest)
         });
@@ -188,6 +198,11 @@ impl Reloader {
             .await
             .unwrap_or_default()
     }
+}
+
+fn pipeline_or_sample<'a>(config: &'a Config, id: &PipelineId) -> Option<&'a PipelineConfig> {
+    let sample = config.patterns.get(id).map(|pattern| &pattern.sample);
+    sample.or(config.pipelines.get(id))
 }
 
 /// Whether the pipeline's last error may be a rejection of its credentials, and it has not
