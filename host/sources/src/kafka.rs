@@ -10,7 +10,7 @@
 //! | `position` | defines a partition's position, and gives a record its number |
 //! | `network`, `brokers` | connect to the brokers |
 //! | `decode` | turns one record into a value, and knows no broker |
-//! | `partitions` | keeps the state of topics and partitions up to date, and knows no record |
+//! | `partitions` | keeps the state of topics and partitions up to date, and decodes no record |
 //! | `read` | fetches one partition, and makes batches |
 //! | `discovery` | lists the topics for a pattern of `each` |
 //! | `probe`, `handover`, `seek` | serve `weir check --connect`, a move to Flink, and `weir rewind` |

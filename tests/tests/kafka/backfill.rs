@@ -1,6 +1,6 @@
 //! The keys `end` and `rate`.
 
-use weir_tests::host::says;
+use weir_tests::host::{says, weir};
 use weir_tests::kafka::{Kafka, Pipe, Record};
 
 /// Twelve records, one a second, which alternate between two partitions.
@@ -52,7 +52,9 @@ async fn an_end_that_the_topic_has_not_reached_stops_until_it_is_corrected() {
         (offsets("0: 2"), "has no offset for"),
         (offsets("0: 2, 1: 3, 2: 1"), "which does not exist"),
     ] {
-        pipe.config(&format!("end: {end}"));
+        let config = pipe.config(&format!("end: {end}"));
+        let checked = weir(&config, &["check", "--connect"]).await;
+        says(&checked.stderr, &["kafka-bad-end", words]);
         says(&pipe.run_as_configured(5).await, &["kafka-bad-end", words]);
     }
     pipe.config(&format!("end: {}", offsets("0: 2, 1: 3")));
@@ -102,4 +104,33 @@ async fn the_rate_is_shared_by_all_lanes_and_loses_nothing() {
     pipe.run_as_configured(0).await;
     assert!(started.elapsed().as_secs() >= 3, "{:?}", started.elapsed());
     assert_eq!(sorted(&pipe), Vec::from_iter(0..400));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_time_is_that_of_a_committed_record_and_never_that_of_a_marker() {
+    let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
+    // Each marker has the broker's time, which is later than that of every record.
+    for (seconds, commits) in [(1..4, true), (20..22, false), (4..7, true), (7..10, true)] {
+        let records = seconds.map(|second| Record {
+            timestamp: second * 1000,
+            ..Record::of(second)
+        });
+        kafka.end(&kafka.write_open(&pipe.input, records), commits);
+    }
+    let config = pipe.config("start: '1970-01-01T00:00:05Z', end: '1970-01-01T00:00:09Z'");
+    pipe.run_as_configured(0).await;
+    assert_eq!(pipe.numbers(), [5, 6, 7, 8]);
+
+    let rewind = [
+        "rewind",
+        "orders",
+        "--to-time",
+        "1970-01-01T00:00:08Z",
+        "--yes",
+    ];
+    let rewound = weir(&config, &rewind).await;
+    assert_eq!(rewound.code, Some(0), "{rewound:?}");
+    pipe.config("end: '1970-01-01T00:00:15Z'");
+    pipe.run_as_configured(0).await;
+    assert_eq!(pipe.numbers(), [5, 6, 7, 8, 8, 9]);
 }

@@ -1,13 +1,14 @@
-//! Which partitions there are, and how far each is read. No module here knows a record.
+//! Which partitions there are, and how far each is read. No module here decodes a record.
 //!
 //! `state` holds that, and `refresh` keeps it up to date, with `topics`, `start`, `end`,
-//! `waiting` and `open_transaction`. `marks` are facts about topics in the ledger. `losses` asks about lost records,
-//! and `group` consumer groups.
+//! `waiting` and `open_transaction`. `marks` are facts about topics in the ledger. `losses` asks
+//! about lost records, `moments` about times, and `group` about consumer groups.
 
 mod end;
 pub(super) mod group;
 pub(super) mod losses;
 mod marks;
+pub(super) mod moments;
 mod open_transaction;
 pub(super) mod refresh;
 mod start;

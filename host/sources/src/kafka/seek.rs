@@ -8,7 +8,7 @@ use weir_protocol::{Position, Positions, Seek, SplitId};
 use weir_records::source::{PartitionLag, SourceError};
 
 use super::config::KafkaSourceConfig;
-use super::partitions::losses;
+use super::partitions::{losses, moments};
 use super::position::KafkaPosition;
 use super::{KafkaSource, codes};
 
@@ -196,8 +196,7 @@ async fn offsets(
         places.iter().map(real).collect()
     };
     let partitions = Vec::from_iter(splits.keys().cloned());
-    let brokers = &source.shared.brokers;
-    let found = brokers.ask(move |cluster| cluster.offsets(&partitions, moment));
+    let found = moments::offsets(&source.shared, partitions, moment);
     let by_split = |(partition, offset)| Some((splits.get(&partition)?.clone(), offset));
     Ok(found.await?.into_iter().filter_map(by_split).collect())
 }

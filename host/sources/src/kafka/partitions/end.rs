@@ -6,8 +6,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use weir_kafka::{Moment, Partition};
 use weir_records::source::SourceError;
 
-use super::Shared;
 use super::state::Ends;
+use super::{Shared, moments};
 use crate::kafka::codes;
 use crate::kafka::config::end::Limit;
 use crate::kafka::config::start::ByName;
@@ -59,10 +59,7 @@ async fn at_time(
             "`end` lies in the future; note that its time is in UTC",
         ));
     }
-    let offsets = shared
-        .brokers
-        .ask(move |cluster| cluster.offsets(&partitions, Moment::Time(time_ms)));
-    offsets.await
+    moments::offsets(shared, partitions, Moment::Time(time_ms)).await
 }
 
 fn at_offsets(

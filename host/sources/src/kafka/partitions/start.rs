@@ -8,7 +8,7 @@ use weir_protocol::question::{LOAD, Question};
 use weir_protocol::{Hash, SplitId};
 use weir_records::source::SourceError;
 
-use super::{Shared, group};
+use super::{Shared, group, moments};
 use crate::kafka::codes;
 use crate::kafka::config::start::{ByName, Origin};
 use crate::kafka::config::unchecked;
@@ -28,12 +28,7 @@ pub(crate) async fn begin(
     new: &BTreeMap<SplitId, Partition>,
     is_first_run: bool,
 ) -> Result<(), SourceError> {
-    let offsets = |moment| {
-        let partitions: Vec<Partition> = new.values().cloned().collect();
-        shared
-            .brokers
-            .ask(move |cluster| cluster.offsets(&partitions, moment))
-    };
+    let offsets = |moment| moments::offsets(shared, new.values().cloned().collect(), moment);
     let by_split = |found: BTreeMap<Partition, i64>| {
         new.iter()
             .filter_map(|(split, one)| Some((split.clone(), *found.get(one)?)))
