@@ -31,6 +31,7 @@ LOOK = """({
     text: document.body.innerText,
     fits: document.documentElement.scrollWidth <= document.documentElement.clientWidth,
     search: document.getElementById('search')?.value,
+    selected: getSelection().toString(),
     charts: [...document.querySelectorAll('svg')].filter(chart => chart.clientHeight > 0).length,
     parts: [...document.querySelectorAll('tbody:has(.state), section:has(.state)')].map(part => ({
         text: part.innerText,
@@ -74,6 +75,8 @@ def look(options: argparse.Namespace, requests: int, answers: int) -> Any:
     screen = {"width": options.width, "height": options.height, "deviceScaleFactor": 1}
     call("Emulation.setDeviceMetricsOverride", session, mobile=False, **screen)
     wait_for("document.readyState == 'complete' && !!document.getElementById('content')")
+    if options.select:
+        evaluate("getSelection().selectAllChildren(document.getElementById('content'))")
     print("loaded", flush=True)
     if options.search:
         evaluate("document.getElementById('search').focus()")
@@ -93,6 +96,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--width", type=int, default=1280, help="of the window, in pixels")
     parser.add_argument("--height", type=int, default=900, help="of the window, in pixels")
     parser.add_argument("--search", help="type this text into the search field")
+    parser.add_argument("--select", action="store_true", help="select the page's content")
     parser.add_argument("--wait-for", default="", help="wait until the page shows this text")
     parser.add_argument("--screenshot", type=Path, help="save the window as a PNG file")
     return parser.parse_args()

@@ -131,3 +131,26 @@ async fn the_table_of_200_pipelines_can_be_searched_and_says_when_its_host_is_go
         host.terminate()
     });
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_update_keeps_the_selected_text() {
+    let project = Project::default();
+    project.folder("out");
+    let config = project.config_with(
+        "admin: 127.0.0.1:0",
+        &paths::plugins(),
+        "busy: { source: { generate: { rate: 100 } }, checkpoint: { interval: 100ms }, sinks: { \
+         out: { plugin: file, config: { directory: /out, prefix: o }, grant: { folders: { /out: \
+         ./out } } } } }",
+    );
+    let host = Host::start(&config, &[]);
+    let url = format!("http://{}/pipelines/busy", host.admin().await);
+    host.says("generation raised").await;
+    // The header shows the pause only after an update.
+    let page = look(&url, &["--select", "--wait-for", "busy: paused"], || {
+        let mut pause = Command::new(paths::binary("weir"));
+        let paused = pause.args(["pause", "busy", "-c"]).arg(&config).output();
+        assert!(paused.unwrap().status.success());
+    });
+    says(page["selected"].as_str().unwrap(), &["weir epochs busy"]);
+}

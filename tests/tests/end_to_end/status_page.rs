@@ -166,7 +166,17 @@ async fn a_failed_pipeline_comes_first_with_its_remedy_and_foreign_text_stays_te
             .is_sorted(),
         "{page}"
     );
-    assert!(page.contains("refresh") && !get(&admin, "/?paused").1.contains("refresh"));
+    let paused = get(&admin, "/?paused").1;
+    assert!(page.contains("refresh") && !paused.contains("refresh"));
+    says(&paused, &["Updates are stopped"]);
+
+    // The search survives a visit to a pipeline, and a slash after its name does no harm.
+    says(&get(&admin, "/?q=or").1, &["pipelines/orders?q=%6F%72"]);
+    says(&get(&admin, "/pipelines/orders?q=or").1, &["../?q=%6F%72"]);
+    says(
+        &get(&admin, "/pipelines/orders/").1,
+        &["Recent checkpoints"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,6 +10,8 @@ mod pipeline;
 mod problems;
 mod text;
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use axum::http::{HeaderName, header};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde::Deserialize;
@@ -19,6 +21,7 @@ use weir_protocol::PipelineId;
 
 use super::rates::Rates;
 use super::{Remedies, health};
+use crate::clock;
 use crate::units::ago;
 use problems::Severity;
 
@@ -80,6 +83,15 @@ impl StatusPage<'_> {
         )
     }
 
+    /// The query with which a link keeps the search. It is empty without one.
+    fn search_query(&self) -> String {
+        let encoded = self.query.q.bytes().map(|byte| format!("%{byte:02X}"));
+        match String::from_iter(encoded) {
+            none if none.is_empty() => none,
+            search => format!("?q={search}"),
+        }
+    }
+
     /// Puts the parts of a page into the frame. A problem of the whole host shows on every page.
     fn frame(&self, parts: PageParts) -> Markup {
         let root = parts.root;
@@ -113,7 +125,7 @@ impl StatusPage<'_> {
                         p #summary .state .(severity.class()) data-live { (summary) }
                         nav {
                             form {
-                                @if !self.query.q.is_empty() { input type="hidden" name="q" value=(self.query.q); }
+                                input #kept-search type="hidden" name="q" value=(self.query.q);
                                 @if updates { button name="paused" { "Stop updates" } } @else { button { "Resume updates" } }
                             }
                             a href={ (root) "metrics" } { "Metrics" }
@@ -123,7 +135,15 @@ impl StatusPage<'_> {
                     p #offline .problem .failed role="alert" hidden {
                         b { "The host does not respond." } " This page shows its last known state."
                     }
-                    div #host data-live { @for reason in &reasons { (problems::explained(reason)) } }
+                    div #host data-live {
+                        @if !updates {
+                            p .problem .paused {
+                                "Updates are stopped. This page shows the state of "
+                                (humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(clock::now_ms().unsigned_abs()))) "."
+                            }
+                        }
+                        @for reason in &reasons { (problems::explained(reason)) }
+                    }
                     (parts.controls)
                     main #content data-live { (parts.content) }
                     footer #footer data-live {

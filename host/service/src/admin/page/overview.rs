@@ -68,6 +68,7 @@ impl StatusPage<'_> {
             ),
         };
         rows.retain(|row| row.matches(&self.query.q));
+        rows.sort_by_key(|row| !row.id.as_str().eq_ignore_ascii_case(self.query.q.trim()));
         self.frame(PageParts {
             root: "./",
             severity,
@@ -87,22 +88,26 @@ impl StatusPage<'_> {
     }
 
     fn table(&self, rows: &[PipelineRow<'_>]) -> Markup {
+        // A narrow window has room for one figure.
+        let has_lag = rows
+            .iter()
+            .any(|row| text::lag(row.pipeline) != text::UNKNOWN);
         html! {
             table .pipelines {
                 thead { tr {
                     th { "Pipeline" } th { "State" }
-                    th .number { "Lag" }
+                    th .number .wide[!has_lag] { "Lag" }
                     th .number .wide { "Records/s" }
                     th .number .wide { "Delivered" }
-                    th .number .wide { "Last delivery" }
+                    th .number .wide[has_lag] { "Last delivery" }
                     th .number .wide title="Unresolved dead letters" { "Dead letters" }
                 } }
-                @for row in rows { (self.row(row)) }
+                @for row in rows { (self.row(row, has_lag)) }
             }
         }
     }
 
-    fn row(&self, row: &PipelineRow<'_>) -> Markup {
+    fn row(&self, row: &PipelineRow<'_>, has_lag: bool) -> Markup {
         let PipelineRow {
             id,
             pipeline,
@@ -111,12 +116,12 @@ impl StatusPage<'_> {
         html! {
             tbody .(health.severity.class()) {
                 tr {
-                    td { a href={ "pipelines/" (id) } { (id) } " " span .soft .wide { (pipeline.source) } }
+                    td { a href={ "pipelines/" (id) (self.search_query()) } { (id) } " " span .soft .wide { (pipeline.source) } }
                     td .state { (health.state) }
-                    td .number { (text::lag(pipeline)) }
+                    td .number .wide[!has_lag] { (text::lag(pipeline)) }
                     td .number .wide { (self.rate(id)) }
                     td .number .wide { (text::delivered(pipeline)) }
-                    td .number .wide { (text::last_delivery(pipeline, self.now)) }
+                    td .number .wide[has_lag] { (text::last_delivery(pipeline, self.now)) }
                     td .number .wide { (text::unresolved(&self.progress, pipeline, self.now)) }
                 }
                 @if let Some(problem) = row.problem() {

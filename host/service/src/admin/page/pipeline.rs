@@ -56,7 +56,7 @@ impl StatusPage<'_> {
             root: "../",
             severity: health.severity,
             summary: format!("{id}: {}", health.state),
-            controls: html! { p { a href="../" { "← All pipelines" } } },
+            controls: html! { p { a href={ "../" (self.search_query()) } { "← All pipelines" } } },
             content,
         })
     }
@@ -67,7 +67,7 @@ impl StatusPage<'_> {
             root: "../",
             severity: Severity::Troubled,
             summary: "No such pipeline".to_owned(),
-            controls: html! { p { a href="../" { "← All pipelines" } } },
+            controls: html! { p { a href={ "../" (self.search_query()) } { "← All pipelines" } } },
             content: html! { p { "This host does not run a pipeline " code { (name) } "." } },
         })
     }
@@ -142,7 +142,7 @@ impl StatusPage<'_> {
                     @if lasted.as_secs() > 0 { ", repeated for " (time(lasted)) }
                     ". More: " code { "weir explain " (error.code) }
                 }
-                pre { (error.message) }
+                pre { (with_code(&error.message)) }
             }
         }
     }

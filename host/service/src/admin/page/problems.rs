@@ -142,13 +142,13 @@ fn next_step(kind: ReasonKind, pipeline: &str) -> String {
         ),
         ReasonKind::CopyMayDiffer => "Weir keeps applying new changes.".to_owned(),
         ReasonKind::ReloadRefused => "Fix the configuration, test it with `weir check --connect`, \
-                                      and reload again."
+                                      and run `weir reload`."
             .to_owned(),
-        ReasonKind::PipelineStopped => format!(
+        ReasonKind::PipelineStopped => {
             "If the error has a question, answer it with `weir resolve`. Otherwise follow the \
-             error's advice, and then reload the host, or run `weir pause {pipeline}` and `weir \
-             resume {pipeline}`."
-        ),
+             error's advice, and then run `weir reload`."
+                .to_owned()
+        }
         ReasonKind::MostlyRefused => {
             format!("Fix the cause, and then run `weir replay {pipeline}`.")
         }

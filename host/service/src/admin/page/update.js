@@ -13,6 +13,13 @@ async function fetchPage() {
   return page.getElementById("content") ? page : null;
 }
 
+// Replacing an element would clear the text that is selected in it, or swallow a click on it.
+function isInUse(part) {
+  const selection = getSelection();
+  const isSelected = !selection.isCollapsed && selection.containsNode(part, true);
+  return isSelected || part.matches(":active");
+}
+
 async function update() {
   const request = ++newestRequest;
   const page = await fetchPage().catch(() => null);
@@ -25,7 +32,7 @@ async function update() {
   const focusedLink = document.activeElement.closest("main a")?.href;
   for (const part of document.querySelectorAll("[data-live]")) {
     const newPart = page.getElementById(part.id);
-    if (!part.isEqualNode(newPart)) part.replaceWith(newPart);
+    if (!part.isEqualNode(newPart) && !isInUse(part)) part.replaceWith(newPart);
   }
   const links = [...document.querySelectorAll("main a")];
   links.find((link) => link.href === focusedLink)?.focus({ preventScroll: true });
@@ -40,6 +47,7 @@ async function keepUpdating(seconds) {
 
 document.getElementById("search")?.addEventListener("input", (event) => {
   url.searchParams.set("q", event.target.value);
+  document.getElementById("kept-search").value = event.target.value;
   history.replaceState(null, "", url);
   update();
 });
