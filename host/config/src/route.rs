@@ -4,11 +4,14 @@
 //! template passes the same checks as any sink, and a table's name later replaces that word.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use regex_lite::Regex;
 use weir_protocol::SinkId;
+use weir_records::source::SourceError;
 use weir_records::{Format, Input};
 use weir_sources::SourceConfig;
+use weir_sources::kafka::codes::OWN_OUTPUT;
 use weir_steps::Steps;
 use weir_steps::route::{Route, TableReader, sink_of_table};
 
@@ -197,14 +200,18 @@ impl Draft {
     }
 }
 
+/// Puts a table's name into a template's text. A checked name needs no escapes in JSON.
+fn with_table(template: &str, table: &str) -> String {
+    let lower = table.to_lowercase();
+    let parts = template.split(EXACT_NAME);
+    Vec::from_iter(parts.map(|part| part.replace(LOWER_NAME, &lower))).join(table)
+}
+
 impl SinkConfig {
-    /// The sink that this template becomes for one table. A checked name needs no escapes in JSON.
+    /// The sink that this template becomes for one table.
     fn for_table(&self, table: &str) -> Self {
-        let lower = table.to_lowercase();
-        let parts = self.config_json.split(EXACT_NAME);
-        let parts = Vec::from_iter(parts.map(|part| part.replace(LOWER_NAME, &lower)));
         Self {
-            config_json: parts.join(table),
+            config_json: with_table(&self.config_json, table),
             ..self.clone()
         }
     }
@@ -215,6 +222,22 @@ impl PipelineConfig {
     pub fn sinks_of_table(&self, table: &str) -> impl Iterator<Item = (SinkId, SinkConfig)> {
         let templates = self.templates.iter();
         templates.map(move |(id, template)| (sink_of_table(id, table), template.for_table(table)))
+    }
+
+    /// Fails if the source would read what the sinks of one routed table write.
+    pub async fn refuse_routed_loop(&self, folder: &Path, table: &str) -> Result<(), SourceError> {
+        let SourceConfig::Kafka(source) = &self.source else {
+            return Ok(());
+        };
+        let found = source.routed_loop(folder, |topic| with_table(topic, table));
+        let Some(found) = found.await? else {
+            return Ok(());
+        };
+        let message = format!(
+            "for the table {table}, {found}, so each record would be copied for ever. To leave \
+             these records out, add `skip: [\"{table}\"]` to `route`"
+        );
+        Err(SourceError::stop(OWN_OUTPUT, message))
     }
 
     /// Replaces `sinks` with those of these routed tables, for a command that opens them. Without a

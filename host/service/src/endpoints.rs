@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use async_trait::async_trait;
 use weir_config::{Config, LedgerConfig, PipelineConfig, StateLocation};
 use weir_engine::Plugin;
 use weir_pipeline::clock::WallClock;
@@ -207,6 +208,7 @@ fn id_conflicts(
         .collect()
 }
 
+#[async_trait]
 impl Endpoints for ConfiguredPipeline {
     fn source(&self) -> Result<Box<dyn Source>, SourceError> {
         if let Some(queue) = &self.queue {
@@ -272,6 +274,10 @@ impl Endpoints for ConfiguredPipeline {
             .filter(|(id, _)| is_needed(id));
         let sinks = configs.filter_map(|(id, config)| self.sink(id, &config, inputs));
         sinks.map(|sink| Arc::new(sink) as Arc<dyn Sink>).collect()
+    }
+
+    async fn refuse_routed_loop(&self, table: &str) -> Result<(), SourceError> {
+        self.config.refuse_routed_loop(&self.folder, table).await
     }
 
     fn state_store(&self, ledger: LedgerId) -> Arc<dyn StateStore> {

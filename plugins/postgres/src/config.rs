@@ -28,6 +28,9 @@ const DEFAULT_SCHEMA: &str = "public";
     "config": { "url": "URL", "password": "PASSWORD", "table": "TABLE", "mode": "staged", "create": true, "time_zone": "server" }, "renames": "columns",
     "upsert": { "mode": "upsert", "key": "KEY" }, "other_headers": { "add_columns": true, "missing_fields": "set_null" },
 }))]
+#[schemars(extend("x-weir-transaction-limit" = {
+    "error": "max_prepared_transactions", "name": "PostgreSQL's `max_prepared_transactions`",
+}))]
 #[schemars(title = "PostgreSQL sink", extend("x-weir-needs-fields" = true))]
 #[schemars(extend("if" = { "required": ["url"] }, "else" = { "required": ["host", "database", "user"] }))]
 #[schemars(example = serde_json::json!({ "host": "db", "database": "shop", "user": "loader", "table": "orders" }))]

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 use weir_tests::database::Database;
 use weir_tests::host::{says, weir};
-use weir_tests::kafka::{Kafka, Record};
+use weir_tests::kafka::{Kafka, Pipe, Record};
 use weir_tests::project::Project;
 use weir_tests::{doris, paths};
 
@@ -320,5 +320,47 @@ async fn flink_refuses_routing_and_canal_by_name() {
             "`route` cannot run on Flink",
             "`canal` as `changes` cannot run on Flink",
         ],
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_whose_rows_would_each_copy_a_large_name_or_key_is_a_dead_letter() {
+    let mixed = Mixed::new(1);
+    mixed.project.folder("dead");
+    let long = "t".repeat(100_000);
+    let many = |table: &str| {
+        let rows = (0..400).map(|id| json!({ "id": id.to_string() })).collect();
+        Record::of(canal(table, "INSERT", rows, Value::Null))
+    };
+    let with_long_key = Record {
+        key: Some(long.clone()),
+        ..many("items")
+    };
+    let usual = Record::of(insert("items", 1, "a"));
+    Kafka::shared().write(&mixed.topic, [many(&long), with_long_key, usual]);
+    let keys = "route: {}, dead_letter: { plugin: file, config: { directory: dead, prefix: d } }";
+    mixed.run("changes: canal", keys, 0).await;
+    assert_eq!(mixed.rows("items"), ["1|a"]);
+    let letters = weir_tests::letters::in_folder(&mixed.project.join("dead"));
+    assert_eq!(letters.len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_that_would_be_routed_into_the_sources_topic_stops_until_it_is_skipped() {
+    let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
+    let records = [&pipe.output, &pipe.input].map(|topic| Record::of(json!({ "to": topic })));
+    kafka.write(&pipe.input, records);
+    let run = async |more: &str, code| {
+        let source = pipe.source("format: json, follow: false");
+        let route = format!("route: {{ field: to, pattern: '.*', {more} }}");
+        pipe.config_of(&source, &kafka.sink("topic: '${route}'"), &route);
+        pipe.run_as_configured(code).await
+    };
+    let skip = format!("skip: [\"{}\"]", pipe.input);
+    says(&run("", STOPPED).await, &["copied for ever", &skip]);
+    run(&skip, 0).await;
+    assert_eq!(
+        [&pipe.input, &pipe.output].map(|it| kafka.values(it).len()),
+        [2, 1]
     );
 }

@@ -255,3 +255,115 @@ async fn a_record_chooses_no_server_and_no_folder() {
         says(&checked.stderr, &[message]);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn epochs_shrink_to_fit_the_transaction_quota_or_the_pipeline_names_it() {
+    let quota = |most: u32| json!({ "max_running_txn_num_per_db": most });
+    let (routed, mut doris) = (Routed::new(), doris::Table::emulated("doris", &quota(4)));
+    routed.configure(
+        &doris.sink(&json!({ "table": "${route}", "create": true })),
+        "route: { field: kind }, types: { id: long, kind: string }, restart: { backoff: 10ms }",
+    );
+    let tables = ["a", "b", "c", "d", "e", "f"];
+    let send = |file, ids: std::ops::Range<u32>, per_table: u32| {
+        let table = |id: u32| tables[(id / per_table) as usize % tables.len()];
+        routed.send(file, &Vec::from_iter(ids.map(|id| (id, table(id)))));
+    };
+    // One table follows the other, so a shorter epoch has fewer of them.
+    send("1", 0..6000, 1000);
+    says(&routed.0.run(0).await, &["Weir limits each epoch"]);
+    send("2", 6000..6012, 1);
+    says(
+        &routed.0.run(STOPPED).await,
+        &["transaction-limit", "up to 6 at once", "transaction quota"],
+    );
+    doris.control().change_settings(&quota(10)).unwrap();
+    routed.0.run(0).await;
+    for table in tables {
+        doris.name = table.to_owned();
+        assert_eq!(doris.rows().len(), 1002, "{table}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_that_does_not_exist_leaves_no_abort_that_never_ends() {
+    let (routed, doris) = (Routed::new(), doris::Table::emulated("doris", &json!({})));
+    let sink = doris.sink(&json!({ "database": "${route}", "create": true }));
+    let configure = |more: &str| {
+        let keys = format!("route: {{ field: kind, {more} }}, types: {{ id: long, kind: string }}");
+        routed.configure(&sink, &keys)
+    };
+    routed.send("1", &[(1, "shop"), (2, "stray")]);
+    configure("");
+    says(&routed.0.run(STOPPED).await, &["`skip: [\"stray\"]`"]);
+    configure("skip: [stray]");
+    routed.0.run(0).await;
+    assert_eq!(doris.rows().len(), 1);
+}
+
+mod on_postgres {
+    use weir_tests::database::Database;
+    use weir_tests::host::Host;
+    use weir_tests::pipeline::edit;
+    use weir_tests::postgres::Server;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn more_tables_than_prepared_transactions_stop_until_the_limit_is_raised() {
+        let mut server = Server::start();
+        let (routed, db) = (Routed::new(), Database::on(&server));
+        let mut allow = |most: u32| {
+            db.admin(&format!(
+                "alter system set max_prepared_transactions = {most}"
+            ));
+            server.crash();
+            db.recover(&mut server);
+        };
+        allow(2);
+        routed.configure(
+            &db.sink(&json!({ "table": "${route}", "create": true })),
+            "route: { field: kind }, types: { id: long, kind: string }, restart: { backoff: 10ms }",
+        );
+        routed.send("1", &[(1, "a"), (2, "b"), (3, "c")]);
+        says(
+            &routed.0.run(STOPPED).await,
+            &[
+                "up to 3 at once",
+                "Raise PostgreSQL's `max_prepared_transactions`",
+            ],
+        );
+        assert_eq!(db.unfinished(), 0);
+        allow(5);
+        routed.0.run(0).await;
+        assert_eq!(["a", "b", "c"].map(|table| db.count(table)), [1; 3]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_reload_tries_the_sink_of_a_table_that_exists() {
+        let (routed, db) = (Routed::new(), Database::default());
+        db.sql("create table a (id int, kind text)");
+        let keys = json!({ "table": "${route}" });
+        let config = routed.configure(
+            &db.sink(&keys),
+            "route: { field: kind }, checkpoint: { interval: 100ms }",
+        );
+        edit(&config, "format: json", "format: json, follow: true");
+        routed.send("1", &[(1, "a")]);
+        let mut host = Host::start(&config, &[]);
+        host.runs_until("the row is visible", async || db.count("a") == 1)
+            .await;
+        edit(
+            &config,
+            &db.config(&keys).0["password"].to_string(),
+            "wrong",
+        );
+        says(
+            &weir(&config, &["reload"]).await.stderr,
+            &["reload-refused"],
+        );
+        routed.send("2", &[(2, "a")]);
+        host.runs_until("the next row is visible", async || db.count("a") == 2)
+            .await;
+    }
+}

@@ -12,6 +12,8 @@ weir_protocol::codes! {
         "Raise `route.max_tables`, or leave tables out with `route.skip` or `route.pattern`.";
     ROUTE_SAME_TABLE = "route-same-table", User, Never, "Two routed tables could be the same table in the target.",
         "Give them clearly different names in a `map` step, or leave one out with `route.skip`.";
+    TRANSACTION_LIMIT = "transaction-limit", User, Never, "An epoch of a routed pipeline needs more open transactions than its target allows.",
+        "Raise the limit that the error message names. An epoch needs one transaction for each table, sink and lane, and other pipelines may share that limit.";
     TRANSACTION_LOST = "transaction-lost", Target, Never, "A target lost the same records of a completed checkpoint several times.";
     RANGE_GONE = "range-gone", User, Never, "The source no longer has records that Weir must read again.";
     RANGE_CHANGED = "range-changed", User, Never, "Records that Weir must read again have changed in the source.";

@@ -66,6 +66,16 @@ impl ConnectionShare {
         }
     }
 
+    /// When the interval of an epoch that was opened at `opened` begins. The wait for connections
+    /// is no part of it, so this is `None` during that wait.
+    pub(crate) fn interval_start(&self, opened: Instant) -> Option<Instant> {
+        let held = self.held.try_lock().ok()?;
+        Some(
+            held.as_ref()
+                .map_or(opened, |(_, since)| opened.max(*since)),
+        )
+    }
+
     pub(crate) fn held_since(&self) -> Option<Instant> {
         Some(self.held.try_lock().ok()?.as_ref()?.1)
     }
@@ -84,5 +94,34 @@ impl ConnectionShare {
 
     pub(crate) async fn admit_call(&self, sink: &SinkId) -> Connections {
         self.servers.get(sink)?.admit_call().await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_wait_for_connections_is_no_part_of_an_epochs_interval() {
+        let server = Arc::new(Server::new("db".to_owned()));
+        server.want(100);
+        server.spares(3);
+        let share = || ConnectionShare::new([("db".parse().unwrap(), server.clone())].into(), 1);
+        let (first, second) = (share(), share());
+        let opened = clock::now();
+        first.admit_epoch().await;
+        assert_eq!(second.interval_start(opened), Some(opened));
+
+        let mut waiting = Box::pin(second.admit_epoch());
+        assert!((&mut waiting).now_or_never().is_none());
+        assert_eq!(second.interval_start(opened), None);
+        clock::sleep(TURN).await;
+        first.release_epoch();
+        waiting.await;
+        assert_eq!(second.interval_start(opened), Some(clock::now()));
     }
 }

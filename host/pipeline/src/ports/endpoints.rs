@@ -42,6 +42,7 @@ impl fmt::Debug for Pipeline {
 }
 
 /// Creates the source and sinks for each generation of a pipeline.
+#[async_trait]
 pub trait Endpoints: Send + Sync {
     /// The source, with nothing opened yet.
     fn source(&self) -> Result<Box<dyn Source>, SourceError>;
@@ -91,6 +92,11 @@ pub trait Endpoints: Send + Sync {
     /// The sinks of one routed table. They take the place of those in [`Endpoints::sinks`].
     fn sinks_of_table(&self, _inputs: &Inputs, _table: &str) -> Vec<Arc<dyn Sink>> {
         Vec::new()
+    }
+
+    /// Fails if the source would read what the sinks of this routed table write.
+    async fn refuse_routed_loop(&self, _table: &str) -> Result<(), SourceError> {
+        Ok(())
     }
 
     /// The store for a window's files. No other pipeline or ledger uses it.
@@ -202,6 +208,11 @@ pub trait Sink: Send + Sync {
 
     /// The server whose connections this sink shares with other sinks.
     fn server(&self) -> Option<Arc<Server>> {
+        None
+    }
+
+    /// The name of the target's limit on open transactions, if this error says that it is reached.
+    fn transaction_limit_in(&self, _error: &str) -> Option<String> {
         None
     }
 

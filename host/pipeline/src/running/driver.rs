@@ -270,10 +270,7 @@ impl Driver<'_> {
         let follow = !self.bounded && is_filling && self.lanes.listen();
         let scans =
             !follow && !self.bounded && self.phase.closing().is_none() && self.lanes.are_open();
-        let barrier_due = self
-            .phase
-            .filling()
-            .map(|(_, since)| since + context.settings.checkpoint.interval);
+        let barrier_due = self.barrier_due();
         let is_busy =
             !self.lanes.are_drained() || context.effects.connections.held_since().is_some();
         let publish_after = if self.commits.are_running() || (is_filling && is_busy) {
@@ -327,7 +324,12 @@ impl Driver<'_> {
                     self.barrier().await;
                 }
             }
-            () = until(barrier_due) => self.barrier().await,
+            () = until(barrier_due) => {
+                // A lane may have begun to wait for connections meanwhile.
+                if self.barrier_due().is_some_and(|due| due <= clock::now()) {
+                    self.barrier().await;
+                }
+            }
             () = until(self.decisions.confirmations_due()) => self.decisions.write_confirmations().await?,
             changed = async { context.replay.source.read().await.changed().await }, if follow => {
                 changed.map_err(|error| context.progress.source_failed(error))?;
@@ -340,6 +342,13 @@ impl Driver<'_> {
             () = clock::sleep(publish_after) => {}
         }
         Ok(())
+    }
+
+    /// When the interval of the epoch that is being filled is over.
+    fn barrier_due(&self) -> Option<Instant> {
+        let (_, opened) = self.phase.filling()?;
+        let start = self.context.effects.connections.interval_start(opened)?;
+        Some(start + self.context.settings.checkpoint.interval)
     }
 
     /// Whether the next epoch may begin. Repairs must be finished, and any preparing epoch must be

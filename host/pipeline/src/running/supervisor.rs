@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use weir_ledger::codes::LEDGER_IS_OLDER;
 use weir_ledger::{Ledger, Times};
 use weir_protocol::PipelineId;
 use weir_protocol::question::AnsweredEvents;
@@ -35,6 +36,9 @@ use rotation::{RejectedGeneration, RotationRetries};
 const SOURCE_PATIENCE: Duration = Duration::from_secs(1);
 /// The longest wait for the source between two attempts to commit decided transactions without it.
 const LONGEST_SOURCE_PATIENCE: Duration = Duration::from_secs(60);
+/// How often a pipeline restarts after even its shortest epoch has met a target's limit on open
+/// transactions. Other clients may hold some of them for a moment.
+const RESTARTS_AT_TRANSACTION_LIMIT: u32 = 3;
 
 /// Runs one pipeline, generation after generation.
 pub(crate) struct Supervisor {
@@ -170,6 +174,9 @@ impl Supervisor {
             }
             // A ledger outage does not count as a failure. The pipeline waits for the ledger.
             failures += u32::from(!stop.is_ledger_outage());
+            if stop.code == codes::TRANSACTION_LIMIT && failures > RESTARTS_AT_TRANSACTION_LIMIT {
+                stop.then = Then::EndPipeline;
+            }
             let given_up = restart.attempts.is_some_and(|attempts| failures > attempts);
             match stop.then {
                 Then::EndHost => return Err(stop),
@@ -401,6 +408,14 @@ impl Supervisor {
             Err(stop) if stop.then == Then::EndPipeline => stop,
             ended => return ended,
         };
+        // A target is also ahead of a frozen host whose successor has used or aborted its labels.
+        if stop.code == LEDGER_IS_OLDER {
+            tokio::select! {
+                biased;
+                ready = self.lease.ready() => ready.map_err(Stop::from_lease)?,
+                () = self.shutdown.wait() => {}
+            }
+        }
         let settings = &self.pipeline.settings;
         if settings.route.is_some()
             && stop.question.is_none()

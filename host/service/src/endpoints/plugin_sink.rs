@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use async_trait::async_trait;
 use tokio::net::{TcpStream, lookup_host};
 use weir_config::SinkConfig;
-use weir_config::hints::Hint as _;
+use weir_config::hints::Hint;
 use weir_config::reach::Reach;
 use weir_engine::{EarlierRunSearch, Grants, HostPort, Plugin, Probed, TableFacts};
 use weir_pipeline::deferred::DeferredSink;
@@ -29,6 +29,18 @@ use crate::servers;
 
 /// The timeout of the TCP connection that tests whether a target can be reached.
 const CONNECT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
+
+/// A hint in a plugin's config schema about its target's limit on open transactions.
+#[derive(serde::Deserialize)]
+struct TransactionLimitHint {
+    /// A part of the error with which the target rejects one transaction too many.
+    error: String,
+    name: String,
+}
+
+impl Hint for TransactionLimitHint {
+    const KEYWORD: &str = "x-weir-transaction-limit";
+}
 
 /// A plugin with the settings needed to open an instance.
 pub struct PluginSink {
@@ -329,6 +341,11 @@ impl Sink for PluginSink {
 
     fn server(&self) -> Option<Arc<Server>> {
         self.server.clone()
+    }
+
+    fn transaction_limit_in(&self, error: &str) -> Option<String> {
+        let hint = TransactionLimitHint::of(&self.plugin)?;
+        error.contains(&hint.error).then_some(hint.name)
     }
 
     fn refused_rows(&self) -> Option<&RefusedRowsInbox> {

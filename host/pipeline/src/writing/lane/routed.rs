@@ -7,14 +7,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures_util::stream::{self, StreamExt as _};
 use weir_protocol::routed::{LaneRoutes, RoutedShare};
 use weir_protocol::{Epoch, PreparedHandle, SinkId, Slice};
-use weir_records::{Batch, Rejection};
+use weir_records::{Batch, Cause, Rejection};
 
 use super::LaneSetup;
 use super::narrow::{RefusalSearch, RefusedTransaction};
 use super::output::refuse;
 use super::part::EpochPart;
 use super::write::{self, PrecommitResult, WriterState};
-use crate::base::stop::Stop;
+use crate::base::codes::TRANSACTION_LIMIT;
+use crate::base::stop::{Stop, Then};
 use crate::effects::effect::RecordOrigin;
 use crate::effects::router::{Destination, Router};
 use crate::effects::schemas::BatchShape;
@@ -177,7 +178,7 @@ pub(super) async fn prepare(
     }
     let cancelled = || Stop::internal("the epoch was cancelled".to_owned());
     if let Some(stop) = failed.or_else(|| (!is_complete).then(cancelled)) {
-        return Err(stop);
+        return Err(explain_limit(setup, router, &records, stop));
     }
     let mut prepared = BTreeMap::new();
     for (sink, table, share, outcome, rejections) in finished {
@@ -204,6 +205,28 @@ pub(super) async fn prepare(
         }
     }
     Ok((prepared, Some(routes).filter(|it| !it.read.is_empty())))
+}
+
+/// Marks the error of an epoch whose tables have met their target's limit on open transactions.
+/// They stay prepared until the checkpoint, so the same epoch would fail at every attempt.
+fn explain_limit(setup: &LaneSetup, router: &Router, records: &RoutedRecords, stop: Stop) -> Stop {
+    let context = &setup.context;
+    let sink = stop.sink.as_ref().and_then(|id| context.sinks.get(id));
+    let limit = sink.and_then(|sink| sink.transaction_limit_in(&stop.message));
+    let Some(limit) = limit.filter(|_| records.tables.len() > 1) else {
+        return stop;
+    };
+    let sinks: usize = router.tables.iter().map(|table| table.sinks.len()).sum();
+    let message = format!(
+        "{}\n    An epoch keeps one transaction open for each of its tables, so this pipeline \
+         needs up to {} at once. Raise {limit} by that many",
+        stop.message,
+        sinks * context.manifest.lanes as usize
+    );
+    Stop {
+        cause: Some(Cause::EpochTooLarge),
+        ..Stop::new(TRANSACTION_LIMIT, Then::Restart, message)
+    }
 }
 
 /// Writes the records of one table into a transaction of one sink, and prepares it.

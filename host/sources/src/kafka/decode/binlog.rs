@@ -1,5 +1,6 @@
 //! Makes one line of plain JSON of each row that a message of Canal or Maxwell changes.
 
+use weir_formats::decode::MAX_OUTPUT_BYTES;
 use weir_formats::decode::changes::Envelope;
 use weir_formats::decode::changes::binlog::Event;
 use weir_kafka::batch::Record;
@@ -11,6 +12,7 @@ use crate::kafka::position::KafkaPosition;
 
 const NO_VALUE: &str = "it has no value, which neither Canal nor Maxwell writes; to drop such \
                         records, set `tombstones: skip`";
+const TOO_LARGE: &str = "with their metadata, its rows take more than 32 MiB";
 
 impl Converter<'_> {
     /// Writes the rows of the message at `place`. The first row gets `version`, and each further
@@ -63,6 +65,10 @@ impl Converter<'_> {
             out.extend((rows > 0).then_some(b'\n'));
             out.extend_from_slice(&buffers.row);
             rows += 1;
+            // Each row also becomes a record with the message's key and headers.
+            if out.len() + rows as usize * (record.size() - value.len()) > MAX_OUTPUT_BYTES {
+                return Err(TOO_LARGE.to_owned().into());
+            }
             Ok::<(), Refusal>(())
         })?;
         if rows == 0 {

@@ -43,6 +43,9 @@ const URL_START: &str = "^https?://";
     "fe": ["http://localhost:8030"], "be": ["http://localhost:8040"], "database": "shop", "table": "NAME", "user": "root",
     "create": true, "table_properties": { "replication_num": "1" }, "time_zone": "server",
 }))]
+#[schemars(extend("x-weir-transaction-limit" = {
+    "error": "current running txns on db", "name": "the transaction quota of the Doris database",
+}))]
 #[schemars(extend("x-weir-shared-labels" = {
     "scope": "^doris://([^.]*)[.].*@(.*)$",
     "count": 2000,

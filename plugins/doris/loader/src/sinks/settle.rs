@@ -149,12 +149,9 @@ impl<T: Transport> DorisClient<T> {
         let mut attempt = 0;
         loop {
             let response = match self.two_phase(&database, &headers, deadline) {
-                // A crash can happen before the first writer has created the database. There is
-                // then nothing to abort.
-                Ok(reply)
-                    if self.config.create_database
-                        && statement_answer(&reply) == StatementAnswer::NoDatabase =>
-                {
+                // A database that does not exist has no transactions. Its name may be wrong, or no
+                // writer has created it yet.
+                Ok(reply) if statement_answer(&reply) == StatementAnswer::NoDatabase => {
                     return Ok(());
                 }
                 Ok(reply) => match abort_answer(&reply) {

@@ -38,6 +38,11 @@ pub(super) async fn add_sinks(
     setup.sinks.retain(|_, sink| sink.takes_dead_letters());
     let mut of_sinks = SinkTables::new();
     for table in tables {
+        let is_written = setup.settings.route.iter().any(|it| it.writes(&table));
+        if is_written && setup.purpose == GenerationPurpose::Run {
+            let checked = setup.endpoints.refuse_routed_loop(&table).await;
+            checked.map_err(Stop::from_discovery)?;
+        }
         for sink in setup.endpoints.sinks_of_table(&setup.inputs, &table) {
             let id = sink.id().clone();
             if let Some(other) = of_sinks.insert(id.clone(), table.clone()) {
