@@ -16,6 +16,7 @@ mod labels;
 mod load;
 mod login;
 mod probe;
+mod read_back;
 mod rights;
 mod rows;
 mod server;
@@ -43,7 +44,7 @@ impl Plugin for sink::Sink {
     type Config = config::Config;
 
     fn open(mut config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
-        config.model.adapt(setup);
+        config.options.model.adapt(setup);
         Self::new(config.complete()?, setup)
     }
 }

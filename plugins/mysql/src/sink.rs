@@ -4,22 +4,24 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use weir_sdk::error::{broken, unavailable};
+use weir_sdk::migration::stored::StoredTable;
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::labels::{Cleaning, read_handle};
-use weir_sdk::table::model::Keeper;
 use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::table::sessions::Sessions;
 use weir_sdk::{
     Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction,
     Verdict, Wishes,
 };
+use weir_table::model::Keeper;
 
 use crate::config::Config;
 use crate::error::{self, LOCK_TIMEOUT, READ_ONLY};
 use crate::handle::Handle;
 use crate::load::Loader;
+use crate::read_back::{self, Scan};
 use crate::session::{Primary, Session};
 use crate::sql::text;
 use crate::table::catalogue::Definition;
@@ -47,6 +49,7 @@ pub(crate) struct Sink {
     sessions: Sessions<Primary>,
     cleaning: Cleaning,
     keeper: Keeper,
+    scan: Option<Scan>,
     /// The target table as the last `begin` has found it.
     table: Option<Rc<Table>>,
 }
@@ -55,11 +58,17 @@ impl Sink {
     pub(crate) fn new(mut config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let mut sessions =
             Primary::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
-        config.zone = config.time_zone.at_server(sessions.server.zone.as_deref());
+        config.zone = config
+            .options
+            .time_zone
+            .at_server(sessions.server.zone.as_deref());
         schema::table::ask_for_headers();
         let read_table = || sessions.run(&config, |db| ddl::read(db, &config));
-        config.keys.version =
-            weir_sdk::table::SqlKeys::choose_version(&config.keys, config.ddl.create, read_table)?;
+        config.options.keys.version = weir_sdk::table::SqlKeys::choose_version(
+            &config.options.keys,
+            config.options.ddl.create,
+            read_table,
+        )?;
         let keeper = ddl::keeper(&config, sessions.server.is_mariadb, setup);
         let mut sink = Self {
             config,
@@ -69,6 +78,7 @@ impl Sink {
             missing_grant: None,
             sessions,
             keeper,
+            scan: None,
             cleaning: Cleaning::default(),
             table: None,
         };
@@ -225,6 +235,18 @@ impl Migrate for Sink {
 
     fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
         ddl::move_aside(&mut self.sessions.take(&self.config)?, &self.config, suffix)
+    }
+
+    fn stored(&mut self) -> Result<StoredTable, Error> {
+        self.in_session(read_back::definition)
+    }
+
+    fn read_page(&mut self, columns: &[String], page: u32) -> Result<Vec<u8>, Error> {
+        if page == 0 {
+            let db = self.sessions.take(&self.config)?;
+            self.scan = Some(Scan::start(db, &self.config, columns)?);
+        }
+        self.scan.as_mut().map_or(Ok(Vec::new()), Scan::next_page)
     }
 }
 

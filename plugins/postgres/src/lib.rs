@@ -19,6 +19,7 @@ mod labels;
 mod locks;
 mod login;
 mod probe;
+mod read_back;
 mod rows;
 mod session;
 mod settle;
@@ -45,7 +46,7 @@ impl Plugin for sink::Sink {
     type Config = config::Config;
 
     fn open(mut config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
-        config.model.adapt(setup);
+        config.options.model.adapt(setup);
         Self::new(config.complete()?, setup)
     }
 }

@@ -2,22 +2,24 @@
 
 use std::time::Duration;
 
+use weir_sdk::migration::stored::StoredTable;
 use weir_sdk::migration::{Migrate, Outcome, Request};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::Mode;
 use weir_sdk::table::labels::Cleaning;
-use weir_sdk::table::model::Keeper;
 use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::table::sessions::Sessions;
 use weir_sdk::{
     Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
 };
+use weir_table::model::Keeper;
 
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::copy::Loader;
 use crate::handle::Handle;
+use crate::read_back::{self, Scan};
 use crate::session::{Primary, server_zone};
 use crate::sql::text;
 use crate::stage::sequences;
@@ -35,6 +37,7 @@ pub(crate) struct Sink {
     sessions: Sessions<Primary>,
     cleaning: Cleaning,
     keeper: Keeper,
+    scan: Option<Scan>,
 }
 
 impl Sink {
@@ -42,6 +45,7 @@ impl Sink {
         let mut sessions =
             Primary::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
         config.zone = config
+            .options
             .time_zone
             .at_server(sessions.run(&config, server_zone)?.as_deref());
         let at = |server: &str| {
@@ -60,8 +64,11 @@ impl Sink {
         )));
         schema::table::ask_for_headers();
         let read_table = || sessions.run(&config, |db| ddl::read(db, &config));
-        config.keys.version =
-            weir_sdk::table::SqlKeys::choose_version(&config.keys, config.ddl.create, read_table)?;
+        config.options.keys.version = weir_sdk::table::SqlKeys::choose_version(
+            &config.options.keys,
+            config.options.ddl.create,
+            read_table,
+        )?;
         let keeper = ddl::keeper(&config, setup);
         let mut sink = Self {
             config,
@@ -69,6 +76,7 @@ impl Sink {
             lanes: setup.lanes,
             sessions,
             keeper,
+            scan: None,
             cleaning: Cleaning::default(),
         };
         // A committer must finish pending transactions whatever the input and the table are, so it
@@ -162,6 +170,18 @@ impl Migrate for Sink {
     fn move_aside(&mut self, suffix: &str) -> Result<Option<String>, Error> {
         ddl::move_aside(&mut self.sessions.take(&self.config)?, &self.config, suffix)
     }
+
+    fn stored(&mut self) -> Result<StoredTable, Error> {
+        self.in_session(read_back::definition)
+    }
+
+    fn read_page(&mut self, columns: &[String], page: u32) -> Result<Vec<u8>, Error> {
+        if page == 0 {
+            let db = self.sessions.take(&self.config)?;
+            self.scan = Some(Scan::start(db, &self.config, columns)?);
+        }
+        self.scan.as_mut().map_or(Ok(Vec::new()), Scan::next_page)
+    }
 }
 
 impl weir_sdk::Sink for Sink {
@@ -194,7 +214,7 @@ impl weir_sdk::Sink for Sink {
         }
         let key = target.mapping.key.clone();
         let deletes = target.mapping.deletes.clone();
-        let version = config.keys.version.clone();
+        let version = config.options.keys.version.clone();
         let handle = Handle {
             label: label.clone(),
             began_at,

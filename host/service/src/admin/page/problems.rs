@@ -88,6 +88,9 @@ fn state(pipeline: &PipelineProgress, now: Instant) -> String {
         format!("source silent for {}", time(silence))
     } else if stall >= NOTICE_AFTER {
         format!("stalled for {}", time(stall))
+    } else if pipeline.state == PipelineState::Idle {
+        // A busy pipeline is idle many times a second. `weir status` calls that running too.
+        PipelineState::Running.to_string()
     } else {
         pipeline.state.to_string()
     }

@@ -67,9 +67,11 @@ pub(super) fn lag(pipeline: &PipelineProgress) -> String {
 }
 
 pub(super) fn last_delivery(pipeline: &PipelineProgress, now: Instant) -> String {
-    pipeline
-        .last_delivery
-        .map_or_else(|| "none yet".to_owned(), |when| ago(now - when))
+    match pipeline.last_delivery {
+        Some(when) => ago(now - when),
+        None if pipeline.visible > 0 => "none since the start".to_owned(),
+        None => "none yet".to_owned(),
+    }
 }
 
 /// The number of a pipeline's unresolved dead letters, which only the ledger knows.
