@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::Write as _;
 
-use weir_tests::host::{eventually, says, weir};
+use weir_tests::host::{Host, eventually, says, weir};
 use weir_tests::letters::poisoned;
 use weir_tests::orders;
 use weir_tests::pipeline::edit;
@@ -206,6 +206,16 @@ async fn the_page_shows_the_throughput_and_the_newest_epoch() {
             ["orders"]["head"]["epoch"]
             .as_f64();
         decided >= Some(1.0) && figure("Last checkpoint") == decided
+    })
+    .await;
+
+    host.terminate();
+    host.wait().await;
+    let host = Host::start_as("second", &pipeline.config, &[], &[]);
+    let admin = host.admin().await;
+    eventually("the page denies no earlier delivery", async || {
+        let (_, page) = get(&admin, ORDERS_PAGE);
+        page.contains("orders: running") && page.contains("none since the start")
     })
     .await;
 }

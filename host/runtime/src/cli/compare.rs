@@ -59,7 +59,7 @@ pub(super) struct CompareArgs {
     #[arg(long, value_name = "TIME", default_value = "10s")]
     delay: humantime::Duration,
     #[command(flatten)]
-    pause: PauseArgs,
+    pub(super) pause: PauseArgs,
 }
 
 /// What all comparisons of one command share.

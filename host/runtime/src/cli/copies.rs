@@ -106,6 +106,7 @@ impl Command {
         Some(match self {
             Self::Checkpoint(it) => (&mut it.pipeline, &it.config),
             Self::Close(it) => (&mut it.pipeline, &it.config),
+            Self::Compare(it) => (&mut it.pause.pipeline, &it.pause.config),
             Self::CopyState(it) => (&mut it.pipeline, &it.config),
             Self::Epochs(it) => (&mut it.pipeline, &it.config),
             Self::Letters(it) => (&mut it.pipeline, &it.config),
