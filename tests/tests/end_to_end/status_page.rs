@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::Write as _;
 
-use weir_tests::host::{eventually, says, weir};
+use weir_tests::host::{Host, eventually, says, weir};
 use weir_tests::letters::poisoned;
 use weir_tests::orders;
 use weir_tests::pipeline::edit;
@@ -166,7 +166,17 @@ async fn a_failed_pipeline_comes_first_with_its_remedy_and_foreign_text_stays_te
             .is_sorted(),
         "{page}"
     );
-    assert!(page.contains("refresh") && !get(&admin, "/?paused").1.contains("refresh"));
+    let paused = get(&admin, "/?paused").1;
+    assert!(page.contains("refresh") && !paused.contains("refresh"));
+    says(&paused, &["Updates are stopped"]);
+
+    // The search survives a visit to a pipeline, and a slash after its name does no harm.
+    says(&get(&admin, "/?q=or").1, &["pipelines/orders?q=%6F%72"]);
+    says(&get(&admin, "/pipelines/orders?q=or").1, &["../?q=%6F%72"]);
+    says(
+        &get(&admin, "/pipelines/orders/").1,
+        &["Recent checkpoints"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -196,6 +206,16 @@ async fn the_page_shows_the_throughput_and_the_newest_epoch() {
             ["orders"]["head"]["epoch"]
             .as_f64();
         decided >= Some(1.0) && figure("Last checkpoint") == decided
+    })
+    .await;
+
+    host.terminate();
+    host.wait().await;
+    let host = Host::start_as("second", &pipeline.config, &[], &[]);
+    let admin = host.admin().await;
+    eventually("the page denies no earlier delivery", async || {
+        let (_, page) = get(&admin, ORDERS_PAGE);
+        page.contains("orders: running") && page.contains("none since the start")
     })
     .await;
 }

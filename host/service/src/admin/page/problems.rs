@@ -88,6 +88,9 @@ fn state(pipeline: &PipelineProgress, now: Instant) -> String {
         format!("source silent for {}", time(silence))
     } else if stall >= NOTICE_AFTER {
         format!("stalled for {}", time(stall))
+    } else if pipeline.state == PipelineState::Idle {
+        // A busy pipeline is idle many times a second. `weir status` calls that running too.
+        PipelineState::Running.to_string()
     } else {
         pipeline.state.to_string()
     }
@@ -142,13 +145,13 @@ fn next_step(kind: ReasonKind, pipeline: &str) -> String {
         ),
         ReasonKind::CopyMayDiffer => "Weir keeps applying new changes.".to_owned(),
         ReasonKind::ReloadRefused => "Fix the configuration, test it with `weir check --connect`, \
-                                      and reload again."
+                                      and run `weir reload`."
             .to_owned(),
-        ReasonKind::PipelineStopped => format!(
+        ReasonKind::PipelineStopped => {
             "If the error has a question, answer it with `weir resolve`. Otherwise follow the \
-             error's advice, and then reload the host, or run `weir pause {pipeline}` and `weir \
-             resume {pipeline}`."
-        ),
+             error's advice, and then run `weir reload`."
+                .to_owned()
+        }
         ReasonKind::MostlyRefused => {
             format!("Fix the cause, and then run `weir replay {pipeline}`.")
         }
