@@ -43,6 +43,20 @@ pub(super) fn template() -> String {
     text + "\nOptions:\n{options}{after-help}"
 }
 
+/// Adds a tip to the error for a configuration file that was given in place of a pipeline's name.
+pub(super) fn with_tip(mut error: clap::Error) -> clap::Error {
+    if let Some(ContextValue::String(file)) = error.get(ContextKind::InvalidValue)
+        && (file.ends_with(".yaml") || file.ends_with(".yml"))
+    {
+        let tip = format!("to name the configuration file, write `--config {file}`");
+        error.insert(
+            ContextKind::Suggested,
+            ContextValue::StyledStrs(vec![tip.into()]),
+        );
+    }
+    error
+}
+
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory as _;
@@ -62,18 +76,4 @@ mod tests {
             );
         }
     }
-}
-
-/// Adds a tip to the error for a configuration file that was given in place of a pipeline's name.
-pub(super) fn with_tip(mut error: clap::Error) -> clap::Error {
-    if let Some(ContextValue::String(file)) = error.get(ContextKind::InvalidValue)
-        && (file.ends_with(".yaml") || file.ends_with(".yml"))
-    {
-        let tip = format!("to name the configuration file, write `--config {file}`");
-        error.insert(
-            ContextKind::Suggested,
-            ContextValue::StyledStrs(vec![tip.into()]),
-        );
-    }
-    error
 }
