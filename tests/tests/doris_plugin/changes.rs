@@ -104,7 +104,10 @@ async fn deletes_work_with_a_list_of_columns_with_csv_and_with_an_old_doris() {
     rig.input = csv(&["ID", "__deleted", "Version", "note"]);
     rig.write(
         &["2,1,2,", r#"5,false,2,"a ""b""""#, ",1,2,", "6,0,2"],
-        &[(2, "part of the key"), (3, "fewer fields")],
+        &[
+            (2, "column id: each change needs a value"),
+            (3, "fewer fields"),
+        ],
     )
     .await;
     rig.next_epoch();
@@ -152,7 +155,7 @@ async fn instants_become_utc_and_a_new_field_is_rejected() {
     rig.write(
         &records,
         &[
-            (1, "no column for the field `colour`"),
+            (1, "the field \"colour\" has no column"),
             (2, "`time_unit`"),
             (3, "`round: [at]`"),
         ],

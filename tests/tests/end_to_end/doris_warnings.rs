@@ -34,7 +34,7 @@ async fn a_late_key_and_a_second_object_are_rejected_and_a_missing_order_is_name
     // One lane reads the file, with two writers in turn. Only the first is told about the order.
     assert_eq!(log.matches("an older value can win").count(), 1, "{log}");
     let letters = weir_tests::letters::visible_in_folder(&project.join("dead"));
-    says(letters[0].reason(), &["no column for the field `colour`"]);
+    says(letters[0].reason(), &["the field \"colour\" has no column"]);
     assert_eq!(letters.len(), 500);
     assert_eq!(emulator.visible_rows("shop", "orders").await, 500);
 }
