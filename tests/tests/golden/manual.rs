@@ -286,6 +286,9 @@ fn check_keys_of_built_sinks() -> BTreeSet<String> {
     for sink in sinks {
         let name = sink["name"].as_str().unwrap();
         let shared: &[&str] = match name {
+            "clickhouse" | "doris" | "doris-decoupled" | "mysql" | "postgres" => {
+                &["docs/reference/table-options.md"]
+            }
             "file" => &["docs/reference/parquet.md"],
             "iceberg" => &["docs/reference/parquet.md", "docs/reference/s3.md"],
             "s3" => &[

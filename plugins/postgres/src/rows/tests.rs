@@ -155,7 +155,7 @@ fn nothing_is_dropped_silently() {
         ("", r#"{"a":"x\u0000","j":1}"#, "NUL"),
         ("", r#"{"a":"\ud800","j":1}"#, "Unicode"),
         ("", r#"{"a":[],"j":1}"#, "nested"),
-        ("", r#"{"a":1,"j":1}{}"#, "not a JSON object"),
+        ("", r#"{"a":1,"j":1}{}"#, "not valid JSON"),
         (
             "",
             r#"{"a":1,"j":1,"id":1}"#,
