@@ -95,6 +95,10 @@ pub async fn run(topics: Topics, kills: usize) -> String {
         rows += due.len();
     }
     if topics == Topics::OneForAll {
+        let reader = &source.db.name;
+        source.db.admin(&format!(
+            "grant select on all tables in schema public to {reader}"
+        ));
         let url = source.db.login_url();
         let end = weir(
             &config,

@@ -117,7 +117,7 @@ async fn deletes_work_with_a_list_of_columns_with_csv_and_with_an_old_doris() {
         rig.visible(),
         [
             r#"{"id":4,"note":"a","version":1}"#,
-            r#"{"id":"5","note":"a \"b\"","version":"2"}"#
+            r#"{"id":"5","version":"2","note":"a \"b\""}"#
         ]
     );
 }

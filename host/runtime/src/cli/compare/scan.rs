@@ -33,7 +33,6 @@ pub(super) struct Found {
 struct Table {
     reader: TableReader,
     side: Side,
-    sink: SinkId,
     pipeline: weir_protocol::PipelineId,
     output: Output,
 }
@@ -47,8 +46,10 @@ impl Table {
         let mut told_at = Instant::now();
         for number in 0.. {
             let page = self.reader.read_page(&self.side.columns, number).await;
-            let page = page.map_err(|error| plugin_failure(&self.sink, error))?;
             let name = &self.reader.table.name;
+            let page = page.map_err(|error| {
+                not_possible(&self.pipeline, &format!("{name} cannot be read: {error}"))
+            })?;
             if page.is_empty() {
                 break;
             }
@@ -92,7 +93,6 @@ pub(super) async fn compare(
     let table = |reader, side: &Side| Table {
         reader,
         side: side.clone(),
-        sink: sink.clone(),
         pipeline: catch_up.id.clone(),
         output,
     };

@@ -218,7 +218,7 @@ impl Shredder<'_> {
         inside: Levels,
     ) -> Result<(), Reason> {
         let Shape::Struct(fields, names, may_differ) = &node.shape else {
-            return Err(node.misfit().into());
+            return Err(node.misfit());
         };
         for (name, written) in others {
             let is_free = |place| {
@@ -236,12 +236,10 @@ impl Shredder<'_> {
                     self.add_written(field, written, inside)?;
                 }
                 None if self.cells.0.unknown == Unknown::Reject => {
-                    return Err(node
-                        .blame(format!(
-                            "its field {name:?} {NO_COLUMN}; add it to the struct, or set \
+                    return Err(node.blame(format!(
+                        "its field {name:?} {NO_COLUMN}; add it to the struct, or set \
                          `unknown_fields: ignore`"
-                        ))
-                        .into());
+                    )));
                 }
                 None => warn_of_dropped(&format!("{}.{name}", node.path), || {
                     "to write it, add it to the struct".into()
@@ -251,13 +249,11 @@ impl Shredder<'_> {
         for field in fields {
             if self.see(field, this) {
                 if self.cells.0.missing == Missing::Reject && !crate::context::is_repair() {
-                    return Err(node
-                        .blame(format!(
-                            "its field {:?} is missing; to write null instead, remove \
+                    return Err(node.blame(format!(
+                        "its field {:?} is missing; to write null instead, remove \
                          `missing_fields: reject`",
-                            field.name
-                        ))
-                        .into());
+                        field.name
+                    )));
                 }
                 self.add_written(field, field.default.as_deref().unwrap_or("null"), inside)?;
             }
