@@ -50,8 +50,6 @@ struct Trial<'a, P> {
     settings: String,
     /// The part of a topic's name before the table.
     schema: &'a str,
-    /// The sink's key for the spelling of bytes.
-    bytes_key: &'a str,
     /// The SQL that shows the column `@` exactly, in one line.
     shown: &'a str,
 }
@@ -67,7 +65,6 @@ pub async fn copy_postgres(mode: [&str; 6]) {
         mode,
         settings,
         schema: "public",
-        bytes_key: "bytea",
         shown: "to_json(@::text)",
     }
     .run()
@@ -94,7 +91,6 @@ pub async fn copy_mysql(mode: [&str; 6]) {
         mode,
         settings,
         schema: name,
-        bytes_key: "binary",
         shown: "hex(concat(@))",
     }
     .run()
@@ -261,7 +257,7 @@ impl<P: Product> Trial<'_, P> {
             let mut keys = json!({ "table": format!("from_{format}"), "mode": "upsert", "deleted": "__deleted" });
             serial.map(|at| format!("c{at}")).into_iter().for_each(|column| keys["columns"] = json!({ &column: column }));
             if self.mode.contains(&"hex") {
-                keys[self.bytes_key] = json!("hex");
+                keys["binary"] = json!("hex");
             }
             // These modes send a time without a zone as if it were in UTC.
             if matches!(self.mode[0], "connect" | "isostring") {

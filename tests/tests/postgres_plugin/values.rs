@@ -201,7 +201,7 @@ async fn keys_allow_rounding_numbers_as_times_and_base64() {
         "id int, price numeric(4,2), at timestamp(0), day date, bytes bytea",
         "prepared",
     );
-    let keys = json!({ "table": table["table"], "round": ["id", "price", "at", "day"], "time_unit": "ms", "bytea": "base64" });
+    let keys = json!({ "table": table["table"], "round": ["id", "price", "at", "day"], "time_unit": "ms", "binary": "base64" });
     let mut rig = Rig::new(Table::of(&db, &keys)).await;
     rig.write(&[r#"{"id":0.5,"price":-1.235,"at":1798761599999,"day":"2026-12-31T23:59:59-05:00","bytes":"AP8="}"#], &[]).await;
     assert_eq!(
@@ -216,7 +216,7 @@ async fn nine_mebibytes_of_base64_arrive_whole() {
     let table = db.table("orders", "bytes bytea", "prepared");
     let mut rig = Rig::new(Table::of(
         &db,
-        &json!({ "table": table["table"], "bytea": "base64" }),
+        &json!({ "table": table["table"], "binary": "base64" }),
     ))
     .await;
     rig.write(

@@ -161,7 +161,7 @@ impl Shredder<'_> {
                     count += 1;
                 }
             }
-            _ => return Err(node.misfit().into()),
+            _ => return Err(node.misfit()),
         }
         if count == 0 {
             self.stop(node, inside);
