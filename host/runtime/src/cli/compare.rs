@@ -82,20 +82,12 @@ pub(super) async fn compare(args: CompareArgs, output: Output) -> Result<Exit, F
         reader: &*reader,
         output,
     };
-    let all = config.pipelines.iter();
-    let of_pattern = all.filter(|(_, it)| it.settings.template.as_ref() == Some(name));
-    let mut ids = Vec::from_iter(of_pattern.map(|(id, _)| id));
-    if ids.is_empty() {
-        ids.push(name);
-    }
     let mut reports = Vec::new();
     let mut failures = Vec::new();
-    for id in ids {
-        let end = comparer
-            .compare_pipeline(id, &mut reports, &mut failures)
-            .await;
-        failures.extend(end.err());
-    }
+    let end = comparer
+        .compare_pipeline(name, &mut reports, &mut failures)
+        .await;
+    failures.extend(end.err());
     let last_failure = failures.pop_if(|_| reports.is_empty());
     let mut exit = match reports.iter().all(CopyReport::is_equal) {
         true => Exit::Done,
