@@ -97,13 +97,14 @@ async fn lists_fill_vectors_and_an_extension_tells_whether_it_has_an_empty_value
         .await;
     let mut rig = Rig::new(Table::of(&db, &keys)).await;
     rig.input = csv(&["id", "embedding", "tags"]);
-    rig.write(&["3,,"], &[]).await;
+    rig.write(&[r#"3,,"""#, "4,,"], &[]).await;
     assert_eq!(
         rig.rows(),
         [
             r#"(1,"[0.5,-0.001]",)"#,
             r#"(2,"[0.12345679,1]",)"#,
-            r#"(3,,"")"#
+            r#"(3,,"")"#,
+            "(4,,)"
         ]
     );
 }
