@@ -71,7 +71,7 @@ impl KeyCursor {
         if self.rows == 0 { 16 } else { self.rows }
     }
 
-    /// Notes a page of `rows` rows and `bytes` bytes.
+    /// Moves behind the page that was just read, and sizes the next page by the size of its rows.
     pub fn advance(&mut self, last_key: Vec<String>, rows: usize, bytes: usize) {
         self.last_key = last_key;
         self.rows = (PAGE_BYTES / (bytes / rows.max(1) + 1)).clamp(1, 8 * self.limit());

@@ -127,7 +127,7 @@ impl Encoding {
         }
     }
 
-    /// Appends a value. After `None`, `out` is of no use.
+    /// Appends a value. Returns `None` if it cannot; `out` may then end with a part of the value.
     #[inline(always)]
     pub(super) fn write_value(&self, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
         let mut encoding = self;
