@@ -212,7 +212,7 @@ for-s3: install-s3 install-postgres install-parquet install-kafka
 for-iceberg: install-s3 install-iceberg install-kafka
 for-clickhouse: install-clickhouse install-kafka install-postgres
 for-kafka: install-kafka install-postgres
-for-changes: install-kafka install-parquet install-debezium install-confluent install-postgres install-mysql compiled-steps
+for-changes: install-kafka install-parquet install-debezium install-confluent install-postgres install-mysql install-clickhouse compiled-steps
 for-languages: dev sdk-guests valkey-rust steps $(addprefix install-,postgres mysql s3 clickhouse registry)
 	@scripts/tools.sh chromium valkey && $(call COMPILE,guests) && $(call COMPILE_TEST_GUESTS,network)
 for-monitoring: install-kafka install-postgres install-prometheus

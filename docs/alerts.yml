@@ -76,6 +76,10 @@ groups:
         expr: weir_copy_may_differ > 0
         labels: { severity: warning }
         annotations: { summary: "The copy of {{ $labels.pipeline }}/{{ $labels.sink }} may differ from its source. `weir status` says why." }
+      - alert: WeirDebeziumSilent
+        expr: time() - weir_source_heartbeat_timestamp_seconds > 600
+        labels: { severity: critical }
+        annotations: { summary: "The Debezium behind {{ $labels.pipeline }} has sent no heartbeat for ten minutes. Check its connector." }
       - alert: WeirRecordsLost
         expr: increase(weir_records_lost_total[1h]) > 0
         labels: { severity: warning }

@@ -24,6 +24,7 @@ import org.apache.kafka.connect.source.SourceRecord;
 /**
  * Runs a connector of Debezium, by default for PostgreSQL, until stdin closes. Each event goes to two topics: TOPIC.json gets Kafka Connect's JSON, and
  * TOPIC.avro gets Avro. A new row of the table `marks` is printed instead, once all earlier events are in Kafka.
+ * With the setting `capture.suffixes=false`, the JSON goes to TOPIC itself, as under Kafka Connect.
  * Arguments: BROKERS SCHEMA_FOLDER SETTING=VALUE...
  */
 public final class Capture {
@@ -32,6 +33,7 @@ public final class Capture {
     private final JsonConverter json = new JsonConverter();
     private final AvroData avro = new AvroData(100);
     private final Map<Schema, Integer> ids = new HashMap<>();
+    private boolean hasSuffixes;
 
     private Capture(String brokers, Path schemas) {
         this.schemas = schemas;
@@ -49,6 +51,7 @@ public final class Capture {
             String[] setting = arguments[at].split("=", 2);
             settings.put(setting[0], setting[1]);
         }
+        capture.hasSuffixes = !"false".equals(settings.get("capture.suffixes"));
         new Thread(DebeziumEngine.create(ChangeEventFormat.of(Connect.class)).using(settings).notifying(event -> capture.send(event.record()))
             .using((succeeded, message, error) -> fail(message, error)).build()).start();
         System.in.readAllBytes();
@@ -67,8 +70,10 @@ public final class Capture {
             return;
         }
         String topic = event.topic();
-        send(topic + ".json", json.fromConnectData(topic, event.keySchema(), event.key()), json.fromConnectData(topic, event.valueSchema(), event.value()));
-        send(topic + ".avro", framed(event.keySchema(), event.key()), framed(event.valueSchema(), event.value()));
+        send(hasSuffixes ? topic + ".json" : topic, json.fromConnectData(topic, event.keySchema(), event.key()), json.fromConnectData(topic, event.valueSchema(), event.value()));
+        if (hasSuffixes) {
+            send(topic + ".avro", framed(event.keySchema(), event.key()), framed(event.valueSchema(), event.value()));
+        }
     }
 
     private void send(String topic, byte[] key, byte[] value) {

@@ -23,6 +23,22 @@ tests:
         exp_samples:
           - { labels: '{alertname="WeirLedgerUnreachable", severity="critical"}', value: 1 }
 
+  - name: a Debezium without heartbeats fires after ten minutes
+    interval: 1m
+    input_series:
+      - series: 'weir_source_heartbeat_timestamp_seconds{job="weir", instance="a", pipeline="dead"}'
+        values: 1x12
+      - series: 'weir_source_heartbeat_timestamp_seconds{job="weir", instance="a", pipeline="alive"}'
+        values: 1+60x12
+    promql_expr_test:
+      - eval_time: 9m
+        expr: count by (alertname, pipeline) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 11m
+        expr: count by (alertname, pipeline) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="WeirDebeziumSilent", pipeline="dead"}', value: 1 }
+
   - name: a stall fires after five minutes, whatever the ledger of another host does, and ends with a delivery
     interval: 1m
     input_series:

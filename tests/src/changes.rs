@@ -1,6 +1,7 @@
 //! Change streams for tests: recorded events, a stand-in for a schema registry, and a job with a
 //! real Debezium.
 
+pub mod damage;
 pub mod growth;
 pub mod job;
 pub mod replica;
@@ -19,7 +20,7 @@ use tempfile::TempDir;
 
 use crate::database::Database;
 use crate::kafka::{Kafka, Record};
-use crate::paths;
+use crate::{mysql, paths};
 
 /// The events of one table in a file of `tests/data/changes`, for partition 0.
 pub fn recorded(file: &str, table: &str) -> Vec<Record<Vec<u8>>> {
@@ -68,6 +69,14 @@ fn reading_postgres(source: &Database) -> String {
         "database.port={port} database.user={user} database.password={password} database.dbname={}",
         source.name
     )
+}
+
+/// Debezium's settings for its login to MySQL. It also grants what Debezium needs.
+fn mysql_login(source: &mysql::Database) -> String {
+    let mysql::Database { name, password, .. } = source;
+    let grant = format!("grant reload, replication slave, replication client on *.* to {name}");
+    let port = source.admin(&format!("{grant}; select @@port")).concat();
+    format!("database.port={port} database.user={name} database.password={password}")
 }
 
 /// `tests/debezium/registry.py`.

@@ -95,6 +95,13 @@ pub(crate) fn has_delete_marker(sink: &SinkConfig) -> bool {
     field.is_some_and(|field| field != "false")
 }
 
+/// The columns in a sink's option `key`.
+pub(crate) fn key(sink: &SinkConfig) -> Vec<String> {
+    let config: Value = sink.config_json.parse().unwrap_or_default();
+    let key = config.get("key").and_then(|key| Vec::deserialize(key).ok());
+    key.unwrap_or_default()
+}
+
 fn has_upsert_mode(facts: &dyn PluginFacts) -> bool {
     has_key(facts, "mode") && facts.config_schema().to_string().contains("\"upsert\"")
 }

@@ -175,6 +175,7 @@ impl Draft {
             if let SourceConfig::Kafka(kafka) = source {
                 changes::add_version(self, at, kafka, sinks.values(), catalog);
                 kafka.has_only_copies = sinks.values().all(changes::has_delete_marker);
+                kafka.copy_key = sinks.values().flat_map(changes::key).collect();
             }
         }
         let at_ordered = under(&under(&under(at, "source"), source.name()), "ordered");

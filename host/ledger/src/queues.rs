@@ -1,4 +1,4 @@
-//! The records that `weir replay` hands to the holder of the lease, and the dead letters of records
+//! The records that `weir replay` and `weir compare --fix` hand to the holder of the lease, and the dead letters of records
 //! that a target has refused after their checkpoint. A queue only grows, and its records never
 //! change. So it is a source like any other, and its writes need no fence.
 
@@ -62,6 +62,9 @@ pub trait Queues: Letters {
     /// Notes the new letters and appends their records, in one durable write. Creates a missing
     /// queue.
     async fn append(&self, queue: &Queue, entries: &[Entry]) -> Result<Vec<Taken>, LedgerError>;
+
+    /// Appends records that belong to no dead letter, in one durable write. Creates a missing queue.
+    async fn add(&self, queue: &Queue, records: &[Vec<u8>]) -> Result<(), LedgerError>;
 
     /// The waiting records with these numbers.
     async fn read(

@@ -66,7 +66,7 @@
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 mod running;
-pub use running::{host, moving, pause, resync, rewind};
+pub use running::{fix, host, moving, pause, resync, rewind};
 
 mod recovery;
 pub use recovery::{configurations, earlier_run, filled, ids, missing, reconfigured, routed};

@@ -2,6 +2,7 @@
 //! requests.
 
 pub(crate) mod driver;
+pub mod fix;
 pub mod host;
 pub mod moving;
 pub mod pause;

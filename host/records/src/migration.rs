@@ -10,12 +10,48 @@ use weir_formats::json;
 use crate::{Batch, ColumnBuilder, Framing};
 
 /// A source's report that its events do not show all that has happened to a table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CopyMark {
     /// The names among which a pipeline with `route` finds the tables. `None` stands for all tables.
     pub names: Option<Vec<String>>,
+    /// Whether it also holds for those routed tables whose first record comes later.
+    pub concerns_new_tables: bool,
     /// The reason, as a clause without a full stop.
     pub reason: String,
+    /// The event of the question that the pipeline must ask, for a drop or a rename.
+    pub event: Option<String>,
+    /// Present for a statement from Debezium's schema change topic.
+    pub logged: Option<LoggedStatement>,
+}
+
+/// The place of a statement in a schema change topic. Each generation reports the statement again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoggedStatement {
+    /// The topic's name and id.
+    pub topic: String,
+    /// The offset of the statement's record.
+    pub offset: u64,
+    /// The timestamp of that record.
+    pub timestamp: i64,
+    /// For a truncate, its time at the source, which its event in the table's topic has too.
+    pub truncated_at: Option<i64>,
+}
+
+/// Each table that has copies, with the event of the last truncate that Weir has carried out there.
+/// The table of a pipeline without `route` has the empty name.
+pub type CopiedTables = BTreeMap<String, Option<String>>;
+
+/// A truncate before which a source waits, until the pipeline has carried it out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WaitingTruncate {
+    /// The table's name in [`CopiedTables`].
+    pub table: String,
+    /// The text that names the truncate in a question.
+    pub event: String,
+    /// The truncate's time at the source, in milliseconds since 1970.
+    pub source_time: Option<i64>,
+    /// Whether completed checkpoints have all records before it.
+    pub is_reached: bool,
 }
 
 /// A sink's table, as `weir resync` finds it.

@@ -13,7 +13,7 @@ use weir_protocol::question::Question;
 use weir_protocol::{Code, Position, Positions, Slice, SplitId};
 
 use crate::batch::{Batch, Envelope, Input};
-use crate::migration::SnapshotRows;
+use crate::migration::{CopiedTables, CopyMark, SnapshotRows, WaitingTruncate};
 
 /// Longest record, in bytes.
 pub const MAX_RECORD_BYTES: usize = 32 * 1024 * 1024;
@@ -171,8 +171,21 @@ pub trait Source: Send + Sync {
 
     /// Returns the marks that the source has noted since the last call. It notes each before it hands
     /// out the records that follow its cause.
-    fn take_marks(&self) -> Vec<crate::migration::CopyMark> {
+    fn take_marks(&self) -> Vec<CopyMark> {
         Vec::new()
+    }
+
+    /// Makes a source of changes watch for what its events do not show. Called before `discover`.
+    fn watch_changes(&self, _copies: CopiedTables) {}
+
+    /// The first truncate before which a reader waits.
+    fn waiting_truncate(&self) -> Option<WaitingTruncate> {
+        None
+    }
+
+    /// The timestamp of the producer's newest heartbeat, if it sends any.
+    fn last_heartbeat(&self) -> Option<i64> {
+        None
     }
 
     /// The rows of snapshots that the source has read from each topic, after

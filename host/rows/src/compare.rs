@@ -2,10 +2,13 @@
 //! docs/internals/design/comparisons.md has the design.
 //!
 //! A [`Plan`] pairs the columns, and `form` writes each value in a form that is the same on both
-//! sides. [`Sums`] finds the buckets of keys that differ, and [`Suspects`] the rows.
+//! sides. [`Sums`] finds the buckets of keys that differ, and [`Suspects`] the rows. A [`Fix`]
+//! collects the records that correct those rows, and `record` writes their values.
 
+mod fix;
 mod form;
 mod plan;
+mod record;
 mod suspects;
 #[cfg(test)]
 mod tests;
@@ -14,7 +17,8 @@ use twox_hash::XxHash3_64;
 use weir_contract::stored::take_value;
 use weir_table::model::boolean;
 
-pub use plan::{Plan, Side};
+pub use fix::{Fix, FixRecords};
+pub use plan::{Events, Plan, Side};
 pub use suspects::{Difference, Differences, Selection, Snapshot, Suspects};
 
 /// The number of buckets. The memory of a comparison depends on it, and not on the number of rows.
@@ -23,9 +27,10 @@ const BUCKETS: usize = 1 << 20;
 /// One row in its comparable form.
 #[derive(Default)]
 struct Row<'a> {
-    /// The values of the key, as the table has them.
-    key_values: Vec<Option<&'a [u8]>>,
-    /// The forms of all values, each with its length behind it. The key comes first.
+    /// The values as the table has them. The key comes first.
+    values: Vec<Option<&'a [u8]>>,
+    key_columns: usize,
+    /// The forms of all values, each with its length behind it.
     forms: Vec<u8>,
     /// Where each column's form ends.
     ends: Vec<usize>,
@@ -33,7 +38,7 @@ struct Row<'a> {
 
 impl Row<'_> {
     fn key(&self) -> &[u8] {
-        let end = self.ends.get(self.key_values.len().wrapping_sub(1));
+        let end = self.ends.get(self.key_columns.wrapping_sub(1));
         end.and_then(|end| self.forms.get(..*end))
             .unwrap_or_default()
     }
@@ -58,16 +63,17 @@ impl Side {
         mut page: &'a [u8],
         mut take: impl FnMut(&Row<'a>),
     ) -> Result<(), CutPage> {
-        let mut row = Row::default();
+        let mut row = Row {
+            key_columns: self.key_columns,
+            ..Row::default()
+        };
         while !page.is_empty() {
-            row.key_values.clear();
+            row.values.clear();
             row.forms.clear();
             row.ends.clear();
             for form in &self.forms {
                 let value = take_value(&mut page).ok_or(CutPage)?;
-                if row.ends.len() < self.key_columns {
-                    row.key_values.push(value);
-                }
+                row.values.push(value);
                 let start = row.forms.len();
                 form.write(value, &mut row.forms);
                 row.forms
@@ -93,6 +99,8 @@ pub struct Sums {
     hashes: Vec<u64>,
     /// The number of rows so far.
     pub rows: u64,
+    /// The size of the pages so far.
+    pub bytes: u64,
 }
 
 impl Default for Sums {
@@ -101,6 +109,7 @@ impl Default for Sums {
             counts: vec![0; BUCKETS],
             hashes: vec![0; BUCKETS],
             rows: 0,
+            bytes: 0,
         }
     }
 }
@@ -108,6 +117,7 @@ impl Default for Sums {
 impl Sums {
     /// Adds the rows of a page.
     pub fn add(&mut self, side: &Side, page: &[u8]) -> Result<(), CutPage> {
+        self.bytes += page.len() as u64;
         side.for_each_row(page, |row| {
             let bucket = row.bucket();
             if let Some((count, hash)) =

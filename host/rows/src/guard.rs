@@ -64,12 +64,10 @@ impl ChangeGuard {
 
     /// Compares the schemas in hand. Any change of the stored rows is left to the operator.
     pub fn migrate(&self, request: &Request) -> Result<Outcome, Error> {
-        let schemas = schema::all_in_hand();
-        let previous = schemas
-            .first()
-            .ok_or_else(|| broken("a migration needs a schema"))?;
         let mut keeper = Keeper::with_types(true, self.options(), NoStatements, &self.setup);
-        keeper.see(table_of(previous));
+        if let Some(previous) = schema::all_in_hand().first() {
+            keeper.see(table_of(previous));
+        }
         let mut outcome = keeper.migrate(request, |_| Ok(()))?;
         if let Outcome::Applied(applied) = &mut outcome {
             for name in &applied.replaced {
@@ -125,6 +123,10 @@ impl Target for NoStatements {
 
     fn create(&self, _: &Table) -> Result<String, Error> {
         Err(broken("the sink has no table"))
+    }
+
+    fn truncate(&self, _: &str) -> Option<String> {
+        None
     }
 
     fn add(&self, _: &[Change]) -> String {

@@ -54,6 +54,8 @@ pub enum TableChange {
     RenameColumn(TableColumn, String),
     /// Adds a suffix to the table's name.
     MoveAside(String),
+    /// Removes all rows.
+    Truncate,
 }
 
 /// The functions of an opened table sink.

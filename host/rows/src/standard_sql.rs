@@ -14,6 +14,7 @@ impl TableChange {
                 }
                 return format!("CREATE TABLE {table} ({})", parts.join(", "));
             }
+            Self::Truncate => return format!("TRUNCATE TABLE {table}"),
             Self::AddColumn(new, None) => format!("ADD COLUMN {}", definition(new)),
             Self::AddColumn(new, Some(default)) => {
                 format!(

@@ -53,6 +53,7 @@ impl Statements {
             TableChange::AllowNull(new) => format!("lets {:?} hold NULL", new.name),
             TableChange::RenameColumn(old, new) => format!("renames {:?} to {new:?}", old.name),
             TableChange::MoveAside(suffix) => format!("adds {suffix:?} to its name"),
+            TableChange::Truncate => "removes all rows".to_owned(),
         };
         format!("a statement for {} that {effect}", self.table_name)
     }
@@ -116,7 +117,6 @@ impl Target for Statements {
     fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
         let text = match default {
             Constant::Boolean(truth) => truth.to_string(),
-            Constant::Time(Clock::Utc, time) => format!("{time}+00:00"),
             other => other.text().to_owned(),
         };
         self.ask(TableChange::AddColumn(from_model(column), Some(text)))
@@ -128,6 +128,10 @@ impl Target for Statements {
             from_model(column),
             new.to_owned(),
         ))
+    }
+
+    fn truncate(&self, _: &str) -> Option<String> {
+        self.ask(TableChange::Truncate)
     }
 
     fn widens(&self, change: &Change) -> bool {

@@ -65,6 +65,8 @@ pub mod code {
         REWIND_NOT_POSSIBLE = "rewind-not-possible", User, Never, "Weir cannot rewind the pipeline as requested.";
         MIGRATION_ANSWER = "migration-answer", User, Never, "The flags of `weir migration` do not fit the state of the pipeline.",
             "Run `weir migration PIPELINE` without flags to see the migration at which the pipeline has stopped. Name each column as the change events spell it.";
+        FIX_NOT_POSSIBLE = "fix-not-possible", User, Never, "`weir compare --fix` cannot correct a copy, or was interrupted.",
+            "Do what the error message says. The copy keeps its mark, and you can repeat the command at any time. `weir resync` works for every copy behind Debezium.";
         COMPARE_NOT_POSSIBLE = "compare-not-possible", User, Never, "`weir compare` cannot compare a copy with its source table.",
             "Follow the advice in the error message. Nothing has changed, and the other copies are still compared.";
         RESYNC_TABLE_EXISTS = "resync-table-exists", User, Never, "`weir resync` needs a new table, and the old one is still in its place.",

@@ -50,3 +50,8 @@ pub fn random<const N: usize>() -> Result<[u8; N], getrandom::Error> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map(|()| bytes)
 }
+
+/// The time that has passed on the wall clock since `at_ms`, in milliseconds since 1970.
+pub fn since(at_ms: i64) -> std::time::Duration {
+    std::time::Duration::from_millis(now_ms().saturating_sub(at_ms).try_into().unwrap_or(0))
+}

@@ -13,16 +13,20 @@
 //! | `partitions` | keeps the state of topics and partitions up to date, and decodes no record |
 //! | `read` | fetches one partition, and makes batches |
 //! | `discovery` | lists the topics for a pattern of `each` |
+//! | `peek` | reads records beside the pipeline |
+//! | `connectors` | follows Debezium's schema change topic and its heartbeats |
 //! | `probe`, `handover`, `seek` | serve `weir check --connect`, a move to Flink, and `weir rewind` |
 
 mod brokers;
 pub mod codes;
 mod config;
+mod connectors;
 mod decode;
 mod discovery;
 mod handover;
 mod network;
 mod partitions;
+mod peek;
 mod position;
 mod probe;
 mod read;
@@ -30,24 +34,27 @@ mod seek;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::task::JoinSet;
 use weir_formats::decode::changes::Rules;
 use weir_protocol::{Position, Positions, Slice, SplitId};
-use weir_records::migration::SnapshotRows;
+use weir_records::migration::{CopiedTables, CopyMark, SnapshotRows, WaitingTruncate};
 use weir_records::source::{BlockedSplit, PartitionLag, Source, SourceError, SplitReader};
 use weir_records::{Format, Input};
 
 use crate::kind::{Contradiction, Rehearsed, SourceKind};
+use crate::tasks::lock;
 use brokers::Brokers;
 pub use config::KafkaSourceConfig;
 pub use config::own_output::Output;
 pub use config::start::parse_time;
+use connectors::{ConnectorWatch, Connectors};
 use decode::Decoder;
 use decode::registry::Registry;
 pub(crate) use decode::registry::Schemas;
@@ -57,10 +64,11 @@ pub use handover::{Handover, Reached, Subscription};
 pub use network::{Socket, Sockets};
 use partitions::state::HELD_AFTER;
 use partitions::{Shared, group, refresh};
+pub use peek::{EventTable, NewestEvents};
 use position::KafkaPosition;
 use read::Readers;
 use read::reader::{KafkaReader, Purpose};
-pub use seek::{OffsetChoice, OffsetChoices, PartitionSeek, SeekPlan};
+pub use seek::{OffsetChoice, OffsetChoices, PartitionSeek, RaisedVersions, SeekPlan};
 pub use weir_kafka::is_topic_name;
 
 /// The timeout for the first response. It is shorter than the source timeout of
@@ -73,6 +81,12 @@ struct KafkaSource {
     /// These tasks update the state and the group after the first discovery. They end with the
     /// source.
     tasks: JoinSet<()>,
+    folder: PathBuf,
+    connectors: Connectors,
+    /// The timestamp of Debezium's last heartbeat, or 0.
+    heartbeat: Arc<AtomicI64>,
+    /// The number of partitions when the decoder has last learned of them.
+    known_partitions: usize,
 }
 
 impl SourceKind for KafkaSourceConfig {
@@ -86,11 +100,9 @@ impl SourceKind for KafkaSourceConfig {
         _lanes: u32,
         state: &crate::kind::SourceState,
     ) -> Result<Box<dyn Source>, SourceError> {
-        Ok(Box::new(KafkaSource::new(
-            self,
-            folder,
-            state.get::<Schemas>(),
-        )?))
+        let mut source = KafkaSource::new(self, folder, state.get::<Schemas>())?;
+        source.connectors = state.get();
+        Ok(Box::new(source))
     }
 
     fn format(&self) -> Format {
@@ -155,7 +167,45 @@ impl KafkaSource {
             shared: Arc::new(Shared::new(config.clone(), brokers)),
             readers,
             tasks: JoinSet::new(),
+            folder: folder.to_owned(),
+            connectors: Connectors::default(),
+            heartbeat: Arc::default(),
+            known_partitions: 0,
         })
+    }
+
+    /// Reads what Debezium reports beside its tables, and goes on doing so if the source follows.
+    async fn watch_connectors(&mut self) {
+        let mut watch = ConnectorWatch {
+            shared: self.shared.clone(),
+            readers: self.readers.clone(),
+            folder: self.folder.clone(),
+            connectors: self.connectors.clone(),
+            heartbeat: self.heartbeat.clone(),
+            passed: BTreeMap::new(),
+        };
+        watch.look_at_start().await;
+        if self.shared.config.is_following() {
+            self.tasks.spawn(watch.keep_looking());
+        }
+    }
+
+    /// Tells the decoder which topics have only one partition.
+    fn note_partitions(&mut self) {
+        let state = self.shared.state();
+        if std::mem::replace(&mut self.known_partitions, state.watched.len()) == state.watched.len()
+        {
+            return;
+        }
+        let topics = |index| {
+            let partitions = state.watched.values().map(|watch| &watch.partition);
+            BTreeSet::from_iter(
+                partitions
+                    .filter(|it| it.index == index)
+                    .map(|it| it.topic.clone()),
+            )
+        };
+        *lock(&self.readers.decoder.truncates.ordered_topics) = &topics(0) - &topics(1);
     }
 
     /// Opens a source for a command, and asks the brokers as a start does. The source reads
@@ -287,9 +337,15 @@ impl Source for KafkaSource {
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
+        self.note_partitions();
         if self.tasks.is_empty() {
             self.shared.state().take_decided(known)?;
             refresh::first_refresh(&self.shared, known.is_empty()).await?;
+            self.note_partitions();
+            let is_watched = self.readers.decoder.truncates.copies.get().is_some();
+            if is_watched && !self.shared.config.has_rows_in_lines() {
+                self.watch_connectors().await;
+            }
             if self.shared.config.is_following() {
                 self.tasks
                     .spawn(refresh::keep_refreshing(self.shared.clone()));
@@ -342,7 +398,9 @@ impl Source for KafkaSource {
         let end = from
             .offset
             .saturating_add_unsigned(slice.end().saturating_sub(from.number()));
-        let rules = if to.second_rules {
+        let rules = if to.third_rules {
+            Rules::Third
+        } else if to.second_rules {
             Rules::Second
         } else {
             Rules::First
@@ -371,14 +429,33 @@ impl Source for KafkaSource {
 
     fn mix_schemas(&self) {
         let mixes = &self.readers.decoder.mixes_schemas;
-        mixes.store(true, std::sync::atomic::Ordering::Relaxed);
+        mixes.store(true, Ordering::Relaxed);
     }
 
     fn watch_snapshots(&self) {
         self.readers.decoder.snapshots.watch();
     }
 
-    fn take_marks(&self) -> Vec<weir_records::migration::CopyMark> {
+    fn watch_changes(&self, copies: CopiedTables) {
+        self.readers.decoder.truncates.copies.get_or_init(|| copies);
+    }
+
+    fn waiting_truncate(&self) -> Option<WaitingTruncate> {
+        let (place, truncate) = self.readers.decoder.truncates.waiting.get()?;
+        let state = self.shared.state();
+        let mut decided = state.places.values();
+        Some(WaitingTruncate {
+            is_reached: decided
+                .any(|it| it.partition == place.partition && it.number() == place.number()),
+            ..truncate.clone()
+        })
+    }
+
+    fn last_heartbeat(&self) -> Option<i64> {
+        Some(self.heartbeat.load(Ordering::Relaxed)).filter(|time| *time > 0)
+    }
+
+    fn take_marks(&self) -> Vec<CopyMark> {
         let mut marks = self.readers.decoder.gaps.take_marks();
         marks.extend(self.shared.state().incomplete.take());
         marks

@@ -253,6 +253,18 @@ impl Source for Stepped {
         self.inner.take_marks()
     }
 
+    fn watch_changes(&self, copies: weir_records::migration::CopiedTables) {
+        self.inner.watch_changes(copies);
+    }
+
+    fn waiting_truncate(&self) -> Option<weir_records::migration::WaitingTruncate> {
+        self.inner.waiting_truncate()
+    }
+
+    fn last_heartbeat(&self) -> Option<i64> {
+        self.inner.last_heartbeat()
+    }
+
     fn snapshots(&self) -> BTreeMap<String, SnapshotRows> {
         self.inner.snapshots()
     }

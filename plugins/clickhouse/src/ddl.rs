@@ -206,7 +206,7 @@ mod tests {
     #[test]
     fn a_default_is_set_only_if_the_server_can_hold_its_year() {
         let column = kind::column("valid_to", "Date32");
-        let default = Constant::Time(Clock::Date, "9999-12-31".into());
+        let default = Constant::Time("9999-12-31".into());
         for (year, is_set) in [(2299, false), (9999, true)] {
             let row = serde_json::json!({
                 "server_zone": "UTC", "last_date32_year": year, "last_date_time64_year": 9999,

@@ -365,10 +365,9 @@ impl Target for Statements {
     }
 
     fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
-        let value = match (default, column.domain.scalar()?) {
-            (Constant::Time(Clock::Utc, _), _) if !self.zone.is_utc() => return None,
+        let value = match column.domain.scalar()? {
             // A TEXT or JSON column can have only an expression as its default.
-            (_, Scalar::Text(None) | Scalar::Json) => format!("(_utf8mb4{})", text(default.text())),
+            Scalar::Text(None) | Scalar::Json => format!("(_utf8mb4{})", text(default.text())),
             _ => text(default.text()),
         };
         Some(format!(

@@ -13,6 +13,8 @@ use crate::sql::{list, name};
 
 pub(crate) fn definition(db: &mut Session, config: &Config) -> Result<StoredTable, Error> {
     let mut table = ddl::read(db, config)?.stored(config.relation(), config.zone.known());
+    table.now_ms = Some(db.value("select (unix_timestamp() + 1) * 1000")?);
+    table.is_replica = db.exists("dual where @@read_only not in ('0', 'OFF')")?;
     for StoredColumn { sql, kind, .. } in &mut table.columns {
         *kind = Some(match sql.split(['(', ' ']).next().unwrap_or_default() {
             "datetime" => Type::Time(Clock::Local, None),
@@ -21,6 +23,7 @@ pub(crate) fn definition(db: &mut Session, config: &Config) -> Result<StoredTabl
             "float" => Type::Float,
             "double" => Type::Double,
             "bit" if sql == "bit(1)" => Type::Boolean,
+            "bit" => Type::HexBytes,
             _ => continue,
         });
     }
@@ -40,7 +43,7 @@ impl Scan {
         let values = list(columns, ", ", |column| {
             let quoted = name(column);
             match table.column(column).and_then(|it| it.kind.as_ref()) {
-                Some(Type::HexBytes) | None => format!("hex({quoted})"),
+                Some(Type::HexBytes) | None => format!("hex(cast({quoted} as binary))"),
                 Some(Type::Boolean) => format!("{quoted} + 0"),
                 // The server prints a FLOAT with only six digits.
                 Some(Type::Float) => format!("{quoted} + 0e0"),

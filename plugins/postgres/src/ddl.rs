@@ -310,15 +310,12 @@ impl Target for Statements {
     }
 
     fn add_with_default(&self, column: &Column, default: &Constant) -> Option<String> {
-        let value = match default {
-            Constant::Time(Clock::Utc, time) => format!("{time}+00"),
-            other => other.text().to_owned(),
-        };
+        let value = default.text();
         Some(format!(
             "ALTER TABLE {} ADD COLUMN {} DEFAULT {}",
             self.relation,
             declare(column),
-            text(&value).trim_start()
+            text(value).trim_start()
         ))
     }
 

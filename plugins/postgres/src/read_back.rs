@@ -23,6 +23,8 @@ pub(crate) fn definition(db: &mut Connection, config: &Config) -> Result<StoredT
         false => Vec::new(),
     };
     let mut table = ddl::model(&columns).stored(config.relation(), config.zone.known());
+    table.now_ms = db.value("ceil(extract(epoch from clock_timestamp()) * 1000)::bigint")?;
+    table.is_replica = db.value("pg_is_in_recovery()")?;
     for (stored, table::Column { kind, .. }) in table.columns.iter_mut().zip(&columns) {
         let is_text = kind.first_label.is_some() || matches!(&*kind.base, "citext" | "xml");
         if is_text && !kind.is_range {

@@ -68,6 +68,8 @@ class Action(Enum):
     """Renames `column` to `new_name`."""
     MOVE_ASIDE = auto()
     """Renames the table, by adding `new_name` to its name."""
+    TRUNCATE = auto()
+    """Removes all rows."""
 
 
 @dataclass(frozen=True)

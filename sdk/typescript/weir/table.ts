@@ -30,8 +30,8 @@ export interface Definition {
 
 /** A change of the table that the host has planned. */
 export interface TableChange {
-  /** `create` has all columns, `move-aside` none, and each other action one. */
-  action: 'create' | 'add-column' | 'change-type' | 'allow-null' | 'rename-column' | 'move-aside';
+  /** `create` has all columns, `move-aside` and `truncate` none, and each other action one. */
+  action: 'create' | 'add-column' | 'change-type' | 'allow-null' | 'rename-column' | 'move-aside' | 'truncate';
   columns: TableColumn[];
   key: string[];
   /** The new name of a column, or what `move-aside` adds to the table's name. */

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{Program, Registry, reading_postgres};
+use super::{Program, Registry, mysql_login, reading_postgres};
 use crate::host::{Host, weir};
 use crate::kafka::{Kafka, unique_name};
 use crate::moments::Moments;
@@ -74,18 +74,11 @@ pub async fn copy_postgres(mode: [&str; 6]) {
 /// The same for MySQL.
 pub async fn copy_mysql(mode: [&str; 6]) {
     let server = Flavor::MySql.start(&["default-time-zone=+08:00"]);
-    let db @ Database { name, password, .. } = &Flavor::MySql.database_on(&server);
-    let port = db
-        .admin(&format!(
-            "grant reload, replication slave, replication client on *.* to {name}; select @@port"
-        ))
-        .concat();
-    let settings = format!(
-        "connector.class=io.debezium.connector.mysql.MySqlConnector database.server.id=77 \
-         include.schema.changes=false
-         schema.history.internal=io.debezium.relational.history.MemorySchemaHistory
-         database.port={port} database.user={name} database.password={password}"
-    );
+    let db @ Database { name, .. } = &Flavor::MySql.database_on(&server);
+    let settings = mysql_login(db)
+        + " connector.class=io.debezium.connector.mysql.MySqlConnector database.server.id=77 \
+           include.schema.changes=false \
+           schema.history.internal=io.debezium.relational.history.MemorySchemaHistory";
     Trial {
         db,
         mode,

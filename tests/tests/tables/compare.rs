@@ -1,4 +1,4 @@
-//! `weir compare` finds each row that differs from a real source, and no other.
+//! `weir compare` finds each row that differs from a real source, and no other. `--fix` corrects them.
 
 use serde_json::{Value, json};
 use weir_tests::host::says;
@@ -10,18 +10,19 @@ use super::migrations::fields;
 use super::source::{events, snapshot};
 use super::target::Kind;
 
-const FIELDS: &str = "name string; price decimal(10,2); ratio double; at local_timestamp";
+pub(super) const FIELDS: &str =
+    "name string; price decimal(10,2); ratio double; at local_timestamp";
 /// These fill more than one page of 1 MiB.
 const ROWS: u32 = 3000;
 
 /// A source table, and the pipeline that copies it.
-struct Copy<P> {
-    source: Database<P>,
-    job: Job,
+pub(super) struct Copy<P> {
+    pub(super) source: Database<P>,
+    pub(super) job: Job,
 }
 
 /// A row as Debezium sends it. Its price is `id % 100` cents, and every third row has only nulls.
-fn row(id: u32) -> Value {
+pub(super) fn row(id: u32) -> Value {
     if id % 3 == 2 {
         return json!({ "id": id });
     }
@@ -35,7 +36,7 @@ fn row(id: u32) -> Value {
 }
 
 /// The same row in SQL.
-fn values(id: u32) -> String {
+pub(super) fn values(id: u32) -> String {
     let row = row(id);
     match row["name"].as_str() {
         None => format!("({id}, null, null, null, null)"),
@@ -47,12 +48,12 @@ fn values(id: u32) -> String {
     }
 }
 
-fn change(op: &str, row: &Value) -> Vec<Record> {
+pub(super) fn change(op: &str, row: &Value) -> Vec<Record> {
     events(op, &fields(FIELDS), row)
 }
 
 impl<P: Product> Copy<P> {
-    async fn new(kind: Kind, source: Database<P>, rows: u32) -> Self {
+    pub(super) async fn new(kind: Kind, source: Database<P>, rows: u32) -> Self {
         let time = if P::PLUGIN == "mysql" {
             "datetime"
         } else {
@@ -76,13 +77,13 @@ impl<P: Product> Copy<P> {
         Self { source, job }
     }
 
-    fn command(&self, delay: &str) -> String {
+    pub(super) fn command(&self, delay: &str) -> String {
         let url = self.source.login_url();
         format!("weir compare copy --source {url} --source-table t --delay {delay}")
     }
 
     /// Returns the exit code, and the result for the only copy.
-    async fn compare(&self, delay: &str) -> (i32, Value) {
+    pub(super) async fn compare(&self, delay: &str) -> (i32, Value) {
         let end = self
             .job
             .command(&format!("{} --json", self.command(delay)))
@@ -127,13 +128,58 @@ async fn finds_what_events_have_not_shown<P: Product>(kind: Kind, source: Databa
     let end = copy.job.succeed(&copy.command("0s")).await.unwrap();
     says(&end.stdout, &["equals", "in all 3000 rows"]);
     assert_eq!(copy.job.marks().await, [""; 0]);
+
+    fixes_them(copy).await;
+}
+
+/// The fixed rows must replace the copy's, and give way to each later event.
+async fn fixes_them<P: Product>(mut copy: Copy<P>) {
+    copy.source.sql(&format!(
+        "delete from t where id in (10, 11); insert into t values {}; update t set price = 0.5, \
+         name = 'it''s fixed' where id < 1200",
+        values(4)
+    ));
+    let fix = format!("{} --fix --json", copy.command("0s"));
+    let before = copy.job.target.rows();
+    says(
+        &copy.job.command(&fix).await.stdout,
+        &["deletes 2 rows", "--max-deletes 2"],
+    );
+    assert_eq!(copy.job.target.rows(), before);
+    let end = copy
+        .job
+        .succeed(&format!("{fix} --max-deletes 2"))
+        .await
+        .unwrap();
+    assert_eq!(
+        end.json()["copies"][0]["fixed"],
+        json!({ "written": 1198, "deleted": 2 })
+    );
+    assert_eq!(copy.job.marks().await, [""; 0]);
+
+    copy.job.send(
+        [
+            change("u", &row(0)),
+            change("d", &row(1)),
+            change("c", &row(11)),
+        ]
+        .concat(),
+    );
+    assert_eq!(copy.job.run().await, None);
+    let rows = copy.job.target.rows();
+    let is_fixed = |id: u32| {
+        let row = rows.iter().find(|row| row["id"] == id.to_string());
+        row.map(|row| row.get("name").is_some_and(|name| name == "it's fixed"))
+    };
+    let due = [Some(false), None, Some(true), Some(true), None, Some(false)];
+    assert_eq!([0, 1, 3, 4, 10, 11].map(is_fixed), due);
 }
 
 mod on_doris {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn differences_from_postgres_are_found() {
+    async fn differences_from_postgres_are_found_and_fixed() {
         let source = weir_tests::database::Database::default();
         finds_what_events_have_not_shown(Kind::Doris, source).await;
     }
@@ -143,7 +189,7 @@ mod on_clickhouse {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn differences_from_postgres_are_found() {
+    async fn differences_from_postgres_are_found_and_fixed() {
         let source = weir_tests::database::Database::default();
         finds_what_events_have_not_shown(Kind::ClickHouse, source).await;
     }
@@ -153,7 +199,7 @@ mod in_python {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn differences_from_postgres_are_found() {
+    async fn differences_from_postgres_are_found_and_fixed() {
         let source = weir_tests::database::Database::default();
         finds_what_events_have_not_shown(Kind::Example("python"), source).await;
     }
@@ -165,14 +211,14 @@ mod on_mysql {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn differences_from_mysql_and_mariadb_are_found() {
+    async fn differences_from_mysql_and_mariadb_are_found_and_fixed() {
         for flavor in [Flavor::MySql, Flavor::MariaDb] {
             finds_what_events_have_not_shown(Kind::MySql, flavor.database()).await;
         }
     }
 }
 
-mod on_postgres {
+pub(super) mod on_postgres {
     use std::time::Duration;
 
     use weir_tests::database::{Database, Postgres};
@@ -180,12 +226,12 @@ mod on_postgres {
 
     use super::*;
 
-    async fn small_copy() -> Copy<Postgres> {
+    pub(in crate::tables) async fn small_copy() -> Copy<Postgres> {
         Copy::new(Kind::Postgres, Database::default(), 100).await
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn differences_from_postgres_are_found() {
+    async fn differences_from_postgres_are_found_and_fixed() {
         finds_what_events_have_not_shown(Kind::Postgres, Database::default()).await;
     }
 

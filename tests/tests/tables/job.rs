@@ -40,8 +40,23 @@ impl Job {
         keys: &Value,
         lanes: u32,
     ) -> Self {
+        Self::with_partitions(kind, open, keys, (lanes, 2))
+    }
+
+    /// Its topic has only the partition of the even ids.
+    pub(super) fn in_one_partition(kind: Kind) -> Self {
+        Self::with_partitions(kind, |project| kind.open(project), &json!({}), (2, 1))
+    }
+
+    fn with_partitions(
+        kind: Kind,
+        open: impl FnOnce(&Project) -> Target,
+        keys: &Value,
+        (lanes, partitions): (u32, i32),
+    ) -> Self {
         let project = Project::default();
-        let topic = Kafka::shared().create(&format!("{}.public.t", unique_name()), 2, &[]);
+        let topic = format!("{}.public.t", unique_name());
+        Kafka::shared().create(&topic, partitions, &[]);
         let target = open(&project);
         let usual = if kind.applies_changes() {
             json!({ "mode": "upsert", "deleted": "__deleted", "version": "__version" })
@@ -72,6 +87,21 @@ impl Job {
 
     pub(super) fn send(&self, records: Vec<Record>) {
         Kafka::shared().write(&self.topic, records);
+    }
+
+    /// The `topic.prefix` of the connector, which is also the name of its schema change topic.
+    pub(super) fn prefix(&self) -> &str {
+        self.topic.trim_end_matches(".public.t")
+    }
+
+    /// Answers the only open question.
+    pub(super) async fn answer(&self, choice: &str) -> Result<(), String> {
+        let shown = self.command("weir resolve copy --json").await.json();
+        let id = shown["questions"][0]["id"]
+            .as_str()
+            .ok_or(shown.to_string())?;
+        let answer = format!("weir resolve copy {id} --as {choice} --yes");
+        self.succeed(&answer).await.map(drop)
     }
 
     /// Does what Kafka's retention does, in the partition of the even ids.

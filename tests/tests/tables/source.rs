@@ -118,3 +118,23 @@ fn event(op: &str, fields: &[Field], row: &Value, snapshot: &str) -> Record {
         ..Record::of(value)
     }
 }
+
+/// The event of `TRUNCATE`, which has neither a key nor a row.
+pub(super) fn truncate(fields: &[Field]) -> Record {
+    let record = event("t", fields, &json!({ "id": 0 }), "false");
+    let mut value: Value = serde_json::from_slice(record.value.as_ref().unwrap().as_ref()).unwrap();
+    value["payload"]["after"] = Value::Null;
+    Record {
+        timestamp: record.timestamp,
+        ..Record::of(value.to_string())
+    }
+}
+
+/// An event of the schema change topic, about the database `public`.
+pub(super) fn schema_change(ddl: &str) -> Record {
+    let fields = ["databaseName", "ddl"].map(|name| json!({ "field": name, "type": "string" }));
+    let payload = json!({ "databaseName": "public", "ddl": ddl });
+    Record::of(
+        json!({ "schema": { "type": "struct", "fields": fields }, "payload": payload }).to_string(),
+    )
+}

@@ -21,6 +21,8 @@ pub struct Request {
     pub answers: Answers,
     /// The table's columns when this migration first stopped.
     pub columns_at_stop: TableColumns,
+    /// Whether the source has truncated the table, so that the sink must only remove all rows.
+    pub truncates: bool,
 }
 
 /// The operator's explanation of a migration, from `weir migration`.

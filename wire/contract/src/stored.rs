@@ -14,6 +14,10 @@ pub struct StoredTable {
     pub columns: Vec<StoredColumn>,
     /// The columns of the table's key.
     pub key: Vec<String>,
+    /// The server's time in milliseconds since 1970, rounded up. Only a source needs it.
+    pub now_ms: Option<i64>,
+    /// Whether the server is a replica, which may lag behind. Only a source needs this.
+    pub is_replica: bool,
 }
 
 /// What the text of a column's values means.

@@ -154,6 +154,7 @@ impl Table {
             name,
             columns: self.columns.iter().map(column).collect(),
             key: self.key.clone(),
+            ..StoredTable::default()
         }
     }
 
@@ -228,6 +229,12 @@ pub trait Target {
     /// Returns the statement that renames a column, or `None` if the target cannot rename it.
     fn rename_column(&self, _table: &Table, _old: &str, _new: &str) -> Option<String> {
         None
+    }
+
+    /// Returns the statement that removes all rows, or `None` if the target has none. `relation` is
+    /// the table's quoted name.
+    fn truncate(&self, relation: &str) -> Option<String> {
+        Some(format!("TRUNCATE TABLE {relation}"))
     }
 
     /// Whether the target can widen a column in this way without rewriting the table.

@@ -29,6 +29,7 @@ struct RawRequest {
     kept: Vec<String>,
     #[component(name = "columns-at-stop")]
     columns_at_stop: Pairs,
+    truncates: bool,
 }
 
 #[derive(ComponentType, Lift)]
@@ -83,6 +84,10 @@ struct RawTable {
     name: String,
     columns: Vec<RawColumn>,
     key: Vec<String>,
+    #[component(name = "now-ms")]
+    now_ms: Option<i64>,
+    #[component(name = "is-replica")]
+    is_replica: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -131,6 +136,8 @@ impl Migrations {
             name: shown(&raw.name),
             columns: bounded(raw.columns).into_iter().map(column).collect(),
             key: bounded(raw.key),
+            now_ms: raw.now_ms,
+            is_replica: raw.is_replica,
         };
         Ok(self
             .stored
@@ -168,6 +175,7 @@ impl Migrations {
             dropped: request.answers.dropped,
             kept: request.answers.kept,
             columns_at_stop: request.columns_at_stop,
+            truncates: request.truncates,
         };
         let (answer,) = self.migrate.call_async(store, (request,)).await?;
         Ok(answer.map(outcome).map_err(error))

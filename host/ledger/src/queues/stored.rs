@@ -32,6 +32,13 @@ impl<D: Database> Queues for D {
         session.finish(taken, Step::WriteNotes).await
     }
 
+    async fn add(&self, queue: &Queue, records: &[Vec<u8>]) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Resolve(&queue.id)).await?;
+        let end = lock(session.conn(), queue).await?;
+        let added = add_records(session.conn(), queue, end, records).await;
+        session.finish(added.map(drop), Step::WriteNotes).await
+    }
+
     async fn read(
         &self,
         queue: &PipelineId,

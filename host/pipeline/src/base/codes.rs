@@ -64,5 +64,9 @@ weir_protocol::codes! {
         "Look at the migration that the source has run, and follow the advice in the error message that fits it. `weir resync PIPELINE` is right for every migration. To continue at such changes, and accept a copy that may differ, set the pipeline's `on_migration: continue`.";
     RESYNC_INCOMPLETE = "resync-incomplete", User, Never, "`weir resync` was interrupted before it had recorded the pipeline's new offsets.",
         "Run `weir resync PIPELINE` again.";
+    TABLE_STATEMENT = "table-statement", User, Never, "The source has dropped or renamed a table of which the pipeline keeps a copy.",
+        "Answer the question with `weir resolve`, and then correct the copy with `weir compare PIPELINE --fix`. If the table is gone for good, delete its topic or leave it out of the pipeline.";
+    FIX_PENDING = "fix-pending", User, Later, "`weir compare --fix` was interrupted, and its rows must reach the copy before any later event.",
+        "Wait until the host has delivered them. If the sink rejects them, run `weir compare PIPELINE --fix` again, which first discards them.";
     INTERNAL = "internal", Host, Never, "The host had an internal error.";
 }

@@ -3,11 +3,14 @@
 //! docs/internals/design/migrations.md has the rules and the sequences.
 //!
 //! This file orders the versions. `schema` compares two of them, `doubts` keeps the reasons, and
-//! `answers` checks what the operator says about a migration.
+//! `answers` checks what the operator says about a migration. `statements` takes the source's marks
+//! and truncates, and `repairs` remembers from where a resync or a fix has replaced rows.
 
 mod answers;
 mod doubts;
+mod repairs;
 mod schema;
+mod statements;
 #[cfg(test)]
 mod tests;
 
@@ -19,7 +22,9 @@ use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId, SplitId};
 use weir_records::migration::{Answers, Applied, NewNames, SnapshotRows, TableColumns};
 
 pub use doubts::{Comparison, Doubt, DoubtOrigin};
+pub use repairs::Repair;
 pub(crate) use schema::StoredSchema;
+use statements::{AppliedTruncate, ReadStatements};
 
 /// The most schemas that a history keeps. An older one counts as unknown if it returns.
 const VERSIONS_KEPT: usize = 100;
@@ -53,6 +58,17 @@ pub struct SchemaHistory {
     resynced_after: Option<Epoch>,
     /// The last epoch before the newest migration that may have converted values.
     converted_after: Option<Epoch>,
+    /// The newest resync or fix that a rewind could undo.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) repair: Option<Repair>,
+    /// The last truncate that the sinks have carried out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    truncate: Option<AppliedTruncate>,
+    statements: ReadStatements,
+    /// The reason for a doubt about each routed table that has no sinks yet. The empty name stands
+    /// for all such tables.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) later_doubts: BTreeMap<String, String>,
     /// After the resync of a routed table, the source's number of the first record that the table
     /// takes from each split.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -134,10 +150,11 @@ impl PendingMigration {
 
 impl SchemaHistory {
     /// Begins an empty history for the new tables of a resync. `epoch` is the last one before it.
-    pub(crate) fn of_resync(resync: Resync, epoch: Epoch) -> Self {
+    pub(crate) fn of_resync(resync: Resync, epoch: Epoch, now_ms: i64) -> Self {
         Self {
             resync: Some(resync),
             resynced_after: Some(epoch),
+            statements: ReadStatements::since(now_ms),
             ..Self::default()
         }
     }
@@ -226,9 +243,18 @@ impl SchemaHistory {
     }
 
     /// The last epoch whose dead letters must not be replayed, because their rows have been
-    /// replaced or converted since.
+    /// replaced, converted or truncated since.
     pub fn last_outdated_epoch(&self) -> Option<Epoch> {
-        self.resynced_after.max(self.converted_after)
+        let truncated_after = self.truncate.as_ref().map(|it| it.after);
+        self.resynced_after
+            .max(self.converted_after)
+            .max(truncated_after)
+    }
+
+    /// The names of the fields that the events have now, if they have a schema.
+    pub fn event_fields(&self, sink: &SinkId) -> Option<Vec<String>> {
+        let schema = self.current_schema(sink)?;
+        Some(schema.fields().map(|it| it.name.clone()).collect())
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -6,13 +6,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::SinkId;
+use weir_protocol::question::AnsweredEvents;
 use weir_records::Batch;
-use weir_records::migration::CopyMark;
+use weir_records::migration::{CopiedTables, CopyMark};
 use weir_records::migration::{NewNames, field_names, with_new_names};
 use weir_records::schema::Schema;
 use weir_steps::route::SinkTables;
 
-use crate::base::schema_history::{NewSchema, SchemaHistory, StoredSchema};
+use crate::base::schema_history::{DoubtOrigin, NewSchema, SchemaHistory, StoredSchema};
 
 /// The most entries in each cache. A full cache is cleared.
 const CACHED_SCHEMAS: usize = 256;
@@ -25,6 +26,8 @@ pub(crate) struct CopyTrackers {
     pub(crate) stored: SchemaHistory,
     by_table: BTreeMap<String, CopyTracker>,
     tables: SinkTables,
+    /// The current [`SchemaHistory::later_doubts`], and whether the ledger has older ones.
+    later_doubts: Mutex<(BTreeMap<String, String>, bool)>,
 }
 
 impl CopyTrackers {
@@ -45,11 +48,26 @@ impl CopyTrackers {
             });
             tracker.sinks.push(sink);
         }
+        let mut later_doubts = stored.later_doubts.clone();
+        for tracker in by_table.values() {
+            let is_new = stored.of_table(&tracker.table).is_none();
+            let of_all = later_doubts.get("").filter(|_| is_new).cloned();
+            if let Some(reason) = later_doubts.remove(&tracker.table).or(of_all) {
+                tracker.change(|it| it.doubt_table(&tracker.sinks, DoubtOrigin::Events, &reason));
+            }
+        }
         Self {
             stored,
             by_table,
             tables,
+            later_doubts: Mutex::new((later_doubts, false)),
         }
+    }
+
+    pub(crate) fn copied_tables(&self) -> CopiedTables {
+        let truncate =
+            |it: &CopyTracker| (it.table.clone(), it.read(SchemaHistory::applied_truncate));
+        self.all().map(truncate).collect()
     }
 
     pub(crate) fn of_table(&self, table: &str) -> Option<&CopyTracker> {
@@ -70,25 +88,52 @@ impl CopyTrackers {
             .find(|it| it.read(SchemaHistory::has_begun_migration))
     }
 
-    /// Doubts the copies that a source's mark names.
-    pub(crate) fn mark(&self, CopyMark { names, reason }: &CopyMark) {
+    /// Doubts the copies that a source's mark names. Returns true if the pipeline must ask about it.
+    pub(crate) fn mark(&self, mark: &CopyMark, answers: &AnsweredEvents) -> bool {
+        let mut asks = false;
         for tracker in self.all() {
             let is_named = |names: &Vec<String>| names.contains(&tracker.table);
-            if tracker.table.is_empty() || names.as_ref().is_none_or(is_named) {
-                tracker.change(|history| history.doubt_table(&tracker.sinks, reason));
+            let is_passed = |logged| tracker.read(|history| history.has_passed(logged));
+            if (tracker.table.is_empty() || mark.names.as_ref().is_none_or(is_named))
+                && !mark.logged.as_ref().is_some_and(is_passed)
+            {
+                tracker.change(|history| asks |= history.take_mark(&tracker.sinks, mark, answers));
             }
         }
+        self.note_for_later(mark);
+        asks
+    }
+
+    /// Keeps a mark for those routed tables that get their sinks in a later generation.
+    pub(crate) fn note_for_later(&self, mark: &CopyMark) {
+        if mark.concerns_new_tables && self.of_table("").is_none() {
+            let names = mark.names.clone().unwrap_or_else(|| vec![String::new()]);
+            for name in names
+                .into_iter()
+                .filter(|name| self.of_table(name).is_none())
+            {
+                let (doubts, is_unsaved) = &mut *self.lock_later_doubts();
+                *is_unsaved |= doubts.insert(name, mark.reason.clone()).is_none();
+            }
+        }
+    }
+
+    fn lock_later_doubts(&self) -> MutexGuard<'_, (BTreeMap<String, String>, bool)> {
+        self.later_doubts
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the pipeline's history if it has changed since the last call. The caller must save
     /// it.
     pub(crate) fn take_unsaved(&self) -> Option<SchemaHistory> {
-        let mut has_changed = false;
+        let mut has_changed = std::mem::take(&mut self.lock_later_doubts().1);
         for tracker in self.all() {
             has_changed |= std::mem::take(&mut tracker.lock().is_unsaved);
         }
         has_changed.then(|| {
             let mut whole = self.stored.clone();
+            whole.later_doubts.clone_from(&self.lock_later_doubts().0);
             for tracker in self.all() {
                 *whole.of_table_mut(&tracker.table) = tracker.read(SchemaHistory::clone);
             }

@@ -1,4 +1,4 @@
-//! A queue in the ledger holds records that `weir replay` has put there, or the dead letters of
+//! A queue in the ledger holds records that `weir replay` or a fix has put there, or the dead letters of
 //! records that were refused after their checkpoint. An ordinary pipeline delivers it, with its own
 //! name and decisions. docs/internals/design/dead-letters.md says why each record arrives once.
 
@@ -26,6 +26,9 @@ pub struct Records {
     /// Whether the records are known to have passed no step.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub before_steps: bool,
+    /// Whether the records are rows of `weir compare --fix`, which must precede all later events.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_fix: bool,
 }
 
 impl Records {
@@ -66,9 +69,14 @@ pub fn has_late_letters(queue: &Queue) -> bool {
     queue.sink.as_str() == DEAD_LETTER_SINK
 }
 
+/// Whether a queue holds the rows of `weir compare --fix`.
+pub fn has_fixed_rows(queue: &Queue) -> bool {
+    Records::of(queue).is_some_and(|records| records.is_fix)
+}
+
 /// The types that the pipeline's `steps` declare for the records of a queue.
 pub fn declared_types(queue: &Queue, steps: &Steps) -> Schema {
-    if has_late_letters(queue) {
+    if has_late_letters(queue) || has_fixed_rows(queue) {
         Schema::default()
     } else {
         steps.declared_for(&queue.sink)

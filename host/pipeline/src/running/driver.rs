@@ -5,8 +5,8 @@
 //! source and writers, `lanes` begins and ends epochs, `decide` writes decisions, and `settle`
 //! commits, repairs and confirms. `finish` ends the generation. `delivery` handles the two weaker
 //! deliveries, `scan_state` saves the source's scan state, and `publish` publishes progress.
-//! For a copy of a database table, `migrate` follows the source's migrations, and `snapshot` ends a
-//! resync.
+//! For a copy of a database table, `migrate` follows the source's migrations, `truncate` its
+//! truncates, and `snapshot` ends a resync.
 
 mod decide;
 mod delivery;
@@ -20,6 +20,7 @@ mod scan_state;
 mod settle;
 mod snapshot;
 mod start;
+mod truncate;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -193,6 +194,8 @@ struct Driver<'a> {
     bounded: bool,
     /// Whether the lanes have once read all that the source had.
     has_caught_up: bool,
+    /// Whether the source waits before a truncate, which needs all earlier records committed.
+    awaits_truncate: bool,
     phase: DriverPhase,
     requests: &'a mut CheckpointRequests,
     lanes: Lanes,
@@ -299,7 +302,10 @@ impl Driver<'_> {
                     if !self.bounded {
                         self.scan_state.scanned().await;
                     }
-                    self.assign(&splits, splits.clone()).await;
+                    match migrate::save_first(&context).await {
+                        Ok(()) => self.assign(&splits, splits.clone()).await,
+                        Err(stop) => self.phase.fail(stop),
+                    }
                 }
                 LaneEvent::NotOpened(stop) => self.phase.fail(stop),
                 LaneEvent::Touched | LaneEvent::Prepared => {}
@@ -334,6 +340,8 @@ impl Driver<'_> {
             changed = async { context.replay.source.read().await.changed().await }, if follow => {
                 changed.map_err(|error| context.progress.source_failed(error))?;
                 self.discover().await?;
+                // An idle pipeline makes no decision that would take the source's marks.
+                migrate::save(&context).await?;
                 self.scan_state.scanned().await;
             }
             () = tokio::time::sleep_until(self.scan_state.scan_due()), if scans => self.scan_state.scan(self.decisions.state().positions()).await,
@@ -360,7 +368,8 @@ impl Driver<'_> {
         let has_connections =
             self.undecided() == 0 || !self.context.effects.connections.is_rationed();
         // The sinks of a routed pipeline are not asked in advance, so any epoch may change a table.
-        let changes_tables = self.context.parked.is_due() || self.context.router.is_some();
+        let changes_tables =
+            self.context.parked.is_due() || self.context.router.is_some() || self.awaits_truncate;
         let needs_commits = changes_tables || self.context.awaits_commits;
         is_free
             && has_connections
@@ -388,13 +397,18 @@ impl Driver<'_> {
             .next()
     }
 
-    /// Follows a migration of the source or adds routed tables, if that is due. Returns whether the
+    /// Follows a migration or a truncate of the source, or adds routed tables, if that is due.
+    /// Returns whether the
     /// generation ends for it.
     async fn change_tables(&mut self) -> bool {
         let context = self.context.clone();
+        let epoch = self.decisions.state().head().epoch;
         let changed = match &context.router {
             Some(router) if router.has_new_tables() => Ok(true),
-            _ => migrate::follow(&context, self.decisions.state().head().epoch).await,
+            _ => match migrate::follow(&context, epoch).await {
+                Ok(false) => truncate::carry_out(&context, epoch).await,
+                followed => followed,
+            },
         };
         match changed {
             Ok(false) => return false,
@@ -434,6 +448,7 @@ impl Driver<'_> {
             return;
         };
         self.phase = DriverPhase::Waiting;
+        self.awaits_truncate = truncate::is_awaited(&self.context).await;
         self.ages.prepared(epoch);
         if let Some(window) = &self.window {
             window.barrier(epoch, since, self.bounded && self.lanes.are_drained());
@@ -447,6 +462,10 @@ impl Driver<'_> {
         if !self.context.parked.is_empty() {
             if self.lanes.have_caught_up() {
                 self.context.parked.make_due();
+                self.barrier().await;
+            }
+        } else if truncate::is_awaited(&self.context).await {
+            if self.lanes.are_drained() {
                 self.barrier().await;
             }
         } else if self.bounded

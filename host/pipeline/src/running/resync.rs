@@ -9,7 +9,7 @@ use weir_ledger::{Ledger, LedgerError};
 use weir_protocol::{PipelineFacts, Positions, Seek, SinkId, SplitId};
 
 use crate::base::lease::Lease;
-use crate::base::schema_history::{Resync, SchemaHistory};
+use crate::base::schema_history::{Repair, Resync, SchemaHistory};
 use crate::base::stop::Stop;
 use crate::recovery::filled;
 use crate::running::rewind::{RewindError, set_positions, skip_replays};
@@ -28,9 +28,13 @@ pub struct ResyncPlan {
     pub topics: BTreeSet<String>,
     /// The sinks that get new tables.
     pub sinks: Vec<SinkId>,
-    /// The routed table to resync, and the present time in milliseconds since 1970. The splits
-    /// then stay where they are, and only that table skips the records up to `seeks`.
-    pub table: Option<(String, i64)>,
+    /// The routed table to resync. The splits then stay where they are, and only that table skips the
+    /// records up to `seeks`.
+    pub table: Option<String>,
+    /// The source's number of the next record in each split, after the move.
+    pub next_records: BTreeMap<SplitId, u64>,
+    /// The present time in milliseconds since 1970.
+    pub now_ms: i64,
 }
 
 /// Skips the older events, gives up the dead letters, and forgets the old tables. The pipeline
@@ -48,18 +52,23 @@ pub async fn resync(
     let mut resync = Resync {
         has_offsets: false,
         sinks: plan.sinks,
-        since: plan.table.as_ref().map(|(_, now)| *now),
+        since: plan.table.as_ref().map(|_| plan.now_ms),
         topics: topics.collect(),
     };
-    let table = plan.table.as_ref().map_or("", |(table, _)| table);
+    let table = plan.table.as_deref().unwrap_or_default();
     let mut history = SchemaHistory::load(&**ledger, &facts.pipeline)
         .await
         .map_err(Stop::from_ledger)?;
     let own = history.of_table_mut(table);
-    *own = SchemaHistory::of_resync(resync.clone(), facts.head.epoch);
+    *own = SchemaHistory::of_resync(resync.clone(), facts.head.epoch, plan.now_ms);
     if plan.table.is_some() {
         let ends = plan.seeks.iter();
         own.starts = ends.map(|(split, seek)| (split.clone(), seek.to)).collect();
+    } else {
+        own.repair = Some(Repair {
+            after: facts.head.epoch,
+            next_records: plan.next_records,
+        });
     }
     history
         .save(&**ledger, facts)

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use weir_ledger::queues::Queue;
 use weir_ledger::{Decided, Ledger, LedgerError};
 use weir_protocol::decide::{CannotRewind, Rewind, rewind, seek};
 use weir_protocol::invariants::{Event, Monitor};
@@ -12,7 +13,7 @@ use weir_protocol::{
 };
 
 use crate::base::lease::Lease;
-use crate::base::schema_history::SchemaHistory;
+use crate::base::schema_history::{DoubtOrigin, SchemaHistory};
 use crate::base::stop::Stop;
 use crate::base::{ask, clock};
 use crate::ports::queue;
@@ -107,7 +108,7 @@ async fn record(
             .await
             .map_err(Stop::from_ledger)?;
     }
-    mark_resynced(ledger.as_ref(), &history, &schemas, &decision)
+    prepare_copies(ledger.as_ref(), &history, &schemas, &decision)
         .await
         .map_err(Stop::from_ledger)?;
     ids::forget(ledger.as_ref(), &history)
@@ -142,26 +143,21 @@ async fn record(
     Ok(decision)
 }
 
-/// Marks each copy that may get events from before its last resync, because they can bring back rows
-/// that the source no longer has. `before` is the schema history before the rewind.
-async fn mark_resynced(
+/// Marks each copy that may get events from before its last resync or fix, and lets the others meet
+/// their last truncate again. `before` is the schema history before the rewind.
+async fn prepare_copies(
     ledger: &dyn Ledger,
     facts: &PipelineFacts,
     before: &SchemaHistory,
     rewind: &Decision,
 ) -> Result<(), LedgerError> {
-    let passes = |resync: Epoch| match rewind.rewound_to {
-        Some(epoch) => epoch <= resync,
-        None => rewind.seeks.values().any(Seek::goes_back),
-    };
-    let tables = before
-        .all_tables()
-        .filter(|(_, it)| it.resynced_after().is_some_and(passes));
-    let tables = Vec::from_iter(tables.map(|(table, _)| table));
-    if tables.is_empty() {
+    let tables = before.repairs_undone_by(rewind);
+    let mut schemas = SchemaHistory::load(ledger, &facts.pipeline).await?;
+    let goes_back = rewind.rewound_to.is_some() || rewind.seeks.values().any(Seek::goes_back);
+    let had_truncate = goes_back && schemas.forget_truncates();
+    if tables.is_empty() && !had_truncate {
         return Ok(());
     }
-    let mut schemas = SchemaHistory::load(ledger, &facts.pipeline).await?;
     for sink in facts
         .manifest
         .sinks
@@ -175,10 +171,12 @@ async fn mark_resynced(
             .get(&sink.sink)
             .map_or("", String::as_str);
         if tables.contains(&table) {
-            let reason = "a rewind may have brought back rows from before its last resync";
-            schemas
-                .of_table_mut(table)
-                .doubt_table(std::slice::from_ref(&sink.sink), reason);
+            let reason = "a rewind may have brought back rows from before its last resync or fix";
+            schemas.of_table_mut(table).doubt_table(
+                std::slice::from_ref(&sink.sink),
+                DoubtOrigin::Events,
+                reason,
+            );
         }
     }
     schemas.save(ledger, facts).await
@@ -218,12 +216,24 @@ pub async fn start_over(
         .map_err(Stop::from_ledger)?)
 }
 
-/// Drops the replayed records that still wait, because the source gives them again. A queue keeps
-/// them while one of its transactions may need a repair.
+/// Drops the replayed records that still wait, because the source gives them again.
 pub(super) async fn skip_replays(
     ledger: &Arc<dyn Ledger>,
     pipeline: &PipelineId,
     only: Option<&[SinkId]>,
+) -> Result<(), LedgerError> {
+    let is_chosen = |queue: &Queue| {
+        !queue::has_late_letters(queue) && only.is_none_or(|sinks| sinks.contains(&queue.sink))
+    };
+    skip_queues(ledger, pipeline, is_chosen).await
+}
+
+/// Drops the records that wait in some queues of a pipeline. A queue keeps them while one of its
+/// transactions may need a repair.
+pub(super) async fn skip_queues(
+    ledger: &Arc<dyn Ledger>,
+    pipeline: &PipelineId,
+    is_chosen: impl Fn(&Queue) -> bool,
 ) -> Result<(), LedgerError> {
     let Some(queues) = ledger.clone().queues() else {
         return Ok(());
@@ -233,8 +243,7 @@ pub(super) async fn skip_replays(
         .await?
         .iter()
         .filter(|queue| queue.pipeline == *pipeline && !queue.waiting.is_empty())
-        .filter(|queue| !queue::has_late_letters(queue))
-        .filter(|queue| only.is_none_or(|sinks| sinks.contains(&queue.sink)))
+        .filter(|queue| is_chosen(queue))
     {
         let state = ledger
             .peek(&queue.id)

@@ -150,6 +150,9 @@ pub struct PipelineProgress {
     /// When `weir compare` has last found each sink's copy equal, in milliseconds since 1970.
     #[serde(rename = "equal_at_ms", skip_serializing_if = "BTreeMap::is_empty")]
     pub equal_at: BTreeMap<SinkId, i64>,
+    /// The timestamp of Debezium's newest heartbeat, in milliseconds since 1970.
+    #[serde(rename = "heartbeat_at_ms", skip_serializing_if = "Option::is_none")]
+    pub heartbeat_at: Option<i64>,
     /// The progress of the pipeline's window, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowProgress>,

@@ -27,6 +27,7 @@ pub(super) enum Form {
     Base64,
     Uuid,
     Json,
+    Date,
     TimeOfDay,
     /// A timestamp, truncated to a number of decimals. With a zone, it is that zone's wall-clock time.
     Timestamp(u8, Option<TimeZone>),
@@ -35,14 +36,16 @@ pub(super) enum Form {
 
 impl Form {
     /// The forms for a source's column and for its copy, or `None` if they cannot be compared.
-    /// `is_rounded` says that the sink may round the column's values.
+    /// `is_rounded` says that the sink may round the column's values, and `has_hex` that the records
+    /// have bytes as hexadecimal text.
     pub(super) fn pair(
         source: &StoredColumn,
         copy: &StoredColumn,
-        is_rounded: bool,
+        (is_rounded, has_hex): (bool, bool),
     ) -> Option<[Self; 2]> {
         let zone = copy.zone.as_ref().and_then(|name| name.parse().ok());
         match source.kind.as_ref().zip(copy.kind.as_ref()) {
+            Some((Type::HexBytes, Type::String)) if has_hex => Some([Self::Hex, Self::Hex]),
             Some((own, other)) => Self::of(own, other, copy.decimals.filter(|_| is_rounded), zone),
             None => (source.sql == copy.sql).then_some([Self::Text, Self::Text]),
         }
@@ -84,7 +87,8 @@ impl Form {
             (HexBytes, HexBytes) => Self::Hex,
             (Uuid, Uuid | String) | (String, Uuid) => Self::Uuid,
             (Json, Json | String) | (String, Json) => Self::Json,
-            (String, String) | (Time(Date, _), Time(Date, _) | String) => Self::Text,
+            (String, String) => Self::Text,
+            (Time(Date, _), Time(Date, _) | String) => Self::Date,
             (Time(TimeOfDay, _), Time(TimeOfDay, _) | String) => Self::TimeOfDay,
             (Time(Utc | Local, _), Time(Utc | Local, _) | String) => timestamp(None),
             _ => return None,
@@ -95,9 +99,7 @@ impl Form {
     /// Appends the form of a value. `None` is NULL.
     #[inline]
     pub(super) fn write(&self, value: Option<&[u8]>, out: &mut Vec<u8>) {
-        // A change event does not tell SQL's NULL from JSON's `null`.
-        let Some(text) = value.filter(|text| !matches!((self, *text), (Self::Json, b"null")))
-        else {
+        let Some(text) = value.filter(|text| !self.counts_as_null(text)) else {
             return out.push(NULL);
         };
         let start = out.len();
@@ -109,10 +111,20 @@ impl Form {
         }
     }
 
+    /// Change events have null for JSON's `null`, and for MySQL's zero date.
+    #[inline]
+    pub(super) fn counts_as_null(&self, text: &[u8]) -> bool {
+        match self {
+            Self::Json => text == b"null",
+            Self::Date | Self::Timestamp(..) => text.starts_with(b"0000-00-00"),
+            _ => false,
+        }
+    }
+
     fn write_text(&self, text: &[u8], out: &mut Vec<u8>) -> Option<()> {
         let double = || str::from_utf8(text).ok()?.parse::<f64>().ok();
         match self {
-            Self::Text => out.extend_from_slice(text),
+            Self::Text | Self::Date => out.extend_from_slice(text),
             Self::Number(_) if let Some(truth) = model::boolean(text) => {
                 out.push(b'0' + u8::from(truth))
             }

@@ -7,7 +7,9 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use serde::Serialize;
 
-use super::{CutPage, Side};
+use weir_contract::stored::{push_value, take_value};
+
+use super::{CutPage, Fix, Side};
 
 /// The most keys of each kind of difference that a result shows.
 const EXAMPLES: usize = 5;
@@ -23,7 +25,8 @@ pub struct Selection(pub(super) HashSet<usize>);
 pub struct Snapshot(HashMap<Box<[u8]>, SeenRow>);
 
 struct SeenRow {
-    shown_key: String,
+    /// The values of the key, as a page.
+    key_values: Box<[u8]>,
     column_hashes: Box<[u64]>,
     /// The number of further rows with this key.
     repeats: u64,
@@ -36,19 +39,15 @@ impl Snapshot {
             if !selection.0.contains(&row.bucket()) {
                 return;
             }
-            let shown = side
-                .columns
-                .iter()
-                .zip(&row.key_values)
-                .map(|(name, value)| {
-                    let value = value.map_or("NULL".into(), String::from_utf8_lossy);
-                    format!("{name}={value:.MAX_SHOWN_CHARS$}")
-                });
+            let mut key_values = Vec::new();
+            for value in row.values.iter().take(row.key_columns) {
+                push_value(&mut key_values, *value);
+            }
             let entry = self.0.entry(row.key().into());
             entry
                 .and_modify(|seen| seen.repeats += 1)
                 .or_insert_with(|| SeenRow {
-                    shown_key: Vec::from_iter(shown).join(" "),
+                    key_values: key_values.into(),
                     column_hashes: row.column_hashes(),
                     repeats: 0,
                 });
@@ -72,9 +71,14 @@ pub struct Difference {
 }
 
 impl Difference {
-    fn add(&mut self, row: &SeenRow) {
+    fn add(&mut self, side: &Side, row: &SeenRow) {
+        let mut values = &*row.key_values;
+        let shown = side.columns.iter().map_while(|name| {
+            let value = take_value(&mut values)?.map_or("NULL".into(), String::from_utf8_lossy);
+            Some(format!("{name}={value:.MAX_SHOWN_CHARS$}"))
+        });
         self.rows += 1;
-        self.examples.insert(row.shown_key.clone());
+        self.examples.insert(Vec::from_iter(shown).join(" "));
         if self.examples.len() > EXAMPLES {
             self.examples.pop_last();
         }
@@ -92,6 +96,9 @@ pub struct Differences {
     pub different: Difference,
     /// The source's names of the columns with such values.
     pub columns: BTreeSet<String>,
+    /// The rows that no fix has taken yet.
+    #[serde(skip)]
+    pub unfixed: Fix,
 }
 
 impl Differences {
@@ -138,10 +145,12 @@ impl Suspects {
             }
             match (later.0.get(key), copy.0.get(key)) {
                 _ if before != after => return true,
-                (Some(row), None) => found.missing.add(row),
-                (Some(row), Some(other)) if row.repeats > other.repeats => found.missing.add(row),
+                (Some(row), None) => found.missing.add(side, row),
+                (Some(row), Some(other)) if row.repeats > other.repeats => {
+                    found.missing.add(side, row)
+                }
                 (Some(row), Some(other)) if row.repeats == other.repeats => {
-                    found.different.add(row);
+                    found.different.add(side, row);
                     let hashes = row.column_hashes.iter().zip(&other.column_hashes);
                     let columns = side
                         .columns
@@ -150,9 +159,14 @@ impl Suspects {
                         .filter(|(_, (one, two))| one != two);
                     found.columns.extend(columns.map(|(name, _)| name.clone()));
                 }
-                (_, Some(row)) => found.surplus.add(row),
+                (_, Some(row)) => found.surplus.add(side, row),
                 (None, None) => {}
             }
+            let surplus = copy.0.get(key).filter(|_| after.is_none());
+            found
+                .unfixed
+                .0
+                .insert(key.clone(), surplus.map(|row| row.key_values.clone()));
             false
         });
         self.source = later;

@@ -21,6 +21,7 @@ fn table(columns: &[&str]) -> StoredTable {
         name: "t".to_owned(),
         key: Vec::from_iter(columns.iter().take(1).map(|it| it.name.clone())),
         columns,
+        ..StoredTable::default()
     }
 }
 
@@ -114,7 +115,7 @@ fn a_value_equals_what_a_sink_stores_for_it_and_nothing_near_it() {
         ("point", "point", "(1,2)", "(1,2)", "(2,1)"),
     ] {
         let [source, copy] = [own, other].map(|kind| table(&["id decimal", &format!("v {kind}")]));
-        let plan = Plan::new(&source, &copy, "{}").unwrap();
+        let plan = Plan::new(&source, &copy, "{}", &Events::default()).unwrap();
         let is_equal =
             |copied| differing(&plan, &format!("1|{value}"), &format!("1|{copied}")).is_empty();
         assert!(is_equal(stored), "{own}: {value} and {stored}");
@@ -141,7 +142,7 @@ fn the_options_of_the_sink_decide_what_is_compared() {
     ]);
     let config =
         r#"{"renamed":{"old":"renamed"},"omit":["secret"],"round":["price"],"deleted":"gone"}"#;
-    let plan = Plan::new(&source, &copy, config).unwrap();
+    let plan = Plan::new(&source, &copy, config, &Events::default()).unwrap();
     assert_eq!(plan.copy.columns, ["id", "renamed", "price", "gone"]);
     assert_eq!(
         Vec::from_iter(plan.not_compared.iter().map(|it| &it.0)),
@@ -154,7 +155,7 @@ fn the_options_of_the_sink_decide_what_is_compared() {
 #[test]
 fn only_a_row_that_the_source_has_left_unchanged_differs() {
     let definition = table(&["id decimal", "a string", "b string"]);
-    let plan = Plan::new(&definition, &definition, "{}").unwrap();
+    let plan = Plan::new(&definition, &definition, "{}", &Events::default()).unwrap();
     let selections = differing(
         &plan,
         "1|x|x\n2|x|x\n3|x|x\n4|x|x\n5|x|x\n7|x|x",
@@ -185,4 +186,59 @@ fn only_a_row_that_the_source_has_left_unchanged_differs() {
         0
     );
     assert_eq!(found.rows(), 4);
+}
+
+#[test]
+fn a_fix_writes_what_the_events_would_and_deletes_only_what_the_source_still_lacks() {
+    let columns = [
+        "id bytes(hex)",
+        "on boolean",
+        "f float",
+        "at timestamp",
+        "doc json",
+        "secret string",
+    ];
+    let source = table(&columns);
+    let copy = table(&[
+        "id string",
+        "on decimal",
+        "f double",
+        "at timestamp",
+        "doc string",
+        "secret string",
+    ]);
+    let events = Events {
+        fields: Some(["id", "on", "f", "at", "doc"].map(String::from).into()),
+        ..Events::default()
+    };
+    let plan = Plan::new(&source, &copy, "{}", &events).unwrap();
+    let first = "\\x01|t|0.10000000149011612|2026-03-01 04:00:00+00|{\"a\": 1}";
+    let copied = "Ag==|0|1|NULL|NULL\nAw==|0|1|NULL|NULL";
+    let selection = differing(&plan, first, copied).remove(0);
+    let read = |side, rows| snapshot(side, &selection, rows);
+    let mut found = Differences::default();
+    let mut suspects = Suspects::new(read(&plan.source, first));
+    suspects.judge(
+        &plan.source,
+        &read(&plan.copy, copied),
+        read(&plan.source, first),
+        &mut found,
+    );
+    let mut fix = found.unfixed;
+    assert_eq!(fix.deletes(), 2);
+
+    // The source has got the row 3 meanwhile.
+    let mut records = FixRecords::default();
+    let now = page(&format!("{first}\n\\x03|f|NaN|0000-00-00 00:00:00|null"));
+    fix.take_rows(&plan.source, &now, &mut records).unwrap();
+    fix.add_deletes(&plan, &mut records);
+    let records = records.finish(|is_delete| vec![("gone".to_owned(), is_delete.to_string())]);
+    assert_eq!(
+        Vec::from_iter(records.iter().map(|it| str::from_utf8(it).unwrap())),
+        [
+            r#"{"id":"Ag==","gone":true}"#,
+            r#"{"id":"AQ==","on":1,"f":0.1,"at":"2026-03-01T04:00:00Z","doc":"{\"a\": 1}","gone":false}"#,
+            r#"{"id":"Aw==","on":0,"f":"NaN","at":null,"doc":null,"gone":false}"#,
+        ]
+    );
 }

@@ -270,6 +270,10 @@ pub(super) struct InitArgs {
     /// its key (upsert)
     #[arg(long, value_name = "COLUMNS", requires = "to", value_delimiter = ',')]
     pub(super) key: Vec<String>,
+    /// For a copy of a database: the URL of that database with a read-only account, which `weir
+    /// compare` needs. On a terminal, Weir asks for it
+    #[arg(long, value_name = "URL", requires = "to")]
+    pub(super) source: Option<String>,
     #[command(flatten)]
     pub(super) answers: Answers,
     #[command(flatten)]
@@ -517,6 +521,9 @@ pub(super) struct RewindArgs {
     /// times. `earliest` and `latest` can replace the offset, or the whole value for all partitions
     #[arg(long, value_name = "TOPIC/PARTITION=OFFSET", value_delimiter = ',', value_parser = OffsetArg::parse)]
     pub(super) to_offset: Vec<OffsetArg>,
+    /// Also go back to events from before a copy's last resync or fix, which marks that copy
+    #[arg(long)]
+    pub(super) accept_old_rows: bool,
     /// Do not ask for confirmation
     #[arg(long)]
     pub(super) yes: bool,

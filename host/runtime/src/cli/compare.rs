@@ -1,12 +1,13 @@
 //! `weir compare PIPELINE` compares each copy with its source table, and records the result.
 //!
 //! `source` opens the source table, `scan` reads both tables until each row is judged, `catch_up` waits
-//! for the pipeline in between, and `report` words the result.
+//! for the pipeline in between, `fix` corrects the rows that differ, and `report` words the result.
 
 mod catch_up;
+mod fix;
 mod report;
 mod scan;
-mod source;
+pub(super) mod source;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,10 +20,11 @@ use weir_pipeline::Endpoints as _;
 use weir_pipeline::schema_history::SchemaHistory;
 use weir_pipeline::stop::Stop;
 use weir_protocol::{PipelineId, SinkId};
-use weir_rows::compare::Plan;
+use weir_rows::compare::{Events, Plan};
 use weir_service::clock;
 use weir_service::endpoints::ConfiguredPipeline;
 use weir_service::supervisor::RunError;
+use weir_sources::kafka::NewestEvents;
 
 use super::Failure;
 use super::ledger::{history, ledger_failure, open_read_only};
@@ -35,27 +37,38 @@ use super::resync::checks::shared_table;
 use super::resync::signal::prefix_and_table;
 use crate::error::{Exit, code};
 use catch_up::CatchUp;
+use fix::Fixer;
 use report::CopyReport;
+use scan::TablePair;
+use source::SourceName;
 
 #[derive(Debug, Args)]
 pub(super) struct CompareArgs {
     /// The source database, as in postgres://reader:PASSWORD@db/shop or mysql://reader@db/shop. The
-    /// account needs only SELECT
+    /// account needs only SELECT. Default: the URL that `weir init` has stored
     #[arg(
         long,
         value_name = "URL",
         env = "WEIR_SOURCE_URL",
         hide_env_values = true
     )]
-    source: String,
+    source: Option<String>,
+    /// Write the missing and the different rows to the copy, delete its surplus rows, and compare again
+    #[arg(long)]
+    fix: bool,
+    /// With --fix: delete up to this many rows of a copy without asking
+    #[arg(long, value_name = "ROWS", default_value_t = 0, requires = "fix")]
+    max_deletes: usize,
+    /// With --fix, for events without a schema: confirm that they have each column of the copy
+    #[arg(long, requires = "fix")]
+    all_columns: bool,
     /// In a pipeline with `route`, the only table to compare
     #[arg(long, value_name = "NAME")]
     table: Option<String>,
-    /// The source's table, as in public.orders. Default: the last two parts of the topic's name, or
-    /// the name of the routed table
+    /// The source's table, as in public.orders. Default: the table that the events name
     #[arg(long, value_name = "SCHEMA.TABLE")]
     source_table: Option<String>,
-    /// The longest time that a change needs from the source into Kafka
+    /// How long to wait for a change on its way into Kafka, if no later event shows that it has arrived
     #[arg(long, value_name = "TIME", default_value = "10s")]
     delay: humantime::Duration,
     #[command(flatten)]
@@ -68,25 +81,39 @@ struct Comparer<'a> {
     config: &'a Config,
     plugins: &'a BTreeMap<String, Plugin>,
     reader: &'a dyn LedgerReader,
+    /// The URL of the source database.
+    url: &'a str,
     output: Output,
+}
+
+/// A table of which a pipeline keeps copies.
+struct CopiedTable {
+    /// The table's name in a pipeline with `route`, or else empty.
+    routed_name: String,
+    source: SourceName,
+    /// Whether further source tables may fill the copies, such as the shards of one table.
+    may_have_other_sources: bool,
 }
 
 pub(super) async fn compare(args: CompareArgs, output: Output) -> Result<Exit, Failure> {
     let name = &args.pause.pipeline;
     let (config, plugins) = load(&args.pause.config.config, &args.pause.engine).await?;
     let reader = open_read_only(&config.ledger).await?;
+    let url = source::url(&args, &config)?;
     let comparer = Comparer {
         args: &args,
         config: &config,
         plugins: &plugins,
         reader: &*reader,
+        url: &url,
         output,
     };
     let mut reports = Vec::new();
     let mut failures = Vec::new();
-    let end = comparer
-        .compare_pipeline(name, &mut reports, &mut failures)
-        .await;
+    let end = tokio::select! {
+        end = Box::pin(comparer.compare_pipeline(name, &mut reports, &mut failures)) => end,
+        failure = fix::interruption(name), if args.fix => return Err(failure),
+    };
     failures.extend(end.err());
     let last_failure = failures.pop_if(|_| reports.is_empty());
     let mut exit = match reports.iter().all(CopyReport::is_equal) {
@@ -136,6 +163,9 @@ impl Comparer<'_> {
                 &format!("pipeline {other} also writes to {table}"),
             ));
         }
+        if self.args.fix {
+            fix::discard_leftovers(self, id).await?;
+        }
         let before = SchemaHistory::read(self.reader, id)
             .await
             .map_err(ledger_failure)?;
@@ -146,16 +176,17 @@ impl Comparer<'_> {
             delay: *self.args.delay,
             timeout: *self.args.pause.timeout,
         };
+        let newest = catch_up.newest_events().await?;
         let mut found = Vec::new();
         let mut has_copy = false;
-        for (table, source_table) in self.tables(&catch_up, &before).await? {
-            let sinks = match table.as_str() {
+        for table in self.tables(&catch_up, &before, &newest).await? {
+            let sinks = match table.routed_name.as_str() {
                 "" => kafka.pipeline.sinks.clone(),
                 table => kafka.pipeline.sinks_of_table(table).collect(),
             };
             for sink in &sinks {
                 match self
-                    .compare_copy(&endpoints, sink, &source_table, &catch_up)
+                    .compare_copy(&endpoints, sink, (&table, &before), &catch_up)
                     .await
                 {
                     Ok(None) => continue,
@@ -163,7 +194,11 @@ impl Comparer<'_> {
                         if !self.output.json {
                             self.output.data(&report.to_string());
                         }
-                        found.extend(report.comparison().map(|it| (table.clone(), it)));
+                        found.extend(
+                            report
+                                .comparison()
+                                .map(|it| (table.routed_name.clone(), it)),
+                        );
                         reports.push(report);
                     }
                     Err(failure) => failures.push(failure),
@@ -196,52 +231,60 @@ impl Comparer<'_> {
             .map(drop)
     }
 
-    /// Returns each routed table, or the empty name, with the name of its source table.
+    /// Finds the source of each routed table, or of the pipeline's only table.
     async fn tables(
         &self,
         catch_up: &CatchUp<'_>,
         history: &SchemaHistory,
-    ) -> Result<Vec<(String, String)>, Failure> {
+        newest: &NewestEvents,
+    ) -> Result<Vec<CopiedTable>, Failure> {
         let CompareArgs {
             table,
             source_table,
             ..
         } = self.args;
-        let id = catch_up.id;
-        if catch_up.kafka.pipeline.settings.route.is_some() {
-            let names = history.all_tables().map(|(name, _)| name);
-            let names =
-                names.filter(|name| !name.is_empty() && table.as_ref().is_none_or(|it| it == name));
-            let source = source_table.as_deref().filter(|_| table.is_some());
-            return Ok(names
-                .map(|name| (name.to_owned(), source.unwrap_or(name).to_owned()))
-                .collect());
+        let CatchUp { id, kafka, .. } = catch_up;
+        if kafka.pipeline.settings.route.is_some() {
+            let mut names = BTreeSet::from_iter(history.all_tables().map(|(name, _)| name));
+            names.retain(|name| !name.is_empty() && table.as_ref().is_none_or(|it| it == name));
+            let given = source_table.as_deref().filter(|_| table.is_some());
+            let of_name = |name: &str| {
+                let named = Vec::from_iter(newest.tables.iter().filter(|it| it.name == name));
+                CopiedTable {
+                    routed_name: name.to_owned(),
+                    source: SourceName::choose(given, &named, name),
+                    may_have_other_sources: named.len() > 1 || kafka.source.merges_tables(),
+                }
+            };
+            return Ok(names.into_iter().map(of_name).collect());
         }
         if table.is_some() {
             return Err(not_possible(id, "it has no `route`; remove `--table`"));
         }
-        let topics = BTreeSet::from_iter(
-            catch_up
-                .partitions()
-                .await?
-                .0
-                .into_iter()
-                .map(|it| it.topic),
-        );
+        let (partitions, _) = catch_up.partitions().await?;
+        let topics = BTreeSet::from_iter(partitions.into_iter().map(|it| it.topic));
+        let named = Vec::from_iter(&newest.tables);
+        if topics.len() > 1 || named.len() > 1 {
+            return Err(not_possible(id, "it merges several source tables into one"));
+        }
         let of_topic = topics
             .first()
             .and_then(|topic| Some(prefix_and_table(topic)?.1));
-        match source_table.as_deref().or(of_topic) {
-            _ if topics.len() > 1 => {
-                Err(not_possible(id, "it merges several topics into one table"))
-            }
-            Some(name) => Ok(vec![(String::new(), name.to_owned())]),
-            None => Err(not_possible(
-                id,
-                "its topic does not show the source's table; name that table with `--source-table \
-                 SCHEMA.TABLE`",
-            )),
+        if source_table.is_none() && named.is_empty() && of_topic.is_none() {
+            let why = "neither its events nor its topic show the source's table; name that table with \
+                       `--source-table SCHEMA.TABLE`";
+            return Err(not_possible(id, why));
         }
+        Ok(vec![CopiedTable {
+            routed_name: String::new(),
+            source: SourceName::choose(
+                source_table.as_deref(),
+                &named,
+                of_topic.unwrap_or_default(),
+            ),
+            may_have_other_sources: named.iter().any(|it| it.is_rerouted)
+                || kafka.source.merges_tables(),
+        }])
     }
 
     /// Returns `None` for a sink that keeps no copy, or cannot read it back.
@@ -249,16 +292,16 @@ impl Comparer<'_> {
         &self,
         endpoints: &ConfiguredPipeline,
         (sink, config): (&SinkId, &SinkConfig),
-        source_table: &str,
+        (table, history): (&CopiedTable, &SchemaHistory),
         catch_up: &CatchUp<'_>,
     ) -> Result<Option<CopyReport>, Failure> {
         let id = &endpoints.id;
-        let began_at = clock::now_ms();
         let copy = open_reader(endpoints, sink, config).await?;
         let Some(copy) = copy.filter(|reader| reader.keeps_copy) else {
             return Ok(None);
         };
-        let source = source::open(self.args, id, source_table).await?;
+        let opened_at = clock::now_ms();
+        let source = source::open(self.url, &self.args.pause.engine, id, &table.source).await?;
         if source.table.columns.is_empty() {
             let why = format!(
                 "the account sees no table {} at the source; grant it SELECT, or correct `--source` \
@@ -273,17 +316,36 @@ impl Comparer<'_> {
                 &format!("the table of sink {sink} does not exist"),
             ));
         }
-        let plan = Plan::new(&source.table, &copy.table, &config.config_json);
+        let names = source.table.columns.iter().map(|it| it.name.clone());
+        let events = Events {
+            fields: history
+                .of_table(&table.routed_name)
+                .and_then(|it| it.event_fields(sink)),
+            omitted: names
+                .filter(|name| catch_up.kafka.source.omits(name))
+                .collect(),
+            has_hex: catch_up.kafka.source.has_hex_bytes(),
+        };
+        let plan = Plan::new(&source.table, &copy.table, &config.config_json, &events);
         let plan = plan.map_err(|why| not_possible(id, &why))?;
         let names = [source.table.name.clone(), copy.table.name.clone()];
-        let found = scan::compare(&plan, (source, copy), sink, catch_up, self.output).await?;
-        Ok(Some(CopyReport::new(
-            (id, sink),
-            names,
-            began_at,
-            plan,
-            found,
-        )))
+        let mut fixer = None;
+        if self.args.fix {
+            fixer = Some(Fixer::new(
+                self,
+                catch_up.kafka,
+                (table, sink),
+                (&source, &events),
+            )?);
+        }
+        let mut tables = TablePair::new(&plan, (source, copy), opened_at, catch_up, self.output);
+        let mut found = tables.compare(fixer.as_mut()).await?;
+        let fixed = fixer.map(|it| it.fixed);
+        if fixed.is_some() && found.differences.rows() > 0 {
+            found = tables.compare(None).await?;
+        }
+        tables.close(sink).await?;
+        Ok(Some(CopyReport::new((id, sink), names, plan, found, fixed)))
     }
 }
 

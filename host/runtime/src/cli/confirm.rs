@@ -8,17 +8,24 @@ use crate::error::{Exit, code};
 /// Succeeds if `yes` is set. Otherwise shows the consequences, and requires the user to type `yes`
 /// at a terminal.
 pub(super) fn confirm(consequences: &str, yes: bool) -> Result<(), Failure> {
+    if yes {
+        Ok(())
+    } else {
+        confirm_or(consequences, "--yes")
+    }
+}
+
+/// Shows the consequences, and requires the user to type `yes`. Without a terminal, the error advises
+/// `flag` instead.
+pub(super) fn confirm_or(consequences: &str, flag: &str) -> Result<(), Failure> {
     let refuse = |message: String| Failure::Coded {
         code: code::USAGE_NOT_CONFIRMED,
         message,
         exit: Exit::Usage,
     };
-    if yes {
-        return Ok(());
-    }
     if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
         return Err(refuse(format!(
-            "{consequences}\nNothing was changed. Pass --yes to continue"
+            "{consequences}\nNothing was changed. Pass {flag} to continue"
         )));
     }
     let mut answer = String::new();

@@ -15,7 +15,7 @@
 //! | `left_out` | collects the reasons why the others are not replayed |
 //! | `deliver` | waits until the queued records have reached the sinks |
 
-mod deliver;
+pub(super) mod deliver;
 mod left_out;
 mod letters;
 mod list;

@@ -18,7 +18,7 @@ use weir_pipeline::resync::ResyncPlan;
 use weir_protocol::{PipelineFacts, PipelineId, PipelineState};
 use weir_service::clock;
 use weir_service::endpoints::ConfiguredPipeline;
-use weir_sources::kafka::{OffsetChoice, OffsetChoices};
+use weir_sources::kafka::{KafkaSourceConfig, OffsetChoice, OffsetChoices};
 use weir_steps::position::all_of_source;
 
 use super::Failure;
@@ -39,7 +39,7 @@ pub(super) struct ResyncArgs {
     /// In a pipeline with `route`, the table to load again. The other tables keep their events
     #[arg(long, value_name = "NAME")]
     table: Option<String>,
-    /// The source's table, as in public.orders. Default: the last two parts of the topic's name
+    /// The source's table, as in public.orders. Default: the table that the events name
     #[arg(long, value_name = "SCHEMA.TABLE")]
     source_table: Option<String>,
     /// The table that Debezium's setting `signal.data.collection` names
@@ -76,11 +76,22 @@ pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Fai
             .into_iter()
             .map(|it| it.topic),
     );
+    let newest = kafka.source.newest_events(kafka.folder).await;
+    let mut named = Vec::from_iter(newest.map_err(source_failure)?.tables);
+    named.retain(|it| args.table.as_ref().is_none_or(|table| *table == it.name));
     let (signals, topics) = match &args.table {
         _ if kafka.source.has_rows_in_lines() => (
             Vec::new(),
             args.table.clone().map_or(topics, |it| [it].into()),
         ),
+        table
+            if let [only] = named.as_slice()
+                && args.source_table.is_none()
+                && (table.is_some() || (topics.len() == 1 && !only.is_rerouted)) =>
+        {
+            let awaited = table.clone().map_or(topics, |it| [it].into());
+            (vec![signal::for_table(&args, only, time)], awaited)
+        }
         Some(table) => (
             vec![signal::for_routed_table(&args, table, time)?],
             [table.clone()].into(),
@@ -90,7 +101,7 @@ pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Fai
 
     pause(&args).await?;
     with_pipeline(&config.ledger, id, async |access| {
-        require_moved(id, &checks::tables_to_move(&endpoints, &suffix).await?)?;
+        require_moved(&args, &checks::tables_to_move(&endpoints, &suffix).await?)?;
         skip_older_events(&args, &kafka, access, topics).await
     })
     .await?;
@@ -119,9 +130,9 @@ pub(super) async fn resync(args: ResyncArgs, output: Output) -> Result<Exit, Fai
     if signals.is_empty() {
         let table = args.table.iter().map(|it| format!(" --table={it}"));
         output.tell(&format!(
-            "Canal and Maxwell do not mark the end of a snapshot. Send all rows of the table again, \
-             for example with `maxwell-bootstrap`. When they have arrived, run `weir migration \
-             {id}{} --clear`.",
+            "Send all rows of the table again, for example with `maxwell-bootstrap`. Canal does not \
+             mark the end of such a snapshot, so then run `weir compare {id}{0}` or `weir migration \
+             {id}{0} --clear`.",
             String::from_iter(table)
         ));
     }
@@ -153,7 +164,12 @@ async fn pause(args: &ResyncArgs) -> Result<(), Failure> {
 }
 
 /// Fails while an old table is in its place. `statements` has the one that moves each.
-fn require_moved(id: &PipelineId, statements: &[checks::TableMove]) -> Result<(), Failure> {
+fn require_moved(args: &ResyncArgs, statements: &[checks::TableMove]) -> Result<(), Failure> {
+    let id = &args.pause.pipeline;
+    let flags = [("table", &args.table), ("source-table", &args.source_table)];
+    let flags = flags
+        .iter()
+        .filter_map(|(flag, value)| Some(format!(" --{flag}={}", value.as_ref()?)));
     if statements.is_empty() {
         return Ok(());
     }
@@ -167,7 +183,8 @@ fn require_moved(id: &PipelineId, statements: &[checks::TableMove]) -> Result<()
         code: code::RESYNC_TABLE_EXISTS,
         message: format!(
             "pipeline {id} is paused now, and nothing else has changed. Weir drops no table, so \
-             move the old one aside, and then run `weir resync {id}` again:{}",
+             move the old one aside, and then run `weir resync {id}{}` again:{}",
+            String::from_iter(flags),
             String::from_iter(lines)
         ),
         exit: Exit::NotPossible,
@@ -201,11 +218,15 @@ async fn skip_older_events(
         };
         let moves = kafka.source.plan_seek(kafka.folder, stored, &choices).await;
         let (positions, seeks) = new_positions(state.positions(), &moves.map_err(source_failure)?);
+        let mut moved = state.positions().clone();
+        moved.extend(positions.clone());
         let plan = ResyncPlan {
+            next_records: KafkaSourceConfig::record_numbers(&all_of_source(&moved)),
+            now_ms: clock::now_ms(),
             positions,
             seeks,
             topics,
-            table: args.table.clone().map(|table| (table, clock::now_ms())),
+            table: args.table.clone(),
             sinks: kafka.pipeline.sinks.keys().cloned().collect(),
         };
         let done = weir_pipeline::resync::resync(ledger, lease, &facts, plan).await;

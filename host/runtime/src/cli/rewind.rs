@@ -12,9 +12,10 @@ use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_ledger::Ledger;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::rewind::{RewindError, set_back};
+use weir_pipeline::schema_history::SchemaHistory;
 use weir_pipeline::stop::Stop;
 use weir_protocol::decide::{CannotRewind, Rewind, rewind, rewindable};
-use weir_protocol::{Epoch, PipelineFacts, PipelineId};
+use weir_protocol::{Decision, Epoch, PipelineFacts, PipelineId};
 use weir_service::state_store::StateStores;
 use weir_service::units::grouped;
 
@@ -22,7 +23,7 @@ use super::Failure;
 use super::access::{PipelineAccess, with_pipeline};
 use super::args::RewindArgs;
 use super::confirm::confirm;
-use super::ledger::{history, open_read_only};
+use super::ledger::{history, ledger_failure, open_read_only};
 use super::output::Output;
 use crate::error::{Exit, code};
 
@@ -49,6 +50,7 @@ async fn to_epoch(
     let work = async |ledger: &Arc<dyn Ledger>, lease: &Lease, facts: PipelineFacts| {
         let planned = rewind(&facts, to).map_err(|why| cannot(&facts, &why))?;
         require_state(draft, &facts, to).await?;
+        refuse_old_rows(args, ledger, &planned.decision).await?;
         confirm(&consequences(&facts, to, &planned), args.yes)?;
         set_back(ledger, lease, &facts, to)
             .await
@@ -73,6 +75,26 @@ async fn to_epoch(
         ));
     }
     Ok(())
+}
+
+/// Fails if a rewind could undo the resync or the fix of a copy, unless the user accepts that.
+async fn refuse_old_rows(
+    args: &RewindArgs,
+    ledger: &Arc<dyn Ledger>,
+    rewind: &Decision,
+) -> Result<(), Failure> {
+    let id = &args.pipeline;
+    let history = SchemaHistory::load(&**ledger, id)
+        .await
+        .map_err(ledger_failure)?;
+    if args.accept_old_rows || history.repairs_undone_by(rewind).is_empty() {
+        return Ok(());
+    }
+    Err(not_possible(format!(
+        "pipeline {id} cannot be rewound that far: a resync or a fix has corrected a copy since then, \
+         and the older events would bring back rows that the source no longer has. To correct the \
+         copy, run `weir compare {id} --fix`. To rewind anyway, add `--accept-old-rows`"
+    )))
 }
 
 /// Like [`with_pipeline`], but first fails if the ledger does not know the pipeline.

@@ -240,7 +240,11 @@ fn states(registry: &mut Registry, progress: &Progress) {
     );
     let doubts: Family<MetricLabels, Gauge> = Family::default();
     let equal_at: Family<MetricLabels, Gauge> = Family::default();
+    let heartbeat_at: Family<MetricLabels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
+        if let Some(at_ms) = pipeline.heartbeat_at {
+            heartbeat_at.get_or_create(&labels).set(at_ms / 1000);
+        }
         for (sink, at_ms) in &pipeline.equal_at {
             let mut labels = labels.clone();
             labels.push(("sink", sink.to_string()));
@@ -263,6 +267,11 @@ fn states(registry: &mut Registry, progress: &Progress) {
         "copy_equal_timestamp_seconds",
         "When `weir compare` has last found a copy equal to its source",
         equal_at,
+    );
+    registry.register(
+        "source_heartbeat_timestamp_seconds",
+        "When Debezium has sent its newest heartbeat",
+        heartbeat_at,
     );
     let states: Family<MetricLabels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {

@@ -74,7 +74,7 @@ weir_protocol::codes! {
         "Follow the advice in the error message. To deliver the records as they are, answer the question with `weir resolve`.";
     CHANGE_TRUNCATE = "change-truncate", User, Never,
         "A CDC event reports that the table was truncated in the source database.",
-        "Answer the question with `weir resolve`. Once the pipeline has caught up, remove the old rows as the message says.";
+        "Answer the question with `weir resolve`: `apply` empties the copies. After `skip`, let the pipeline catch up, and remove the old rows as the message says.";
     CHANGE_INCOMPLETE = "change-incomplete", User, Never,
         "A CDC event contains Debezium's placeholder instead of a large value that the update did not change.",
         "Set `REPLICA IDENTITY FULL` on the source table. To treat such events as dead letters, set `unchanged: reject`. Then update their rows again in the source database, or take a new snapshot.";

@@ -20,7 +20,7 @@ use weir_protocol::question::AnsweredEvents;
 use weir_records::source::SourceError;
 use weir_records::{Format, Input};
 
-use self::changes::{ByteSpelling, Changes, KeyFormat, Names, Unchanged};
+use self::changes::{ByteSpelling, Changes, KeyFormat, Names, TruncateAnswer, Unchanged};
 use self::end::End;
 use self::metadata::MetadataConfig;
 use self::own_output::Output;
@@ -116,6 +116,14 @@ pub struct KafkaSourceConfig {
     /// the update becomes a dead letter.
     #[serde(default)]
     pub(super) unchanged: Unchanged,
+    /// With `changes`: what Weir does at a truncate. `ask`: the pipeline stops with a question.
+    /// `apply`: Weir empties the copies if the topic has one partition, and otherwise marks them.
+    /// `skip`: Weir marks them.
+    #[serde(default)]
+    pub(super) truncates: TruncateAnswer,
+    /// For Canal and Maxwell: whether MySQL's date `0000-00-00` becomes null.
+    #[serde(default)]
+    pub(super) zero_dates_as_null: bool,
     /// With `changes`: the fields to remove from each row, so that they do not reach the sinks.
     #[serde(default)]
     pub(super) omit: Vec<String>,
@@ -204,6 +212,9 @@ pub struct KafkaSourceConfig {
     /// Whether every sink applies deletes, and so uses only the key and the version of a tombstone.
     #[serde(skip)]
     pub has_only_copies: bool,
+    /// The columns in the option `key` of any sink.
+    #[serde(skip)]
+    pub copy_key: Vec<String>,
     /// The pipeline's Kafka sinks.
     #[serde(skip)]
     pub(super) outputs: Vec<Output>,
@@ -275,6 +286,26 @@ impl KafkaSourceConfig {
     /// Whether the values have schemas, by which a host notices the migrations of a table.
     pub fn has_schemas_of_tables(&self) -> bool {
         self.registry.is_some() || self.format == ValueFormat::ConnectJson
+    }
+
+    /// The same source for a bounded read of plain values, from `topic` or else from its own topics.
+    pub(super) fn for_peek(&self, topic: Option<&str>) -> Self {
+        Self {
+            topics: topic.map_or_else(|| self.topics.clone(), |topic| vec![topic.to_owned()]),
+            pattern: self.pattern.clone().filter(|_| topic.is_none()),
+            start: None,
+            end: None,
+            follow: Some(false),
+            rate: None,
+            changes: None,
+            metadata: MetadataConfig::default(),
+            group: None,
+            answers: Some(AnsweredEvents::default()),
+            needs_order: false,
+            outputs: Vec::new(),
+            routing: None,
+            ..self.clone()
+        }
     }
 
     /// Adds the field `__version` to each change, unless `metadata` names a field for the version.

@@ -4,7 +4,7 @@
 //! `metadata` adds fields. A record with a schema, or a change, goes through `convert`. `unpack`
 //! finds its schema, perhaps in the `registry`, `describe` names its columns, and `halt` says why
 //! it stops the pipeline. `binlog` converts the messages of Canal and Maxwell. `gaps` notices what events
-//! cannot show. `snapshots` notes the rows of snapshots, and
+//! cannot show, `statements` judges the source's statements, and `truncates` its truncates. `snapshots` notes the rows of snapshots, and
 //! `tables` finds the table of a change. `relayed` takes the records of
 //! Flink, and `supplied` those of `weir test`.
 
@@ -18,9 +18,11 @@ pub(super) mod registry;
 pub(super) mod relayed;
 mod remarks;
 mod snapshots;
+pub(super) mod statements;
 mod supplied;
-mod tables;
+pub(super) mod tables;
 mod traps;
+mod truncates;
 mod unpack;
 
 use std::sync::atomic::AtomicBool;
@@ -57,6 +59,7 @@ pub(crate) struct Decoder {
     pub(super) describes: std::sync::OnceLock<weir_records::schema::Wanted>,
     pub(super) snapshots: snapshots::Snapshots,
     pub(super) gaps: gaps::Gaps,
+    pub(super) truncates: truncates::Truncates,
     pub(super) databases: tables::Databases,
     /// Whether a batch may hold records of several schemas.
     pub(super) mixes_schemas: AtomicBool,
@@ -85,6 +88,7 @@ impl Decoder {
             describes: Default::default(),
             snapshots: Default::default(),
             gaps: Default::default(),
+            truncates: Default::default(),
             databases: Default::default(),
             mixes_schemas: AtomicBool::new(false),
             fields,

@@ -38,6 +38,9 @@ pub(crate) struct KafkaPosition {
     /// Whether the last record was converted by the second edition of the decoder's rules.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) second_rules: bool,
+    /// The same for the third edition, which differs only for Canal and Maxwell.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) third_rules: bool,
     /// Whether the records from here on get no version. A repair sets it if their first read has
     /// given them none, as Weir 0.6.0 did without `metadata.version`.
     #[serde(skip)]
@@ -56,6 +59,7 @@ impl KafkaPosition {
             version: None,
             rewound_from: Vec::new(),
             second_rules: false,
+            third_rules: false,
             omits_version: false,
         }
     }

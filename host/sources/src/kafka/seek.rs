@@ -3,6 +3,7 @@
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::path::Path;
 
+use weir_formats::decode::changes::next_version;
 use weir_kafka::{Moment, Partition};
 use weir_protocol::{Position, Positions, Seek, SplitId};
 use weir_records::source::{PartitionLag, SourceError};
@@ -64,6 +65,15 @@ pub struct PartitionSeek {
     pub may_lack_records: bool,
 }
 
+/// The result of [`KafkaSourceConfig::raise_versions`].
+#[derive(Debug)]
+pub struct RaisedVersions {
+    /// A version above that of each change so far.
+    pub version: i64,
+    /// Each partition's position, from which the next change gets a version above `version`.
+    pub positions: Positions,
+}
+
 /// The offsets that a partition's leader reports.
 struct LogRange {
     earliest: i64,
@@ -99,6 +109,43 @@ impl KafkaSourceConfig {
         }
         partitions.sort_by(|a, b| (&a.topic, a.index).cmp(&(&b.topic, b.index)));
         partitions
+    }
+
+    /// The number of the next record of each partition in `positions`.
+    pub fn record_numbers(positions: &Positions) -> BTreeMap<SplitId, u64> {
+        let number = |(split, position): (&SplitId, &Position)| {
+            Some((
+                split.clone(),
+                KafkaPosition::decode(split, position).ok()?.number(),
+            ))
+        };
+        positions.iter().filter_map(number).collect()
+    }
+
+    /// Chooses a version for rows that come from outside of Kafka, and changes nothing. It is at least
+    /// the version of a record with the timestamp `now_ms`.
+    pub async fn raise_versions(
+        &self,
+        folder: &Path,
+        (decided, scan_state): (&Positions, Option<&[u8]>),
+        now_ms: i64,
+    ) -> Result<RaisedVersions, SourceError> {
+        let source = KafkaSource::discovered(self, folder, decided, scan_state).await?;
+        let places = source.all_places()?;
+        let highest = source
+            .shared
+            .state()
+            .places
+            .values()
+            .filter_map(KafkaPosition::highest_version)
+            .max();
+        let version = next_version(highest, now_ms);
+        let mut positions = source.undecided_beginnings(decided);
+        for (split, mut place) in places {
+            place.set_version(self.metadata.version.as_ref().map(|_| version));
+            positions.insert(split, place.encode());
+        }
+        Ok(RaisedVersions { version, positions })
     }
 
     /// Finds the positions for the operator's `choices` at the brokers, and changes nothing.

@@ -76,7 +76,7 @@ type Definition struct {
 // An Action says what a [Change] does.
 type Action uint8
 
-// The actions, in the contract's order. All but the first and the last have one column.
+// The actions, in the contract's order. All but the first and the last two have one column.
 const (
 	Create       Action = iota // Creates the table with Columns and Key.
 	AddColumn                  // Adds the column. Stored and later rows get Default, unless that is nil.
@@ -84,6 +84,7 @@ const (
 	AllowNull                  // Lets the column hold NULL.
 	RenameColumn               // Renames the column to NewName.
 	MoveAside                  // Renames the table, by adding NewName to its name.
+	Truncate                   // Removes all rows.
 )
 
 // A Change of the table is planned by the host.

@@ -44,6 +44,7 @@ pub fn migrate<S: Migrate>(
             kept: request.kept,
         },
         columns_at_stop: request.columns_at_stop,
+        truncates: request.truncates,
     };
     Ok(match call(slot, |sink| sink.migrate(&request))? {
         Outcome::Stop { message, columns } => wit::Outcome::Stop(wit::Stop { message, columns }),
@@ -70,6 +71,8 @@ pub fn stored<S: Migrate>(slot: &'static Slot<S>) -> Result<wit::StoredTable, Fa
         name: table.name,
         columns: table.columns.into_iter().map(column).collect(),
         key: table.key,
+        now_ms: table.now_ms,
+        is_replica: table.is_replica,
     })
 }
 

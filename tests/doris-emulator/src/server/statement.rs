@@ -166,6 +166,13 @@ impl Session<'_> {
                     .map(drop)
                     .map_err(|it| own.text(&it))
             }),
+            Action::Truncate => self.as_owner("LOAD", |own| {
+                let dropped = own.manager.drop_table(own.db, &spec.table);
+                dropped
+                    .and_then(|_| own.manager.create_table(spec.clone()))
+                    .map(drop)
+                    .map_err(|it| own.text(&it))
+            }),
             Action::Alter(change) => self.as_owner("ALTER TABLE", |own| own.alter(spec, change)),
         }
     }

@@ -14,8 +14,8 @@ pub use row::Shaping;
 
 pub use crate::changes::DELETED;
 
-const NO_KEY: &str = "it deletes a row, but has no record key; for a table without a primary key, \
-                      set `tombstones: skip`";
+const NO_KEY: &str =
+    "it deletes a row, but has no record key; to drop such records, set `tombstones: skip`";
 /// Leaves room for a million changes in each millisecond.
 const COUNTER_BITS: u32 = 20;
 /// The year 2109. A later timestamp is in another unit, and would leave no room to count.
@@ -42,14 +42,16 @@ pub enum Events {
 }
 
 /// Which edition of the decoder's rules applies. A repair follows those of the first read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rules {
     /// Those of Weir 0.3.0.
     First,
     /// They also know placeholders in lists of times, optional envelopes, subjects, and Apicurio's
     /// headers.
-    #[default]
     Second,
+    /// They also know MySQL's other names of types, its padding, and statements in place of rows.
+    #[default]
+    Third,
 }
 
 /// What an event became.

@@ -19,16 +19,16 @@ pub enum Constant {
     Number(String),
     /// Text, or a UUID.
     Text(String),
-    /// A date, a time of day or both, as in `2026-03-01 12:00:00`. It is in UTC if its clock is
-    /// [`Clock::Utc`].
-    Time(Clock, String),
+    /// A date, a time of day or both, without a zone, as in `2026-03-01 12:00:00`.
+    Time(String),
     /// A JSON document.
     Json(String),
 }
 
 impl Constant {
     /// Reads the default of a field with the type `kind`, which is `written` as JSON. Returns
-    /// `None` if it may stand for a function, or if `column` would not hold it unchanged.
+    /// `None` if it may stand for a function, if Debezium may have misspelled it, or if `column`
+    /// would not hold it unchanged.
     pub(super) fn of(written: &str, kind: &Type, column: &Column) -> Option<Self> {
         let value = json::value(written)?;
         Checker::default().check(column, &value).ok()?;
@@ -38,11 +38,16 @@ impl Constant {
             Value::Missing | Value::Null => return None,
         };
         match kind {
+            // Debezium keeps the escapes of MySQL's literal, and the literal's order of a set. It also
+            // reads an instant in the wrong zone.
+            Type::String if text.contains(['\'', '\\', ',']) => None,
+            Type::Json if text.contains(['\'', '\\']) => None,
+            Type::Time(Clock::Utc, _) => None,
             Type::Boolean => Some(Self::Boolean(super::boolean(text.as_bytes())?)),
             Type::Json => Some(Self::Json(written.to_owned())),
             Type::String => Some(Self::Text(text.to_owned())),
             Type::Uuid => has_nonzero_digit(text).then(|| Self::Text(text.to_ascii_lowercase())),
-            Type::Time(clock, None) => Some(Self::Time(*clock, constant_time(text)?)),
+            Type::Time(_, None) => constant_time(text).map(Self::Time),
             _ if Column::of("", kind)
                 .domain
                 .scalar()
@@ -59,7 +64,7 @@ impl Constant {
         match self {
             Self::Boolean(true) => "1",
             Self::Boolean(false) => "0",
-            Self::Number(text) | Self::Text(text) | Self::Time(_, text) | Self::Json(text) => text,
+            Self::Number(text) | Self::Text(text) | Self::Time(text) | Self::Json(text) => text,
         }
     }
 }
@@ -67,7 +72,7 @@ impl Constant {
 /// Rewrites an ISO 8601 time for SQL. Returns `None` for one of Debezium's placeholders, and for a
 /// time with an offset, an era or a word.
 fn constant_time(text: &str) -> Option<String> {
-    let time = text.strip_suffix('Z').unwrap_or(text).replace('T', " ");
+    let time = text.replace('T', " ");
     let is_plain = time.bytes().enumerate().all(|(index, byte)| match byte {
         b'-' => index == 4 || index == 7,
         _ => byte.is_ascii_digit() || b":. ".contains(&byte),

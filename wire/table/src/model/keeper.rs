@@ -12,7 +12,7 @@ use super::{Answer, Comparison, Options, Table, Target, compare};
 use crate::faults;
 use weir_contract::error::{Cause, broken, refused, unavailable};
 use weir_contract::host;
-use weir_contract::migration::{Outcome, Request};
+use weir_contract::migration::{Applied, Outcome, Request};
 use weir_contract::schema::{self, Fit, Schema, Type};
 use weir_contract::{Batch, Error, ErrorKind, Rejection, Role, Setup, context};
 
@@ -259,6 +259,9 @@ impl Keeper {
     ) -> Result<Outcome, Error> {
         let run = RefCell::new(run);
         let run = |sql: &str| run.borrow_mut()(sql);
+        if request.truncates {
+            return self.truncate(run);
+        }
         let schemas = schema::all_in_hand();
         let (previous, new) = match schemas.as_slice() {
             [previous, new] => (Some(&**previous), new),
@@ -290,6 +293,19 @@ impl Keeper {
             report(&sql, run(&sql))?;
         }
         Ok(Outcome::Applied(applied))
+    }
+
+    fn truncate(&self, run: impl Fn(&str) -> Result<(), Error>) -> Result<Outcome, Error> {
+        let Some(sql) = self.target.truncate(&self.options.rules.relation) else {
+            return Ok(Outcome::Stop {
+                message: "the sink has no statement for that".to_owned(),
+                columns: Vec::new(),
+            });
+        };
+        if !self.table.columns.is_empty() {
+            report(&sql, run(&sql))?;
+        }
+        Ok(Outcome::Applied(Applied::default()))
     }
 
     /// Validates a batch, rewrites its values as the columns need them, and passes it to `write`.

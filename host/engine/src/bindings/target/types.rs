@@ -115,6 +115,8 @@ pub(super) enum Action {
     RenameColumn,
     #[component(name = "move-aside")]
     MoveAside,
+    #[component(name = "truncate")]
+    Truncate,
 }
 
 #[derive(ComponentType, Lower)]
@@ -309,6 +311,7 @@ impl Change {
                 new_name,
                 ..of(Action::RenameColumn, vec![column])
             },
+            TableChange::Truncate => of(Action::Truncate, Vec::new()),
             TableChange::MoveAside(new_name) => Self {
                 new_name,
                 ..of(Action::MoveAside, Vec::new())

@@ -39,7 +39,9 @@ pub enum DoubtOrigin {
     Resync,
     /// Events that do not show all that has happened to the table.
     Events,
-    /// `weir compare`, which has found rows that differ.
+    /// A truncate, which Weir has begun to carry out or which a schema change topic has shown.
+    Truncate,
+    /// `weir compare`, which has found or fixed rows that differ.
     Comparison,
 }
 
@@ -72,6 +74,11 @@ impl std::fmt::Display for Doubt {
 }
 
 impl Doubt {
+    /// A schema change topic is read ahead, so the statement behind a doubt may follow the truncate.
+    pub(super) fn outlasts_truncate(&self) -> bool {
+        self.origin == DoubtOrigin::Events
+    }
+
     /// What the operator can do about it. Backticks mark commands.
     pub fn advice(&self, pipeline: &PipelineId) -> String {
         let pipeline = match &self.table {
@@ -79,18 +86,19 @@ impl Doubt {
             None => pipeline.to_string(),
         };
         match self.origin {
-            DoubtOrigin::Comparison => {
-                format!("To load the table again from a new snapshot, run `weir resync {pipeline}`")
-            }
-            DoubtOrigin::Migration | DoubtOrigin::Events => format!(
-                "To check it, run `weir compare {pipeline} --source URL`. To load the table again \
-                 from a new snapshot, run `weir resync {pipeline}`. If you have checked or corrected \
-                 it yourself, run `weir migration {pipeline} --clear`"
+            DoubtOrigin::Comparison => format!(
+                "To correct the rows that differ, run `weir compare {pipeline} --fix`. To load the \
+                 table again from a new snapshot, run `weir resync {pipeline}`"
+            ),
+            DoubtOrigin::Migration | DoubtOrigin::Events | DoubtOrigin::Truncate => format!(
+                "To check and correct it, run `weir compare {pipeline} --fix`. To load the table \
+                 again from a new snapshot, run `weir resync {pipeline}`. If you have checked or \
+                 corrected it yourself, run `weir migration {pipeline} --clear`"
             ),
             DoubtOrigin::Resync => format!(
                 "Send Debezium the signal that `weir resync` has printed. If the source's table is \
-                 empty, or the events do not mark the snapshot's end, run `weir migration \
-                 {pipeline} --clear` once the snapshot has arrived"
+                 empty, or the events do not mark the snapshot's end, run `weir compare \
+                 {pipeline}` or `weir migration {pipeline} --clear` once the snapshot has arrived"
             ),
         }
     }
@@ -134,6 +142,7 @@ impl SchemaHistory {
                     .as_ref()
                     .is_none_or(|own| !columns.contains(own))
         });
+        self.later_doubts.retain(|_, _| !columns.is_empty());
         self.resync
             .take_if(|resync| columns.is_empty() && resync.has_offsets);
         for history in self.tables.values_mut() {
@@ -180,17 +189,17 @@ impl SchemaHistory {
             }));
     }
 
-    /// Doubts the whole table of each sink, because its events do not show all that has happened. The
-    /// newest such reason replaces an older one, so that their number stays small.
-    pub(crate) fn doubt_table(&mut self, sinks: &[SinkId], reason: &str) {
+    /// Doubts the whole table of each sink. The newest reason of an origin replaces an older one, so
+    /// that their number stays small.
+    pub(crate) fn doubt_table(&mut self, sinks: &[SinkId], origin: DoubtOrigin, reason: &str) {
         self.doubts
-            .retain(|it| it.origin != DoubtOrigin::Events || !sinks.contains(&it.sink));
+            .retain(|it| it.origin != origin || !sinks.contains(&it.sink));
         self.doubts.extend(sinks.iter().map(|sink| Doubt {
             sink: sink.clone(),
             table: None,
             column: None,
             reason: reason.to_owned(),
-            origin: DoubtOrigin::Events,
+            origin,
         }));
     }
 

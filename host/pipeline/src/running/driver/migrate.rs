@@ -2,8 +2,9 @@
 //! docs/internals/design/migrations.md has the protocol and the sequences.
 
 use weir_ledger::LedgerError;
+use weir_protocol::question::{Question, SKIP};
 use weir_protocol::{Epoch, PipelineFacts, PipelineState, SinkId};
-use weir_records::migration::{Applied, Outcome, Request};
+use weir_records::migration::{Applied, CopyMark, Outcome, Request};
 
 use crate::base::schema_history::{NewSchema, PendingMigration, SchemaHistory};
 use crate::base::stop::{Stop, Then};
@@ -11,6 +12,7 @@ use crate::base::{ask, codes};
 use crate::effects::commit::OpenedCommitters;
 use crate::effects::context::GenerationContext;
 use crate::effects::copies::{CopyTracker, CopyTrackers};
+use crate::running::fix;
 use crate::status::progress::Publisher;
 
 use super::{GenerationPurpose, GenerationSetup, out_of_time};
@@ -53,6 +55,9 @@ pub(super) async fn trackers(
             message,
         ));
     }
+    if setup.purpose == GenerationPurpose::Run && replayed.is_none() {
+        fix::refuse_while_rows_wait(&setup.ledger, pipeline).await?;
+    }
     let keeps_copy = |id: &SinkId| {
         opened
             .profiles
@@ -71,16 +76,79 @@ pub(super) async fn trackers(
         setup.source.watch_snapshots();
     }
     let tables = facts.manifest.past.tables.clone();
-    Ok((!sinks.is_empty()).then(|| CopyTrackers::new(sinks, tables, history, stored.is_none())))
+    // A routed pipeline may get its first copy later, and must keep the source's marks for that.
+    let has_copies = !sinks.is_empty() || setup.endpoints.is_routed();
+    let copies = has_copies.then(|| CopyTrackers::new(sinks, tables, history, stored.is_none()));
+    if let Some(copies) = &copies {
+        let skipped = setup.settings.route.iter().flat_map(|it| it.skip.clone());
+        let mark = CopyMark {
+            names: Some(skipped.collect()),
+            concerns_new_tables: true,
+            reason: "`route.skip` has left out its events for a while".to_owned(),
+            ..CopyMark::default()
+        };
+        copies.note_for_later(&mark);
+    }
+    let copied = copies.as_ref().map(CopyTrackers::copied_tables);
+    setup.source.watch_changes(copied.unwrap_or_default());
+    Ok(copies)
 }
 
-/// Writes the history to the ledger if it has changed. Call this before each decision, because the
-/// records of that decision are not read again.
+/// Adds the source's marks to the history, and writes that to the ledger if it has changed. Call this
+/// before each decision, because the records of that decision are not read again. Fails with a
+/// question if the source has dropped or renamed a table.
 pub(super) async fn save(context: &GenerationContext) -> Result<(), Stop> {
-    let copies = context.effects.schemas.copies.as_ref();
-    for mark in context.replay.source.read().await.take_marks() {
-        copies.inspect(|copies| copies.mark(&mark));
+    let asked = take_marks(context).await;
+    write_history(context).await.and(asked)
+}
+
+/// Like [`save`], once the source has reported the statements from before this generation.
+pub(super) async fn save_first(context: &GenerationContext) -> Result<(), Stop> {
+    let asked = take_marks(context).await;
+    for copies in context
+        .effects
+        .schemas
+        .copies
+        .iter()
+        .flat_map(CopyTrackers::all)
+    {
+        if !copies.read(SchemaHistory::has_older_statements) {
+            copies.change(SchemaHistory::note_older_statements);
+        }
     }
+    write_history(context).await.and(asked)
+}
+
+async fn take_marks(context: &GenerationContext) -> Result<(), Stop> {
+    let marks = context.replay.source.read().await.take_marks();
+    let Some(copies) = &context.effects.schemas.copies else {
+        return Ok(());
+    };
+    let asked = Vec::from_iter(
+        marks
+            .iter()
+            .filter(|mark| copies.mark(mark, &context.answers)),
+    );
+    let Some(first) = asked.first() else {
+        return Ok(());
+    };
+    let effect = format!(
+        "Weir continues. The copy keeps its rows, and is marked until `weir compare {} --fix` or a \
+         resync has corrected it.",
+        context.pipeline
+    );
+    let question =
+        Question::about(asked.iter().filter_map(|it| it.event.clone())).choice(SKIP, effect);
+    Err(Stop::new(
+        codes::TABLE_STATEMENT,
+        Then::EndPipeline,
+        first.reason.clone(),
+    )
+    .asking(question))
+}
+
+async fn write_history(context: &GenerationContext) -> Result<(), Stop> {
+    let copies = context.effects.schemas.copies.as_ref();
     let Some(history) = copies.and_then(CopyTrackers::take_unsaved) else {
         return Ok(());
     };
@@ -227,6 +295,7 @@ async fn migrate_sink(
             .get(sink)
             .cloned()
             .unwrap_or_default(),
+        truncates: false,
     };
     let schemas = history
         .current_schema(sink)

@@ -233,6 +233,7 @@ impl SourceFigures {
         progress.set_blocked(source);
         progress.update(|progress| {
             progress.lag = lag;
+            progress.heartbeat_at = source.last_heartbeat().or(progress.heartbeat_at);
             progress.skipped_lines = Some(source.skipped_lines()).filter(|lines| *lines > 0);
             if let Some((unread_bytes, partitions)) = details {
                 progress.unread_bytes = unread_bytes;

@@ -139,6 +139,7 @@ impl<'a> Driver<'a> {
             purpose,
             bounded,
             has_caught_up: false,
+            awaits_truncate: false,
             phase,
             requests,
             commits,

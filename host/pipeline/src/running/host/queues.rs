@@ -20,6 +20,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The most records in an epoch of a replay. It is low because every record may become a dead
 /// letter again.
 const RECORDS_PER_EPOCH: u64 = 1_000;
+/// The same for the rows of a fix, in a pipeline without dead letters.
+const FIXED_ROWS_PER_EPOCH: u64 = 100_000;
 
 pub(super) struct QueueWatcher {
     store: Option<Arc<dyn Queues>>,
@@ -106,6 +108,10 @@ pub(super) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
         recent: Recent::default(),
         ..limits
     };
+    let most_records = match queue::has_fixed_rows(&source.queue) && all.dead_letters.is_none() {
+        true => FIXED_ROWS_PER_EPOCH,
+        false => RECORDS_PER_EPOCH,
+    };
     let settings = Settings {
         lanes: 1,
         route: None,
@@ -114,12 +120,7 @@ pub(super) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
             ..Steps::default()
         },
         checkpoint: CheckpointConfig {
-            records: Some(
-                all.checkpoint
-                    .records
-                    .unwrap_or(u64::MAX)
-                    .min(RECORDS_PER_EPOCH),
-            ),
+            records: Some(all.checkpoint.records.unwrap_or(u64::MAX).min(most_records)),
             ..all.checkpoint
         },
         dead_letters: all

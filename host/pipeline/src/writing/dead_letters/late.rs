@@ -117,6 +117,7 @@ impl LateLetterStore {
         let format = queue::Records {
             input: input(),
             before_steps: false,
+            is_fix: false,
         };
         let late = LateLetters {
             note: refusal_note(transaction, key, records),

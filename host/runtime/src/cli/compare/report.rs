@@ -9,6 +9,7 @@ use weir_protocol::{PipelineId, SinkId};
 use weir_records::text::clean_line;
 use weir_rows::compare::{Difference, Differences, Plan};
 
+use super::fix::FixedRows;
 use super::scan::Found;
 
 /// The most bytes of a line with names and keys from a table.
@@ -36,6 +37,9 @@ pub(super) struct CopyReport {
     differences: Differences,
     more_may_differ: bool,
     changing_rows: usize,
+    may_still_arrive: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fixed: Option<FixedRows>,
     not_compared: BTreeMap<String, String>,
     #[serde(skip)]
     began_at: i64,
@@ -47,9 +51,9 @@ impl CopyReport {
     pub(super) fn new(
         (pipeline, sink): (&PipelineId, &SinkId),
         [source_table, copy_table]: [String; 2],
-        began_at: i64,
         plan: Plan,
         found: Found,
+        fixed: Option<FixedRows>,
     ) -> Self {
         Self {
             pipeline: pipeline.clone(),
@@ -62,11 +66,13 @@ impl CopyReport {
                 0 => Verdict::Equal,
             },
             rows: found.rows,
+            may_still_arrive: found.has_unknown_position && found.differences.rows() > 0,
+            fixed,
             differences: found.differences,
             more_may_differ: found.has_more,
             changing_rows: found.changing,
             not_compared: plan.not_compared.into_iter().collect(),
-            began_at,
+            began_at: found.began_at,
             compared: plan.source.columns,
         }
     }
@@ -135,6 +141,13 @@ impl fmt::Display for CopyReport {
         let join = |all: &std::collections::BTreeSet<String>| {
             Vec::from_iter(all.iter().cloned()).join(", ")
         };
+        if let Some(FixedRows { written, deleted }) =
+            self.fixed.filter(|it| it.written + it.deleted > 0)
+        {
+            line(format!(
+                "the fix has written {written} rows, and deleted {deleted}"
+            ))?;
+        }
         for (kind, difference) in self.kinds().filter(|(_, it)| it.rows > 0) {
             line(format!(
                 "{kind}, for example: {}",
@@ -158,8 +171,8 @@ impl fmt::Display for CopyReport {
                 self.changing_rows
             ))?;
         }
-        if self.verdict == Verdict::Different {
-            line("Weir cannot see the producer's position in the source's log. If the producer lags by \
+        if self.may_still_arrive {
+            line("no later event shows how far the producer has read the source's log. If it lags by \
                   more than `--delay`, these rows may still arrive".to_owned())?;
         }
         Ok(())

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use weir_config::{Draft, Variables};
+use weir_config::{Config, Draft, Variables};
 use weir_engine::TableReader;
 use weir_protocol::PipelineId;
 use weir_service::endpoints::ConfiguredPipeline;
+use weir_sources::kafka::EventTable;
 
 use super::{CompareArgs, not_possible, open_reader};
 use crate::cli::Failure;
+use crate::cli::args::EngineArgs;
 use crate::cli::load::load_draft_with;
 
 /// The values of the configuration below. As variables, they are never read as its syntax.
@@ -26,26 +28,78 @@ impl Variables for Values<'_> {
     }
 }
 
-/// `name` is `TABLE` or `SCHEMA.TABLE`. A schema of MySQL is a database.
-pub(super) async fn open(
-    args: &CompareArgs,
-    id: &PipelineId,
-    name: &str,
-) -> Result<TableReader, Failure> {
-    let (plugin, schema_option) = match args.source.split_once("://") {
-        Some(("postgres" | "postgresql", _)) => ("postgres", "schema"),
-        Some(("mysql" | "mariadb", _)) => ("mysql", "database"),
-        _ => {
-            return Err(not_possible(
-                id,
-                "`--source` must begin with postgres:// or mysql://",
-            ));
+/// The name of a source table. A schema of MySQL is a database.
+pub(super) struct SourceName {
+    schema: Option<String>,
+    table: String,
+}
+
+impl SourceName {
+    /// Chooses the name that the user has given, or else that in the events, or else `guessed`.
+    pub(super) fn choose(given: Option<&str>, named: &[&EventTable], guessed: &str) -> Self {
+        let written = given.unwrap_or(guessed);
+        let (schema, table) = match (given, named, written.split_once('.')) {
+            (None, [only], _) => (Some(&*only.schema), &*only.name),
+            (_, _, Some((schema, table))) => (Some(schema), table),
+            (_, _, None) => (None, written),
+        };
+        Self {
+            schema: schema.map(str::to_owned),
+            table: table.to_owned(),
         }
+    }
+}
+
+/// The name of the private file beside the configuration that has the URL of a pipeline's source.
+pub(in crate::cli) fn url_file(pipeline: &str) -> String {
+    format!("{pipeline}.source-url")
+}
+
+/// The plugin that reads from a source, and its option for the schema.
+pub(in crate::cli) fn plugin_for(url: &str) -> Option<(&'static str, &'static str)> {
+    match url.split_once("://")?.0 {
+        "postgres" | "postgresql" => Some(("postgres", "schema")),
+        "mysql" | "mariadb" => Some(("mysql", "database")),
+        _ => None,
+    }
+}
+
+/// The URL from the command, or else from the file of the pipeline or of its pattern.
+pub(super) fn url(args: &CompareArgs, config: &Config) -> Result<String, Failure> {
+    let id = &args.pause.pipeline;
+    let pattern = config
+        .pipelines
+        .get(id)
+        .and_then(|it| it.settings.template.as_ref());
+    let file = url_file(pattern.unwrap_or(id).as_str());
+    let stored = || std::fs::read_to_string(config.folder.join(&file)).ok();
+    let url = args.source.clone().or_else(stored).ok_or_else(|| {
+        let why = format!(
+            "Weir does not know the source's URL. Pass it with `--source` or in WEIR_SOURCE_URL, or \
+             write it into the file {file} beside the configuration"
+        );
+        not_possible(id, &why)
+    })?;
+    Ok(url.trim().to_owned())
+}
+
+pub(super) async fn open(
+    url: &str,
+    engine: &EngineArgs,
+    id: &PipelineId,
+    name: &SourceName,
+) -> Result<TableReader, Failure> {
+    let unknown = || {
+        not_possible(
+            id,
+            "the source's URL must begin with postgres:// or mysql://",
+        )
     };
-    let mut values = BTreeMap::from([("URL", args.source.as_str()), ("TABLE", name)]);
+    let (plugin, schema_option) = plugin_for(url).ok_or_else(unknown)?;
+    let mut values = BTreeMap::from([("URL", url), ("TABLE", &name.table)]);
     let mut options = BTreeMap::from([("url", "${URL}"), ("table", "${TABLE}")]);
-    if let Some((schema, table)) = name.split_once('.') {
-        values.extend([("SCHEMA", schema), ("TABLE", table)]);
+    if let Some(schema) = &name.schema {
+        values.insert("SCHEMA", schema);
         options.insert(schema_option, "${SCHEMA}");
     }
     // This pipeline never runs. Its sink is only opened to read, and its paths are never used.
@@ -59,7 +113,7 @@ pub(super) async fn open(
         text.to_string(),
         &Values(values),
     )?;
-    let loaded = load_draft_with(draft, None, &args.pause.engine).await?;
+    let loaded = load_draft_with(draft, None, engine).await?;
     for (name, pipeline) in &loaded.config.pipelines {
         let endpoints = ConfiguredPipeline::new(name, pipeline, &loaded.config, &loaded.plugins);
         for (sink, config) in &pipeline.sinks {

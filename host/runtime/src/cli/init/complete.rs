@@ -25,6 +25,7 @@ use super::yaml::{YamlEntry, YamlValue};
 use super::{argument, database, load_sink, not_written, upsert};
 use crate::cli::Failure;
 use crate::cli::args::InitArgs;
+use crate::cli::compare::source::url_file;
 use crate::cli::output::Output;
 use crate::error::{Exit, code};
 
@@ -90,7 +91,13 @@ pub(super) async fn init(
              `--decimal-mark`",
         ));
     }
+    if args.source.is_some() && source.topic_pattern().is_none() {
+        return Err(unusable(
+            "`--source` works only for the copy of a database; remove it",
+        ));
+    }
     let mut each = None;
+    let mut source_url = None;
     let mut inference = match source.topic_pattern() {
         Some(url) => {
             let keys = database::sink_keys(&hint, schema).filter(|_| args.key.is_empty());
@@ -103,6 +110,7 @@ pub(super) async fn init(
                 .await
                 .map_err(not_read)?;
             each = Some(pattern);
+            source_url = database::source_url(args.source.as_deref())?;
             Inference::with_schemas(source, reading)
         }
         None => loop {
@@ -161,8 +169,19 @@ pub(super) async fn init(
         .map(|password| password.store(file))
         .transpose()?
         .flatten();
+    if let Some(text) = &source_url {
+        let name = url_file(&name);
+        PasswordSource::File { name, text }.store(file)?;
+    }
     write(file, &text, old.is_some()).map_err(|error| not_written(file, &error))?;
     report(file, &pipeline, &preview, password_file, output);
+    if source_url.is_some() {
+        output.tell(&format!(
+            "`weir compare {name}` then proves that each copy is equal. The source's URL is in {}, \
+             which only you can read. Keep that file out of version control.",
+            url_file(&name)
+        ));
+    }
     Ok(Exit::Done)
 }
 

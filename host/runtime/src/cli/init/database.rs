@@ -2,6 +2,7 @@
 //! 'kafka://HOST:PORT/PREFIX.*'`.
 
 use std::collections::BTreeSet;
+use std::io::{self, Write as _};
 use std::path::Path;
 
 use serde_json::{Map, Value, json};
@@ -9,8 +10,11 @@ use weir_records::source::SourceError;
 use weir_sources::{DELETED, SourceConfig};
 
 use super::inference::{no_table, parse};
-use super::target::{KEY, UrlHint};
+use super::questions::has_terminal;
+use super::target::{KEY, UrlHint, unusable};
 use super::yaml::YamlEntry;
+use crate::cli::Failure;
+use crate::cli::compare::source::plugin_for;
 
 /// The field that gets each change's version.
 const VERSION: &str = "__version";
@@ -43,6 +47,26 @@ pub(super) async fn source(url: &str, folder: &Path) -> Result<[YamlEntry; 2], S
             .with_note("each matching topic gets its own table, also if it appears later"),
         YamlEntry::block("source", vec![YamlEntry::block("kafka", keys.collect())]),
     ])
+}
+
+/// The URL of the source database, from the flag or from the terminal. The user may leave it out.
+pub(super) fn source_url(given: Option<&str>) -> Result<Option<String>, Failure> {
+    let ask = || {
+        let prompt = "`weir compare` proves a copy equal to its source. Type the source's URL with a \
+                      read-only account,\nsuch as mysql://reader:PASSWORD@db/shop, or nothing to skip: ";
+        write!(io::stderr(), "{prompt}").ok()?;
+        io::stdin().lines().next()?.ok()
+    };
+    let url = given
+        .map(str::to_owned)
+        .or_else(|| has_terminal().then(ask)?);
+    match url.as_deref().map(str::trim) {
+        None | Some("") => Ok(None),
+        Some(url) if plugin_for(url).is_some() => Ok(Some(url.to_owned())),
+        Some(_) => Err(unusable(
+            "the source's URL must begin with postgres:// or mysql://",
+        )),
+    }
 }
 
 /// The pattern in which `*` is a table's name. Debezium names its topics `PREFIX.SCHEMA.TABLE`, and

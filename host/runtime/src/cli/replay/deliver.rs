@@ -37,12 +37,12 @@ const POLLS_PER_HOST_CHECK: u32 = 10;
 /// of the lease. By then, a standby host would have replaced the holder.
 const SILENT_PERIODS: u32 = 2;
 /// The last sentence of the errors that interrupt a delivery.
-const RECORDS_KEPT: &str =
+pub(in crate::cli) const RECORDS_KEPT: &str =
     "The records stay in the ledger, and the next `weir replay` or `weir run` delivers them";
 
 /// Returns when all replay queues of `pipeline` are empty. Fails on a signal, or if the delivery
 /// cannot finish; the records then stay in the ledger.
-pub(super) async fn drain_queues(
+pub(in crate::cli) async fn drain_queues(
     access: &PipelineAccess,
     config: &Config,
     plugins: &Plugins,

@@ -315,6 +315,7 @@ impl ReplayPlanner<'_> {
             let format = Records {
                 input,
                 before_steps,
+                is_fix: false,
             };
             let record = queue::encode(value, Some(letter.metadata()));
             return Ok((format, vec![record]));
@@ -344,6 +345,7 @@ impl ReplayPlanner<'_> {
         let format = Records {
             input: chain.output().clone(),
             before_steps: false,
+            is_fix: false,
         };
         self.chain = Some((input, chain));
         match passed.rejected.first() {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde_json::{Value, json};
+use weir_sources::kafka::EventTable;
 
 use super::{ResyncArgs, not_possible};
 use crate::cli::Failure;
@@ -63,6 +64,21 @@ pub(super) fn for_topics(
         Signal::new(args, (time, number), prefix, &tables)
     };
     Ok(tables.into_iter().enumerate().map(signal).collect())
+}
+
+/// Returns the signal for the table that the events name. Debezium reads that name as a regular
+/// expression.
+pub(super) fn for_table(args: &ResyncArgs, table: &EventTable, time: i64) -> Signal {
+    let escaped = table.collection.chars().map(|letter| match letter {
+        '$' | '(' | ')' | '*' | '+' | '?' | '{' | '|' => format!("[{letter}]"),
+        other => other.to_string(),
+    });
+    Signal::new(
+        args,
+        (time, 0),
+        table.prefix.as_deref(),
+        &[&String::from_iter(escaped)],
+    )
 }
 
 /// Returns the signal for one table of a pipeline with `route`.

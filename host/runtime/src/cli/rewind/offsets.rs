@@ -17,7 +17,7 @@ use weir_service::units::counted;
 use weir_sources::kafka::{OffsetChoice, OffsetChoices, PartitionSeek, SeekPlan, parse_time};
 use weir_steps::position::{after_skip, all_of_source, is_behind_steps};
 
-use super::{cannot, not_done, not_possible, reposition};
+use super::{cannot, not_done, not_possible, refuse_old_rows, reposition};
 use crate::cli::Failure;
 use crate::cli::access::PipelineAccess;
 use crate::cli::args::RewindArgs;
@@ -135,8 +135,10 @@ async fn move_partitions(
             one.index
         );
     }
-    confirm(&consequences(id, kafka, &plan.partitions), args.yes)?;
     let (positions, seeks) = new_positions(decided, &plan);
+    let planned = seek(facts, &positions, &seeks).map_err(|why| cannot(facts, &why))?;
+    refuse_old_rows(args, ledger, &planned).await?;
+    confirm(&consequences(id, kafka, &plan.partitions), args.yes)?;
     let epoch = set_positions(ledger, lease, facts, &positions, &seeks).await;
     Ok((epoch.map_err(|why| not_done(facts, why))?, plan.partitions))
 }

@@ -166,6 +166,9 @@ impl StatusPage<'_> {
                             } }
                         }
                     }
+                    @for (id, at_ms) in &pipeline.equal_at {
+                        p { "The copy of sink " b { (id) } " was last proven equal to its source " (ago(crate::clock::since(*at_ms))) "." }
+                    }
                     @for waiting in &pipeline.waiting { (self.transaction(waiting)) }
                 }
             }

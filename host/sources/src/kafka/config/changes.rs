@@ -70,6 +70,17 @@ pub(crate) enum Unchanged {
     Reject,
 }
 
+/// What Weir does when the source has truncated a table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum TruncateAnswer {
+    #[default]
+    Ask,
+    Apply,
+    Skip,
+}
+
 /// The letter case of the field names.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -110,6 +121,26 @@ impl KafkaSourceConfig {
         self.changes.is_some_and(|it| it != Changes::Upsert)
     }
 
+    /// Whether the source's option `omit` removes the field of this column.
+    pub fn omits(&self, column: &str) -> bool {
+        self.shaping().name(column).is_none()
+    }
+
+    /// Whether the rows have binary values as hexadecimal text, and not in base64.
+    pub fn has_hex_bytes(&self) -> bool {
+        self.bytes == ByteSpelling::Hex
+    }
+
+    /// The names of the fields that `metadata` adds.
+    pub fn metadata_fields(&self) -> Vec<String> {
+        self.metadata.names().cloned().collect()
+    }
+
+    /// Whether the configuration lets tables of several databases fill one target table.
+    pub fn merges_tables(&self) -> bool {
+        self.whole_key == Some(true) || self.routing.iter().any(|it| !it.refuses_namesakes)
+    }
+
     pub(crate) fn shaping(&self) -> Shaping {
         let mut omit = self.omit.clone();
         if self.omits_table_in_key() {
@@ -120,6 +151,7 @@ impl KafkaSourceConfig {
             omits_unchanged: self.unchanged == Unchanged::Omit,
             omit,
             lowers_names: self.names == Names::Lower,
+            nulls_zero_dates: self.zero_dates_as_null,
             reads_source: self.metadata.reads_source(),
             ..Shaping::default()
         }
@@ -169,6 +201,18 @@ impl KafkaSourceConfig {
                 self.unchanged != Unchanged::Stop,
                 has_row_keys,
                 "`changes: debezium` or `changes: upsert`",
+            ),
+            (
+                "truncates",
+                self.truncates != TruncateAnswer::Ask,
+                self.has_envelopes(),
+                "`changes: debezium` or `changes: canal`",
+            ),
+            (
+                "zero_dates_as_null",
+                self.zero_dates_as_null,
+                self.has_rows_in_lines(),
+                "`changes: canal` or `changes: maxwell`",
             ),
             ("omit", !self.omit.is_empty(), has_changes, "`changes`"),
             (

@@ -31,17 +31,27 @@ impl Converter<'_> {
         let (Some(messages), Some(value)) = (&mut buffers.messages, record.value) else {
             return Err(NO_VALUE.to_owned().into());
         };
+        messages.rules = self.reading.rules();
         let message = messages.read(value, record.key.unwrap_or_default())?;
+        let table = SourceTable::of(&message.source);
         let changes = match &message.event {
             Event::Rows(changes) => changes,
             Event::Truncate => return Err(context.truncate(place, version, &message.source)),
-            Event::Statement { sql, is_harmless } if context.is_first_read() => {
-                decoder.gaps.note_statement(place, sql, *is_harmless);
+            Event::Statement(sql) if context.is_first_read() => {
+                decoder.gaps.note_statement(place, sql, &table.database);
                 return Err(Refusal::Skip(None));
             }
-            Event::Statement { .. } | Event::Other => return Err(Refusal::Skip(None)),
+            // Maxwell marks both ends of a bootstrap with such messages.
+            Event::Other if context.is_first_read() => {
+                let routed = self.config.routing.as_ref().map(|_| &table.name);
+                let name = routed.unwrap_or(&place.partition.topic);
+                decoder
+                    .snapshots
+                    .note(name, &message.source, record.timestamp);
+                return Err(Refusal::Skip(None));
+            }
+            Event::Statement(_) | Event::Other => return Err(Refusal::Skip(None)),
         };
-        let table = SourceTable::of(&message.source);
         // Maxwell keeps the progress of a bootstrap in a table of its own, and sends its rows too.
         if self.config.routing.is_some()
             && (&*table.database, &*table.name) == ("maxwell", "bootstrap")

@@ -180,6 +180,11 @@ impl<'a> Converter<'a> {
         } = &mut *self.buffers;
         let topic = place.partition.topic.as_str();
         let rules = reading.rules();
+        // In a table without a primary key, Debezium's tombstone names no row. Its delete comes first.
+        let is_empty = record.key.is_none() && record.value.is_none();
+        if is_empty && config.row_field().is_some() && !matches!(reading, Reading::Replay(_)) {
+            return Err(Refusal::Skip(None));
+        }
         let encoding = match (registry, config.format) {
             (Some(registry), _) => Encoding::Registry(Lookup {
                 registry,
@@ -282,6 +287,21 @@ impl<'a> Converter<'a> {
             if *unchecked == 0 {
                 decoder.traps.check_nulls(topic, value);
             }
+            if let Some(before) = envelope
+                .before
+                .filter(|_| record.key.is_none() && !envelope.is_delete())
+            {
+                let table = envelope
+                    .source
+                    .map(|it| SourceTable::of(it).name)
+                    .unwrap_or_default();
+                decoder.gaps.note_keyless_update(
+                    &decoder.traps,
+                    table,
+                    &config.copy_key,
+                    [before, out],
+                );
+            }
             if decoder.skips_tombstones && envelope.is_delete() {
                 decoder.traps.check_delete(topic, out);
             }
@@ -378,22 +398,14 @@ impl EventContext<'_> {
         version: Option<i64>,
         source: &[u8],
     ) -> Refusal {
-        let config = self.config;
-        let version = version.filter(|_| !config.has_automatic_version);
-        let version = config.metadata.version.as_deref().zip(version);
-        let table = SourceTable::of(source).name;
-        let is_skipped = config.routing.iter().any(|it| it.skipped.contains(&table));
-        let table = config.routing.as_ref().map(|_| table.as_str());
-        if is_skipped || matches!(self.reading, Reading::Replay(_)) {
-            Refusal::Skip(None)
-        } else if config.is_answered(&halt::truncate_event(place)) {
-            Refusal::Skip(Some(format!(
-                "{place}: skipping a truncate event, as an operator has answered. {}",
-                halt::after_truncate(version, table)
-            )))
-        } else {
-            Refusal::Halt(halt::truncate(place, version, table))
+        let table = SourceTable::of(source);
+        let mut routing = self.config.routing.iter();
+        if routing.any(|it| it.skipped.contains(&table.name))
+            || matches!(self.reading, Reading::Replay(_))
+        {
+            return Refusal::Skip(None);
         }
+        self.decoder.truncate(self.config, place, version, table)
     }
 }
 

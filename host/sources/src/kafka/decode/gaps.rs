@@ -5,8 +5,10 @@ use std::collections::HashMap;
 use std::sync::Mutex;
 
 use weir_formats::decode::changes::binlog::RowChanges;
+use weir_formats::json;
 use weir_records::migration::CopyMark;
 
+use super::statements::RowEffect;
 use super::tables::SourceTable;
 use super::traps::Traps;
 use crate::kafka::position::KafkaPosition;
@@ -14,8 +16,6 @@ use crate::tasks::lock;
 
 /// The most tables or topics that are remembered. A full map is cleared.
 const MAX_KNOWN: usize = 1 << 16;
-/// The most characters of a statement that a mark quotes.
-const MAX_QUOTED_CHARS: usize = 200;
 
 /// What the readers of a generation have seen.
 #[derive(Debug, Default)]
@@ -41,26 +41,44 @@ impl Gaps {
         std::mem::take(&mut lock(&self.marks))
     }
 
-    /// Notes a statement of the source. `is_harmless` says that it leaves each row as it is.
-    pub(super) fn note_statement(&self, place: &KafkaPosition, sql: &str, is_harmless: bool) {
+    pub(crate) fn mark(&self, mark: CopyMark) {
+        lock(&self.marks).push(mark);
+    }
+
+    /// Notes a statement that Canal or Maxwell has sent. `database` is the default for its names.
+    pub(super) fn note_statement(&self, place: &KafkaPosition, sql: &str, database: &str) {
         lock(&self.tables)
             .values_mut()
             .for_each(|table| table.columns = 0);
-        if is_harmless {
-            return;
-        }
-        let is_separator = |letter: char| letter.is_whitespace() || "`.,;()".contains(letter);
-        let names = sql.split(is_separator).chain(sql.split('`'));
-        // The end of an XA transaction does not name its tables.
-        let has_names = !sql.trim_start().to_ascii_uppercase().starts_with("XA ");
-        lock(&self.marks).push(CopyMark {
-            names: has_names.then(|| names.map(str::to_owned).collect()),
-            reason: format!(
-                "at {place}, the source has run a statement that changes rows without events: \
-                 {:?}",
-                format!("{sql:.MAX_QUOTED_CHARS$}")
-            ),
+        lock(&self.marks).extend(RowEffect::of(sql, database).map(|it| it.mark(place)));
+    }
+
+    /// Notes an update of a table without a primary key. Debezium sends no delete if it changes a
+    /// column of the copy's key, so the old row stays. `key` is empty if only the target knows it.
+    pub(super) fn note_keyless_update(
+        &self,
+        traps: &Traps,
+        table: String,
+        key: &[String],
+        rows: [&[u8]; 2],
+    ) {
+        let [old, new] = rows.map(|row| {
+            let members = json::members(row).into_iter().flatten();
+            Vec::from_iter(
+                members.filter(|(name, _)| key.iter().any(|it| it.eq_ignore_ascii_case(name))),
+            )
         });
+        if (old.is_empty() || old != new) && traps.is_new(&format!("keyless update of {table}")) {
+            self.mark(CopyMark {
+                names: Some(vec![table]),
+                reason:
+                    "the source's table has no primary key, so an update of the copy's key leaves \
+                         the old row. List the columns of that key in Debezium's \
+                         `message.key.columns`"
+                        .to_owned(),
+                ..CopyMark::default()
+            });
+        }
     }
 
     /// Notes the rows of a message of Canal or Maxwell.
@@ -91,6 +109,13 @@ impl Gaps {
             );
             traps.suspect(format!("partial rows of {topic}"), message);
         }
+        if changes.table.lacks_labels {
+            let message = format!(
+                "the types of {name:?} at {place} lack the labels of an ENUM or a SET, so Weir would \
+                 store numbers for them. If the producer is TiCDC, set `content-compatible=true` there"
+            );
+            traps.suspect(format!("labels of {topic}"), message);
+        }
         let was_unordered = seen.has_changed_key && seen.has_several_partitions;
         let index = place.partition.index;
         seen.has_several_partitions |= *seen.partition.get_or_insert(index) != index;
@@ -103,6 +128,7 @@ impl Gaps {
                      partition by table"
                 ),
                 names: Some(vec![name]),
+                ..CopyMark::default()
             });
         }
     }

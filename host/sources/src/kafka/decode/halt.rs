@@ -1,7 +1,7 @@
 //! Records at which reading cannot go on by itself, and the questions that pass them.
 
 use weir_formats::decode::frame::SchemaId;
-use weir_protocol::question::{Question, SKIP};
+use weir_protocol::question::Question;
 use weir_records::source::SourceError;
 
 use super::registry::Wanted;
@@ -15,6 +15,8 @@ pub(crate) enum Halt {
     NeedsSchema(Wanted),
     /// The same, only for a warning. The record is read also without an answer.
     WantsSchema(Wanted),
+    /// The pipeline must first carry out a truncate.
+    Truncate,
     Stop(SourceError),
 }
 
@@ -36,50 +38,6 @@ pub(super) fn ask_about_schema(error: SourceError, id: SchemaId) -> SourceError 
     let effect =
         "Each record with this schema becomes a dead letter. That needs a `dead_letter` sink.";
     error.asking(Question::about([schema_event(id)]).choice("reject", effect))
-}
-
-pub(super) fn truncate_event(place: &KafkaPosition) -> String {
-    format!("truncate in {}", place.in_event())
-}
-
-/// How to remove the rows that a truncate has removed at the source. `version` has the name of that
-/// field, and the truncate's own version. `table` is present if the pipeline has several.
-pub(super) fn after_truncate(version: Option<(&str, i64)>, table: Option<&str>) -> String {
-    match (version, table) {
-        (Some((field, version)), Some(table)) => format!(
-            "Once the pipeline has caught up, run `DELETE FROM … WHERE {field} < {version}` on \
-             the copies of the table {table:?}"
-        ),
-        (None, Some(table)) => format!(
-            "Once the pipeline has caught up, load the table {table:?} again with `weir resync \
-             --table`"
-        ),
-        (Some((field, version)), None) => format!(
-            "Once the pipeline has caught up, run `DELETE FROM … WHERE {field} < {version}` in \
-             each target"
-        ),
-        (None, None) => {
-            "Once the pipeline has caught up, empty the targets' tables, and let Debezium \
-                 take a new snapshot"
-                .to_owned()
-        }
-    }
-}
-
-pub(crate) fn truncate(
-    place: &KafkaPosition,
-    version: Option<(&str, i64)>,
-    table: Option<&str>,
-) -> Halt {
-    let effect = format!(
-        "Weir continues, and the copies keep the truncated rows. {}.",
-        after_truncate(version, table)
-    );
-    let error = SourceError::stop(
-        codes::CHANGE_TRUNCATE,
-        format!("{place}: the table was truncated"),
-    );
-    Halt::Stop(error.asking(Question::about([truncate_event(place)]).choice(SKIP, effect)))
 }
 
 /// `what` says which field is missing.

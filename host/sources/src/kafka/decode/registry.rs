@@ -58,7 +58,7 @@ impl Frames {
         rules: Rules,
     ) -> Option<(SchemaId, &'a [u8])> {
         match frame::in_apicurio_header(is_key, |name| record.header(name)) {
-            Some(id) if rules == Rules::Second => Some((id, bytes)),
+            Some(id) if rules >= Rules::Second => Some((id, bytes)),
             _ if self.has_apicurio_prefix => frame::open_apicurio(bytes),
             _ => frame::open(
                 bytes,

@@ -209,7 +209,7 @@ impl BatchDecoder {
             (Halt::WantsSchema(wanted), Some(registry)) => {
                 registry.load(&wanted, Some(PATIENCE)).await.or(Ok(()))
             }
-            (_, None) => Err(foreign(place)),
+            (Halt::Truncate, _) | (_, None) => Err(foreign(place)),
         }
     }
 }

@@ -65,7 +65,7 @@ impl Decoder {
                     Err(Refusal::Halt(Halt::Stop(error))) => return Err(error),
                     Err(
                         Refusal::Skip(_)
-                        | Refusal::Halt(Halt::NeedsSchema(_) | Halt::WantsSchema(_)),
+                        | Refusal::Halt(Halt::NeedsSchema(_) | Halt::WantsSchema(_) | Halt::Truncate),
                     ) => {}
                 }
             }

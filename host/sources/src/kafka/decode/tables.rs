@@ -18,10 +18,12 @@ const TABLES_KEPT: usize = 20_000;
 
 /// A table, as the field `source` of an event names it.
 #[derive(Default)]
-pub(super) struct SourceTable {
-    pub(super) name: String,
+pub(crate) struct SourceTable {
+    pub(crate) name: String,
     /// The table's database, followed by its schema if it has one.
-    pub(super) database: String,
+    pub(crate) database: String,
+    /// When the source has made the change, in milliseconds since 1970.
+    pub(crate) time: Option<i64>,
 }
 
 /// The database of each table that the source has read. The scan state keeps them.
@@ -29,13 +31,14 @@ pub(super) struct SourceTable {
 pub(crate) struct Databases(Mutex<BTreeMap<String, String>>);
 
 impl SourceTable {
-    pub(super) fn of(source: &[u8]) -> Self {
+    pub(crate) fn of(source: &[u8]) -> Self {
         let mut table = Self::default();
         for (name, written) in json::members(source).into_iter().flatten() {
             let text = || json::unescape(written.as_bytes()).unwrap_or_default();
             match &*name {
                 "table" | "collection" => table.name = text(),
                 "db" => table.database.insert_str(0, &text()),
+                "ts_ms" => table.time = written.parse().ok(),
                 "schema" if written != "null" => table.database += &format!(".{}", text()),
                 _ => {}
             }
@@ -56,7 +59,7 @@ impl Databases {
     /// Stops if a table of the same name has come from another database, because the rows of both
     /// would overwrite each other in one target table.
     pub(super) fn check(&self, table: &SourceTable, place: &KafkaPosition) -> Result<(), Halt> {
-        let SourceTable { name, database } = table;
+        let SourceTable { name, database, .. } = table;
         let mut all = lock(&self.0);
         let Some(first) = all.get(name) else {
             if all.len() < TABLES_KEPT {

@@ -225,7 +225,7 @@ impl Unpacker {
     ) -> Result<Datum<'a>, Refusal> {
         let wanted = || Wanted {
             id,
-            topic: (rules == Rules::Second).then(|| topic.to_owned()),
+            topic: (rules >= Rules::Second).then(|| topic.to_owned()),
             is_key,
         };
         if self.registered.as_ref().is_none_or(|(last, _)| *last != id) {

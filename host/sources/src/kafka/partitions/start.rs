@@ -41,16 +41,7 @@ pub(crate) async fn begin(
     let places: BTreeMap<SplitId, i64> = match &origin {
         Origin::Moment(Moment::Earliest) => {
             if is_first_run && shared.config.changes.is_some() && !new.is_empty() {
-                let earliest = offsets(Moment::Earliest).await?;
-                let cut = earliest.iter().find(|(_, offset)| **offset > 0);
-                shared.state().incomplete = cut.map(|(partition, offset)| CopyMark {
-                    names: None,
-                    reason: format!(
-                        "Kafka had deleted the events before offset {offset} of {}/{} when the copy \
-                         began, so it may lack the rows that have not changed since",
-                        partition.topic, partition.index
-                    ),
-                });
+                note_missed_events(shared, &offsets(Moment::Earliest).await?);
             }
             BTreeMap::new()
         }
@@ -59,6 +50,9 @@ pub(crate) async fn begin(
             // end first, so that no record is missed between the requests.
             let mut found = offsets(Moment::Latest).await?;
             found.extend(offsets(*moment).await?);
+            if is_first_run && shared.config.changes.is_some() {
+                note_missed_events(shared, &found);
+            }
             by_split(found)
         }
         Origin::Group(group) => of_group(shared, group, new, is_first_run).await?,
@@ -97,6 +91,20 @@ pub(crate) async fn begin(
         }
     }
     Ok(())
+}
+
+/// Marks the copies of a new pipeline that begins after the first event of a partition.
+fn note_missed_events(shared: &Shared, starts: &BTreeMap<Partition, i64>) {
+    let cut = starts.iter().find(|(_, offset)| **offset > 0);
+    shared.state().incomplete = cut.map(|(partition, offset)| CopyMark {
+        concerns_new_tables: true,
+        reason: format!(
+            "it has begun at offset {offset} of {}/{}, because of Kafka's retention or of `start`, so \
+             it may lack the rows that have not changed since",
+            partition.topic, partition.index
+        ),
+        ..CopyMark::default()
+    });
 }
 
 /// Warns once if `start` differs from that of the last run, although it has not been applied.

@@ -229,10 +229,13 @@ impl<'a> Columns<'a> {
         };
         if !matches!(added, Added::No | Added::Halted(_)) {
             place.set_version(version);
-            place.second_rules = self
-                .converter
-                .as_ref()
-                .is_some_and(|converter| converter.reading.rules() == Rules::Second);
+            if let Some(converter) = &self.converter {
+                let rules = converter.reading.rules();
+                place.second_rules = rules >= Rules::Second;
+                place.third_rules = rules >= Rules::Third && converter.config.has_rows_in_lines();
+            } else {
+                place.second_rules = false;
+            }
         }
         self.scratch = scratch;
         added

@@ -294,6 +294,7 @@ impl KafkaReader {
                 Obstacle::Batch(error) => return self.after_bad_batch(error).await,
                 Obstacle::Record(halt) => match *halt {
                     Halt::Stop(error) => return Err(error),
+                    Halt::Truncate => return Ok(Read::Idle),
                     Halt::NeedsSchema(wanted) => (wanted, true),
                     Halt::WantsSchema(wanted) => (wanted, false),
                 },

@@ -174,14 +174,9 @@ impl Target for DdlBuilder {
         self.change_column(change)
     }
 
-    /// A JSON or VARIANT column can have no default, and an instant depends on the load's zone.
+    /// A JSON or VARIANT column can have no default.
     fn add_with_default(&self, column: &model::Column, default: &Constant) -> Option<String> {
-        let is_utc = self.config.options.time_zone.at_server(None).is_utc();
-        let can_be_default = match default {
-            Constant::Json(_) => false,
-            Constant::Time(Clock::Utc, _) => is_utc,
-            _ => true,
-        };
+        let can_be_default = !matches!(default, Constant::Json(_));
         let column = DorisColumn {
             default: Some(default.text().to_owned()),
             ..from_model(column)

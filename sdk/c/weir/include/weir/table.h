@@ -71,6 +71,7 @@ typedef enum {
     WEIR_ALLOW_NULL,    ///< Lets the one column hold NULL.
     WEIR_RENAME_COLUMN, ///< Renames the one column to `new_name`.
     WEIR_MOVE_ASIDE,    ///< Renames the table, by adding `new_name` to its name.
+    WEIR_TRUNCATE,      ///< Removes all rows.
 } weir_action;
 
 /// A change of the table that the host has planned.

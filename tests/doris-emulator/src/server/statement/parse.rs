@@ -25,6 +25,7 @@ pub(super) enum Action {
     /// These columns of that table.
     Insert(Vec<String>, String),
     Drop,
+    Truncate,
     Alter(Change),
 }
 
@@ -86,6 +87,7 @@ impl Parser<'_> {
                 Statement::On(self.text()?, Action::ShowJobs)
             }
             () if self.skip("DROP TABLE") => Statement::On(self.table()?, Action::Drop),
+            () if self.skip("TRUNCATE TABLE") => Statement::On(self.table()?, Action::Truncate),
             () if self.skip("ALTER TABLE") => {
                 Statement::On(self.table()?, Action::Alter(self.change()?))
             }

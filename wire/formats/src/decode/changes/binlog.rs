@@ -7,10 +7,10 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
 use super::mysql_types::MysqlType;
-use super::{DELETE, Envelope, Members, Shaping, UPDATE};
+use super::{DELETE, Envelope, Members, Rules, Shaping, UPDATE};
 use crate::decode::{MAX_OUTPUT_BYTES, TOO_LARGE, describe, quoted};
 use crate::json;
-use crate::types::Column;
+use crate::types::{Column, Type};
 
 const CREATE: &[u8] = br#""c""#;
 const SNAPSHOT: &[u8] = br#""r""#;
@@ -32,7 +32,10 @@ pub enum Producer {
 #[derive(Debug)]
 pub struct Messages {
     producer: Producer,
+    /// By the hash of a message's text for the types and the key.
     tables: HashMap<u64, Table>,
+    /// The edition of the rules. It must not change after the first message.
+    pub rules: Rules,
 }
 
 /// What a message says about its table's columns.
@@ -44,6 +47,8 @@ pub struct Table {
     pub columns: Vec<Column>,
     /// The names of the primary key's columns. It is empty if the table has no key.
     pub key: Vec<String>,
+    /// Whether an `ENUM` or a `SET` comes without its labels, so that its values stay numbers.
+    pub lacks_labels: bool,
     types: BTreeMap<String, MysqlType>,
 }
 
@@ -64,12 +69,7 @@ pub enum Event<'a> {
     /// The table was emptied.
     Truncate,
     /// The source has run another statement, for which it sends no rows.
-    Statement {
-        /// The statement's text.
-        sql: String,
-        /// Whether the rows stay as they are, apart from what their next schema shows.
-        is_harmless: bool,
-    },
+    Statement(String),
     /// No row has changed. The message is a heartbeat or a mark.
     Other,
 }
@@ -106,6 +106,7 @@ impl Messages {
         Self {
             producer,
             tables: HashMap::new(),
+            rules: Rules::default(),
         }
     }
 
@@ -121,10 +122,9 @@ impl Messages {
         };
         let op = match (self.producer, fields.kind.trim_matches('"')) {
             (Producer::Canal, "TRUNCATE") => return other(Event::Truncate),
-            (_, kind) if fields.is_ddl == "true" || STATEMENT_KINDS.contains(&kind) => {
+            (_, kind) if fields.is_statement(kind, self.rules) => {
                 let sql = json::unescape(fields.sql.as_bytes()).unwrap_or_default();
-                let is_harmless = is_harmless(kind, &sql);
-                return other(Event::Statement { sql, is_harmless });
+                return other(Event::Statement(sql));
             }
             (Producer::Canal, "INSERT") | (Producer::Maxwell, "insert") => CREATE,
             (Producer::Canal, "INIT") | (Producer::Maxwell, "bootstrap-insert") => SNAPSHOT,
@@ -146,14 +146,20 @@ impl Messages {
             }
             _ => return Err(self.no_message(&fields)),
         };
-        let table = self.table(&fields, key)?;
+        let first_row = rows.first().map_or("", |(row, _)| row);
+        let table = self.table(&fields, first_row, key)?;
         Ok(Message {
             source,
             event: Event::Rows(RowChanges { table, op, rows }),
         })
     }
 
-    fn table(&mut self, fields: &Fields<'_>, record_key: &[u8]) -> Result<&Table, String> {
+    fn table(
+        &mut self,
+        fields: &Fields<'_>,
+        row: &str,
+        record_key: &[u8],
+    ) -> Result<&Table, String> {
         let key = match (fields.key_names, self.producer) {
             ("", Producer::Canal) => Vec::new(),
             ("", Producer::Maxwell) => as_in_row(maxwell_key(record_key), fields.data),
@@ -167,7 +173,7 @@ impl Messages {
         Ok(self
             .tables
             .entry(id)
-            .or_insert_with(|| Table::new(id, fields.types, key)))
+            .or_insert_with(|| Table::new(fields.types, row, key, self.rules)))
     }
 
     #[cold]
@@ -209,6 +215,15 @@ impl<'a> Fields<'a> {
         Ok(fields)
     }
 
+    /// Unless MySQL has `binlog_format=ROW`, Canal also sends a statement in place of changed rows.
+    fn is_statement(&self, kind: &str, rules: Rules) -> bool {
+        let replaces_rows = matches!(kind, "INSERT" | "UPDATE" | "DELETE")
+            && self.data.is_empty()
+            && !self.sql.is_empty()
+            && rules >= Rules::Third;
+        self.is_ddl == "true" || STATEMENT_KINDS.contains(&kind) || replaces_rows
+    }
+
     fn source(&self, producer: Producer) -> Vec<u8> {
         let millis = match producer {
             Producer::Canal => self.event_time.parse::<i64>().ok(),
@@ -219,11 +234,18 @@ impl<'a> Fields<'a> {
                 .and_then(|it: i64| it.checked_mul(1000)),
         };
         let millis = millis.map(|it| it.to_string()).unwrap_or_default();
+        let snapshot = match self.kind.trim_matches('"') {
+            "bootstrap-start" => r#""first""#,
+            "bootstrap-insert" => r#""true""#,
+            "bootstrap-complete" => r#""last""#,
+            _ => "",
+        };
         let mut source = vec![b'{'];
         for (name, written) in [
             ("db", self.database),
             ("table", self.table),
             ("ts_ms", &millis),
+            ("snapshot", snapshot),
         ] {
             if !written.is_empty() {
                 json::write_name(name, &mut source);
@@ -236,15 +258,24 @@ impl<'a> Fields<'a> {
 }
 
 impl Table {
-    fn new(id: u64, mysql_types: &str, key: Vec<String>) -> Self {
+    /// TiCDC lists the types in a random order, so a whole `row` gives the order of the columns.
+    fn new(mysql_types: &str, row: &str, key: Vec<String>, rules: Rules) -> Self {
+        let members = |object| Vec::from_iter(json::members(object).into_iter().flatten());
+        let mut declared = members(mysql_types.as_bytes());
+        let names = members(row.as_bytes()).into_iter().map(|(name, _)| name);
+        let places = BTreeMap::from_iter(names.zip(0_usize..));
+        if declared.iter().all(|(name, _)| places.contains_key(name)) {
+            declared.sort_by_key(|(name, _)| places.get(name));
+        }
         let mut table = Self {
-            id,
+            id: describe::id((&declared, &key)),
             key,
             ..Self::default()
         };
-        for (name, written) in json::members(mysql_types.as_bytes()).into_iter().flatten() {
+        for (name, written) in declared {
             let declared = json::unescape(written.as_bytes()).unwrap_or_default();
-            let kind = MysqlType::parse(&declared);
+            let kind = MysqlType::parse(&declared, rules);
+            table.lacks_labels |= kind.lacks_labels;
             table.columns.push(Column {
                 required: table.key.iter().any(|key| *key == name),
                 ..Column::new(&name, kind.kind.clone())
@@ -329,6 +360,12 @@ impl RowChanges<'_> {
         for (name, written) in members {
             json::write_name(name, &mut typed);
             match self.table.types.get(&**name) {
+                kind if shaping.nulls_zero_dates
+                    && written.starts_with("\"0000-00-00")
+                    && kind.is_none_or(|it| matches!(it.kind, Type::Time(..))) =>
+                {
+                    typed.extend_from_slice(b"null");
+                }
                 Some(kind) => kind.write(written, &mut typed),
                 None => typed.extend_from_slice(written.as_bytes()),
             }
@@ -347,30 +384,6 @@ impl RowChanges<'_> {
             *byte = b' ';
         }
         Ok(row)
-    }
-}
-
-/// Whether a statement of this kind is known to leave each row in its table. A column that is named
-/// like a keyword only makes a harmless statement look unknown.
-fn is_harmless(kind: &str, sql: &str) -> bool {
-    let sql = sql.to_ascii_uppercase();
-    let words = Vec::from_iter(sql.split_whitespace());
-    let moves_rows = |pair: &[&str]| match pair {
-        ["RENAME", what] => !matches!(*what, "COLUMN" | "INDEX" | "KEY"),
-        [
-            _,
-            "PARTITION" | "TABLESPACE" | "IGNORE" | "DATABASE" | "SCHEMA",
-        ] => true,
-        _ => false,
-    };
-    match kind {
-        "CREATE" => !words.contains(&"REPLACE"),
-        "CINDEX" | "DINDEX" => true,
-        "ALTER" | "table-alter" => !words.windows(2).any(moves_rows),
-        "QUERY" => !words
-            .windows(2)
-            .any(|pair| pair.first() == Some(&"DROP") && moves_rows(pair)),
-        _ => false,
     }
 }
 

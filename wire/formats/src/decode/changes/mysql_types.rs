@@ -1,6 +1,7 @@
 //! The column types that Canal's field `mysqlType` names, and the conversion of Canal's values.
 //! Canal writes every value as a string.
 
+use super::Rules;
 use crate::decode::{Bytes, describe, scalar};
 use crate::json;
 use crate::types::{Clock, Type};
@@ -13,6 +14,11 @@ const UNSIGNED_LONG: Type = Type::Decimal(20, 0);
 pub(super) struct MysqlType {
     pub(super) kind: Type,
     labels: Labels,
+    /// The length of a `BINARY` value, whose zeros at the end the binary log leaves out.
+    padded_bytes: usize,
+    /// Whether the type is an `ENUM` or a `SET` whose declaration lacks the labels.
+    pub(super) lacks_labels: bool,
+    rules: Rules,
 }
 
 /// The labels of an `ENUM` or a `SET`, for which the binary log has only numbers.
@@ -27,7 +33,7 @@ enum Labels {
 
 impl MysqlType {
     /// Parses a declaration such as `decimal(10,2) unsigned`. An unknown type is text.
-    pub(super) fn parse(declared: &str) -> Self {
+    pub(super) fn parse(declared: &str, rules: Rules) -> Self {
         let name_end = declared.find(['(', ' ']).unwrap_or(declared.len());
         let (name, rest) = declared.split_at(name_end);
         let (arguments, modifiers) = rest
@@ -39,7 +45,13 @@ impl MysqlType {
         let length = numbers.next().flatten();
         let scale = numbers.next().flatten();
         let name = name.to_ascii_lowercase();
-        let kind = match name.as_str() {
+        let is_unsigned = is_unsigned || name == "serial";
+        let name = if rules < Rules::Third {
+            &name
+        } else {
+            usual_name(&name)
+        };
+        let kind = match name {
             "int" | "integer" if is_unsigned => Type::Long,
             "tinyint" | "smallint" | "mediumint" | "int" | "integer" | "year" => Type::Int,
             "bigint" if is_unsigned => UNSIGNED_LONG,
@@ -61,13 +73,21 @@ impl MysqlType {
             }
             _ => Type::String,
         };
-        let labels = match name.as_str() {
+        let labels = match name {
             _ if arguments.is_empty() => Labels::None,
             "enum" => Labels::Enum(parse_labels(arguments)),
             "set" => Labels::Set(parse_labels(arguments)),
             _ => Labels::None,
         };
-        Self { kind, labels }
+        let is_padded = name == "binary" && rules >= Rules::Third;
+        let bytes = length.and_then(|it| u8::try_from(it).ok()).unwrap_or(1);
+        Self {
+            kind,
+            labels,
+            padded_bytes: if is_padded { bytes.into() } else { 0 },
+            lacks_labels: arguments.is_empty() && matches!(name, "enum" | "set"),
+            rules,
+        }
     }
 
     /// Appends a value of this type, given as the JSON that Canal has written. A value that does
@@ -83,12 +103,21 @@ impl MysqlType {
             Type::Int | Type::Long | Type::Float | Type::Double if is_number(&text) => {
                 out.extend_from_slice(text.as_bytes());
             }
+            // The year 0 is written as 0000, and `ZEROFILL` also adds zeros.
+            Type::Int | Type::Long
+                if self.rules >= Rules::Third
+                    && let Ok(number) = text.parse::<u64>() =>
+            {
+                out.extend_from_slice(number.to_string().as_bytes());
+            }
             Type::Time(Clock::Local, _) => json::write_text(&text.replacen(' ', "T", 1), out),
             Type::Json => scalar::write_document(&text, out),
             Type::Bytes => {
                 // Canal decodes bytes as ISO 8859-1. Only real text has other characters.
                 let bytes: Result<Vec<u8>, _> = text.chars().map(u8::try_from).collect();
-                Bytes::Base64.write(bytes.as_deref().unwrap_or(text.as_bytes()), out);
+                let mut bytes = bytes.unwrap_or_else(|_| text.as_bytes().to_vec());
+                bytes.resize(bytes.len().max(self.padded_bytes), 0);
+                Bytes::Base64.write(&bytes, out);
             }
             _ => out.extend_from_slice(written.as_bytes()),
         }
@@ -111,6 +140,19 @@ impl Labels {
                 Some(Vec::from_iter(members.map(|(_, label)| label.as_str())).join(","))
             }
         }
+    }
+}
+
+/// Canal repeats a type as its statement has spelled it, and MySQL has several names for most.
+fn usual_name(name: &str) -> &str {
+    match name {
+        "bool" | "boolean" | "int1" | "int2" | "int3" | "middleint" => "mediumint",
+        "int4" => "int",
+        "int8" | "serial" => "bigint",
+        "dec" | "fixed" => "decimal",
+        "float4" => "float",
+        "float8" => "double",
+        other => other,
     }
 }
 

@@ -70,7 +70,7 @@ pub(super) fn may_be_in(row: &[u8], rules: Rules) -> bool {
             .any(|form| row.split_at(at).1.starts_with(form))
     };
     first.iter().any(|finder| finder.find(row).is_some())
-        || rules == Rules::Second
+        || rules >= Rules::Second
             && (hex.find(row).is_some() || list.find_iter(row).any(is_of_times))
 }
 
@@ -83,7 +83,7 @@ pub(super) fn is(written: &str, rules: Rules) -> bool {
     };
     written.len() > LONGEST_INLINE_BYTES
         && (FORMS.iter().any(|form| bare().eq(form.bytes()))
-            || rules == Rules::Second && is_respelled())
+            || rules >= Rules::Second && is_respelled())
 }
 
 /// Whether a value of the old row can be the missing one. For a column that it does not know,

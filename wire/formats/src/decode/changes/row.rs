@@ -20,6 +20,8 @@ pub struct Shaping {
     pub omit: Vec<String>,
     /// Whether names become lower case.
     pub lowers_names: bool,
+    /// Whether MySQL's date `0000-00-00` becomes null, in the messages of Canal and Maxwell.
+    pub nulls_zero_dates: bool,
     /// Whether the [`Envelope`] has its `source`.
     pub reads_source: bool,
 }

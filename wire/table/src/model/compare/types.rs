@@ -156,7 +156,9 @@ impl SchemaComparer<'_> {
     ) -> Option<ValueEdit> {
         let is_json = self.options.header.is_none() && !self.target.has_nested_columns();
         match (kind, actual.scalar()?) {
-            (Type::Bytes, Scalar::Bytes) if self.schema.details().bits.contains(field) => {
+            (Type::Bytes, Scalar::Bytes | Scalar::Text(_))
+                if self.schema.details().bits.contains(field) =>
+            {
                 Some(ValueEdit::ReverseBytes)
             }
             (Type::Boolean, integer) if integer.range().is_some() && actual != wanted => {

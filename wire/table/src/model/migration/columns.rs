@@ -119,7 +119,8 @@ impl<'a> MigrationPlanner<'a> {
         Ok(())
     }
 
-    /// Plans a new column with its default, or reports that the older rows may lack their value.
+    /// Plans a new column with its default if the older rows certainly have that, or else
+    /// reports that the older rows may lack their value.
     /// `existing` is the field's column if the user or an earlier attempt has added it. A column
     /// without a default is added later, as for any new field.
     fn fill(&mut self, new: &FieldMatch<'a>, existing: Option<&Column>) {
@@ -133,9 +134,10 @@ impl<'a> MigrationPlanner<'a> {
         let column = self.target.column(name, kind, &[]);
         let mut defaults = self.request.defaults.iter();
         let written = defaults.find_map(|(own, written)| (*own == field.name).then_some(written));
-        // Debezium reports the default of a serial column as 0.
+        // A nullable column may have got its default later. Debezium reports that of a serial key as 0.
         let constant = written
-            .filter(|_| !field.key && (1..=self.target.max_name_bytes()).contains(&name.len()))
+            .filter(|_| field.required && !field.key)
+            .filter(|_| (1..=self.target.max_name_bytes()).contains(&name.len()))
             .and_then(|written| Constant::of(written, kind, &column));
         let statement = constant
             .as_ref()
@@ -147,21 +149,10 @@ impl<'a> MigrationPlanner<'a> {
             self.plan.statements.extend(statement);
         }
         let reason = match kind {
-            _ if is_filled && field.required => return,
-            _ if is_filled => {
-                "the older rows have got the default of this new column, but they are NULL at the \
-                 source if the default was set after the column was added"
-            }
-            _ if constant.is_some() => {
-                "the older rows lack the default of this new column, which Weir could not set"
-            }
-            _ if field.has_default => {
-                "the older rows lack a value for this new column, whose default may be a function \
-                 such as now()"
-            }
-            _ if field.required => {
-                "this new column is required, but has no known default, so the older rows lack \
-                 their value unless the source has updated them"
+            _ if is_filled => return,
+            _ if field.has_default || field.required => {
+                "the older rows lack their value for this new column, because Weir cannot derive it \
+                 from the events"
             }
             // A null in the first event proves nothing, because the application may have written
             // it.

@@ -1,0 +1,228 @@
+//! Behind a real Debezium on MySQL, four copies become wrong in ways that no row event shows.
+//! `weir compare` must find exactly those rows while writes go on, and `--fix` must correct them
+//! through kills. Each database's own client judges the result.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::time::Duration;
+
+use fastrand::Rng;
+use serde_json::{Value, json};
+
+use super::{Program, Registry, mysql_login};
+use crate::clickhouse::{ClickHouse, PASSWORD};
+use crate::host::{Host, RunningCommand, weir};
+use crate::kafka::{Kafka, unique_name};
+use crate::moments::Moments;
+use crate::mysql::Flavor;
+use crate::project::Project;
+use crate::{database, doris, mysql, paths};
+
+const TABLES: [&str; 4] = ["users", "orders", "logs", "prices"];
+const SINKS: [&str; 4] = ["doris", "clickhouse", "postgres", "mysql"];
+/// The writes that go on during a comparison touch only ids from here on.
+const FIRST_BUSY_ID: u32 = 1000;
+const SCHEMA: &str = "create table marks (id int primary key); insert into marks values (0); \
+    create table users (id int primary key, n int); \
+    create table orders (id int primary key, n int, foreign key (n) references users (id) on delete cascade); \
+    create table logs (id int primary key, n int) partition by range (id) \
+        (partition old values less than (7), partition rest values less than maxvalue); \
+    create table prices (id int primary key, n int)";
+/// MySQL logs no row for the cascade, for the dropped partition or for the swapped table.
+const UNLOGGED: &str = "delete from users where id = 3; alter table logs drop partition old; \
+    create table prices_new like prices; insert into prices_new select id + 2, n + id % 2 from prices; \
+    rename table prices to prices_old, prices_new to prices";
+
+/// The column `n` of each id.
+type Rows = BTreeMap<u32, String>;
+
+struct Databases {
+    source: mysql::Database,
+    doris: doris::Table,
+    clickhouse: ClickHouse,
+    postgres: database::Database,
+    mysql: mysql::Database,
+}
+
+/// Panics at the first wrong result.
+pub async fn run(kills: usize) {
+    let server = Flavor::MySql.start(&[]);
+    let mut all = Databases {
+        source: Flavor::MySql.database_on(&server),
+        doris: doris::Table::emulated("doris", &json!({})),
+        clickhouse: ClickHouse::start(),
+        postgres: database::Database::default(),
+        mysql: Flavor::MySql.database(),
+    };
+    let (project, registry) = (Project::default(), Registry::start(None));
+    let prefix = unique_name().replace('-', "_");
+    let mut debezium = all.start_debezium(&prefix, &registry);
+    let config = project.config(&paths::plugins(), &all.job(&prefix));
+    let mut host = Host::start(&config, &[]);
+    host.runs_until("the snapshot arrives", async || project_has_all_tables(&config).await).await;
+
+    all.source.sql(&format!("{UNLOGGED}; insert into marks values (1)"));
+    assert_eq!(debezium.line(), "1");
+    host.says("table-statement").await;
+    project.answer("skip").await;
+    let url = all.source.login_url();
+    let compare = ["compare", "shop", "--source", &url, "--json"];
+    host.runs_until("the delete arrives", async || {
+        SINKS.iter().all(|sink| !all.rows(sink, "users").contains_key(&3))
+    })
+    .await;
+    let mut moments = Moments::new("damage");
+    all.damage(&mut Rng::with_seed(moments.seed()));
+
+    let due = all.differences();
+    let end = all.while_writing(weir(&config, &compare)).await;
+    assert_eq!(found_differences(&end.json()), due, "{end:?}");
+
+    let fix = [&compare[..], &["--fix", "--max-deletes", "100"]].concat();
+    for _ in 0..kills {
+        let command = RunningCommand::start(&config, &fix);
+        all.while_writing(tokio::time::sleep(moments.within(Duration::from_secs(20)))).await;
+        drop(command);
+        assert!(host.kill().await, "{}", host.read_log());
+        host = Host::start(&config, &[]);
+        assert_eq!(weir(&config, &["resume", "shop"]).await.code, Some(0));
+    }
+    let end = all.while_writing(weir(&config, &fix)).await;
+    assert_eq!(end.code, Some(0), "{end:?}");
+    host.runs_until("each copy equals its table", async || all.differences().is_empty()).await;
+}
+
+async fn project_has_all_tables(config: &Path) -> bool {
+    let status = weir(config, &["status", "--json"]).await.stdout;
+    TABLES.iter().all(|table| status.contains(table))
+}
+
+/// The numbers of missing, surplus and different rows, for each sink and table that has any.
+type Differences = BTreeMap<[String; 2], [u64; 3]>;
+
+fn found_differences(result: &Value) -> Differences {
+    let of_copy = |copy: &Value| {
+        let names = ["sink", "source_table"].map(|key| copy[key].as_str().unwrap().rsplit('.').next().unwrap().trim_matches('`').to_owned());
+        (names, ["missing", "surplus", "different"].map(|kind| copy[kind]["rows"].as_u64().unwrap()))
+    };
+    let copies = result["copies"].as_array().unwrap();
+    assert_eq!(copies.len(), TABLES.len() * SINKS.len(), "{result}");
+    copies.iter().map(of_copy).filter(|(_, rows)| *rows != [0; 3]).collect()
+}
+
+impl Databases {
+    fn start_debezium(&self, prefix: &str, registry: &Registry) -> Program {
+        let database = &self.source.name;
+        self.source.sql(SCHEMA);
+        for table in TABLES {
+            let rows = Vec::from_iter((0..40).map(|id| format!("({id}, {})", id % 10)));
+            self.source.sql(&format!("insert into {table} values {}", rows.join(", ")));
+            Kafka::shared().create(&format!("{prefix}.{database}.{table}"), 2, &[]);
+        }
+        Kafka::shared().create(prefix, 1, &[]);
+        Kafka::shared().create(&format!("__debezium-heartbeat.{prefix}"), 1, &[]);
+        let guide = include_str!("../../../docs/guides/cdc-with-debezium.md");
+        let mut blocks = guide.split("```");
+        let connector = blocks.find_map(|block| block.strip_prefix("properties\n# mysql.properties"));
+        let settings = format!(
+            "{} {} capture.suffixes=false topic.prefix={prefix} table.include.list={database}.(marks|{}) \
+             schema.history.internal.kafka.bootstrap.servers={} schema.history.internal.kafka.topic={prefix}-history",
+            connector.unwrap(),
+            mysql_login(&self.source),
+            TABLES.join("|"),
+            Kafka::shared().brokers.join(",")
+        );
+        Program::debezium(prefix, registry, &settings)
+    }
+
+    fn job(&self, prefix: &str) -> String {
+        let topics = TABLES.map(|table| format!("{prefix}.{}.{table}", self.source.name));
+        let source = Kafka::shared().source(&format!(
+            "topics: [{}], format: connect-json, changes: debezium",
+            topics.join(", ")
+        ));
+        let keys = json!({ "table": "${route}", "create": true });
+        let address = &self.clickhouse.address;
+        let clickhouse = json!({ "url": format!("http://{address}"), "user": "weir", "password": PASSWORD, "table": "${route}", "create": true });
+        format!(
+            "shop:\n  route: {{}}\n  source: {{ {source} }}\n  lanes: 1\n  checkpoint: {{ interval: 500ms }}\n  \
+             sinks:\n    doris: {{ {} }}\n    postgres: {{ {} }}\n    mysql: {{ {} }}\n    \
+             clickhouse: {{ plugin: clickhouse, config: {clickhouse}, grant: {{ http: ['{address}'] }} }}",
+            self.doris.sink(&keys),
+            self.postgres.sink(&keys),
+            self.mysql.sink(&keys)
+        )
+    }
+
+    /// Runs a statement in a sink's database, or else at the source. Columns are joined by `|`.
+    fn sql(&self, sink: &str, sql: &str) -> Vec<String> {
+        match sink {
+            "doris" => {
+                let rows = self.doris.run(sql).into_iter();
+                rows.map(|row| Vec::from_iter(row.into_iter().flatten()).join("|")).collect()
+            }
+            "clickhouse" => {
+                let rows = self.clickhouse.sql(&format!("{sql} SETTINGS final = 1, mutations_sync = 1"));
+                rows.iter().map(|row| row.replace('\t', "|")).collect()
+            }
+            "postgres" => self.postgres.admin(sql),
+            "mysql" => self.mysql.admin(sql),
+            _ => self.source.admin(sql),
+        }
+    }
+
+    fn rows(&self, sink: &str, table: &str) -> Rows {
+        let lines = self.sql(sink, &format!("SELECT id, n FROM {table}"));
+        let pairs = lines.iter().map(|line| line.split_once('|').unwrap());
+        pairs.map(|(id, n)| (id.parse().unwrap(), n.to_owned())).collect()
+    }
+
+    /// Deletes a random row of each copy, and changes another.
+    fn damage(&mut self, rng: &mut Rng) {
+        for (sink, table) in SINKS.iter().flat_map(|sink| TABLES.map(|table| (*sink, table))) {
+            let [gone, changed] = [rng.u32(..40), rng.u32(..40)];
+            self.sql(sink, &format!("DELETE FROM {table} WHERE id = {gone}"));
+            let update = match sink {
+                "clickhouse" => format!("ALTER TABLE {table} UPDATE"),
+                _ => format!("UPDATE {table} SET"),
+            };
+            self.sql(sink, &format!("{update} n = 77 WHERE id = {changed}"));
+        }
+    }
+
+    fn differences(&self) -> Differences {
+        let mut all = Differences::new();
+        for (sink, table) in SINKS.iter().flat_map(|sink| TABLES.map(|table| (*sink, table))) {
+            let (source, copy) = (self.rows("source", table), self.rows(sink, table));
+            for id in BTreeSet::from_iter(source.keys().chain(copy.keys())) {
+                let kind = match (source.get(id), copy.get(id)) {
+                    (_, None) => 0,
+                    (None, _) => 1,
+                    (due, found) if due != found => 2,
+                    _ => continue,
+                };
+                all.entry([sink, table].map(str::to_owned)).or_default()[kind] += 1;
+            }
+        }
+        all
+    }
+
+    /// Inserts, updates and deletes rows in each table until `work` is done.
+    async fn while_writing<T>(&self, work: impl Future<Output = T>) -> T {
+        let write = async {
+            loop {
+                let [id, gone] = [(); 2].map(|()| FIRST_BUSY_ID + fastrand::u32(..20));
+                let n = fastrand::u32(4..10);
+                let statements = TABLES.map(|table| {
+                    format!("insert into {table} values ({id}, {n}) on duplicate key update n = {n}; delete from {table} where id = {gone}")
+                });
+                self.source.admin(&statements.join("; "));
+                tokio::time::sleep(Duration::from_millis(300)).await;
+            }
+        };
+        tokio::select! {
+            done = work => done,
+            () = write => unreachable!(),
+        }
+    }
+}
