@@ -2,6 +2,7 @@
 
 mod changes;
 mod checkpoint;
+mod compare;
 mod connector;
 mod deferred_on_flink;
 mod distance;
@@ -28,6 +29,7 @@ mod shapes;
 mod sql;
 mod start;
 mod state;
+mod table_sinks;
 mod tables;
 mod vrl;
 mod wide_kafka;
@@ -101,6 +103,10 @@ pub(crate) enum Case {
     Iceberg,
     /// The Valkey sink in five languages, and its memory over ten times the records
     Languages,
+    /// The table sinks for PostgreSQL in Python and Go, beside the built-in sink
+    TableSinks,
+    /// `weir compare` on two tables in PostgreSQL, beside their export with psql
+    Compare,
     /// A target that takes half a second for every answer, beside one that answers at once
     Distance,
     /// What the end of an epoch takes, beside a sync of the disk
@@ -158,6 +164,8 @@ impl Case {
             Self::Mysql => mysql::measure(bench),
             Self::S3 => s3::measure(bench),
             Self::Languages => languages::measure(bench),
+            Self::TableSinks => table_sinks::measure(bench),
+            Self::Compare => compare::measure(bench),
             Self::Distance => distance::measure(bench),
             Self::Checkpoint => checkpoint::measure(bench),
             Self::Lanes => lanes::measure(bench),

@@ -134,15 +134,20 @@ impl Runner {
 
     /// Compiles its plugins into the cache, which is not to be measured.
     pub(crate) fn warm(&self) -> anyhow::Result<()> {
+        self.weir(&["check"]).map(|_| ())
+    }
+
+    /// Runs another command than `weir run` on its configuration.
+    pub(crate) fn weir(&self, arguments: &[&str]) -> anyhow::Result<Usage> {
         let mut command = Command::new(against::weir());
         command
-            .arg("check")
+            .args(arguments)
             .arg("--config")
             .arg(self.join("weir.yaml"))
             .arg("--cache")
             .arg(self.cache())
             .env_clear();
-        measure::run(&mut command, &self.join("log")).map(|_| ())
+        measure::run(&mut command, &self.join("log"))
     }
 
     /// Runs it to its end, right after its configuration was written. The figures are of the

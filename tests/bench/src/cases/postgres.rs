@@ -12,7 +12,7 @@ use crate::measure;
 use crate::report::Row;
 
 /// No vacuum and no checkpoint may fall into a run.
-const SETTINGS: [&str; 5] = [
+pub(super) const SETTINGS: [&str; 5] = [
     PREPARED_SLOTS,
     "autovacuum=off",
     "max_wal_size=16GB",
@@ -20,9 +20,9 @@ const SETTINGS: [&str; 5] = [
     "shared_buffers=128MB",
 ];
 /// The order with the number `n`.
-const ORDER: &str = "n, 'c' || n * 7919 % 100003, 'article no. ' || n % 997, n % 23, n * 31 % \
+pub(super) const ORDER: &str = "n, 'c' || n * 7919 % 100003, 'article no. ' || n % 997, n % 23, n * 31 % \
                      99991 / 100.0, timestamp '2024-01-01' + n * interval '1s'";
-const CONTENT: &str = "select count(*), sum(hashtext(orders::text)) from orders";
+pub(super) const CONTENT: &str = "select count(*), sum(hashtext(orders::text)) from orders";
 /// A name, the source's format, and the sink's mode.
 const LOADS: [(&str, &str, &str); 3] = [
     ("CSV", "csv", "prepared"),
