@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use fastrand::Rng;
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{Program, Registry, mysql_login};
 use crate::clickhouse::{ClickHouse, PASSWORD};
-use crate::host::{Host, RunningCommand, weir};
+use crate::host::{Host, RunningCommand, says, weir};
 use crate::kafka::{Kafka, unique_name};
 use crate::moments::Moments;
 use crate::mysql::Flavor;
@@ -59,16 +60,22 @@ pub async fn run(kills: usize) {
     let mut debezium = all.start_debezium(&prefix, &registry);
     let config = project.config(&paths::plugins(), &all.job(&prefix));
     let mut host = Host::start(&config, &[]);
-    host.runs_until("the snapshot arrives", async || project_has_all_tables(&config).await).await;
+    host.runs_until("the snapshot arrives", async || {
+        project_has_all_tables(&config).await
+    })
+    .await;
 
-    all.source.sql(&format!("{UNLOGGED}; insert into marks values (1)"));
+    all.source
+        .sql(&format!("{UNLOGGED}; insert into marks values (1)"));
     assert_eq!(debezium.line(), "1");
     host.says("table-statement").await;
     project.answer("skip").await;
     let url = all.source.login_url();
     let compare = ["compare", "shop", "--source", &url, "--json"];
     host.runs_until("the delete arrives", async || {
-        SINKS.iter().all(|sink| !all.rows(sink, "users").contains_key(&3))
+        SINKS
+            .iter()
+            .all(|sink| !all.rows(sink, "users").contains_key(&3))
     })
     .await;
     let mut moments = Moments::new("damage");
@@ -81,7 +88,8 @@ pub async fn run(kills: usize) {
     let fix = [&compare[..], &["--fix", "--max-deletes", "100"]].concat();
     for _ in 0..kills {
         let command = RunningCommand::start(&config, &fix);
-        all.while_writing(tokio::time::sleep(moments.within(Duration::from_secs(20)))).await;
+        all.while_writing(tokio::time::sleep(moments.within(Duration::from_secs(20))))
+            .await;
         drop(command);
         assert!(host.kill().await, "{}", host.read_log());
         host = Host::start(&config, &[]);
@@ -89,7 +97,10 @@ pub async fn run(kills: usize) {
     }
     let end = all.while_writing(weir(&config, &fix)).await;
     assert_eq!(end.code, Some(0), "{end:?}");
-    host.runs_until("each copy equals its table", async || all.differences().is_empty()).await;
+    host.runs_until("each copy equals its table", async || {
+        all.differences().is_empty()
+    })
+    .await;
 }
 
 async fn project_has_all_tables(config: &Path) -> bool {
@@ -102,12 +113,28 @@ type Differences = BTreeMap<[String; 2], [u64; 3]>;
 
 fn found_differences(result: &Value) -> Differences {
     let of_copy = |copy: &Value| {
-        let names = ["sink", "source_table"].map(|key| copy[key].as_str().unwrap().rsplit('.').next().unwrap().trim_matches('`').to_owned());
-        (names, ["missing", "surplus", "different"].map(|kind| copy[kind]["rows"].as_u64().unwrap()))
+        let names = ["sink", "source_table"].map(|key| {
+            copy[key]
+                .as_str()
+                .unwrap()
+                .rsplit('.')
+                .next()
+                .unwrap()
+                .trim_matches('`')
+                .to_owned()
+        });
+        (
+            names,
+            ["missing", "surplus", "different"].map(|kind| copy[kind]["rows"].as_u64().unwrap()),
+        )
     };
     let copies = result["copies"].as_array().unwrap();
     assert_eq!(copies.len(), TABLES.len() * SINKS.len(), "{result}");
-    copies.iter().map(of_copy).filter(|(_, rows)| *rows != [0; 3]).collect()
+    copies
+        .iter()
+        .map(of_copy)
+        .filter(|(_, rows)| *rows != [0; 3])
+        .collect()
 }
 
 impl Databases {
@@ -116,14 +143,16 @@ impl Databases {
         self.source.sql(SCHEMA);
         for table in TABLES {
             let rows = Vec::from_iter((0..40).map(|id| format!("({id}, {})", id % 10)));
-            self.source.sql(&format!("insert into {table} values {}", rows.join(", ")));
+            self.source
+                .sql(&format!("insert into {table} values {}", rows.join(", ")));
             Kafka::shared().create(&format!("{prefix}.{database}.{table}"), 2, &[]);
         }
         Kafka::shared().create(prefix, 1, &[]);
         Kafka::shared().create(&format!("__debezium-heartbeat.{prefix}"), 1, &[]);
         let guide = include_str!("../../../docs/guides/cdc-with-debezium.md");
         let mut blocks = guide.split("```");
-        let connector = blocks.find_map(|block| block.strip_prefix("properties\n# mysql.properties"));
+        let connector =
+            blocks.find_map(|block| block.strip_prefix("properties\n# mysql.properties"));
         let settings = format!(
             "{} {} capture.suffixes=false topic.prefix={prefix} table.include.list={database}.(marks|{}) \
              schema.history.internal.kafka.bootstrap.servers={} schema.history.internal.kafka.topic={prefix}-history",
@@ -159,10 +188,13 @@ impl Databases {
         match sink {
             "doris" => {
                 let rows = self.doris.run(sql).into_iter();
-                rows.map(|row| Vec::from_iter(row.into_iter().flatten()).join("|")).collect()
+                rows.map(|row| Vec::from_iter(row.into_iter().flatten()).join("|"))
+                    .collect()
             }
             "clickhouse" => {
-                let rows = self.clickhouse.sql(&format!("{sql} SETTINGS final = 1, mutations_sync = 1"));
+                let rows = self
+                    .clickhouse
+                    .sql(&format!("{sql} SETTINGS final = 1, mutations_sync = 1"));
                 rows.iter().map(|row| row.replace('\t', "|")).collect()
             }
             "postgres" => self.postgres.admin(sql),
@@ -172,15 +204,28 @@ impl Databases {
     }
 
     fn rows(&self, sink: &str, table: &str) -> Rows {
-        let lines = self.sql(sink, &format!("SELECT id, n FROM {table}"));
+        let columns = match sink {
+            "doris" => "CAST(`id` AS STRING), CAST(`n` AS STRING)",
+            _ => "id, n",
+        };
+        let lines = self.sql(sink, &format!("SELECT {columns} FROM {table}"));
         let pairs = lines.iter().map(|line| line.split_once('|').unwrap());
-        pairs.map(|(id, n)| (id.parse().unwrap(), n.to_owned())).collect()
+        pairs
+            .map(|(id, n)| (id.parse().unwrap(), n.to_owned()))
+            .collect()
     }
 
     /// Deletes a random row of each copy, and changes another.
     fn damage(&mut self, rng: &mut Rng) {
-        for (sink, table) in SINKS.iter().flat_map(|sink| TABLES.map(|table| (*sink, table))) {
+        for (sink, table) in SINKS
+            .iter()
+            .flat_map(|sink| TABLES.map(|table| (*sink, table)))
+        {
             let [gone, changed] = [rng.u32(..40), rng.u32(..40)];
+            if sink == "doris" {
+                self.damage_doris(table, gone, changed);
+                continue;
+            }
             self.sql(sink, &format!("DELETE FROM {table} WHERE id = {gone}"));
             let update = match sink {
                 "clickhouse" => format!("ALTER TABLE {table} UPDATE"),
@@ -190,9 +235,54 @@ impl Databases {
         }
     }
 
+    /// The emulator has no `UPDATE`, so a Stream Load replaces both rows under their own versions.
+    fn damage_doris(&self, table: &str, gone: u32, changed: u32) {
+        let query =
+            format!("SELECT CAST(`id` AS STRING), CAST(`__version` AS STRING) FROM {table}");
+        let mut body = String::new();
+        for line in self.sql("doris", &query) {
+            let (id, version) = line.split_once('|').unwrap();
+            let id: u32 = id.parse().unwrap();
+            if id == gone || id == changed {
+                let is_deleted = u8::from(id == gone);
+                body += &format!(
+                    "{}\n",
+                    json!({ "id": id, "n": 77, "__version": version, "__DORIS_DELETE_SIGN__": is_deleted })
+                );
+            }
+        }
+        let headers = [
+            "format: json",
+            "read_json_by_line: true",
+            "hidden_columns: __DORIS_DELETE_SIGN__",
+        ];
+        let answer = Command::new("curl")
+            .args([
+                "--noproxy",
+                "*",
+                "-u",
+                "root:",
+                "-X",
+                "PUT",
+                "--data-binary",
+                &body,
+            ])
+            .args(headers.iter().flat_map(|header| ["-H", header]))
+            .arg(format!(
+                "http://{}/api/shop/{table}/_stream_load",
+                self.doris.servers[1]
+            ))
+            .output()
+            .unwrap();
+        says(&String::from_utf8_lossy(&answer.stdout), &["Success"]);
+    }
+
     fn differences(&self) -> Differences {
         let mut all = Differences::new();
-        for (sink, table) in SINKS.iter().flat_map(|sink| TABLES.map(|table| (*sink, table))) {
+        for (sink, table) in SINKS
+            .iter()
+            .flat_map(|sink| TABLES.map(|table| (*sink, table)))
+        {
             let (source, copy) = (self.rows("source", table), self.rows(sink, table));
             for id in BTreeSet::from_iter(source.keys().chain(copy.keys())) {
                 let kind = match (source.get(id), copy.get(id)) {
