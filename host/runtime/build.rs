@@ -86,12 +86,15 @@ fn built_in_sinks(root: &Path, names: &[&str], out: &Path) -> Result<String> {
     Ok(format!("&[{sinks}]"))
 }
 
-/// Returns a Rust expression that lists the name and the text of each page in `docs/errors`.
+/// Returns a Rust expression that lists the name and the text of each page in `docs/errors`,
+/// except for the index, which is generated from the codes.
 fn error_pages(root: &Path) -> Result<String> {
     let mut pages = Vec::new();
     for entry in fs::read_dir(root.join("docs/errors"))? {
         let entry = entry?;
-        if let Some(name) = entry.file_name().to_string_lossy().strip_suffix(".md") {
+        if let Some(name) = entry.file_name().to_string_lossy().strip_suffix(".md")
+            && name != "README"
+        {
             pages.push((name.to_owned(), fs::read_to_string(entry.path())?));
         }
     }

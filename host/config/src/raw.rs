@@ -125,6 +125,7 @@ pub(crate) struct Pipeline {
         "type" = ["array", "string", "object"],
         "examples" = [["items", "stock"], "shop.public.*"],
         "items" = { "type": ["string", "object"] },
+        "x-weir-drops" = "the topics in `except`",
     ))]
     each: Vec<String>,
     /// The source of the records. For Kafka, you can write a URL in place of the mapping:
@@ -149,9 +150,8 @@ pub(crate) struct Pipeline {
     #[schemars(with = "Route")]
     route: Option<Route>,
     /// The field that holds a record's event time. A pipeline with a `window` step requires this
-    /// option. Write the field's name, or a mapping with `field`, `zone` and `unit`. `zone` is the
-    /// time zone of timestamps that have no offset; its default is the window's `zone`, or else
-    /// UTC. `unit` is the unit of timestamps that are numbers: `s`, `ms`, `us` or `ns`.
+    /// option. Write the field's name, or a mapping with `field`, `zone`, `unit` and
+    /// `repeated_hour`. See docs/reference/windows.md.
     #[serde(default, skip_serializing)]
     #[schemars(with = "EventTime", extend("examples" = ["created", { "field": "created", "zone": "+01:00", "unit": "s" }]))]
     time: Option<EventTime>,
@@ -181,6 +181,7 @@ pub(crate) struct Pipeline {
     /// `at-least-once`. With `at-most-once`, no record is duplicated, but a crash or a failed
     /// commit can lose the records of one checkpoint.
     #[serde(default)]
+    #[schemars(extend("x-weir-drops" = "with `at-most-once`: up to one epoch at a failure"))]
     delivery: DeliveryName,
     /// How the pipeline restarts after a temporary failure.
     #[serde(default)]
@@ -230,6 +231,7 @@ pub(crate) struct Route {
     pub(crate) pattern: String,
     /// The tables whose records Weir leaves out.
     #[serde(default)]
+    #[schemars(extend("x-weir-drops" = "the records of these tables"))]
     pub(crate) skip: Vec<String>,
     /// The maximum number of tables. A record that names one more stops the pipeline.
     #[serde(default = "default_max_tables")]

@@ -291,6 +291,7 @@ impl<G: Exports> Instance<G> {
     fn answered(&self, call: Call, raw: RawError) -> PluginError {
         let code = match raw.kind {
             ErrorKind::Unavailable => codes::PLUGIN_UNAVAILABLE,
+            ErrorKind::Refused if G::KIND == Kind::Step => codes::STEP_REFUSED,
             ErrorKind::Refused => codes::PLUGIN_REFUSED,
             ErrorKind::BadData => codes::PLUGIN_BAD_DATA,
             ErrorKind::Conflict => codes::PLUGIN_CONFLICT,

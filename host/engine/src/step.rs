@@ -68,7 +68,7 @@ pub struct StepSetup {
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{error}")]
 pub struct StepError {
-    /// Its code is `plugin-refused` if the plugin refuses the config or the input.
+    /// Its code is `step-refused` if the plugin refuses the config or the input.
     pub error: PluginError,
     /// The place of the mistake, if the plugin names one that exists.
     pub span: Option<ConfigSpan>,

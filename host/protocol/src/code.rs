@@ -18,6 +18,33 @@ pub struct Code {
     pub meaning: &'static str,
     /// One line of advice. Empty if the advice depends on the message.
     pub remedy: &'static str,
+    /// The causes of the failure, as Markdown with a space before each line. Without a `remedy`, it
+    /// includes the paragraph "What to do". Its links are relative to `docs/errors`.
+    pub explanation: &'static str,
+}
+
+const ADVICE_HEADING: &str = "**What to do:**";
+
+impl Code {
+    /// The causes of the failure and the advice, as Markdown. The `remedy` follows the first
+    /// paragraph of the `explanation`.
+    pub fn described(self) -> String {
+        let text = self.explanation.trim().replace("\n ", "\n");
+        let remedy = format!("{ADVICE_HEADING} {}", self.remedy);
+        let mut paragraphs = Vec::from_iter(text.split("\n\n"));
+        if !self.remedy.is_empty() {
+            paragraphs.insert(1, &remedy);
+        }
+        paragraphs.join("\n\n")
+    }
+
+    /// The paragraph "What to do", without these words.
+    pub fn advice(self) -> Option<String> {
+        let text = self.described();
+        let mut paragraphs = text.split("\n\n");
+        let advice = paragraphs.find_map(|paragraph| paragraph.strip_prefix(ADVICE_HEADING))?;
+        Some(advice.trim().to_owned())
+    }
 }
 
 /// Who has to act.
@@ -63,10 +90,11 @@ impl Serialize for Code {
 }
 
 /// Makes a constant of each code, and a list of all:
-/// `NAME = "text", fault, retry, "meaning", "remedy";`.
+/// `NAME = "text", fault, retry, "meaning", "remedy";`. The doc comment before each code is its
+/// explanation, which `weir explain` prints and `make bless` copies into the manual.
 #[macro_export]
 macro_rules! codes {
-    ($($name:ident = $text:literal, $fault:ident, $retry:ident, $meaning:literal $(, $remedy:literal)?;)*) => {
+    ($($(#[doc = $line:literal])+ $name:ident = $text:literal, $fault:ident, $retry:ident, $meaning:literal $(, $remedy:literal)?;)*) => {
         $(#[doc = $meaning]
         pub const $name: $crate::Code = $crate::Code {
             text: $text,
@@ -74,6 +102,7 @@ macro_rules! codes {
             retry: $crate::Retry::$retry,
             meaning: $meaning,
             remedy: concat!($($remedy)?),
+            explanation: concat!($($line, "\n"),+),
         };)*
 
         /// Every code in this module.

@@ -66,10 +66,6 @@ pub fn checkpoint_path(pipeline: &PipelineId) -> String {
     format!("/api/v1/pipelines/{pipeline}/checkpoint")
 }
 
-/// Looks up the advice for an error code, which the status page shows beside the error. The caller
-/// passes it in, so that an edit of an error page does not recompile this crate.
-pub type Remedies = fn(Code) -> Option<&'static str>;
-
 /// The state that the handlers share.
 #[derive(Debug)]
 struct AdminState {
@@ -79,7 +75,6 @@ struct AdminState {
     started: Instant,
     /// The time of `started`, in milliseconds since 1970 UTC.
     started_ms: i64,
-    remedies: Remedies,
     /// Whether the texts that can quote the values of records are hidden.
     hides_values: bool,
 }
@@ -108,7 +103,6 @@ impl AdminState {
             query: query.map(|Query(query)| query).unwrap_or_default(),
             started: self.started,
             now,
-            remedies: self.remedies,
         });
         (status, page::HEADERS, html.into_string()).into_response()
     }
@@ -136,7 +130,6 @@ pub async fn serve(
     listener: TcpListener,
     progress: watch::Receiver<Progress>,
     checkpoints: Checkpoints,
-    remedies: Remedies,
     hides_values: bool,
 ) {
     let rates = rates::measure(progress.clone());
@@ -146,7 +139,6 @@ pub async fn serve(
         checkpoints,
         started: clock::now(),
         started_ms: clock::now_ms(),
-        remedies,
         hides_values,
     });
     let routes = Router::new()

@@ -30,7 +30,9 @@ use crate::sink::HostSink;
 use crate::time::{LONG_AFTER_MS, TimeOfDay};
 
 weir_protocol::codes! {
+    /// The simulation has changed the source.
     CHANGED = "made-up-changed", User, Never, "The records before a position are others now.";
+    /// The simulation has damaged a record.
     UNDECODABLE = "made-up-undecodable", User, Never, "A record cannot be decoded.";
 }
 

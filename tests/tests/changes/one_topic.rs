@@ -420,7 +420,7 @@ async fn a_table_that_would_be_routed_into_the_sources_topic_stops_until_it_is_s
     };
     let skip = format!("skip: [\"{}\"]", pipe.input);
     says(&run("", STOPPED).await, &["copied for ever", &skip]);
-    run(&skip, 0).await;
+    says(&run(&skip, 0).await, &["1 left out by `route`"]);
     assert_eq!(
         [&pipe.input, &pipe.output].map(|it| kafka.values(it).len()),
         [2, 1]

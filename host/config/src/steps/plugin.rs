@@ -141,7 +141,7 @@ impl StepsReader<'_> {
         });
         let may_reveal_variable =
             marks_variable || config.is_some_and(|config| config.is_revealed_by(plugin_message));
-        let (code, default_help) = if error.code() == weir_records::codes::PLUGIN_REFUSED {
+        let (code, default_help) = if error.code() == weir_records::codes::STEP_REFUSED {
             (
                 codes::CONFIG_STEP,
                 "correct the step; docs/reference/steps.md has examples",

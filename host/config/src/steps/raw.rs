@@ -21,6 +21,7 @@ pub(crate) struct Step {
     /// and Weir drops the others.
     #[serde(default, skip_serializing)]
     #[schemars(extend("examples" = ["exists(.email)"]))]
+    #[schemars(extend("x-weir-drops" = "records that fail the condition"))]
     filter: String,
     /// For a `filter` behind `changes`: what happens to a row that fails the condition. `delete`:
     /// its change becomes a delete, and every delete passes. `drop`: Weir drops the change, so a
@@ -31,6 +32,7 @@ pub(crate) struct Step {
     /// A VRL program that transforms each record. The step's output is JSON.
     #[serde(default, skip_serializing)]
     #[schemars(extend("examples" = [".buyer = del(.customer)"]))]
+    #[schemars(extend("x-weir-drops" = "records for which the program calls `abort`"))]
     map: String,
     /// Aggregates records in event-time windows. A pipeline can have only one `window` step.
     #[serde(default, skip_serializing)]
@@ -105,6 +107,7 @@ pub(crate) struct Window {
     /// The name of the sink for late records, or `drop` to discard them. A record is late if it
     /// arrives after its window has closed. That sink receives only the late records, and none of
     /// the window's rows.
+    #[schemars(extend("x-weir-drops" = "with `drop`: late records"))]
     late: String,
     /// Whether windows close while Weir is still reading a bounded source (a source that
     /// ends). With `keep`, windows stay open until the end of the source, as long as they fit into

@@ -177,7 +177,7 @@ async fn each_failure_has_its_code() {
         ("hoards", codes::PLUGIN_MEMORY, false, "of the step"),
         (
             "refuses",
-            codes::PLUGIN_REFUSED,
+            codes::STEP_REFUSED,
             false,
             "apply: as the config says",
         ),
@@ -247,7 +247,7 @@ async fn a_span_is_fitted_to_the_config() {
             .unwrap_err();
         assert_eq!(
             (failed.error.code(), failed.span.map(|span| span.range)),
-            (codes::PLUGIN_REFUSED, range),
+            (codes::STEP_REFUSED, range),
             "{span:?}"
         );
     }

@@ -54,6 +54,11 @@ impl fmt::Display for Stop {
 impl std::error::Error for Stop {}
 
 impl Stop {
+    /// Logs that this error has stopped `pipeline`.
+    pub(crate) fn log(&self, pipeline: &weir_protocol::PipelineId) {
+        tracing::error!(%pipeline, code = self.code.text, "{}", self.message);
+    }
+
     /// Creates a stop that has no [`Cause`] from a sink.
     pub fn new(code: Code, then: Then, message: String) -> Self {
         Self {

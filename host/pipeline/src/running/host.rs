@@ -198,7 +198,7 @@ impl Host {
                 continue;
             };
             if self.only.is_empty() {
-                tracing::error!(pipeline = %missing.pipeline, code = stop.code.text, "{}", stop.message);
+                stop.log(&missing.pipeline);
                 missing.publish(
                     &Publisher::new(self.progress.clone(), missing.pipeline.clone()),
                     &stop,

@@ -111,7 +111,6 @@ impl Supervisor {
                 self.publisher.update(|progress| progress.state = shown);
             }
             Err(stop) => {
-                tracing::error!(pipeline = %self.id, code = stop.code.text, "{}", stop.message);
                 self.publisher.update(|progress| {
                     progress.state = PipelineState::Stopped;
                     self.show_error(progress, stop);

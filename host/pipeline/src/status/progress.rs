@@ -164,6 +164,10 @@ pub struct PipelineProgress {
     /// if there were any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skipped_lines: Option<u64>,
+    /// The records that `route.skip` or a resync has left out since this process began, if there
+    /// were any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left_out: Option<u64>,
     /// Restarts since this process began.
     pub restarts: u32,
     /// The last error, in one line.

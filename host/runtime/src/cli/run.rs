@@ -66,7 +66,6 @@ pub(super) async fn run(
             listener,
             watched.clone(),
             checkpoints.clone(),
-            crate::error::pages::remedy,
             config.admin_hides_values,
         ))
     });
@@ -188,7 +187,7 @@ pub(super) fn exit(outcome: &Outcome) -> Exit {
     }
 }
 
-/// Prints the final summary. Errors were already logged when they happened.
+/// Prints the final summary, with the error of each stopped pipeline.
 pub(super) fn print_summary(outcome: &Outcome, last: &Progress, output: Output) {
     if output.json {
         output.data(&json_summary(outcome, last).to_string());
@@ -245,8 +244,12 @@ fn print_counts(last: &Progress, output: Output) {
             .skipped_lines
             .map(|lines| format!(", {} skipped", counted(lines, "other line")))
             .unwrap_or_default();
+        let left_out = pipeline
+            .left_out
+            .map(|records| format!(", {} left out by `route`", grouped(records)))
+            .unwrap_or_default();
         output.tell(&format!(
-            "{id}: {}, {records} records read{letters}{late}{skipped}{checkpoint}",
+            "{id}: {}, {records} records read{letters}{left_out}{late}{skipped}{checkpoint}",
             pipeline.state
         ));
         if !letters.is_empty() {

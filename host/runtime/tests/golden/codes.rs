@@ -19,7 +19,8 @@ fn every_code_has_one_section_with_a_remedy_and_every_section_has_a_code() {
     assert_eq!(codes.windows(2).find(|pair| pair[0] == pair[1]), None);
     for code in all_codes() {
         assert!(
-            pages::remedy(code).is_some_and(|remedy| !remedy.is_empty() && !remedy.contains("](")),
+            code.advice()
+                .is_some_and(|remedy| !remedy.is_empty() && !remedy.contains("](")),
             "{code}"
         );
         assert_eq!(
@@ -30,38 +31,33 @@ fn every_code_has_one_section_with_a_remedy_and_every_section_has_a_code() {
     }
 }
 
-/// A remedy that messages show is written once, beside its code. `make bless` copies it into the
-/// manual.
+/// An explanation is written once, beside its code. `make bless` copies it below the code's heading.
 #[test]
-fn the_manual_has_the_remedies_that_messages_show() {
-    let path = super::root().join("docs/errors/README.md");
-    let mut manual = fs::read_to_string(&path).unwrap();
-    for code in all_codes().iter().filter(|code| !code.remedy.is_empty()) {
-        let section = manual
-            .find(&format!("\n### {code}\n"))
-            .unwrap_or_else(|| panic!("{code} has no section"));
-        let start = section + manual[section..].find("**What to do:**").unwrap();
-        let end = manual[start..]
-            .find("\n\n")
-            .map_or(manual.trim_end().len(), |length| start + length);
-        let paragraph = format!("**What to do:** {}", code.remedy);
-        if !manual[start..end]
-            .split_whitespace()
-            .eq(paragraph.split_whitespace())
-        {
-            manual.replace_range(
-                start..end,
-                weir_config::reference::wrap(&paragraph, "").trim_end(),
-            );
+fn the_manual_has_the_explanation_of_each_code() {
+    let folder = super::root().join("docs/errors");
+    let mut manual = fs::read_to_string(folder.join("README.md")).unwrap();
+    for code in all_codes() {
+        let heading = format!("\n### {code}\n");
+        let start = manual.find(&heading).expect(&heading) + heading.len();
+        let end = manual[start..].find("\n##");
+        let end = end.map_or(manual.len(), |length| start + length);
+        let mut section = String::new();
+        for paragraph in code.described().split("\n\n") {
+            let wrapped = weir_config::reference::wrap(paragraph, "");
+            let is_one_line = !paragraph.contains('\n');
+            section += &format!("\n{}\n", if is_one_line { &wrapped } else { paragraph });
         }
+        if folder.join(format!("{code}.md")).exists() {
+            section += &format!("\nMore: [{code}]({code}.md)\n");
+        }
+        manual.replace_range(start..end, &section);
     }
-    super::compare(&path, &manual);
+    super::compare(&folder.join("README.md"), &manual);
 }
 
 #[test]
-fn every_longer_page_is_linked_and_printed() {
+fn every_longer_page_has_a_code_and_is_printed() {
     let folder = super::root().join("docs/errors");
-    let manual = fs::read_to_string(folder.join("README.md")).unwrap();
     for path in fs::read_dir(&folder)
         .unwrap()
         .map(|entry| entry.unwrap().path())
@@ -71,10 +67,6 @@ fn every_longer_page_is_linked_and_printed() {
             .into_iter()
             .find(|code| path.file_stem().unwrap() == code.text)
             .unwrap_or_else(|| panic!("{path:?} has no code"));
-        assert!(
-            manual.contains(&format!("More: [{code}]({code}.md)")),
-            "{code}"
-        );
         let page = fs::read_to_string(&path).unwrap();
         assert!(
             pages::page(code).ends_with(page.strip_prefix(&format!("# {code}\n")).unwrap().trim()),

@@ -13,6 +13,7 @@ mod codes;
 mod config;
 mod docs;
 mod epochs;
+mod features;
 mod ledger;
 mod plugins;
 mod state;

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::built::built;
 
-fn weir(folder: &Path, arguments: &[&str]) -> (String, String, i32) {
+pub(super) fn weir(folder: &Path, arguments: &[&str]) -> (String, String, i32) {
     let output = Command::new(env!("CARGO_BIN_EXE_weir"))
         .current_dir(folder)
         .args(arguments)

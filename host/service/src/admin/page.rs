@@ -19,8 +19,8 @@ use tokio::time::Instant;
 use weir_pipeline::progress::Progress;
 use weir_protocol::PipelineId;
 
+use super::health;
 use super::rates::Rates;
-use super::{Remedies, health};
 use crate::clock;
 use crate::units::ago;
 use problems::Severity;
@@ -57,7 +57,6 @@ pub(super) struct StatusPage<'a> {
     pub(super) query: PageQuery,
     pub(super) started: Instant,
     pub(super) now: Instant,
-    pub(super) remedies: Remedies,
 }
 
 /// The parts in which the pages differ.

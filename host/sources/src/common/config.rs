@@ -33,12 +33,14 @@ pub struct FileSourceConfig {
     /// file name in any folder.
     #[serde(default, skip_serializing_if = "Patterns::is_empty")]
     #[schemars(extend("examples" = ["*.gz"]))]
+    #[schemars(extend("x-weir-drops" = "the files that match"))]
     pub(crate) exclude: Patterns,
     /// For ZIP archives: the members to read, as one pattern or a list of patterns. A pattern
     /// without a `/` matches the member's name in any folder of the archive. By default, Weir reads
     /// all members except hidden ones.
     #[serde(default, skip_serializing_if = "Patterns::is_empty")]
     #[schemars(extend("examples" = ["*.csv"]))]
+    #[schemars(extend("x-weir-drops" = "the other files in an archive"))]
     pub(crate) members: Patterns,
     /// The record format. `lines`: each line is a record, and may contain any bytes. `json`: each
     /// line is one JSON value. `csv`: each row is a record, with RFC 4180 quoting; by default, the
@@ -102,18 +104,21 @@ pub struct FileSourceConfig {
     /// For `format: csv`: the number of lines to skip at the beginning of each file, for example a
     /// title above the header.
     #[serde(default)]
+    #[schemars(extend("x-weir-drops" = "the first lines of each file"))]
     pub(crate) skip_lines: u32,
     /// For `format: csv`: the lines below the table, such as a total, as one pattern or a list of
     /// patterns. `*` matches any text. Weir skips matching lines only at the end of a file. For a
     /// line that is a valid row, the pattern must have all its fields, as `Total,*,*` has.
     #[serde(default, skip_serializing_if = "Patterns::is_empty")]
     #[schemars(extend("examples" = ["Total*", "(* rows)"], "x-weir-write" = "write a pattern for the line, such as `\"Total*\"`, or a list of patterns"))]
+    #[schemars(extend("x-weir-drops" = "the last lines that match"))]
     pub(crate) footer: Patterns,
     /// For `format: csv`: the valid rows that Weir skips anywhere in a file, such as subtotals, as
     /// one pattern or a list of patterns. A pattern has the file's separator between its fields, and
     /// `*` matches any text within one field.
     #[serde(default, skip_serializing_if = "Patterns::is_empty")]
     #[schemars(extend("examples" = ["*,Subtotal,*"], "x-weir-write" = "write a pattern for the row, such as `\"*,Subtotal,*\"`, or a list of patterns"))]
+    #[schemars(extend("x-weir-drops" = "the rows that match"))]
     pub(crate) exclude_rows: Patterns,
     /// For `format: csv`: whether the first row of each file contains the column names. With
     /// `false`, the first row is an ordinary record.
@@ -165,6 +170,7 @@ pub struct FileSourceConfig {
     /// `content`: Weir does not read the same contents again. `file`: Weir reads every
     /// newly created file from its beginning, even if it is a copy.
     #[serde(default, skip_serializing_if = "Identity::is_auto")]
+    #[schemars(extend("x-weir-drops" = "with `content`: a file that equals an earlier one"))]
     pub(crate) identity: Identity,
     /// Extra fields that Weir adds to each record, with values from the path of the record's file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -176,12 +182,14 @@ pub struct FileSourceConfig {
     /// contents. By default, Weir stops, unless the new file is the next file of a rotated log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Replaced")]
+    #[schemars(extend("x-weir-drops" = "with `ignore`: the new content of a replaced file"))]
     pub(crate) replaced: Option<Replaced>,
     /// The files that may disappear before Weir has delivered all of them, as one pattern or a list
     /// of patterns for their names. Their unread records are then lost. For any other file, the
     /// pipeline stops with a question.
     #[serde(default, skip_serializing_if = "Patterns::is_empty")]
     #[schemars(extend("examples" = ["debug-*.log"]))]
+    #[schemars(extend("x-weir-drops" = "unread records of matching files that are deleted"))]
     pub(crate) may_vanish: Patterns,
     /// An operator's answers to the source's questions.
     #[serde(skip)]

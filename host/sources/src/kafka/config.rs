@@ -55,12 +55,14 @@ pub struct KafkaSourceConfig {
     /// partitions that appear later start at their earliest offset.
     #[serde(default, skip_serializing)]
     #[schemars(with = "Start", extend("default" = "earliest"))]
+    #[schemars(extend("x-weir-drops" = "earlier records"))]
     pub(super) start: Option<Start>,
     /// Where the pipeline ends, as in a backfill: a time in UTC such as `2026-03-02T00:00:00Z`, or
     /// `{ offsets: … }`. Each partition ends before its first record from that time on, or before
     /// the given offset. `end` implies `follow: false`.
     #[serde(default, skip_serializing)]
     #[schemars(with = "End")]
+    #[schemars(extend("x-weir-drops" = "later records"))]
     pub(super) end: Option<End>,
     /// Whether to keep running and wait for new records. With `false`, the pipeline ends when it
     /// reaches the offsets that were the latest when it started.
@@ -145,6 +147,7 @@ pub struct KafkaSourceConfig {
     /// What Weir does with tombstones, which are records whose value is null. `keep`: they go to
     /// the sinks. `skip`: Weir drops them before they reach the steps.
     #[serde(default)]
+    #[schemars(extend("x-weir-drops" = "with `skip`: records without a value"))]
     pub(super) tombstones: Tombstones,
     /// For `format: json`: what Weir does with a value that begins with the five-byte prefix of a
     /// schema registry. `reject`: Weir treats it as a record that cannot be decoded. `strip`: Weir
@@ -198,6 +201,7 @@ pub struct KafkaSourceConfig {
     /// the pipeline stops with a question.
     #[serde(default)]
     #[schemars(extend("examples" = [["day-*"]]))]
+    #[schemars(extend("x-weir-drops" = "unread records of matching topics that are deleted"))]
     pub(super) may_vanish: Vec<String>,
     /// An operator's answers to the source's questions. They are absent in a preview, such as `weir
     /// test`, where nobody can answer.

@@ -94,6 +94,7 @@ pub struct Raw {
     /// What to do with a record whose value is null. `reject` rejects the whole request that
     /// contains the record, and `skip` omits the record.
     #[serde(default)]
+    #[schemars(extend("x-weir-drops" = "with `skip`: records whose value is null"))]
     nulls: Nulls,
     /// Set this only if the target stores no record when it responds with a status in `reject`.
     /// Weir then splits a rejected request into smaller ones, until only the bad records remain.

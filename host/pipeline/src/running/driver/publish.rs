@@ -68,6 +68,9 @@ impl Driver<'_> {
             progress.records += read.records;
             progress.bytes += read.bytes;
             progress.dead_letters += read.dead_letters;
+            if read.left_out > 0 {
+                *progress.left_out.get_or_insert(0) += read.left_out;
+            }
             progress.set_visible(self.newest_visible().0);
             if is_caught_up {
                 progress.caught_up();
@@ -209,6 +212,7 @@ impl SourceFigures {
             records: now.records - before.records,
             bytes: now.bytes - before.bytes,
             dead_letters: now.dead_letters - before.dead_letters,
+            left_out: now.left_out - before.left_out,
         }
     }
 

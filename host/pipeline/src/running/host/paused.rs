@@ -250,6 +250,9 @@ impl PausedPipeline {
                 self.shutdown.clone(),
             );
             let (id, quiet_times, result) = supervisor.run().await;
+            if let Err(stop) = &result {
+                stop.log(&id);
+            }
             self.needs_operator |= result.is_err_and(|stop| stop.then == Then::EndPipeline);
             let after = held.ledger.peek(&id).await.map_err(Stop::from_ledger)?;
             let generation = after.map_or(facts.generation, |after| after.generation);

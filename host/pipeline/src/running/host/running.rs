@@ -243,7 +243,13 @@ impl<'a> RunningPipelines<'a> {
                             stopper.finish();
                         }
                     }
-                    self.ended(id, result, finishing).await?;
+                    let stop = result.as_ref().err().cloned();
+                    self.ended(id.clone(), result, finishing).await?;
+                    // If the host ends now, its summary has the error.
+                    let goes_on = !self.tasks.is_empty() || self.waiting().iter().any(|it| it.is_followed);
+                    if let Some(stop) = stop.filter(|_| goes_on) {
+                        stop.log(&id);
+                    }
                 }
             }
         }

@@ -33,11 +33,12 @@ pub(crate) struct EpochCounters {
     first_touch: Notify,
     /// Whether a lane's dead letters or its output have filled the epoch.
     ends_early: AtomicBool,
-    /// The total number of records since the generation began. The next two fields count bytes and
-    /// dead letters.
+    /// The total number of records since the generation began. The next fields count bytes,
+    /// dead letters, and the records that routing has left out.
     all_records: AtomicU64,
     all_bytes: AtomicU64,
     all_letters: AtomicU64,
+    all_left_out: AtomicU64,
     /// Wakes the driver when the epoch is full. Waking the driver after each batch would be costly.
     pub(crate) filled: Notify,
 }
@@ -48,6 +49,7 @@ pub(crate) struct ReadTotals {
     pub(crate) records: u64,
     pub(crate) bytes: u64,
     pub(crate) dead_letters: u64,
+    pub(crate) left_out: u64,
 }
 
 impl EpochCounters {
@@ -105,12 +107,17 @@ impl EpochCounters {
         self.all_letters.fetch_add(letters, Relaxed);
     }
 
+    pub(super) fn add_left_out(&self, records: u64) {
+        self.all_left_out.fetch_add(records, Relaxed);
+    }
+
     /// Records, bytes and dead letters since the generation began.
     pub(crate) fn totals(&self) -> ReadTotals {
         ReadTotals {
             records: self.all_records.load(Relaxed),
             bytes: self.all_bytes.load(Relaxed),
             dead_letters: self.all_letters.load(Relaxed),
+            left_out: self.all_left_out.load(Relaxed),
         }
     }
 

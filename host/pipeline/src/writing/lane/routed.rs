@@ -113,6 +113,7 @@ pub(super) async fn prepare(
     given_up: &AtomicBool,
 ) -> Result<(BTreeMap<SinkId, PreparedHandle>, Option<LaneRoutes>), Stop> {
     let records = std::mem::take(&mut part.routed);
+    setup.counts.add_left_out(records.skipped);
     let mut routes = LaneRoutes {
         read: part.log.slices(),
         tables: BTreeMap::new(),

@@ -125,7 +125,7 @@ impl StatusPage<'_> {
                 (self.error(last))
                 p {
                     b { "What to do: " }
-                    (with_code((self.remedies)(last.code).unwrap_or_default()))
+                    (with_code(&last.code.advice().unwrap_or_default()))
                 }
                 @if errors.len() > 0 { h3 { "Earlier errors" } }
                 @for error in errors { (self.error(error)) }

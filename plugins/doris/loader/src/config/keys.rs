@@ -118,6 +118,7 @@ pub struct Keys {
     /// parses them. The sink refuses headers that affect exactly-once delivery, framing or
     /// authentication.
     #[serde(default)]
+    #[schemars(extend("x-weir-drops" = "with `where`: rows that fail the condition"))]
     pub(super) load_headers: BTreeMap<String, String>,
     /// Doris's strict mode, for the values that the sink cannot check. A value that cannot be
     /// converted to its column's type fails the transaction instead of becoming NULL.
@@ -127,6 +128,7 @@ pub struct Keys {
     /// checks, for example because no partition fits. Dropped rows are lost, and only the log shows their number.
     #[serde(default)]
     #[schemars(range(min = 0, max = 1), extend("default" = 0))]
+    #[schemars(extend("x-weir-drops" = "rows that Doris filters"))]
     pub(super) max_filter_ratio: f64,
     /// The base URLs of Doris backends (BE) to use directly, in round-robin order, for example
     /// http://be1:8040. By default, the frontends choose the backend.
