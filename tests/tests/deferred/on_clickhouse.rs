@@ -200,6 +200,23 @@ async fn no_value_changes_in_silence() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_shared_options_for_tables_apply() {
+    let (server, project) = (ClickHouse::start(), Project::default());
+    server.sql(&format!(
+        "CREATE TABLE t (at DateTime('UTC'), day Date, total Decimal(8, 2), origin String \
+         DEFAULT 'weir') {ENGINE}"
+    ));
+    let keys = "time_unit: ms, date_order: dmy, decimal_mark: comma, columns: { total: sum }, \
+                omit: [origin]";
+    configure(&project, &server, "json", 1000, keys);
+    let record = r#"{"at":1700000000000,"day":"01/02/2024","sum":"1.234,5"}"#;
+    project.write("in/a.jsonl", format!("{record}\n"));
+    project.run(0).await;
+    let row = "2023-11-14 22:13:20\t2024-02-01\t1234.5\tweir";
+    assert_eq!(server.sql("SELECT * FROM t"), [row]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_time_outside_the_range_of_its_column_is_rejected() {
     let (server, project) = (ClickHouse::start(), Project::default());
     // Each column has its first and its last value, and then the values beyond those.

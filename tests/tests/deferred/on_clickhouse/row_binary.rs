@@ -234,3 +234,27 @@ async fn a_table_that_changes_under_a_running_sink_gets_the_right_values() {
     assert_eq!(formats, [BINARY, JSON, BINARY, BINARY, JSON, JSON]);
     assert!(dead_letters(&project).is_empty());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_column_that_is_renamed_under_a_running_sink_gets_no_null() {
+    let (server, project) = (ClickHouse::start(), Project::default());
+    server.sql(&format!(
+        "CREATE TABLE t (id UInt8, note Nullable(String)) {ENGINE}"
+    ));
+    configure(&project, &server, "", "", true);
+    let mut host = Host::start(&project.join("weir.yaml"), &[]);
+    let stored = || server.sql("SELECT * FROM t");
+    project.write("in/1.jsonl", "{\"id\":1,\"note\":\"a\"}\n");
+    host.runs_until("a row arrives", async || !stored().is_empty())
+        .await;
+    server.sql("ALTER TABLE t RENAME COLUMN note TO remark");
+    project.write(
+        "in/2.jsonl",
+        "{\"note\":\"b\",\"id\":2}\n{\"id\":3,\"note\":4}\n",
+    );
+    host.runs_until("both are rejected", async || {
+        dead_letters(&project).len() == 2
+    })
+    .await;
+    assert_eq!(stored(), ["1\ta"]);
+}
