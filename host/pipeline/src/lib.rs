@@ -10,6 +10,7 @@
 //! | | `supervisor` | starts a pipeline's generation, and another after each failure |
 //! | | `driver` | runs one generation: fills, decides and commits its epochs |
 //! | | `pause` | takes the lease of a paused pipeline, and ends a pause |
+//! | | `fix` | stores the rows with which `weir compare --fix` corrects a copy |
 //! | | `resync` | prepares a pipeline for a new snapshot of its source's table |
 //! | | `moving`, `rewind` | move a pipeline to or from Flink, and rewind it |
 //! | `recovery` | `sweep` | aborts the undecided transactions of earlier generations |

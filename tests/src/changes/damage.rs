@@ -3,7 +3,6 @@
 //! through kills. Each database's own client judges the result.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -60,8 +59,11 @@ pub async fn run(kills: usize) {
     let mut debezium = all.start_debezium(&prefix, &registry);
     let config = project.config(&paths::plugins(), &all.job(&prefix));
     let mut host = Host::start(&config, &[]);
+    let url = all.source.login_url();
+    let compare = ["compare", "shop", "--source", &url, "--json"];
     host.runs_until("the snapshot arrives", async || {
-        project_has_all_tables(&config).await
+        let end = weir(&config, &compare).await;
+        end.code == Some(0) && TABLES.iter().all(|table| end.stdout.contains(table))
     })
     .await;
 
@@ -70,8 +72,6 @@ pub async fn run(kills: usize) {
     assert_eq!(debezium.line(), "1");
     host.says("table-statement").await;
     project.answer("skip").await;
-    let url = all.source.login_url();
-    let compare = ["compare", "shop", "--source", &url, "--json"];
     host.runs_until("the delete arrives", async || {
         SINKS
             .iter()
@@ -101,11 +101,6 @@ pub async fn run(kills: usize) {
         all.differences().is_empty()
     })
     .await;
-}
-
-async fn project_has_all_tables(config: &Path) -> bool {
-    let status = weir(config, &["status", "--json"]).await.stdout;
-    TABLES.iter().all(|table| status.contains(table))
 }
 
 /// The numbers of missing, surplus and different rows, for each sink and table that has any.
@@ -172,7 +167,7 @@ impl Databases {
         ));
         let keys = json!({ "table": "${route}", "create": true });
         let address = &self.clickhouse.address;
-        let clickhouse = json!({ "url": format!("http://{address}"), "user": "weir", "password": PASSWORD, "table": "${route}", "create": true });
+        let clickhouse = json!({ "url": format!("http://{address}"), "user": "weir", "password": PASSWORD, "table": "${route}", "create": true, "deleted": "__deleted" });
         format!(
             "shop:\n  route: {{}}\n  source: {{ {source} }}\n  lanes: 1\n  checkpoint: {{ interval: 500ms }}\n  \
              sinks:\n    doris: {{ {} }}\n    postgres: {{ {} }}\n    mysql: {{ {} }}\n    \

@@ -88,7 +88,7 @@ async fn the_old_row_of_a_wider_key_stays_unless_a_map_deletes_it() {
         stream.send(0, 1, &[("c", 1, "a"), ("c", 2, "a"), ("d", 2, "a")]);
         Kafka::shared()
             .write(&stream.topic, [Record::of(json!({ "op": "u", "before": { "id": 1, "v": "a" }, "after": { "id": 1, "v": "b" } }))]);
-        assert_eq!(stream.run(source, steps).await, rows);
+        assert_eq!(stream.run_marked(source, steps).await, rows);
     }
 }
 
@@ -154,7 +154,7 @@ async fn a_truncate_stops_and_the_advice_of_its_error_gives_the_right_table() {
     stream.send(1, 3, &[("c", 4, "after")]);
     let log = stream.stop().await;
     says(&log, &["change-truncate"]);
-    assert_eq!(stream.run("", "").await.len(), 4);
+    assert_eq!(stream.run_marked("", "").await.len(), 4);
     stream.db.sql(
         &log.split('`')
             .find(|quoted| quoted.starts_with("DELETE"))

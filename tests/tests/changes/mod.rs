@@ -25,6 +25,9 @@ use weir_tests::paths;
 use weir_tests::project::Project;
 use weir_tests::soak::size;
 
+/// The exit code of a run after which a copy may differ from its source.
+const MAY_DIFFER: i32 = 10;
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_real_debezium_gives_equal_tables_through_kills_and_lost_transactions() {
     let project = Project::default();
@@ -131,6 +134,13 @@ impl Stream {
     async fn run(&self, source: &str, keys: &str) -> Vec<String> {
         self.configure(source, keys);
         self.project.run(0).await;
+        self.rows()
+    }
+
+    /// Like [`Self::run`], for a run that leaves the copy with a mark.
+    async fn run_marked(&self, source: &str, keys: &str) -> Vec<String> {
+        self.configure(source, keys);
+        self.project.run(MAY_DIFFER).await;
         self.rows()
     }
 

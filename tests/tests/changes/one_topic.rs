@@ -10,8 +10,9 @@ use weir_tests::kafka::{Kafka, Pipe, Record};
 use weir_tests::project::Project;
 use weir_tests::{doris, paths};
 
+use super::MAY_DIFFER;
+
 const STOPPED: i32 = 5;
-const MAY_DIFFER: i32 = 10;
 
 /// A topic, and the pipeline `shop`, which routes it into PostgreSQL.
 struct Mixed {
@@ -236,7 +237,7 @@ async fn a_truncate_stops_unless_its_table_is_skipped() {
     says(&log, &["change-truncate", "copies of the table \"a\""]);
     let quoted = |start| log.rsplit('`').find(|it| it.starts_with(start)).unwrap();
     mixed.project.answer("skip").await;
-    mixed.run("changes: canal", route, 0).await;
+    mixed.run("changes: canal", route, MAY_DIFFER).await;
     mixed.db.sql(&quoted("DELETE FROM").replace('…', "a"));
     assert_eq!([mixed.rows("a"), mixed.rows("b")], [["2|new"], ["1|kept"]]);
 }

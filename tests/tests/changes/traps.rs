@@ -98,7 +98,7 @@ async fn each_truncate_is_a_question_of_its_own() {
     for id in [1, 2] {
         stream.send(0, id.into(), &[("t", 0, ""), ("c", id, "after")]);
         let log = stream.stop().await;
-        stream.run("", "").await;
+        stream.run_marked("", "").await;
         let delete = log.rsplit('`').find(|it| it.starts_with("DELETE"));
         stream.db.sql(&delete.unwrap().replace('…', "t"));
         assert_eq!(stream.rows(), [format!("{id}|after")]);

@@ -175,7 +175,7 @@ impl Job {
         let end = self.command(command).await;
         match end.code {
             Some(0) => Ok(end),
-            _ => Err(format!("{command}: {}", end.stderr)),
+            _ => Err(format!("{command}: {}{}", end.stdout, end.stderr)),
         }
     }
 

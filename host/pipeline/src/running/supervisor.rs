@@ -32,6 +32,10 @@ use crate::status::owed::Owed;
 use crate::status::progress::{PipelineProgress, PipelineState, Publisher};
 use rotation::{RejectedGeneration, RotationRetries};
 
+/// The error that stops a pipeline is reported once its transactions are settled. If that takes
+/// longer than this, the log has the error earlier.
+const REPORT_ERROR_AFTER: Duration = Duration::from_secs(5);
+
 /// How long to wait for the source's format before committing decided transactions without it.
 const SOURCE_PATIENCE: Duration = Duration::from_secs(1);
 /// The longest wait for the source between two attempts to commit decided transactions without it.
@@ -377,16 +381,25 @@ impl Supervisor {
         {
             return stop;
         }
-        // Report the error first, because settling can take long.
-        tracing::warn!(
-            pipeline = %self.id,
-            code = stop.code.text,
-            "{}; committing or aborting the open transactions before the pipeline ends",
-            stop.message
-        );
         self.publisher
             .update(|progress| self.show_error(progress, &stop));
-        if let Err(error) = self.settle().await {
+        let id = self.id.clone();
+        let report_if_slow = async {
+            clock::sleep(REPORT_ERROR_AFTER).await;
+            tracing::warn!(
+                pipeline = %id,
+                code = stop.code.text,
+                "{}; committing or aborting the open transactions before the pipeline ends",
+                stop.message
+            );
+            std::future::pending::<std::convert::Infallible>().await
+        };
+        let settled = tokio::select! {
+            biased;
+            settled = self.settle() => settled,
+            never = report_if_slow => match never {},
+        };
+        if let Err(error) = settled {
             tracing::warn!(
                 pipeline = %self.id,
                 code = error.code.text,

@@ -154,7 +154,12 @@ impl ConfiguredPipeline {
             } else {
                 None
             },
-            is_replay: self.queue.is_some() && !gets_letters,
+            // The rows of a fix precede all later events, so they cannot undo one.
+            is_replay: !gets_letters
+                && self
+                    .queue
+                    .iter()
+                    .any(|source| !queue::has_fixed_rows(&source.queue)),
             has_warned: AtomicBool::new(false),
         })
     }

@@ -161,7 +161,7 @@ weir_protocol::codes! {
     /// PostgreSQL does not send a large value if an update leaves it unchanged.
     CHANGE_INCOMPLETE = "change-incomplete", User, Never,
         "A CDC event contains Debezium's placeholder instead of a large value that the update did not change.",
-        "Set `REPLICA IDENTITY FULL` on the source table. To treat such events as dead letters, set `unchanged: reject`. Then update their rows again in the source database, or take a new snapshot.";
+        "Set `REPLICA IDENTITY FULL` on the source table. To treat such events as dead letters, set `unchanged: reject`. Then update their rows again in the source database, or run `weir compare --fix`.";
 }
 
 pub(super) fn coded(error: Error) -> SourceError {

@@ -46,7 +46,7 @@ pub(crate) fn incomplete(place: &KafkaPosition, what: &str) -> Halt {
         "{place}: {what}. Run `ALTER TABLE … REPLICA IDENTITY FULL` in the source database. If \
          the target is PostgreSQL or MySQL, `unchanged: omit` lets an update keep the stored \
          value. If no sink needs the field, list it under `omit`. To treat such changes as dead \
-         letters, set `unchanged: reject`; then update their rows again, or take a new snapshot"
+         letters, set `unchanged: reject`; then update their rows again, or run `weir compare --fix`"
     );
     Halt::Stop(SourceError::stop(codes::CHANGE_INCOMPLETE, message))
 }
