@@ -2,6 +2,7 @@
 //! `weir compare` must find exactly those rows while writes go on, and `--fix` must correct them
 //! through kills. Each database's own client judges the result.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 use std::time::Duration;
@@ -42,6 +43,7 @@ struct Databases {
     clickhouse: ClickHouse,
     postgres: database::Database,
     mysql: mysql::Database,
+    next_id: Cell<u32>,
 }
 
 /// Panics at the first wrong result.
@@ -53,6 +55,7 @@ pub async fn run(kills: usize) {
         clickhouse: ClickHouse::start(),
         postgres: database::Database::default(),
         mysql: Flavor::MySql.database(),
+        next_id: Cell::new(FIRST_BUSY_ID),
     };
     let (project, registry) = (Project::default(), Registry::start(None));
     let prefix = unique_name().replace('-', "_");
@@ -82,8 +85,14 @@ pub async fn run(kills: usize) {
     all.damage(&mut Rng::with_seed(moments.seed()));
 
     let due = all.differences();
-    let end = all.while_writing(weir(&config, &compare)).await;
-    assert_eq!(found_differences(&end.json()), due, "{end:?}");
+    let mut found = Differences::new();
+    for table in TABLES {
+        let command = [&compare[..], &["--table", table]].concat();
+        let end = all.while_writing(weir(&config, &command)).await;
+        assert_eq!(end.code, Some(10), "{end:?}");
+        found.extend(found_differences(&end.json()));
+    }
+    assert_eq!(found, due);
 
     let fix = [&compare[..], &["--fix", "--max-deletes", "100"]].concat();
     for _ in 0..kills {
@@ -95,8 +104,11 @@ pub async fn run(kills: usize) {
         host = Host::start(&config, &[]);
         assert_eq!(weir(&config, &["resume", "shop"]).await.code, Some(0));
     }
-    let end = all.while_writing(weir(&config, &fix)).await;
-    assert_eq!(end.code, Some(0), "{end:?}");
+    for table in TABLES {
+        let command = [&fix[..], &["--table", table]].concat();
+        let end = all.while_writing(weir(&config, &command)).await;
+        assert_eq!(end.code, Some(0), "{end:?}");
+    }
     host.runs_until("each copy equals its table", async || {
         all.differences().is_empty()
     })
@@ -124,7 +136,7 @@ fn found_differences(result: &Value) -> Differences {
         )
     };
     let copies = result["copies"].as_array().unwrap();
-    assert_eq!(copies.len(), TABLES.len() * SINKS.len(), "{result}");
+    assert_eq!(copies.len(), SINKS.len(), "{result}");
     copies
         .iter()
         .map(of_copy)
@@ -292,14 +304,15 @@ impl Databases {
         all
     }
 
-    /// Inserts, updates and deletes rows in each table until `work` is done.
+    /// Inserts, updates and deletes rows in each table until `work` is done. No row changes for long,
+    /// because a comparison cannot judge a row that keeps changing.
     async fn while_writing<T>(&self, work: impl Future<Output = T>) -> T {
         let write = async {
             loop {
-                let [id, gone] = [(); 2].map(|()| FIRST_BUSY_ID + fastrand::u32(..20));
-                let n = fastrand::u32(4..10);
+                let id = self.next_id.replace(self.next_id.get() + 2);
+                let (changed, gone) = (id - 2, id - 1);
                 let statements = TABLES.map(|table| {
-                    format!("insert into {table} values ({id}, {n}) on duplicate key update n = {n}; delete from {table} where id = {gone}")
+                    format!("insert into {table} values ({id}, 4), ({id} + 1, 5); update {table} set n = 6 where id = {changed}; delete from {table} where id = {gone}")
                 });
                 self.source.admin(&statements.join("; "));
                 tokio::time::sleep(Duration::from_millis(300)).await;

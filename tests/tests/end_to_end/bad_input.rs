@@ -4,12 +4,16 @@
 //! Every kind of bad input is tested with the source alone; this is about what the host makes of
 //! it.
 
+use doris_emulator::{ALWAYS, Fault, FaultName};
 use weir_tests::compare::Records;
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
 use weir_tests::host::Host;
 use weir_tests::project::Project;
 
 use crate::end_to_end::fixture::{assert_shown_once, orders_config};
+
+/// The log's line for a stopped pipeline whose transactions take long to end.
+const SETTLING: &str = "committing or aborting the open transactions";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_line_that_is_no_utf8_stops_the_pipeline_and_names_its_place_and_after_mending_nothing_is_lost()
@@ -90,15 +94,18 @@ async fn a_row_that_doris_refuses_stops_the_pipeline_with_the_words_of_doris_and
     ] {
         assert!(end.log.contains(part), "{part:?} is not in:\n{}", end.log);
     }
-    let (before_the_pause, _) = end
-        .log
-        .split_once("committing or aborting the open transactions")
-        .expect(&end.log);
-    assert!(
-        before_the_pause.contains("too many filtered rows"),
-        "{}",
-        end.log
-    );
+    let is_slow = end.log.contains(SETTLING);
+    let printed = end.log.matches("the transaction held 101 records").count();
+    assert_eq!(printed, 1 + usize::from(is_slow), "{}", end.log);
+
+    // While an abort keeps failing, the log already has the error.
+    let failing_aborts = Fault::new(FaultName::AbortDropBefore);
+    emulator.arm(failing_aborts.clone().times(ALWAYS)).await;
+    let mut host = Host::start(&config, &[]);
+    host.says(SETTLING).await;
+    assert!(host.read_log().contains("too many filtered rows"));
+    emulator.arm(failing_aborts.times(0)).await;
+    assert_eq!(host.wait().await.code, Some(5));
     assert_eq!(emulator.visible_rows("shop", "orders").await, 0);
     assert_eq!(emulator.unfinished().await, 0);
     assert_eq!(

@@ -248,7 +248,7 @@ async fn a_catalog_that_drops_properties_is_refused_and_one_that_drops_commits_s
     );
     says(
         &project.run(5).await,
-        &["ERROR", "data-lost", "the catalog has confirmed"],
+        &["error[data-lost]", "the catalog has confirmed"],
     );
     lies.store(false, SeqCst);
     project.run(0).await;

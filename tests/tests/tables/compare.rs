@@ -175,8 +175,32 @@ async fn fixes_them<P: Product>(mut copy: Copy<P>) {
     assert_eq!([0, 1, 3, 4, 10, 11].map(is_fixed), due);
 }
 
+/// Debezium sends the lowest byte of a bit string first. A target may spell a JSON number with an
+/// exponent or with all its zeros, and a JSON string keeps its quotes.
+async fn finds_bits_and_documents_equal(kind: Kind) {
+    let source = weir_tests::database::Database::default();
+    source.sql("create table t (id int primary key, flags bytea, doc jsonb)");
+    let rows = [(1, r#""123""#), (2, "[1e299]")].map(|(id, doc)| {
+        source.sql(&format!(r"insert into t values ({id}, '\x0102', '{doc}')"));
+        json!({ "id": id, "flags": data_encoding::BASE64.encode(&[2, 1]), "doc": doc })
+    });
+    let mut job = Job::new(kind, &json!({}), 2);
+    job.send(snapshot(&fields("flags bits; doc json"), &rows));
+    assert_eq!(job.run().await, None);
+    let copy = Copy { source, job };
+    let (code, result) = copy.compare("0s").await;
+    assert_eq!(code, 0, "{result}");
+    copy.source.sql("update t set doc = '123' where id = 1");
+    assert_eq!(copy.compare("0s").await.1["columns"], json!(["doc"]));
+}
+
 mod on_doris {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn bits_and_documents_keep_their_values() {
+        finds_bits_and_documents_equal(Kind::Doris).await;
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn differences_from_postgres_are_found_and_fixed() {
@@ -187,6 +211,11 @@ mod on_doris {
 
 mod on_clickhouse {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn bits_and_documents_keep_their_values() {
+        finds_bits_and_documents_equal(Kind::ClickHouse).await;
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn differences_from_postgres_are_found_and_fixed() {

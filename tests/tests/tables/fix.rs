@@ -11,6 +11,10 @@ mod on_postgres {
     use crate::tables::compare::{Copy, change, row, values};
     use crate::tables::target::Kind;
 
+    /// The fault points around the write that adds a fix's rows to the ledger.
+    const VERSIONS_RAISED: &str = "ledger.note.before";
+    const ROWS_STORED: &str = "ledger.note.after";
+
     fn fix(copy: &Copy<Postgres>) -> String {
         format!("{} --fix --max-deletes 10", copy.command("0s"))
     }
@@ -31,8 +35,8 @@ mod on_postgres {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_crash_of_a_fix_undoes_no_later_delete() {
         for point in [
-            "fix-versions-raised",
-            "fix-rows-stored",
+            VERSIONS_RAISED,
+            ROWS_STORED,
             "ledger.decide.before",
             "sink.commit.before",
             "sink.commit.after",
@@ -67,7 +71,7 @@ mod on_postgres {
         copy.job.target.run("DELETE FROM @ WHERE id = 1");
         let command = fix(&copy);
         let words = Vec::from_iter(command.split(' ').skip(1));
-        crash_command(&copy.job.config(), &words, "fix-rows-stored").await;
+        crash_command(&copy.job.config(), &words, ROWS_STORED).await;
         copy.job.target.run("ALTER TABLE @ ADD CHECK (id <> 1)");
         copy.job.succeed("weir resume copy").await.unwrap();
         let mut host = Host::start(&copy.job.config(), &[]);

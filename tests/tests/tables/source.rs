@@ -42,6 +42,9 @@ impl Field {
             ["long"] => json!({ "type": "int64" }),
             ["list"] => json!({ "type": "array", "items": { "type": "int32" } }),
             ["json"] => json!({ "type": "string", "name": "io.debezium.data.Json" }),
+            ["bits"] => {
+                json!({ "type": "bytes", "name": "io.debezium.data.Bits", "parameters": { "length": "16" } })
+            }
             ["uuid"] => json!({ "type": "string", "name": "io.debezium.data.Uuid" }),
             ["timestamp"] => json!({ "type": "string", "name": "io.debezium.time.ZonedTimestamp" }),
             ["local_timestamp"] => {

@@ -174,8 +174,8 @@ pub struct Schema {
     details: Details,
 }
 
-/// What a source reports about a schema in addition to its columns. Spools and windows do not store
-/// this.
+/// What a source reports about a schema in addition to its columns. Windows do not store this, and
+/// spools store only `bits`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Details {

@@ -10,10 +10,10 @@ use weir_ledger::{Ledger, LedgerError};
 use weir_protocol::{PipelineFacts, PipelineId, Positions, SinkId, SplitId};
 use weir_records::{Format, Input};
 
+use crate::base::codes;
 use crate::base::lease::Lease;
 use crate::base::schema_history::{DoubtOrigin, Repair, SchemaHistory};
 use crate::base::stop::{Stop, Then};
-use crate::base::{codes, faults};
 use crate::ports::queue::{self, Records};
 use crate::running::rewind::{RewindError, set_positions, skip_queues};
 
@@ -62,7 +62,6 @@ pub async fn store(
         .await
         .map_err(Stop::from_ledger)?;
     set_positions(ledger, lease, facts, &chunk.positions, &BTreeMap::new()).await?;
-    faults::point("fix-versions-raised");
     let records = Records {
         input: Input {
             format: Format::Json,
@@ -80,7 +79,6 @@ pub async fn store(
             .add(&queue, &records)
             .await
             .map_err(Stop::from_ledger)?;
-        faults::point("fix-rows-stored");
     }
     Ok(())
 }

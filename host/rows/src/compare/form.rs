@@ -194,7 +194,8 @@ impl Form {
 #[inline]
 fn write_number(text: &[u8], out: &mut Vec<u8>) -> Option<()> {
     let digits = text.strip_prefix(b"-").unwrap_or(text);
-    if matches!(digits, [b'1'..=b'9', rest @ ..] if rest.iter().all(|it| matches!(it, b'0'..=b'9' | b'.')))
+    // A number with more zeros gets an exponent.
+    if matches!(digits, [b'1'..=b'9', rest @ ..] if rest.len() <= 64 && rest.iter().all(|it| matches!(it, b'0'..=b'9' | b'.')))
     {
         out.extend_from_slice(without_trailing_zeros(text));
         return Some(());

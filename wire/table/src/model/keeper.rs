@@ -119,8 +119,10 @@ impl Keeper {
     pub fn open(&self, setup: &Setup, schemas: &[Rc<Schema>]) -> Result<bool, Error> {
         let exists = !self.table.columns.is_empty();
         let is_coming = !exists && self.options.ddl.create;
+        // The rows with which `weir compare --fix` corrects a copy have no types either.
         if self.options.follows()
             && !self.has_types
+            && !self.keeps_copy()
             && !is_coming
             && setup.lane == 0
             && !context::is_replay()

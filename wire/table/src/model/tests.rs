@@ -47,7 +47,8 @@ impl Target for Plain {
 pub(super) fn fields(text: &str) -> Schema {
     let field = |(name, kind): (&str, &str)| schema::Column {
         key: name.starts_with('*'),
-        ..schema::Column::new(name.trim_matches('*'), kind.parse::<Type>().unwrap())
+        required: name.ends_with('!'),
+        ..schema::Column::new(name.trim_matches(['*', '!']), kind.parse::<Type>().unwrap())
     };
     text.split("; ")
         .filter_map(|part| part.split_once(' '))

@@ -115,6 +115,9 @@ impl Source for QueueSource {
     }
 
     fn describe(&self, _: &SplitId, _: Option<&Position>) -> String {
+        if super::has_fixed_rows(&self.queue) {
+            return "the rows that `weir compare --fix` has read from the source".to_owned();
+        }
         format!("the replayed {}", self.identity())
     }
 }

@@ -2,8 +2,8 @@
 //! block has batches of one split. The handle has the checksum of the index, and the index has that
 //! of each block, so a commit reads the file once and holds little of it.
 //!
-//! The schemas of its batches follow the index, if they have any. Another change of this layout
-//! needs another handle format.
+//! The schemas of its batches follow the index, if they have any, and then the names of each
+//! schema's bit strings, if it has any. Another change of this layout needs another handle format.
 
 mod batches;
 
@@ -16,7 +16,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 use weir_protocol::{Label, SplitId};
-use weir_records::schema::{Schema, Wanted};
+use weir_records::schema::{Details, Schema, Wanted};
 use weir_records::{Batch, Input, Prepared, Profile};
 
 use super::{Cutter, Folder, NewFile, OpenFile, PartLimits};
@@ -98,6 +98,32 @@ struct SpoolSchemas {
 }
 
 impl SpoolSchemas {
+    fn append_to(&self, mut index: Vec<u8>) -> postcard::Result<Vec<u8>> {
+        if !self.all.is_empty() {
+            index = postcard::to_extend(self, index)?;
+        }
+        let bits = Vec::from_iter(self.all.iter().map(|schema| &schema.details().bits));
+        if bits.iter().any(|names| !names.is_empty()) {
+            index = postcard::to_extend(&bits, index)?;
+        }
+        Ok(index)
+    }
+
+    /// Reads what [`Self::append_to`] has written.
+    fn read(bytes: &[u8]) -> postcard::Result<Self> {
+        if bytes.is_empty() {
+            return Ok(Self::default());
+        }
+        let (mut schemas, rest): (Self, _) = postcard::take_from_bytes(bytes)?;
+        if !rest.is_empty() {
+            let bits: Vec<Vec<String>> = postcard::from_bytes(rest)?;
+            for (schema, bits) in schemas.all.iter_mut().zip(bits) {
+                *schema = std::mem::take(schema).with_details(&Details::new(Vec::new(), bits));
+            }
+        }
+        Ok(schemas)
+    }
+
     fn add(&mut self, batch: &Batch) {
         let Some(schema) = batch.schema.as_deref() else {
             return;
@@ -222,11 +248,7 @@ impl NewSpool {
                 .sort_by(|one, other| (&one.split, one.first).cmp(&(&other.split, other.first)));
         }
         let index = postcard::to_stdvec(&self.index).map_err(io::Error::other)?;
-        let index = if self.schemas.all.is_empty() {
-            index
-        } else {
-            postcard::to_extend(&self.schemas, index).map_err(io::Error::other)?
-        };
+        let index = self.schemas.append_to(index).map_err(io::Error::other)?;
         let index = self.write(vec![index.into()]).await?;
         self.file.sync().await?;
         let handle = SpoolHandle {
@@ -328,11 +350,8 @@ impl Spool {
             },
             rest,
         ) = postcard::take_from_bytes(&index).map_err(|_| SpoolError::Damaged)?;
-        let SpoolSchemas { all, of_batches } = if rest.is_empty() {
-            SpoolSchemas::default()
-        } else {
-            postcard::from_bytes(rest).map_err(|_| SpoolError::Damaged)?
-        };
+        let SpoolSchemas { all, of_batches } =
+            SpoolSchemas::read(rest).map_err(|_| SpoolError::Damaged)?;
         Ok(Self {
             file,
             input,

@@ -122,7 +122,13 @@ impl<'a> Fixer<'a> {
                     code: code::REPLAY_INCOMPLETE,
                     message,
                     ..
-                } => not_fixed(comparer, self.sink, message.trim_end_matches(RECORDS_KEPT)),
+                } => not_fixed(
+                    comparer,
+                    self.sink,
+                    message
+                        .trim_end_matches(RECORDS_KEPT)
+                        .trim_end_matches(". "),
+                ),
                 other => other,
             })
         });

@@ -72,7 +72,13 @@ impl TableWriter {
             }
         });
         let values = columns.iter().chain(&table.key);
-        let values = Vec::from_iter(values.map(|it| format!("CAST({} AS STRING)", quote_name(it))));
+        let values = Vec::from_iter(values.map(|name| {
+            // A cast would remove the quotes of a JSON string.
+            match table.column(name).and_then(|it| it.kind.as_ref()) {
+                Some(Type::Json) => quote_name(name),
+                _ => format!("CAST({} AS STRING)", quote_name(name)),
+            }
+        }));
         let sql = format!(
             "SELECT {} FROM {} {}{after} ORDER BY {} LIMIT {}",
             values.join(", "),

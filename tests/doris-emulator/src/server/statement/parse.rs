@@ -20,13 +20,19 @@ pub(super) enum Action {
     AnyRow,
     ShowColumns,
     ShowJobs,
-    /// These columns, each cast to STRING.
-    Select(Vec<String>, Page),
+    Select(Vec<Selected>, Page),
     /// These columns of that table.
     Insert(Vec<String>, String),
     Drop,
     Truncate,
     Alter(Change),
+}
+
+/// A column that a SELECT wants.
+pub(super) struct Selected {
+    pub(super) name: String,
+    /// Whether it is cast to STRING. Without a cast, a string in a JSON column keeps its quotes.
+    pub(super) is_cast: bool,
 }
 
 /// The rows that a SELECT wants: at most `limit`, in the order of `key`, and after the key `after`.
@@ -102,9 +108,15 @@ impl Parser<'_> {
                 )
             }
             () => {
-                let columns = self
-                    .expect("SELECT")?
-                    .several(|own| own.expect("CAST(")?.before("AS STRING)", Self::name))?;
+                let columns = self.expect("SELECT")?.several(|own| {
+                    let is_cast = own.skip("CAST(");
+                    let name = if is_cast {
+                        own.before("AS STRING)", Self::name)?
+                    } else {
+                        own.name()?
+                    };
+                    Ok(Selected { name, is_cast })
+                })?;
                 let table = self.expect("FROM")?.table()?;
                 Statement::On(table, Action::Select(columns, self.page()?))
             }

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
-use super::parse::Page;
+use super::parse::{Page, Selected};
 use super::{Outcome, Session, show};
 use crate::rows::{RowsAs, View, value_of};
 use crate::server::request::random_label;
-use crate::table::{Column, TableSpec};
+use crate::table::{Column, ColumnType, TableSpec};
 use crate::transactions::{self, Begin};
 use crate::types::RowFormat;
 
@@ -17,7 +17,26 @@ type Row = BTreeMap<String, Box<RawValue>>;
 
 impl Session<'_> {
     /// Keys are ordered as text. The order differs from Doris's, but a client may rely on none.
-    pub(super) fn select(&mut self, spec: &TableSpec, columns: &[String], page: &Page) -> Outcome {
+    pub(super) fn select(
+        &mut self,
+        spec: &TableSpec,
+        selected: &[Selected],
+        page: &Page,
+    ) -> Outcome {
+        let columns = &Vec::from_iter(selected.iter().map(|it| it.name.clone()));
+        let shown = |row: &Row, Selected { name, is_cast }: &Selected| {
+            let written = row.get(name)?;
+            let text = value_of(written).text()?.to_owned();
+            let is_json = spec
+                .columns
+                .iter()
+                .any(|it| it.name == *name && it.kind == ColumnType::Json);
+            Some(if is_json && !is_cast {
+                written.get().to_owned()
+            } else {
+                text
+            })
+        };
         let cells = |row: &Row, names: &[String]| {
             let text = |name| Some(value_of(row.get(name)?).text()?.to_owned());
             Vec::from_iter(names.iter().map(text))
@@ -30,7 +49,8 @@ impl Session<'_> {
         Ok(show::result(
             columns.iter().map(String::as_str),
             "VARCHAR",
-            rows.iter().map(|row| Value::from(cells(row, columns))),
+            rows.iter()
+                .map(|row| Value::from_iter(selected.iter().map(|it| shown(row, it)))),
         ))
     }
 

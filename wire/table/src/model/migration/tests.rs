@@ -172,26 +172,34 @@ fn a_new_array_is_doubted() {
 }
 
 #[test]
-fn only_a_constant_default_is_stored() {
-    for (kind, default, plan) in [
+fn only_a_certain_default_is_stored() {
+    // `!` marks a required field.
+    for (field, default, plan) in [
         (
-            "long",
+            "n! long",
             "9007199254740993",
-            "ADD n DEFAULT 9007199254740993; doubt n",
+            "ADD n DEFAULT 9007199254740993",
         ),
         (
-            "timestamp",
-            "\"2026-03-01T12:00:00Z\"",
-            "ADD n DEFAULT 2026-03-01 12:00:00; doubt n",
+            "n! local_timestamp",
+            "\"2026-03-01T12:00:00\"",
+            "ADD n DEFAULT 2026-03-01 12:00:00",
         ),
-        ("timestamp", "\"1970-01-01T00:00:00Z\"", ""),
-        ("uuid", "\"00000000-0000-0000-0000-000000000000\"", ""),
+        ("n long", "7", ""),
+        ("n! string", "\"it\\\\'s\"", "doubt n"),
+        ("n! timestamp", "\"2026-03-01T12:00:00Z\"", "doubt n"),
+        ("n! local_timestamp", "\"1970-01-01T00:00:00\"", "doubt n"),
+        (
+            "n! uuid",
+            "\"00000000-0000-0000-0000-000000000000\"",
+            "doubt n",
+        ),
     ] {
         let request = Request {
             defaults: pair("n", default),
             ..request()
         };
-        let new = format!("*id int; n {kind}");
+        let new = format!("*id int; {field}");
         assert_eq!(
             planned(&request, ["*id int", "*id int", &new]).unwrap(),
             plan
