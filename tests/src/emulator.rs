@@ -26,7 +26,7 @@ pub const ORDERS_COLUMNS: &[(&str, ColumnType)] = &[
 ];
 
 /// More than any test lets happen.
-const ALWAYS: u64 = 1_000_000;
+pub const ALWAYS: u64 = 1_000_000;
 
 /// Longer than it keeps a prepared transaction.
 const LONGER_THAN_IT_KEEPS: Duration = Duration::from_secs(3_700);

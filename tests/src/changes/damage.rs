@@ -120,16 +120,9 @@ type Differences = BTreeMap<[String; 2], [u64; 3]>;
 
 fn found_differences(result: &Value) -> Differences {
     let of_copy = |copy: &Value| {
-        let names = ["sink", "source_table"].map(|key| {
-            copy[key]
-                .as_str()
-                .unwrap()
-                .rsplit('.')
-                .next()
-                .unwrap()
-                .trim_matches('`')
-                .to_owned()
-        });
+        // A routed sink is named `SINK-TABLE`.
+        let (sink, table) = copy["sink"].as_str().unwrap().split_once('-').unwrap();
+        let names = [sink, table].map(str::to_owned);
         (
             names,
             ["missing", "surplus", "different"].map(|kind| copy[kind]["rows"].as_u64().unwrap()),

@@ -4,9 +4,11 @@
 //! Every kind of bad input is tested with the source alone; this is about what the host makes of
 //! it.
 
-use doris_emulator::{ALWAYS, Fault, FaultName};
+use std::time::Duration;
+
+use doris_emulator::{Fault, FaultName};
 use weir_tests::compare::Records;
-use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
+use weir_tests::emulator::{ALWAYS, Emulator, ORDERS_COLUMNS};
 use weir_tests::host::Host;
 use weir_tests::project::Project;
 
@@ -98,13 +100,13 @@ async fn a_row_that_doris_refuses_stops_the_pipeline_with_the_words_of_doris_and
     let printed = end.log.matches("the transaction held 101 records").count();
     assert_eq!(printed, 1 + usize::from(is_slow), "{}", end.log);
 
-    // While an abort keeps failing, the log already has the error.
-    let failing_aborts = Fault::new(FaultName::AbortDropBefore);
-    emulator.arm(failing_aborts.clone().times(ALWAYS)).await;
-    let mut host = Host::start(&config, &[]);
+    // While an abort takes long, the log already has the error.
+    let slow_aborts = Fault::new(FaultName::AbortDelay).delay(Duration::from_secs(6));
+    emulator.arm(slow_aborts.clone().times(ALWAYS)).await;
+    let host = Host::start(&config, &[]);
     host.says(SETTLING).await;
     assert!(host.read_log().contains("too many filtered rows"));
-    emulator.arm(failing_aborts.times(0)).await;
+    emulator.arm(slow_aborts.times(0)).await;
     assert_eq!(host.wait().await.code, Some(5));
     assert_eq!(emulator.visible_rows("shop", "orders").await, 0);
     assert_eq!(emulator.unfinished().await, 0);

@@ -33,10 +33,15 @@ impl Shape {
     }
 
     /// Adds the new fields of `after` that have a default, as the source does for its stored rows.
-    fn with_defaults_of(mut self, after: &Self) -> Self {
+    /// A copy that `is_marked` has null instead, because Weir is not certain of the default.
+    fn with_defaults_of(mut self, after: &Self, is_marked: bool) -> Self {
         for field in &after.0 {
             if let Some(default) = &field.default {
-                self.1[&field.column] = default.clone();
+                self.1[&field.column] = if is_marked {
+                    Value::Null
+                } else {
+                    default.clone()
+                };
                 self.0.push(field.clone());
             }
         }
@@ -126,11 +131,12 @@ async fn try_change(
     }
     job.send(before.insert(1));
     job.run().await.map_or(Ok(()), Err)?;
-    compare(job, &before.with_defaults_of(&after), &after)?;
-    Ok(match (stop, job.marks().await.is_empty()) {
+    let is_marked = !job.marks().await.is_empty();
+    compare(job, &before.with_defaults_of(&after, is_marked), &after)?;
+    Ok(match (stop, is_marked) {
         (Some(_), _) => "stopped",
-        (None, false) => "warned",
-        (None, true) => "equal",
+        (None, true) => "warned",
+        (None, false) => "equal",
     })
 }
 

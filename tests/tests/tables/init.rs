@@ -379,6 +379,11 @@ async fn a_refusal_writes_nothing_and_shows_no_password() {
         ),
         (
             b"id\n1\n",
+            "file:out",
+            ["init-bad-target", "parquet:FOLDER"],
+        ),
+        (
+            b"id\n1\n",
             "doris://u:hunter2#@fe/shop",
             ["init-bad-target", "Percent-encode"],
         ),

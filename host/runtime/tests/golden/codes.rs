@@ -41,12 +41,7 @@ fn the_manual_has_the_explanation_of_each_code() {
         let start = manual.find(&heading).expect(&heading) + heading.len();
         let end = manual[start..].find("\n##");
         let end = end.map_or(manual.len(), |length| start + length);
-        let mut section = String::new();
-        for paragraph in code.described().split("\n\n") {
-            let wrapped = weir_config::reference::wrap(paragraph, "");
-            let is_one_line = !paragraph.contains('\n');
-            section += &format!("\n{}\n", if is_one_line { &wrapped } else { paragraph });
-        }
+        let mut section = format!("\n{}\n", pages::section(code));
         if folder.join(format!("{code}.md")).exists() {
             section += &format!("\nMore: [{code}]({code}.md)\n");
         }

@@ -74,6 +74,10 @@ impl TargetUrl {
 
     /// The name of the sink that takes URLs with this scheme.
     pub(super) fn sink(&self) -> &str {
+        // The file sink's scheme is its format, which `file:` does not give.
+        if self.scheme == "file" {
+            return "";
+        }
         OTHER_SCHEMES
             .iter()
             .find(|(scheme, _)| *scheme == self.scheme)
