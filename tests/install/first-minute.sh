@@ -80,7 +80,7 @@ cargo_installs() { # NAME COMMANDS
   rm "$system/usr/local/bin/weir"
 }
 
-test_cargo_path() { cargo_installs path "$(commands docs/reference/packages.md '--path')"; }
+test_cargo_path() { cargo_installs path "$(commands README.md '--path' | grep -o '^cargo[^#]*')"; }
 
 # Installs a commit of the checkout's files as they are now. Cargo would take the objects of this checkout for that commit's, and compile nothing.
 # So the test removes the build script's output.

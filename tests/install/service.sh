@@ -8,10 +8,10 @@ test_service() {
   local state=$system/var/lib/weir config=$system/etc/weir/weir.yaml pid
   as_root "$(commands docs/start/install.md 'apt install')"
   [ "$(unit ActiveState)" = inactive ]
-  as_root "$(commands docs/reference/packages.md 'systemctl enable')"
+  as_root "$(commands docs/operate/deploy.md 'systemctl enable' | grep systemctl)"
   feed "$state" 0 999
   eventually holds "$state/out" 999
-  as_root "$(commands docs/reference/packages.md systemd-run)" < /dev/null 2>&1 | grep 'file:/out'
+  as_root "$(commands docs/operate/deploy.md systemd-run)" < /dev/null 2>&1 | grep 'file:/out'
   pid=$(unit MainPID)
   [ "$(as_root "stat -c %U /proc/$pid")" = weir ]
   [ -n "$(ls "$system/var/cache/weir")" ]

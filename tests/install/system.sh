@@ -62,7 +62,7 @@ eventually() {
 
 # Prints the first shell block of a page that contains a text.
 commands() { # PAGE TEXT
-  awk -v text="$2" 'BEGIN { RS = "```" } sub(/^sh\n/, "") && index($0, text) { print; found = 1; exit } END { exit !found }' "$1"
+  awk -v text="$2" 'BEGIN { RS = "```" } sub(/^(ba)?sh\n/, "") && index($0, text) { print; found = 1; exit } END { exit !found }' "$1"
 }
 
 # Appends numbered records to the sample pipeline's input.

@@ -9,6 +9,7 @@ use weir_kafka::batch::Record;
 use weir_records::schema::{Schema, Wanted};
 
 use super::describe::{Described, Key};
+use super::gaps::may_be_shared;
 use super::halt::{self, Halt};
 use super::metadata::Origin;
 use super::registry::Registry;
@@ -244,7 +245,8 @@ impl<'a> Converter<'a> {
         let change = match rows {
             Some(rows) => {
                 rows.shaping.rules = rules;
-                rows.shaping.reads_source |= decoder.snapshots.are_watched();
+                rows.shaping.reads_source |=
+                    decoder.snapshots.are_watched() || may_be_shared(topic);
                 rows.write(value, &mut write_key, out)?
             }
             None => value

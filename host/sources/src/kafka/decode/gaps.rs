@@ -133,11 +133,10 @@ impl Gaps {
         }
     }
 
-    /// Debezium writes `_` for each character that the name of a topic cannot have, so two tables can
-    /// share a topic. `source` is the JSON of an event's field of that name.
+    /// Asks a question if two tables share a topic. `source` is the JSON of an event's field of that name.
     #[inline]
     pub(super) fn note_table_of_topic(&self, traps: &Traps, topic: &str, source: &[u8]) {
-        if !topic.contains('_') || (source.is_ascii() && !source.contains(&b'$')) {
+        if !may_be_shared(topic) || (source.is_ascii() && !source.contains(&b'$')) {
             return;
         }
         let name = SourceTable::of(source).name;
@@ -158,4 +157,11 @@ impl Gaps {
             traps.suspect(format!("tables of {topic}"), message);
         }
     }
+}
+
+/// Debezium writes `_` for each character that the name of a topic cannot have, so two tables can
+/// share a topic whose last part has one.
+#[inline]
+pub(super) fn may_be_shared(topic: &str) -> bool {
+    topic.bytes().rfind(|byte| matches!(byte, b'_' | b'.')) == Some(b'_')
 }
