@@ -59,9 +59,11 @@ async fn a_whole_database_in_one_topic_is_equal_through_kills() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_fix_corrects_what_mysql_does_not_log() {
-    weir_tests::changes::damage::run(size(1, 8)).await;
+mod servers_long {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_fix_corrects_what_mysql_does_not_log() {
+        weir_tests::changes::damage::run(super::size(4, 12)).await;
+    }
 }
 
 /// A topic of Debezium's envelopes, and the pipeline `copy` into the table `t`.
