@@ -7,7 +7,11 @@ use serde::{Serialize, Serializer};
 
 /// A kind of failure. `weir explain <code>` describes it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Code {
+pub struct Code(pub &'static CodeDefinition);
+
+/// All that is known about a code. A [`Code`] only refers to it, so that errors stay small.
+#[derive(PartialEq, Eq, Hash, Debug)]
+pub struct CodeDefinition {
     /// The code as it is printed, and as `weir explain` takes it.
     pub text: &'static str,
     /// Who has to act.
@@ -71,6 +75,14 @@ pub enum Retry {
     Never,
 }
 
+impl std::ops::Deref for Code {
+    type Target = CodeDefinition;
+
+    fn deref(&self) -> &CodeDefinition {
+        self.0
+    }
+}
+
 impl fmt::Debug for Code {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.text)
@@ -96,14 +108,14 @@ impl Serialize for Code {
 macro_rules! codes {
     ($($(#[doc = $line:literal])+ $name:ident = $text:literal, $fault:ident, $retry:ident, $meaning:literal $(, $remedy:literal)?;)*) => {
         $(#[doc = $meaning]
-        pub const $name: $crate::Code = $crate::Code {
+        pub const $name: $crate::Code = $crate::Code(&$crate::CodeDefinition {
             text: $text,
             fault: $crate::Fault::$fault,
             retry: $crate::Retry::$retry,
             meaning: $meaning,
             remedy: concat!($($remedy)?),
             explanation: concat!($($line, "\n"),+),
-        };)*
+        });)*
 
         /// Every code in this module.
         pub const ALL: &[$crate::Code] = &[$($name,)*];

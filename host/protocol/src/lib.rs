@@ -54,7 +54,7 @@ pub mod state;
 mod tests;
 pub mod window;
 
-pub use code::{Code, Fault, Retry};
+pub use code::{Code, CodeDefinition, Fault, Retry};
 pub use delivery::{
     AtLeastOnce, AtMostOnce, CommittedFirst, OncePermit, Rights, UndecidedPermit, Withheld,
 };

@@ -193,9 +193,9 @@ impl Target for Statements {
         table.key.iter().all(|key| key != old).then_some(statement)
     }
 
-    /// The server converts much, such as an object into text.
-    fn enforces(&self, _: &Type) -> bool {
-        false
+    /// The server converts much, such as an object into text. But the sink parses each fraction.
+    fn enforces(&self, kind: &Type) -> bool {
+        matches!(kind, Type::Float | Type::Double | Type::Decimal(..))
     }
 }
 

@@ -52,10 +52,14 @@ impl Catalog for Described {
         Some(match self.0.get(plugin)? {
             Entry::Usable(facts) => Ok(facts),
             Entry::Unusable { unusable } => Err(UnusablePlugin {
-                code: Code {
-                    text: "plugin-version",
-                    ..weir_records::codes::CONTRACT_VERSION
-                },
+                code: Code(
+                    &const {
+                        weir_protocol::CodeDefinition {
+                            text: "plugin-version",
+                            ..*weir_records::codes::CONTRACT_VERSION.0
+                        }
+                    },
+                ),
                 message: unusable.clone(),
                 remedy: "use a version of the plugin for this host".to_owned(),
             }),

@@ -71,9 +71,13 @@ fn compare(
     records: u64,
 ) -> anyhow::Result<Vec<Row>> {
     let (project, expected) = (&bench.project("table-sinks"), &db.sql(CONTENT));
-    let (config, address) = &db.config(&json!({ "table": "orders", "tls": false }));
     let contestant = |plugin: &'static str| {
         Contestant::new(format!("{name} into {plugin}"), records, move || {
+            let (mut config, address) = db.config(&json!({ "table": "orders" }));
+            if plugin == "postgres-python" {
+                // Its driver requires TLS by default, which this server does not offer.
+                config["tls"] = false.into();
+            }
             let sink =
                 format!("plugin: {plugin}, config: {config}, grant: {{ tcp: ['{address}'] }}");
             let pipeline = format!(

@@ -216,6 +216,8 @@ fn has_plain_value(column: &ColumnDef) -> bool {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+
     use super::*;
 
     #[test]
@@ -280,7 +282,7 @@ mod tests {
             ("XA ROLLBACK X'01',X'',1", EffectKind::Unknown, "*.*"),
             ("alter table `t", EffectKind::Unknown, "*.*"),
         ] {
-            let effect = RowEffect::of(sql, "shop").unwrap_or_else(|| panic!("{sql}"));
+            let effect = RowEffect::of(sql, "shop").unwrap();
             let shown = effect.tables.iter().map(|it| {
                 [&it.database, &it.table]
                     .map(|name| name.as_deref().unwrap_or("*"))

@@ -6,6 +6,10 @@ use super::cursor::Cursor;
 use crate::kafka::brokers::Client;
 use crate::kafka::partitions::losses::{Loss, behind, loss_in};
 
+#[expect(
+    clippy::large_enum_variant,
+    reason = "most answers have records, and none is stored"
+)]
 pub(super) enum Answer {
     Records(Cursor),
     Nothing,
