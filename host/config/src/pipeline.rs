@@ -63,8 +63,8 @@ impl Draft {
         ];
         let mut source = self.read_source(&under(at, "source"));
         own_output::check(self, at, source.as_mut(), catalog);
-        let route = self.read_route(at, source.as_mut());
         let lanes = self.value_or(at, "lanes", 1);
+        let route = self.read_route(at, source.as_mut(), lanes.unwrap_or(1));
         let checkpoint = self.read_checkpoint(&under(at, "checkpoint"));
         let restart = self.read_restart(&under(at, "restart"));
         let delivery = self

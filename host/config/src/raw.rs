@@ -238,9 +238,9 @@ pub(crate) struct Route {
     #[schemars(range(min = 1, max = 10_000))]
     pub(crate) max_tables: usize,
     /// The memory in which each lane keeps the records of an epoch. When it is full, Weir takes a
-    /// checkpoint.
-    #[serde(default = "default_route_buffer")]
-    pub(crate) buffer: Size,
+    /// checkpoint. By default, the lanes share 256 MiB, and none has more than 128 MiB.
+    #[serde(default)]
+    pub(crate) buffer: Option<Size>,
     /// The types of single tables, by the table's name. They add to the pipeline's `types`.
     #[serde(default, skip_serializing)]
     #[schemars(extend("examples" = [{ "clicks": { "id": "long key", "url": "string" } }]))]
@@ -594,10 +594,6 @@ fn default_route_pattern() -> String {
 
 fn default_max_tables() -> usize {
     500
-}
-
-fn default_route_buffer() -> Size {
-    Size(128 << 20)
 }
 
 fn default_lanes() -> u32 {

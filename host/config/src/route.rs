@@ -23,6 +23,8 @@ use crate::reach::Reach;
 use crate::{PipelineConfig, SinkConfig, codes, each, raw};
 
 const KEY: &str = "route";
+/// The bytes that the buffers of two or more lanes have together by default.
+const DEFAULT_BUFFERS: u64 = 256 << 20;
 /// The words that stand for `${route}` and `${route.lower}` in a template.
 const EXACT_NAME: &str = "routed_table_name";
 const LOWER_NAME: &str = "routed_table_lower";
@@ -59,6 +61,7 @@ impl Draft {
         &mut self,
         at_pipeline: &[PathSegment],
         source: Option<&mut SourceConfig>,
+        lanes: u32,
     ) -> Option<Option<CheckedRoute>> {
         let at = under(at_pipeline, KEY);
         if self.node(&at).is_none() {
@@ -98,7 +101,9 @@ impl Draft {
             pattern,
             skip,
             max_tables: written.max_tables,
-            buffer_bytes: written.buffer.0,
+            buffer_bytes: written
+                .buffer
+                .map_or(DEFAULT_BUFFERS / u64::from(lanes.max(2)), |size| size.0),
         };
         Some(Some((route, (!keeps_field).then_some(field))))
     }

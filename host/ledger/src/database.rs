@@ -261,6 +261,17 @@ impl<D: Database> Ledger for D {
         }
     }
 
+    async fn extend_manifest(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        manifest: &Manifest,
+    ) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::extend_manifest(session.conn(), pipeline, generation, manifest).await;
+        session.finish(written, Step::RaiseGeneration).await
+    }
+
     async fn replace_names(
         &self,
         pipeline: &PipelineId,

@@ -237,6 +237,15 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         manifest: &Manifest,
     ) -> Result<Durable<PipelineFacts>, LedgerError>;
 
+    /// Replaces the manifest of the running generation with one that has further sinks, so that a
+    /// sweep finds their labels. The write is synced, and repeating it changes nothing.
+    async fn extend_manifest(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        manifest: &Manifest,
+    ) -> Result<(), LedgerError>;
+
     /// Replaces names of targets in all manifests of a pipeline, to remove their passwords. SQLite
     /// also erases the old bytes, before it raises the next generation.
     async fn replace_names(

@@ -648,6 +648,17 @@ impl Ledger for MemoryLedger {
         Ok(vouch(known.facts(pipeline, self.id)))
     }
 
+    async fn extend_manifest(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        manifest: &Manifest,
+    ) -> Result<(), LedgerError> {
+        let mut store = self.write()?;
+        store.running(pipeline, generation)?.manifest = manifest.clone();
+        Ok(())
+    }
+
     async fn replace_names(
         &self,
         pipeline: &PipelineId,

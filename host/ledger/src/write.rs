@@ -206,21 +206,37 @@ pub(crate) async fn replace_names(
     {
         let (mut manifest, _) = rows::body::<Manifest>(&row, "manifest")?;
         manifest.replace_names(names);
-        let (body, hash) = body(&manifest, "manifest")?;
-        let update = "UPDATE generation SET manifest = $3, hash = $4 WHERE pipeline = $1 AND \
-                      generation = $2";
-        sql.run(
-            update,
-            &[
-                pipeline.into(),
-                Value::Number(row.signed("generation")?),
-                Value::Bytes(&body),
-                Value::Text(&hash),
-            ],
-        )
-        .await?;
+        update_manifest(sql, pipeline, row.signed("generation")?, &manifest).await?;
     }
     Ok(())
+}
+
+pub(crate) async fn extend_manifest(
+    sql: &mut impl Sql,
+    pipeline: &PipelineId,
+    generation: Generation,
+    manifest: &Manifest,
+) -> Result<(), LedgerError> {
+    running(sql, pipeline, generation).await?;
+    update_manifest(sql, pipeline, signed(generation.0)?, manifest).await
+}
+
+async fn update_manifest(
+    sql: &mut impl Sql,
+    pipeline: &PipelineId,
+    generation: i64,
+    manifest: &Manifest,
+) -> Result<(), LedgerError> {
+    let (body, hash) = body(manifest, "manifest")?;
+    let update =
+        "UPDATE generation SET manifest = $3, hash = $4 WHERE pipeline = $1 AND generation = $2";
+    let values = [
+        pipeline.into(),
+        Value::Number(generation),
+        Value::Bytes(&body),
+        Value::Text(&hash),
+    ];
+    sql.run(update, &values).await.map(drop)
 }
 
 pub(crate) async fn decide(

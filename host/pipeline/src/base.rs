@@ -10,6 +10,7 @@ pub mod lease;
 pub mod letter_limits;
 
 pub(crate) mod epoch_limit;
+pub(crate) mod growing_map;
 pub(crate) mod observed;
 pub mod questions;
 pub mod schema_history;

@@ -38,19 +38,21 @@
 //! | | `spools` | removes the spools that no commit needs |
 //! | | `effect` | makes each call that changes a target or a store, with its fault points |
 //! | | `monitor` | checks each action against the invariants before it happens |
-//! | | `connections` | reserves an epoch's connections, if a server has too few |
+//! | | `connections` | reserves an epoch's connections and transactions, if a server has too few |
 //! | | `parked` | holds the splits that wait for a table to change |
 //! | | `schemas` | chooses the schema that each sink sees |
 //! | | `copies` | finds the schemas that are migrations, and renames the fields of older records |
 //! | | `router` | finds the table of each record in a routed pipeline |
 //! | | `ids` | tracks the ids and the undecided records that idempotent sinks get |
 //! | `ports` | `endpoints` | defines the traits for a pipeline's source and sinks |
-//! | | `part_limits`, `server` | limit the parts of deferred sinks, and a server's connections |
+//! | | `part_limits` | limits the parts of deferred sinks |
+//! | | `server`, `transaction_slots` | share a server's connections and open transactions |
 //! | | `folder`, `state_store`, `state_name` | define the storage of spools and window files |
 //! | | `queue` | reads the records that `weir replay` has put into the ledger |
 //! | `status` | `letters` | counts the open dead letters |
 //! | | `host_status` | writes the host status to the ledger, for `weir status` |
 //! | | `progress` | publishes each pipeline's state and counters |
+//! | | `delivered` | derives from the ledger what earlier runs have delivered |
 //! | | `owed`, `budget` | report open obligations, and how soon they expire |
 //! | `base` | `checkpoint` | carries the operator's request for a checkpoint |
 //! | | `schema_history` | stores a copy's schemas, and the reasons why it may differ |
@@ -61,6 +63,7 @@
 //! | | `epoch_limit` | shortens epochs after one was too large, and lets them grow again |
 //! | | `settings`, `letter_limits` | hold the validated configuration |
 //! | | `slice`, `spooled`, `target_names` | build and read the ledger's facts |
+//! | | `growing_map` | lets a running generation get further sinks |
 //! | | `contact` | measures how long a ledger or a source has not responded |
 //! | | `clock`, `observed`, `faults` | let tests control time, wake-ups and crashes |
 
@@ -82,7 +85,7 @@ mod ports;
 pub use ports::{endpoints, queue, server};
 
 mod status;
-pub use status::{budget, host_status, owed, progress};
+pub use status::{budget, delivered, host_status, owed, progress};
 
 mod base;
 pub use base::{

@@ -7,3 +7,4 @@ pub mod queue;
 pub mod server;
 pub(crate) mod state_name;
 pub(crate) mod state_store;
+pub(crate) mod transaction_slots;

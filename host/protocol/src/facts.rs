@@ -561,7 +561,11 @@ pub struct SinkManifest {
 impl Manifest {
     /// The entry of one sink.
     pub fn sink(&self, id: &SinkId) -> Option<&SinkManifest> {
-        self.sinks.iter().find(|sink| &sink.sink == id)
+        // A host sorts its sinks, which may be thousands. Other writers of manifests need not.
+        match self.sinks.binary_search_by(|sink| sink.sink.cmp(id)) {
+            Ok(index) => self.sinks.get(index),
+            Err(_) => self.sinks.iter().find(|sink| &sink.sink == id),
+        }
     }
 }
 

@@ -9,6 +9,7 @@ mod delivery;
 mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use thiserror::Error;
 
@@ -193,9 +194,12 @@ pub struct Monitor {
     recorded: BTreeSet<Label>,
     undecided: BTreeMap<Label, Undecided>,
     /// Named by a decision that was sent, and whose outcome is unknown.
-    uncertain: BTreeMap<Label, Decision>,
+    uncertain: BTreeMap<Label, Arc<Decision>>,
     /// Named by a decision that was made, or by a replacement.
     named: BTreeMap<Label, Named>,
+    /// Each sink's labels in `named` that are at [`Stage::Decided`]. An epoch can have thousands of
+    /// transactions, so no check of one transaction may visit all others.
+    pending: BTreeMap<SinkId, BTreeSet<Label>>,
     /// The deliveries of the running generation and of those that owe a sweep. The default is
     /// exactly-once.
     deliveries: BTreeMap<Generation, Delivery>,
@@ -216,6 +220,7 @@ impl Default for Monitor {
             undecided: BTreeMap::new(),
             uncertain: BTreeMap::new(),
             named: BTreeMap::new(),
+            pending: BTreeMap::new(),
             deliveries: BTreeMap::new(),
             once: BTreeMap::new(),
             owing: BTreeMap::new(),
@@ -289,7 +294,7 @@ impl Monitor {
             Event::DecisionSent(decision) => self.decision_sent(decision),
             Event::DecisionMade(decision) => self.decision_made(decision),
             Event::DecisionRefused(decision) => {
-                self.uncertain.retain(|_, sent| sent != *decision);
+                self.uncertain.retain(|_, sent| **sent != **decision);
                 Ok(())
             }
             Event::Replaced { lost, replacement } => self.replaced(lost, replacement),
@@ -489,17 +494,18 @@ impl Monitor {
             self.contents.check(decision)?;
             self.check_delivery(decision)?;
         }
+        let shared = Arc::new(decision.clone());
         for handle in decision.prepared() {
             let label = &handle.transaction.label;
             if self.named.contains_key(label)
                 || self.once.contains_key(label)
-                || self.uncertain.get(label) == Some(decision)
+                || self.uncertain.get(label) == Some(&shared)
             {
                 continue;
             }
             self.check_can_be_named(label)?;
             self.check_is_visible(label, decision.generation)?;
-            self.uncertain.insert(label.clone(), decision.clone());
+            self.uncertain.insert(label.clone(), shared.clone());
         }
         Ok(())
     }
@@ -642,9 +648,13 @@ impl Monitor {
     /// A sink's epochs become visible in their order, so that a newer value of a key is never
     /// overwritten by an older one (EO-9).
     fn check_is_in_turn(&self, label: &Label, due: &Named) -> Result<(), Violation> {
-        let is_before = |named: &Named| named.stage == Stage::Decided && named.commits_before(due);
-        match self.named.iter().find(|(_, named)| is_before(named)) {
-            Some((before, _)) if due.stage == Stage::Decided => broken(
+        let is_before = |label: &&Label| {
+            let named = self.named.get(*label);
+            named.is_some_and(|named| named.commits_before(due))
+        };
+        let mut of_sink = self.pending.get(&due.sink).into_iter().flatten();
+        match of_sink.find(is_before) {
+            Some(before) if due.stage == Stage::Decided => broken(
                 "EO-9",
                 format!(
                     "commit of {label}, while {before} of an earlier epoch or piece is not known \
@@ -659,23 +669,32 @@ impl Monitor {
     fn name(&mut self, label: &Label, named: Named) {
         self.undecided.remove(label);
         self.uncertain.remove(label);
+        let stage = named.stage;
         self.named.insert(label.clone(), named);
+        self.set_stage(label, stage);
     }
 
     fn set_stage(&mut self, label: &Label, stage: Stage) {
-        if let Some(named) = self.named.get_mut(label) {
-            named.stage = stage;
+        let Some(named) = self.named.get_mut(label) else {
+            return;
+        };
+        named.stage = stage;
+        let of_sink = self.pending.entry(named.sink.clone()).or_default();
+        if stage == Stage::Decided {
+            of_sink.insert(label.clone());
+        } else {
+            of_sink.remove(label);
+        }
+        if of_sink.is_empty() {
+            self.pending.remove(&named.sink);
         }
     }
 
     /// The oldest epoch in which a transaction may still begin, either as a repair or as a first
     /// attempt.
     fn oldest_unsettled(&self) -> Epoch {
-        let unsettled = self
-            .named
-            .values()
-            .filter(|named| named.stage == Stage::Decided)
-            .map(|named| named.epoch);
+        let labels = self.pending.values().flatten();
+        let unsettled = labels.filter_map(|label| Some(self.named.get(label)?.epoch));
         unsettled.min().unwrap_or(self.head.epoch.next())
     }
 

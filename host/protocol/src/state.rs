@@ -158,6 +158,13 @@ impl PipelineState {
         self.unconfirmed.values().flat_map(BTreeMap::values)
     }
 
+    /// The unconfirmed handle with this label.
+    pub fn pending(&self, label: &Label) -> Option<&PreparedHandle> {
+        self.unconfirmed
+            .values()
+            .find_map(|handles| handles.get(label))
+    }
+
     /// The oldest epoch with a handle unconfirmed at any sink.
     pub fn oldest_unconfirmed(&self) -> Option<Epoch> {
         self.unconfirmed.keys().next().copied()

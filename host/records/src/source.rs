@@ -175,7 +175,8 @@ pub trait Source: Send + Sync {
         Vec::new()
     }
 
-    /// Makes a source of changes watch for what its events do not show. Called before `discover`.
+    /// Makes a source of changes watch for what its events do not show. Called before `discover`,
+    /// and again when a routed pipeline gets further tables.
     fn watch_changes(&self, _copies: CopiedTables) {}
 
     /// The first truncate before which a reader waits.
@@ -309,6 +310,8 @@ pub enum BlockCause {
     Incomplete,
     /// Its file cannot be opened.
     Unreadable,
+    /// Its next record begins a migration, which waits for the older records of other splits.
+    Migration,
 }
 
 impl BlockCause {
@@ -320,6 +323,7 @@ impl BlockCause {
             Self::NoTopic => "no-topic",
             Self::Incomplete => "incomplete",
             Self::Unreadable => "unreadable",
+            Self::Migration => "migration",
         }
     }
 }

@@ -90,7 +90,7 @@ impl Input {
 pub(crate) fn write_lines<T: Display>(
     path: &Path,
     records: u64,
-    record: fn(u64) -> T,
+    record: impl Fn(u64) -> T,
 ) -> anyhow::Result<()> {
     let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
     (0..records).try_for_each(|number| writeln!(out, "{}", record(number)))?;

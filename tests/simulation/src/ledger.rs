@@ -545,6 +545,21 @@ impl Ledger for HostLedger {
         discharged.await
     }
 
+    async fn extend_manifest(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        manifest: &Manifest,
+    ) -> Result<(), LedgerError> {
+        let ledger = self.ledger.clone();
+        self.about_to_write().await;
+        let (pipeline, manifest) = (pipeline.clone(), manifest.clone());
+        let extended = call(&self.host, "extend manifest".to_owned(), move |_| {
+            now(ledger.extend_manifest(&pipeline, generation, &manifest))
+        });
+        extended.await
+    }
+
     async fn replace_names(
         &self,
         pipeline: &PipelineId,

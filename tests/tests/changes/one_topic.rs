@@ -427,3 +427,30 @@ async fn a_table_that_would_be_routed_into_the_sources_topic_stops_until_it_is_s
         [2, 1]
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_migration_does_not_wait_for_the_newer_records_of_another_partition() {
+    const BACKLOG: u32 = 3_000;
+    let mixed = Mixed::new(2);
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64 - 60_000;
+    let at = |partition, timestamp, message| Record {
+        partition,
+        timestamp: now + timestamp,
+        ..Record::of(message)
+    };
+    let first = [at(0, 0, insert("a", 1, "x")), at(1, 0, insert("b", 0, "x"))];
+    Kafka::shared().write(&mixed.topic, first);
+    let keys = "route: {}, lanes: 1, checkpoint: { records: 100 }";
+    mixed.run("changes: canal", keys, 0).await;
+
+    let mut wider = insert("a", 2, "y");
+    wider["mysqlType"]["n"] = "int(11)".into();
+    wider["data"][0]["n"] = "7".into();
+    let newer = (1..=BACKLOG).map(|id| at(1, 20_000, insert("b", id, "x")));
+    Kafka::shared().write(&mixed.topic, newer.chain([at(0, 10_000, wider)]));
+    mixed.project.crash_at("ledger.decide.after:10").await;
+    assert_eq!(mixed.rows("a"), ["1|x", "2|y"]);
+    assert!(mixed.db.count("b") < u64::from(BACKLOG));
+    mixed.project.run(MAY_DIFFER).await;
+    assert_eq!(mixed.db.count("b"), u64::from(BACKLOG) + 1);
+}

@@ -39,6 +39,10 @@ const READS: &[(&str, &str)] = &[
         "has the points `ledger.late-letters`, which the deferred scenario crashes",
     ),
     (
+        "extend_manifest",
+        "has the points of `raise_generation`, which the routed scenario crashes",
+    ),
+    (
         "replace_names",
         "has the points of `raise_generation`, and the next start repeats it",
     ),

@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use weir_tests::host::{Host, says};
+use weir_tests::host::{Host, says, weir};
 use weir_tests::paths;
 use weir_tests::project::Project;
 use weir_tests::webhook::{Reply, Webhook};
@@ -153,4 +153,49 @@ async fn an_update_keeps_the_selected_text() {
         assert!(paused.unwrap().status.success());
     });
     says(page["selected"].as_str().unwrap(), &["weir epochs busy"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_advice_for_a_bad_record_leads_to_the_right_output() {
+    let project = Project::default();
+    let out = project.folder("out");
+    let input = project.write("in.jsonl", "{\"n\":1}\n{\"n\":2}\n");
+    let sink = |prefix: &str| {
+        format!(
+            "sinks: {{ out: {{ plugin: file, config: {{ directory: /out, prefix: {prefix} }}, \
+             grant: {{ folders: {{ /out: ./out }} }} }} }}"
+        )
+    };
+    let pipelines = format!(
+        "events: {{ source: {{ file: {{ path: in.jsonl, format: json, validate: true, follow: true \
+         }} }}, checkpoint: {{ interval: 100ms }}, {} }}\nother: {{ source: {{ file: {{ path: \
+         'none/*', follow: true }} }}, {} }}",
+        sink("events"),
+        sink("other")
+    );
+    let config = project.config_with("admin: 127.0.0.1:0", &paths::plugins(), &pipelines);
+    let mut host = Host::start(&config, &[]);
+    let url = format!("http://{}/pipelines/events", host.admin().await);
+    let delivered = || {
+        let files = out.read_dir().unwrap().map(Result::unwrap);
+        let visible = files.filter(|it| it.file_name().to_str().unwrap().starts_with("events"));
+        let text = String::from_iter(visible.map(|it| std::fs::read_to_string(it.path()).unwrap()));
+        let mut lines = Vec::from_iter(text.lines().map(str::to_owned));
+        lines.sort();
+        lines
+    };
+    host.runs_until("two records arrive", async || delivered().len() == 2)
+        .await;
+    let mut file = std::fs::File::options().append(true).open(&input).unwrap();
+    std::io::Write::write_all(&mut file, b"{\"n\": three\n{\"n\":4}\n").unwrap();
+
+    let page = look(&url, &["--wait-for", "The pipeline has stopped"], || ());
+    let advice = page["text"].as_str().unwrap().to_lowercase();
+    says(&advice, &["line 3", "correct", "weir reload"]);
+    let corrected = [1, 2, 3, 4].map(|n| format!("{{\"n\":{n}}}"));
+    let edited = project.write("edited", corrected.join("\n") + "\n");
+    std::fs::rename(edited, input).unwrap();
+    assert_eq!(weir(&config, &["reload"]).await.code, Some(0));
+    look(&url, &["--wait-for", "Delivered\n4"], || ());
+    assert_eq!(delivered(), corrected);
 }

@@ -1,9 +1,12 @@
 //! `route` from files into files and the Doris emulator, with the advice of its errors.
 
+mod on_release_build;
+
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
-use weir_tests::host::{says, weir};
+use weir_tests::host::{Host, answer, says, weir};
+use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
 use weir_tests::{doris, letters, paths};
 
@@ -207,6 +210,77 @@ async fn a_table_that_must_stop_says_how_the_others_continue() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn one_command_leaves_a_stopped_table_out_and_the_status_says_how_it_returns() {
+    let (routed, mut doris) = (Routed::new(), doris::Table::emulated("doris", &json!({})));
+    let create = "CREATE TABLE @ (id BIGINT, kind STRING) DUPLICATE KEY(id) DISTRIBUTED BY RANDOM \
+                  BUCKETS 1 PROPERTIES (\"replication_num\" = \"1\")";
+    doris.name = "known".to_owned();
+    doris.run(create);
+    let config = routed.configure(
+        &doris.sink(&json!({ "table": "${route}" })),
+        "route: { field: kind }, checkpoint: { interval: 100ms }",
+    );
+    edit(&config, "format: json", "format: json, follow: true");
+    routed.send("1", &[(1, "known"), (2, "absent"), (3, "known")]);
+    let mut host = Host::start(&config, &[]);
+    answer(&config, "skip").await;
+    host.runs_until("the other table goes on", async || doris.rows().len() == 2)
+        .await;
+
+    doris.name = "absent".to_owned();
+    doris.run(create);
+    let status = weir(&config, &["status"]).await.stderr;
+    let advice = status.lines().find(|it| it.contains("absent are left out"));
+    for command in advice.expect(&status).split('`').skip(1).step_by(2) {
+        let mut words = Vec::from_iter(command.split(' ').skip(1));
+        words.extend((words[0] == "resolve").then_some("--yes"));
+        let end = weir(&config, &words).await;
+        assert_eq!(end.code, Some(0), "{end:?}");
+    }
+    routed.send("2", &[(4, "absent")]);
+    // The table has missed a record, which the operator must accept.
+    answer(&config, "skip").await;
+    host.runs_until("the table is back", async || doris.rows().len() == 1)
+        .await;
+    assert_eq!(doris.rows()[0]["id"], "4");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn later_tables_join_the_running_generation() {
+    let routed = Routed::new();
+    let names = Vec::from_iter((0..20).map(|number| format!("t{number:02}")));
+    let records = Vec::from_iter((0..).zip(names.iter().map(String::as_str)));
+    routed.send("1", &records);
+    let keys = "route: { field: kind }, checkpoint: { records: 1 }";
+    let log = routed.run(keys, 0).await;
+    let due = records.iter().map(|(id, table)| format!("{table}:{id}"));
+    assert_eq!(routed.shown(), Vec::from_iter(due));
+    assert_eq!(log.matches("routing to new tables").count(), 20, "{log}");
+    assert_eq!(log.matches("generation raised").count(), 2, "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pipelines_take_turns_at_a_transaction_quota() {
+    let quota = json!({ "max_running_txn_num_per_db": 3 });
+    let (routed, mut doris) = (Routed::new(), doris::Table::emulated("doris", &quota));
+    routed.send("1", &Vec::from_iter((0..20).map(|id| (id, "a"))));
+    let names = Vec::from_iter((0..12).map(|number| format!("t{number}")));
+    routed.configure(
+        &doris.sink(&json!({ "table": "${each}", "create": true })),
+        &format!(
+            "each: {names:?}, types: {{ id: long, kind: string }}, checkpoint: {{ records: 1 }}, \
+             restart: {{ backoff: 10ms, attempts: 5 }}"
+        ),
+    );
+    let log = routed.0.run(0).await;
+    says(&log, &["take turns", "transaction quota"]);
+    for name in names {
+        doris.name = name;
+        assert_eq!(doris.rows().len(), 20);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_repair_routes_as_the_first_read_did() {
     let (routed, mut doris) = (Routed::new(), doris::Table::emulated("doris", &json!({})));
     let sink = doris.sink(&json!({ "table": "t${route}", "create": true }));
@@ -303,8 +377,6 @@ async fn a_database_that_does_not_exist_leaves_no_abort_that_never_ends() {
 
 mod on_postgres {
     use weir_tests::database::Database;
-    use weir_tests::host::Host;
-    use weir_tests::pipeline::edit;
     use weir_tests::postgres::Server;
 
     use super::*;

@@ -57,7 +57,7 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
         "<dt>Waiting</dt><dd>10, for ",
         "Lag, last 5 minutes",
         "Time left: <b>59m",
-        "<dt>Dead letters</dt><dd>1<",
+        "<dt>New dead letters</dt><dd>1<",
         "weir explain plugin-unavailable",
         "repeated for",
         r#"<td class="number">pending</td>"#,
@@ -213,9 +213,11 @@ async fn the_page_shows_the_throughput_and_the_newest_epoch() {
     host.wait().await;
     let host = Host::start_as("second", &pipeline.config, &[], &[]);
     let admin = host.admin().await;
-    eventually("the page denies no earlier delivery", async || {
+    eventually("the page shows the earlier deliveries", async || {
         let (_, page) = get(&admin, ORDERS_PAGE);
-        page.contains("orders: running") && page.contains("none since the start")
+        page.contains("orders: running")
+            && !page.contains("<dt>Delivered</dt><dd>0</dd>")
+            && !page.contains("<dt>Last delivery</dt><dd>none")
     })
     .await;
 }

@@ -47,8 +47,9 @@ struct CountBucket {
 
 /// A number of records, and how many of them are dead letters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct LetterCount {
-    pub(crate) records: u64,
+pub struct LetterCount {
+    /// The records, including the dead letters.
+    pub records: u64,
     pub(crate) letters: u64,
 }
 
@@ -64,7 +65,7 @@ pub(crate) enum ExceededLimit {
 impl LetterCount {
     /// Counts the records and dead letters of an epoch. Without `route`, every sink gets all
     /// records, so one sink's count is enough.
-    pub(crate) fn of(decision: &Decision) -> Self {
+    pub fn of(decision: &Decision) -> Self {
         let mut lanes: BTreeMap<Lane, Self> = BTreeMap::new();
         for handle in decision.prepared() {
             let lane = lanes.entry(handle.transaction.lane).or_default();

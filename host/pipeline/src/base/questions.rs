@@ -18,6 +18,8 @@ pub const COMMITTED: &str = "committed";
 pub const LOST: &str = "lost";
 /// The id of the question about changed record ids.
 pub const ABOUT_IDS: &str = "ids";
+/// The event that a routed pipeline continues without a table is this text and the table's name.
+pub const LEFT_OUT_TABLE: &str = "continue without table ";
 
 /// The answers that hold for a pipeline: its own, and those of the pattern that has made it.
 pub fn answers(all: &Questions, id: &PipelineId, settings: &Settings) -> AnsweredEvents {

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt as _};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use weir_protocol::decide::{AbortAnswer, AfterAbort, after_abort};
 use weir_protocol::{
     AbortPermit, Confirmation, PipelineFacts, PipelineState, SinkId, SinkManifest, Transaction,
@@ -22,6 +22,7 @@ use weir_protocol::{
 use weir_records::{AbortAnswer as Answer, Committer, PluginError, Profile};
 
 use crate::base::clock::{self, Backoff};
+use crate::base::growing_map::GrowingMap;
 use crate::base::settings::LONGEST_COMMIT_PAUSE;
 use crate::base::stop::{Stop, Then};
 use crate::effects::effect::{EffectError, Effects};
@@ -40,17 +41,21 @@ const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 
 /// How many sinks of a routed pipeline are opened at one time.
 const ROUTED_OPENS_AT_ONCE: usize = 8;
+/// The most commits and aborts that a routed pipeline makes at one time. Each needs an instance.
+const ROUTED_CALLS_AT_ONCE: usize = 32;
 
 /// The committer instances of all sinks, for one generation.
 #[derive(Clone)]
 pub(crate) struct Committers {
-    sinks: Arc<BTreeMap<SinkId, SinkCommitters>>,
-    profiles: Arc<BTreeMap<SinkId, Profile>>,
+    sinks: Arc<GrowingMap<SinkId, SinkCommitters>>,
+    profiles: Arc<GrowingMap<SinkId, Profile>>,
+    /// Limits the concurrent calls of a routed pipeline.
+    calls: Option<Arc<Semaphore>>,
     effects: Effects,
     pub(crate) commit_errors: CommitErrors,
 }
 
-/// The committers that were opened for a generation which is not raised yet.
+/// The committers that were opened for sinks which the manifest in the ledger does not list yet.
 #[derive(Default)]
 pub(crate) struct OpenedCommitters {
     committers: BTreeMap<SinkId, SinkCommitters>,
@@ -106,7 +111,10 @@ struct SinkCommitters {
     /// A permanent error from opening the sink.
     refused: Option<Stop>,
     has_timer: bool,
-    idle: Mutex<Vec<Committer>>,
+    idle: Mutex<Vec<(Committer, Option<OwnedSemaphorePermit>)>>,
+    /// Limits the idle instances of a routed pipeline. It is absent for a sink with a timer, and for
+    /// a deferred one, whose `open` may write to the target.
+    idle_limit: Option<Arc<Semaphore>>,
     /// Whether an instance was taken since the last [`Committers::close_unused`].
     was_used: AtomicBool,
 }
@@ -150,19 +158,23 @@ impl Committers {
                     (None, manifest)
                 }
             };
-            let target = manifest.clone();
+            let may_close = !has_timer && !manifest.is_deferred();
+            let pool = SinkCommitters {
+                sink: sink.clone(),
+                target: manifest.clone(),
+                refused,
+                has_timer,
+                idle: Mutex::default(),
+                idle_limit: memory
+                    .filter(|_| may_close)
+                    .map(|it| it.idle_committers.clone()),
+                was_used: AtomicBool::new(false),
+            };
+            if let Some(first) = first {
+                pool.put_back(first, true).await;
+            }
             opened.manifests.push(manifest);
-            opened.committers.insert(
-                id.clone(),
-                SinkCommitters {
-                    sink: sink.clone(),
-                    target,
-                    refused,
-                    has_timer,
-                    idle: Mutex::new(first.into_iter().collect()),
-                    was_used: AtomicBool::new(false),
-                },
-            );
+            opened.committers.insert(id.clone(), pool);
         }
         if let Some(refused) = opened
             .failed
@@ -176,13 +188,22 @@ impl Committers {
     }
 
     /// Activates the opened committers, once their generation is raised.
-    pub(crate) fn acting(opened: OpenedCommitters, effects: Effects) -> Self {
-        Self {
-            sinks: Arc::new(opened.committers),
-            profiles: Arc::new(opened.profiles),
+    pub(crate) fn acting(opened: OpenedCommitters, effects: Effects, is_routed: bool) -> Self {
+        let committers = Self {
+            sinks: Arc::default(),
+            profiles: Arc::default(),
+            calls: is_routed.then(|| Semaphore::new(ROUTED_CALLS_AT_ONCE).into()),
             effects,
             commit_errors: CommitErrors::default(),
-        }
+        };
+        committers.add(opened);
+        committers
+    }
+
+    /// Activates further committers, once the manifest in the ledger lists their sinks.
+    pub(crate) fn add(&self, opened: OpenedCommitters) {
+        self.sinks.add(opened.committers);
+        self.profiles.add(opened.profiles);
     }
 
     fn sink(&self, id: &SinkId) -> Result<&SinkCommitters, Stop> {
@@ -193,10 +214,15 @@ impl Committers {
         })
     }
 
-    /// Waits until the lease allows a call. Opening a committer counts as a call, although it
-    /// changes nothing at the target.
-    async fn may_call(&self) -> Result<(), Stop> {
-        self.effects.lease.ready().await.map_err(Stop::from_lease)
+    /// Waits until it is a call's turn, and the lease allows it. Hold the result during the call.
+    /// Opening a committer counts as a call, although it changes nothing at the target.
+    async fn may_call(&self) -> Result<Option<SemaphorePermit<'_>>, Stop> {
+        let turn = match &self.calls {
+            Some(calls) => calls.acquire().await.ok(),
+            None => None,
+        };
+        self.effects.lease.ready().await.map_err(Stop::from_lease)?;
+        Ok(turn)
     }
 
     /// The profile that a sink's first committer reported, or `None` if that committer failed to
@@ -206,16 +232,15 @@ impl Committers {
     }
 
     /// Closes the instances of each sink that has had no call since the last time, so that a routed
-    /// table without records holds no connection. A sink with a timer keeps its instance, and so
-    /// does a deferred one, whose `open` may write to the target.
+    /// table without records holds no connection.
     pub(crate) async fn close_unused(&self) {
-        for pool in self.sinks.values() {
+        for pool in Vec::from_iter(self.sinks.values()) {
             let was_used = pool.was_used.swap(false, Ordering::Relaxed);
-            if was_used || pool.has_timer || pool.target.is_deferred() {
+            if was_used || pool.idle_limit.is_none() {
                 continue;
             }
             let idle = std::mem::take(&mut *pool.idle.lock().await);
-            for committer in idle {
+            for (committer, _) in idle {
                 pool.put_back(committer, false).await;
             }
         }
@@ -223,7 +248,7 @@ impl Committers {
 
     /// Makes one attempt to abort a transaction.
     pub(crate) async fn abort_once(&self, permit: &AbortPermit) -> Result<AbortAnswer, Stop> {
-        self.may_call().await?;
+        let _turn = self.may_call().await?;
         self.sink(&permit.transaction().sink)?
             .abort_once(&self.effects, permit)
             .await
@@ -273,7 +298,7 @@ impl SinkCommitters {
 
     async fn take(&self) -> Result<Result<Committer, PluginError>, Stop> {
         self.was_used.store(true, Ordering::Relaxed);
-        if let Some(idle) = self.idle.lock().await.pop() {
+        if let Some((idle, _)) = self.idle.lock().await.pop() {
             return Ok(Ok(idle));
         }
         let opened = self.sink.open_committer().await;
@@ -293,10 +318,14 @@ impl SinkCommitters {
         }
     }
 
-    /// Returns a healthy instance to the pool, and closes any other.
+    /// Returns a healthy instance to the pool if that has room, and closes any other.
     async fn put_back(&self, committer: Committer, served_well: bool) {
-        if served_well && committer.usable() {
-            self.idle.lock().await.push(committer);
+        let place = self.idle_limit.clone().map(Semaphore::try_acquire_owned);
+        if let Ok(place) = place.transpose()
+            && served_well
+            && committer.usable()
+        {
+            self.idle.lock().await.push((committer, place));
         } else if let Err(error) = committer.close().await {
             tracing::debug!(sink = %self.sink.id(), %error, "a committer did not close in time");
         }

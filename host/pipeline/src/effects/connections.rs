@@ -1,68 +1,177 @@
-//! Reserves a pipeline's connections at servers that have too few for all pipelines. The
-//! connections of a whole epoch are taken at once, because a lane that waited for one would keep
-//! the other lanes from releasing theirs.
+//! Reserves a pipeline's connections and open transactions at servers that have too few for all
+//! pipelines. A whole epoch's share is taken at once, because a lane that waited for its own would
+//! keep the other lanes from releasing theirs.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::Mutex;
 use tokio::time::Instant;
-use weir_protocol::SinkId;
+use weir_protocol::{Epoch, PipelineState, SinkId, Transaction};
+use weir_records::Cause;
+use weir_records::sink::PARTS_FORMAT;
 
 use crate::base::clock;
+use crate::base::codes::TRANSACTION_LIMIT;
+use crate::base::growing_map::GrowingMap;
+use crate::base::stop::{Stop, Then};
+use crate::effects::context::GenerationContext;
+use crate::effects::router::TABLES_AT_ONCE;
+use crate::ports::endpoints::Sink;
 use crate::ports::server::{Connections, Server};
+use crate::ports::transaction_slots::TakenSlots;
 
 /// How long an epoch keeps its connections while other pipelines wait.
 const TURN: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(crate) struct ConnectionShare {
-    servers: BTreeMap<SinkId, Arc<Server>>,
+    servers: GrowingMap<SinkId, Arc<Server>>,
+    /// By address, each server to which epochs write, and the number of their sinks there.
+    writers: std::sync::Mutex<BTreeMap<String, (Arc<Server>, u32)>>,
     lanes: u32,
+    is_routed: bool,
     /// The connections of the open epoch, and when they were taken.
     held: Mutex<Option<(Vec<Connections>, Instant)>>,
+    transactions: std::sync::Mutex<Vec<EpochTransactions>>,
+}
+
+/// The transactions that an epoch may have open at one server, until they are committed.
+#[derive(Debug)]
+struct EpochTransactions {
+    server: Arc<Server>,
+    slots: TakenSlots,
+    /// The epoch, once all lanes have prepared it.
+    prepared: Option<Epoch>,
 }
 
 impl ConnectionShare {
-    pub(crate) fn new(servers: BTreeMap<SinkId, Arc<Server>>, lanes: u32) -> Self {
+    pub(crate) fn new(lanes: u32, is_routed: bool) -> Self {
         Self {
-            servers,
+            servers: GrowingMap::default(),
+            writers: Default::default(),
             lanes,
+            is_routed,
             held: Mutex::default(),
+            transactions: Default::default(),
         }
     }
 
-    /// Whether any server has too few connections for all sinks. In that case, an epoch begins only
-    /// when the previous one has ended.
-    pub(crate) fn is_rationed(&self) -> bool {
-        self.servers.values().any(|server| server.is_rationed())
+    pub(crate) fn add_sinks(&self, sinks: &BTreeMap<SinkId, Arc<dyn Sink>>) {
+        for (id, sink) in sinks {
+            let Some(server) = sink.server() else {
+                continue;
+            };
+            // A deferred sink reaches its server only in its commits.
+            if sink.written_format() != PARTS_FORMAT {
+                self.add_writer(&server);
+            }
+            self.servers.add([(id.clone(), server)]);
+        }
     }
 
-    /// Waits until each writer of each lane can connect.
+    fn add_writer(&self, server: &Arc<Server>) {
+        let mut writers = lock(&self.writers);
+        let entry = writers.entry(server.address.clone());
+        entry.or_insert_with(|| (server.clone(), 0)).1 += 1;
+    }
+
+    /// Whether epochs must take turns at any server. In that case, an epoch begins only when the
+    /// previous one has ended.
+    pub(crate) fn is_rationed(&self) -> bool {
+        let writers = lock(&self.writers);
+        writers.values().any(|(server, _)| server.is_rationed())
+    }
+
+    /// Waits until each writer of each lane can connect, and can leave its transaction open.
     pub(crate) async fn admit_epoch(&self) {
         if !self.is_rationed() {
             return;
         }
         let mut held = self.held.lock().await;
-        if held.is_none() {
-            let mut servers: Vec<_> = self.servers.values().collect();
-            servers.sort_by_key(|server| &server.address);
-            let mut all = Vec::new();
-            while let Some(server) = servers.first().copied() {
-                let sinks = servers
-                    .extract_if(.., |other| other.address == server.address)
-                    .count();
-                all.push(server.admit_writers(self.lanes * sinks as u32).await);
+        if held.is_some() {
+            return;
+        }
+        let writers = Vec::from_iter(lock(&self.writers).values().cloned());
+        let (mut connections, mut transactions) = (Vec::new(), Vec::new());
+        for (server, sinks) in writers {
+            // A lane of a routed pipeline writes a few tables at a time, and then its dead letters.
+            let at_once = match self.is_routed {
+                true => sinks.min(TABLES_AT_ONCE as u32),
+                false => sinks,
+            };
+            connections.push(server.admit_writers(self.lanes * at_once).await);
+            transactions.push(EpochTransactions {
+                slots: server.admit_transactions(self.lanes * sinks).await,
+                server,
+                prepared: None,
+            });
+        }
+        lock(&self.transactions).extend(transactions);
+        *held = Some((connections, clock::now()));
+    }
+
+    /// Releases an epoch's connections. Call this when all lanes have prepared the epoch.
+    pub(crate) fn release_epoch(&self, epoch: Epoch) {
+        if let Ok(mut held) = self.held.try_lock() {
+            *held = None;
+            for open in lock(&self.transactions).iter_mut() {
+                open.prepared.get_or_insert(epoch);
             }
-            *held = Some((all, clock::now()));
         }
     }
 
-    /// Releases the epoch's connections. Call this when all lanes have prepared the epoch.
-    pub(crate) fn release_epoch(&self) {
-        if let Ok(mut held) = self.held.try_lock() {
-            *held = None;
+    /// Gives back the slots of the prepared epochs that have no pending commit at their server. A
+    /// pipeline that `owes_repairs` gives back all: a repair needs a connection, and the epochs that
+    /// wait for these slots may hold every one.
+    pub(crate) fn release_committed(&self, state: &PipelineState, owes_repairs: bool) {
+        lock(&self.transactions).retain(|open| {
+            let is_its_own = |Transaction { sink, epoch, .. }: &Transaction| {
+                let server = self.servers.get(sink);
+                Some(*epoch) <= open.prepared
+                    && server.is_some_and(|it| Arc::ptr_eq(it, &open.server))
+            };
+            open.prepared.is_none()
+                || (!owes_repairs && state.unconfirmed().any(|it| is_its_own(&it.transaction)))
+        });
+    }
+
+    /// If `stop` says that a server has too many open transactions, makes all pipelines take turns
+    /// there. Returns the error with which the generation ends.
+    pub(crate) fn learn_limit(&self, context: &GenerationContext, stop: Stop) -> Stop {
+        let sink = stop.sink.as_ref().and_then(|id| context.sinks.get(id));
+        let Some(limit) = sink.and_then(|sink| sink.transaction_limit_in(&stop.message)) else {
+            return stop;
+        };
+        let mut is_alone = true;
+        if let Some(server) = sink.and_then(|sink| sink.server()) {
+            let all = lock(&self.transactions);
+            let own = all.iter().rfind(|it| Arc::ptr_eq(&it.server, &server));
+            let slots = own.map(|it| &it.slots);
+            is_alone = slots.is_none_or(TakenSlots::are_alone);
+            server.transactions.halve(slots, server.wanted());
+        }
+        let tables = context.router.iter().flat_map(|it| it.tables.values());
+        let sinks: usize = tables.map(Vec::len).sum();
+        if sinks <= 1 || !is_alone {
+            let message = format!(
+                "{}\n    The pipelines that write there take turns for a while. To avoid that, raise \
+                 {limit}",
+                stop.message
+            );
+            return Stop { message, ..stop };
+        }
+        // The tables stay prepared until the checkpoint, so the same epoch would fail every time.
+        let message = format!(
+            "{}\n    An epoch keeps one transaction open for each of its tables, so this pipeline \
+             needs up to {} at once. Raise {limit} by that many",
+            stop.message,
+            sinks * self.lanes as usize
+        );
+        Stop {
+            cause: Some(Cause::EpochTooLarge),
+            ..Stop::new(TRANSACTION_LIMIT, Then::Restart, message)
         }
     }
 
@@ -82,7 +191,7 @@ impl ConnectionShare {
 
     /// Whether the epoch should end now, because other pipelines wait for its connections.
     pub(crate) fn must_give_way(&self) -> bool {
-        self.servers.values().any(|server| server.is_awaited())
+        lock(&self.writers).values().any(|(it, _)| it.is_awaited())
             && self
                 .held_since()
                 .is_some_and(|since| clock::now() >= since + TURN)
@@ -97,10 +206,12 @@ impl ConnectionShare {
     }
 }
 
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-
     use futures_util::FutureExt as _;
 
     use super::*;
@@ -110,8 +221,9 @@ mod tests {
         let server = Arc::new(Server::new("db".to_owned()));
         server.want(100);
         server.spares(3);
-        let share = || ConnectionShare::new([("db".parse().unwrap(), server.clone())].into(), 1);
-        let (first, second) = (share(), share());
+        let [first, second] = [(); 2].map(|()| ConnectionShare::new(1, false));
+        first.add_writer(&server);
+        second.add_writer(&server);
         let opened = clock::now();
         first.admit_epoch().await;
         assert_eq!(second.interval_start(opened), Some(opened));
@@ -120,7 +232,7 @@ mod tests {
         assert!((&mut waiting).now_or_never().is_none());
         assert_eq!(second.interval_start(opened), None);
         clock::sleep(TURN).await;
-        first.release_epoch();
+        first.release_epoch(Epoch(1));
         waiting.await;
         assert_eq!(second.interval_start(opened), Some(clock::now()));
     }

@@ -1,7 +1,6 @@
 //! The context that the driver, the lanes, the repairs and the sweep of one generation share.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use weir_ledger::Ledger;
 use weir_protocol::invariants::Event;
@@ -16,6 +15,7 @@ use weir_steps::Inputs;
 
 use crate::base::ask;
 use crate::base::epoch_limit::AdaptiveEpochLimit;
+use crate::base::growing_map::GrowingMap;
 use crate::base::settings::Settings;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::Stop;
@@ -29,12 +29,13 @@ use crate::effects::spools::Spools;
 use crate::ports::endpoints::{Endpoints, Sink};
 use crate::status::progress::Publisher;
 
-/// The parts of a generation that stay the same for its lifetime.
+/// The parts of a generation that stay the same for its lifetime, except that a routed pipeline adds
+/// the sinks of new tables.
 pub(crate) struct GenerationContext {
     pub(crate) pipeline: PipelineId,
     pub(crate) settings: Settings,
     pub(crate) epoch_limit: Arc<AdaptiveEpochLimit>,
-    pub(crate) manifest: Manifest,
+    pub(crate) manifest: Mutex<Arc<Manifest>>,
     pub(crate) answers: AnsweredEvents,
     pub(crate) labels: Labels,
     pub(crate) endpoints: Arc<dyn Endpoints>,
@@ -47,7 +48,7 @@ pub(crate) struct GenerationContext {
     pub(crate) finishes_splits: bool,
     /// Whether the source ends, so that someone waits for the end of the run.
     pub(crate) has_bounded_source: bool,
-    pub(crate) sinks: BTreeMap<SinkId, Arc<dyn Sink>>,
+    pub(crate) sinks: GrowingMap<SinkId, Arc<dyn Sink>>,
     pub(crate) committers: Committers,
     pub(crate) spools: Option<Arc<Spools>>,
     pub(crate) effects: Effects,
@@ -64,6 +65,16 @@ pub(crate) struct GenerationContext {
 }
 
 impl GenerationContext {
+    /// The manifest that the ledger has for this generation.
+    pub(crate) fn manifest(&self) -> Arc<Manifest> {
+        let manifest = self.manifest.lock();
+        manifest.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_manifest(&self, manifest: Manifest) {
+        *self.manifest.lock().unwrap_or_else(PoisonError::into_inner) = manifest.into();
+    }
+
     /// Whether a lane's records must reach the sinks in the order of their splits.
     pub(crate) fn keeps_order(&self) -> bool {
         self.settings.keeps_order(self.order)

@@ -13,6 +13,7 @@ use weir_records::migration::{NewNames, field_names, with_new_names};
 use weir_records::schema::Schema;
 use weir_steps::route::SinkTables;
 
+use crate::base::growing_map::GrowingMap;
 use crate::base::schema_history::{DoubtOrigin, NewSchema, SchemaHistory, StoredSchema};
 
 /// The most entries in each cache. A full cache is cleared.
@@ -24,10 +25,12 @@ const CACHED_SCHEMAS: usize = 256;
 pub(crate) struct CopyTrackers {
     /// The history that the generation has begun with. It also has the tables without a tracker.
     pub(crate) stored: SchemaHistory,
-    by_table: BTreeMap<String, CopyTracker>,
-    tables: SinkTables,
+    by_table: GrowingMap<String, CopyTracker>,
+    tables: GrowingMap<SinkId, String>,
     /// The current [`SchemaHistory::later_doubts`], and whether the ledger has older ones.
     later_doubts: Mutex<(BTreeMap<String, String>, bool)>,
+    /// The marks of this generation that came from a schema change topic.
+    logged_marks: boxcar::Vec<CopyMark>,
 }
 
 impl CopyTrackers {
@@ -35,32 +38,53 @@ impl CopyTrackers {
     /// not have `stored` yet.
     pub(crate) fn new(
         sinks: Vec<SinkId>,
-        tables: SinkTables,
+        tables: &SinkTables,
         stored: SchemaHistory,
         is_unsaved: bool,
     ) -> Self {
-        let mut by_table = BTreeMap::new();
+        let trackers = Self {
+            later_doubts: Mutex::new((stored.later_doubts.clone(), is_unsaved)),
+            stored,
+            by_table: GrowingMap::default(),
+            tables: GrowingMap::default(),
+            logged_marks: boxcar::Vec::new(),
+        };
+        trackers.add(sinks, tables, None);
+        trackers
+    }
+
+    /// Tracks further tables. `admitted_at` is the current time if the generation is running.
+    pub(crate) fn add(&self, sinks: Vec<SinkId>, tables: &SinkTables, admitted_at: Option<i64>) {
+        self.tables.add(tables.clone());
+        let mut by_table = BTreeMap::<String, Vec<SinkId>>::new();
         for sink in sinks {
             let table = tables.get(&sink).cloned().unwrap_or_default();
-            let tracker = by_table.entry(table).or_insert_with_key(|table| {
-                let history = stored.of_table(table).cloned().unwrap_or_default();
-                CopyTracker::new(table, history, is_unsaved)
-            });
-            tracker.sinks.push(sink);
+            by_table.entry(table).or_default().push(sink);
         }
-        let mut later_doubts = stored.later_doubts.clone();
-        for tracker in by_table.values() {
-            let is_new = stored.of_table(&tracker.table).is_none();
-            let of_all = later_doubts.get("").filter(|_| is_new).cloned();
-            if let Some(reason) = later_doubts.remove(&tracker.table).or(of_all) {
+        for (table, sinks) in by_table {
+            let stored = self.stored.of_table(&table);
+            let tracker = CopyTracker {
+                table: table.clone(),
+                sinks,
+                admitted_at,
+                state: Mutex::new(TrackerState {
+                    history: stored.cloned().unwrap_or_default(),
+                    ..TrackerState::default()
+                }),
+            };
+            let later_doubts = &mut self.lock_later_doubts().0;
+            let of_all = later_doubts.get("").filter(|_| stored.is_none()).cloned();
+            if let Some(reason) = later_doubts.remove(&table).or(of_all) {
                 tracker.change(|it| it.doubt_table(&tracker.sinks, DoubtOrigin::Events, &reason));
             }
-        }
-        Self {
-            stored,
-            by_table,
-            tables,
-            later_doubts: Mutex::new((later_doubts, false)),
+            // The source reports a logged statement only once in each generation.
+            if admitted_at.is_some() {
+                for (_, mark) in &self.logged_marks {
+                    tracker.take_mark(mark, &AnsweredEvents::default());
+                }
+                tracker.change(SchemaHistory::note_older_statements);
+            }
+            self.by_table.add([(table, tracker)]);
         }
     }
 
@@ -92,19 +116,16 @@ impl CopyTrackers {
     pub(crate) fn mark(&self, mark: &CopyMark, answers: &AnsweredEvents) -> bool {
         let mut asks = false;
         for tracker in self.all() {
-            let is_named = |names: &Vec<String>| names.contains(&tracker.table);
-            let is_passed = |logged| tracker.read(|history| history.has_passed(logged));
-            if (tracker.table.is_empty() || mark.names.as_ref().is_none_or(is_named))
-                && !mark.logged.as_ref().is_some_and(is_passed)
-            {
-                tracker.change(|history| asks |= history.take_mark(&tracker.sinks, mark, answers));
-            }
+            asks |= tracker.take_mark(mark, answers);
+        }
+        if mark.logged.is_some() {
+            self.logged_marks.push(mark.clone());
         }
         self.note_for_later(mark);
         asks
     }
 
-    /// Keeps a mark for those routed tables that get their sinks in a later generation.
+    /// Keeps a mark for those routed tables that get their sinks later.
     pub(crate) fn note_for_later(&self, mark: &CopyMark) {
         if mark.concerns_new_tables && self.of_table("").is_none() {
             let names = mark.names.clone().unwrap_or_else(|| vec![String::new()]);
@@ -148,6 +169,8 @@ pub(crate) struct CopyTracker {
     pub(crate) table: String,
     /// The sinks that keep a copy.
     pub(crate) sinks: Vec<SinkId>,
+    /// When the running generation has admitted the table, in milliseconds since 1970.
+    admitted_at: Option<i64>,
     state: Mutex<TrackerState>,
 }
 
@@ -170,17 +193,22 @@ struct Translation {
 }
 
 impl CopyTracker {
-    fn new(table: &str, history: SchemaHistory, is_unsaved: bool) -> Self {
-        let state = TrackerState {
-            history,
-            is_unsaved,
-            ..TrackerState::default()
-        };
-        Self {
-            table: table.to_owned(),
-            sinks: Vec::new(),
-            state: Mutex::new(state),
+    /// Doubts the copies if a source's mark names their table. Returns true if the pipeline must ask
+    /// about it. A statement from before the table's admission needs no question.
+    fn take_mark(&self, mark: &CopyMark, answers: &AnsweredEvents) -> bool {
+        let is_named = |names: &Vec<String>| names.contains(&self.table);
+        let logged = mark.logged.as_ref();
+        if !(self.table.is_empty() || mark.names.as_ref().is_none_or(is_named))
+            || logged.is_some_and(|logged| self.read(|history| history.has_passed(logged)))
+        {
+            return false;
         }
+        let mut mark = mark.clone();
+        let is_older = logged.is_some_and(|logged| Some(logged.timestamp) <= self.admitted_at);
+        mark.event.take_if(|_| is_older);
+        let mut asks = false;
+        self.change(|history| asks = history.take_mark(&self.sinks, &mark, answers));
+        asks
     }
 
     /// Whether the copies cannot have rows yet, so that a schema needs no migration.

@@ -1,14 +1,21 @@
 //! The splits that are paused because their next batch has a schema for which a table must change.
 //! docs/internals/design/schema-evolution.md has the protocol.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
+use tokio::time::Instant;
 use weir_protocol::{Lane, SplitId};
 use weir_records::schema::Fit;
 
+use crate::base::clock;
 use crate::base::schema_history::NewSchema;
 use crate::effects::schemas::BatchShape;
+
+/// A split counts as blocked when it has waited this long for a migration.
+const BLOCKED_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(crate) struct ParkedSplits {
@@ -24,6 +31,11 @@ struct ParkedState {
     admitted: Option<BatchShape>,
     /// Whether no lane has taken a batch with the admitted schema yet.
     is_unused: bool,
+    /// The lanes that have read past the oldest waiting migration, each with the timestamp that all
+    /// its splits have reached.
+    passed: BTreeMap<Lane, i64>,
+    /// When the first of the splits was parked.
+    since: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -51,6 +63,7 @@ impl ParkedSplits {
         state.splits.retain(|other| other.id != split.id);
         if !passes {
             state.splits.push(split);
+            state.since.get_or_insert_with(clock::now);
         }
         if !state.is_unused && state.splits.iter().any(|split| split.fit == Fit::Changes) {
             self.make_due();
@@ -82,8 +95,38 @@ impl ParkedSplits {
 
     /// The timestamp up to which [`ParkedSplits::migrations`] has the new schemas of all splits.
     pub(crate) fn checked_until(&self) -> i64 {
-        let all = self.lock().splits.iter().map(|it| it.checked_until).min();
-        all.unwrap_or(i64::MAX)
+        let state = self.lock();
+        let of_splits = state.splits.iter().map(|it| it.checked_until);
+        let all = of_splits.chain(state.passed.values().copied());
+        all.min().unwrap_or(i64::MAX)
+    }
+
+    /// Notes that each split of a lane has reached `timestamp`, is parked, or has no more records.
+    /// Returns true when the lane thereby passes the oldest migration, which then need not wait for
+    /// the lane's newer records.
+    pub(crate) fn note_read_until(&self, lane: Lane, timestamp: i64) -> bool {
+        let state = &mut *self.lock();
+        let migrations = state.splits.iter().flat_map(|it| &it.migrations);
+        let oldest = migrations.map(|new| new.timestamp).min();
+        oldest.is_some_and(|oldest| timestamp > oldest)
+            && state.passed.insert(lane, timestamp).is_none()
+    }
+
+    /// Whether the splits wait only for migrations, and a lane has passed the oldest one.
+    pub(crate) fn is_passed_by(&self, lane: Lane) -> bool {
+        let state = self.lock();
+        state.passed.contains_key(&lane) && state.splits.iter().all(|it| !it.migrations.is_empty())
+    }
+
+    /// The splits that have waited for a migration so long that they count as blocked.
+    pub(crate) fn blocked(&self) -> Vec<SplitId> {
+        let state = self.lock();
+        let is_long = state
+            .since
+            .is_some_and(|since| clock::now() >= since + BLOCKED_AFTER);
+        let waiting = state.splits.iter().filter(|it| !it.migrations.is_empty());
+        let blocked = waiting.filter(|_| is_long);
+        blocked.map(|split| split.id.clone()).collect()
     }
 
     /// Admits the schema of one parked split, and returns all parked splits so that they can try
@@ -98,6 +141,8 @@ impl ParkedSplits {
             .min_by_key(|split| split.fit)
             .and_then(|split| split.shape.clone());
         state.is_unused = state.admitted.is_some();
+        state.passed.clear();
+        state.since = None;
         self.is_due.store(false, Relaxed);
         std::mem::take(&mut state.splits)
     }

@@ -1,38 +1,39 @@
 //! The tables of a pipeline with `route`: which of them a generation writes, and where each record
 //! goes. docs/internals/design/routing.md has the protocol.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use tokio::sync::Semaphore;
+use weir_protocol::question::{Question, SKIP};
 use weir_protocol::{SinkId, SinkManifest, SplitId};
 use weir_records::schema::Schema;
 use weir_records::{Batch, Input, Profile};
 use weir_steps::route::{Route, SinkTables, TableReader};
 
 use crate::base::codes;
+use crate::base::growing_map::GrowingMap;
+use crate::base::questions::LEFT_OUT_TABLE;
 use crate::base::stop::{Stop, Then};
 
 /// The most new tables that a message names.
 const TABLES_NAMED: usize = 3;
+/// The most tables that a lane writes at one time.
+pub(crate) const TABLES_AT_ONCE: usize = 8;
+/// The most committers that a routed pipeline keeps open between their calls.
+const IDLE_COMMITTERS: usize = 128;
 
 /// Where one record goes.
 #[derive(Clone, Debug)]
 pub(crate) enum Destination {
     /// To the table with this index in [`Router::tables`].
     Table(usize),
-    /// To a table that only the next generation can write.
+    /// To a table that the pipeline must admit first.
     NewTable(String),
     /// Nowhere, because of `route.skip` or a resync.
     Skipped,
     /// To the dead letters, for this reason.
     Bad(String),
-}
-
-/// A target table of a pipeline with `route`, and the sinks that write to it.
-#[derive(Debug)]
-pub(crate) struct RoutedTable {
-    pub(crate) name: String,
-    pub(crate) sinks: Vec<SinkId>,
 }
 
 /// For each table that was resynced, the number of the first record of each split that it takes.
@@ -42,17 +43,30 @@ pub(crate) type ResyncStarts = BTreeMap<String, BTreeMap<SplitId, u64>>;
 #[derive(Debug)]
 pub(crate) struct Router {
     pub(crate) route: Route,
-    pub(crate) tables: Vec<RoutedTable>,
-    indexes: HashMap<String, usize>,
+    /// The sinks of each table that the pipeline writes.
+    pub(crate) tables: GrowingMap<String, Vec<SinkId>>,
     starts: ResyncStarts,
-    memory: Arc<RouteMemory>,
+    pub(crate) memory: Arc<RouteMemory>,
     /// The schemas of each table's records in the open epoch, from all lanes.
     schemas: Mutex<BTreeMap<usize, Vec<Arc<Schema>>>>,
 }
 
 /// What a routed pipeline keeps from one generation to the next, under one configuration.
-#[derive(Debug, Default)]
-pub(crate) struct RouteMemory(Mutex<Remembered>);
+#[derive(Debug)]
+pub(crate) struct RouteMemory {
+    remembered: Mutex<Remembered>,
+    /// Has a permit for each further committer that may stay open between its calls.
+    pub(crate) idle_committers: Arc<Semaphore>,
+}
+
+impl Default for RouteMemory {
+    fn default() -> Self {
+        Self {
+            remembered: Mutex::default(),
+            idle_committers: Semaphore::new(IDLE_COMMITTERS).into(),
+        }
+    }
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Remembered {
@@ -75,27 +89,37 @@ pub(crate) struct OpenedSink {
 
 impl RouteMemory {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Remembered> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        let remembered = self.remembered.lock();
+        remembered.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds to the error of a routed sink how the other tables can continue.
-    pub(crate) fn advise(&self, stop: &mut Stop) {
+    pub(crate) fn advise(&self, stop: &mut Stop, route: &Route) {
         let remembered = self.lock();
         let sink = stop
             .sink
             .as_ref()
             .filter(|_| stop.then == Then::EndPipeline);
-        if let Some(table) = sink.and_then(|sink| remembered.tables.get(sink)) {
-            let flag = if stop.code == codes::MIGRATION_UNCLEAR {
-                format!(", so add `--table={table}` to `weir resync`")
-            } else {
-                String::new()
-            };
-            stop.message += &format!(
-                ". This concerns the table {table}{flag}. To let the other tables continue without \
-                 its records, add `skip: [\"{table}\"]` to `route`"
-            );
+        let Some(table) = sink.and_then(|sink| remembered.tables.get(sink)) else {
+            return;
+        };
+        stop.message += &format!(". This concerns the table {table}");
+        if stop.code == codes::MIGRATION_UNCLEAR {
+            stop.message += &format!(", so add `--table={table}` to `weir resync`");
         }
+        if !route.writes(table) {
+            return;
+        }
+        stop.message += &format!(
+            ". To let the other tables continue without its records, add `skip: [\"{table}\"]` to \
+             `route`"
+        );
+        let effect = format!(
+            "The other tables continue, and Weir does not deliver the records of {table}. To take \
+             the table back later, answer this question again with `retry`."
+        );
+        let question = Question::about([format!("{LEFT_OUT_TABLE}{table}")]).choice(SKIP, effect);
+        stop.question.get_or_insert_with(|| question.into());
     }
 }
 
@@ -106,43 +130,45 @@ impl Router {
         starts: ResyncStarts,
         memory: Arc<RouteMemory>,
     ) -> Self {
-        let mut by_table = BTreeMap::<&String, Vec<SinkId>>::new();
-        for (sink, table) in sinks.iter().filter(|(_, table)| route.writes(table)) {
-            by_table.entry(table).or_default().push(sink.clone());
-        }
-        let tables = Vec::from_iter(by_table.into_iter().map(|(name, sinks)| RoutedTable {
-            name: name.clone(),
-            sinks,
-        }));
-        let names = tables.iter().map(|table| table.name.clone());
-        Self {
-            indexes: names.zip(0..).collect(),
+        let router = Self {
             route,
-            tables,
+            tables: GrowingMap::default(),
             starts,
             memory,
             schemas: Mutex::default(),
-        }
+        };
+        router.add_sinks(sinks);
+        router
     }
 
-    /// The destination of a batch's record.
-    pub(crate) fn destination(
-        &self,
-        reader: &mut TableReader,
-        batch: &Batch,
-        index: u32,
-    ) -> Destination {
-        let of_table = |table: &str| match self.indexes.get(table) {
-            Some(_) if self.is_before_resync(table, batch, index) => Destination::Skipped,
-            Some(known) => Destination::Table(*known),
-            None if self.route.skip.contains(table) => Destination::Skipped,
-            None => self.route.check(table).map_or_else(Destination::Bad, |()| {
-                Destination::NewTable(table.to_owned())
-            }),
+    /// Routes records to these sinks from now on. The manifest in the ledger must list them.
+    pub(crate) fn add_sinks(&self, sinks: &SinkTables) {
+        let mut by_table = BTreeMap::<String, Vec<SinkId>>::new();
+        for (sink, table) in sinks.iter().filter(|(_, table)| self.route.writes(table)) {
+            by_table
+                .entry(table.clone())
+                .or_default()
+                .push(sink.clone());
+        }
+        self.tables.add(by_table);
+    }
+
+    /// The destination of each record of a batch.
+    pub(crate) fn destinations(&self, reader: &mut TableReader, batch: &Batch) -> Vec<Destination> {
+        let indexes = self.tables.indexes();
+        let destination = |index| {
+            let of_table = |table: &str| match indexes.get(table) {
+                Some(_) if self.is_before_resync(table, batch, index) => Destination::Skipped,
+                Some(known) => Destination::Table(*known),
+                None if self.route.skip.contains(table) => Destination::Skipped,
+                None => self.route.check(table).map_or_else(Destination::Bad, |()| {
+                    Destination::NewTable(table.to_owned())
+                }),
+            };
+            let found = reader.read_at(batch, index, of_table);
+            found.unwrap_or_else(Destination::Bad)
         };
-        reader
-            .read_at(batch, index, of_table)
-            .unwrap_or_else(Destination::Bad)
+        (0..batch.count).map(destination).collect()
     }
 
     /// Whether a record of `table` is older than that table's last resync.
@@ -152,8 +178,8 @@ impl Router {
             .is_some_and(|start| batch.source_record(index).unwrap_or(batch.number(index)) < *start)
     }
 
-    /// Remembers these tables, so that the pipeline opens a sink for each when it next starts.
-    /// Fails if they exceed `max_tables`.
+    /// Remembers these tables, so that the pipeline admits them before its next epoch. Fails if they
+    /// exceed `max_tables`.
     pub(crate) fn add_tables(&self, tables: BTreeSet<String>) -> Result<(), Stop> {
         let mut remembered = self.memory.lock();
         let all = &remembered.new_tables | &tables;

@@ -10,6 +10,7 @@ use weir_records::schema::{self, Header, Memo, Schema};
 use weir_records::{Batch, Cause, Format, Input, PluginError};
 use weir_steps::{Inputs, Steps};
 
+use crate::base::growing_map::GrowingMap;
 use crate::base::settings::DEAD_LETTER_SINK;
 use crate::effects::copies::CopyTrackers;
 
@@ -137,7 +138,7 @@ impl OmittedField {
 /// Chooses the schemas that the sinks of one generation see.
 #[derive(Debug)]
 pub(crate) struct SinkSchemas {
-    pub(crate) declared: BTreeMap<SinkId, Declared>,
+    pub(crate) declared: GrowingMap<SinkId, Declared>,
     /// See [`Sink::fixed_schema`](crate::Sink::fixed_schema).
     pub(crate) fixed: BTreeMap<SinkId, Arc<Schema>>,
     pub(crate) awaited: Arc<AwaitedSchemas>,
@@ -196,7 +197,7 @@ impl SinkSchemas {
         if let Some(omitted) = self.omitted_for(sink) {
             let whole = renamed.as_deref().unwrap_or(batch);
             renamed = with_new_names(whole, |_| Some(omitted.names.clone())).map(Box::new);
-        } else if !self.declared.contains_key(sink) && !self.fixed.contains_key(sink) {
+        } else if self.declared.get(sink).is_none() && !self.fixed.contains_key(sink) {
             return renamed;
         }
         let mut batch = renamed.unwrap_or_else(|| Box::new(batch.clone()));

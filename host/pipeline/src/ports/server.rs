@@ -1,9 +1,12 @@
-//! The connections that the sinks of all pipelines share at one server.
+//! The connections and open transactions that the sinks of all pipelines share at one server. A load
+//! over HTTP counts as a connection.
 
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::transaction_slots::{TakenSlots, TransactionSlots};
 
 /// The number of spare connections that a server is assumed to have, until a sink has asked it.
 const ASSUMED_SPARE: u32 = 16;
@@ -22,7 +25,8 @@ pub struct Server {
     spare: OnceLock<u32>,
     for_calls: Arc<Semaphore>,
     for_epochs: Arc<Semaphore>,
-    /// The number of epochs that wait for connections.
+    pub(crate) transactions: Arc<TransactionSlots>,
+    /// The number of epochs that wait for connections or transactions.
     waiting: AtomicU32,
 }
 
@@ -38,6 +42,7 @@ impl Server {
             spare: OnceLock::new(),
             for_calls: Semaphore::new(FIRST_CALLS as usize).into(),
             for_epochs: Semaphore::new(0).into(),
+            transactions: Arc::default(),
             waiting: 0.into(),
         }
     }
@@ -63,7 +68,16 @@ impl Server {
         }
     }
 
+    pub(crate) fn knows_spare_connections(&self) -> bool {
+        self.spare.get().is_some()
+    }
+
+    /// Whether epochs must take turns at this server.
     pub(crate) fn is_rationed(&self) -> bool {
+        self.lacks_connections() || self.wanted() > self.transactions.limit()
+    }
+
+    fn lacks_connections(&self) -> bool {
         self.wanted() > self.spare.get().copied().unwrap_or(ASSUMED_SPARE)
     }
 
@@ -73,7 +87,7 @@ impl Server {
 
     /// Waits for one of the connections that are reserved for `open`, `commit` and `abort`.
     pub async fn admit_call(&self) -> Connections {
-        if self.is_rationed() {
+        if self.lacks_connections() {
             self.for_calls.clone().acquire_owned().await.ok()
         } else {
             None
@@ -84,7 +98,7 @@ impl Server {
     /// take all of its connections for epochs, and so run alone.
     pub(crate) async fn admit_writers(&self, writers: u32) -> Connections {
         let spare = self.spare.get()?;
-        if !self.is_rationed() {
+        if !self.lacks_connections() {
             return None;
         }
         self.waiting.fetch_add(1, Relaxed);
@@ -94,6 +108,13 @@ impl Server {
             .acquire_many_owned(writers.min(for_epochs(*spare)))
             .await
             .ok()
+    }
+
+    /// Waits until the server can keep `count` more transactions open.
+    pub(crate) async fn admit_transactions(&self, count: u32) -> TakenSlots {
+        self.waiting.fetch_add(1, Relaxed);
+        let _waits = WaitGuard(&self.waiting);
+        self.transactions.take(count).await
     }
 }
 

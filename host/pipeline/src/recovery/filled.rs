@@ -85,23 +85,8 @@ impl UnfilledTables {
         context: &GenerationContext,
         facts: &PipelineFacts,
     ) -> Result<Self, Stop> {
-        // A table of dead letters does not count, because users drop it once they have read it.
-        let follows = |sink: &&SinkManifest| {
-            !sink.dead_letters
-                && context
-                    .committers
-                    .profile(&sink.sink)
-                    .is_some_and(|profile| profile.table.follows)
-        };
-        let mut unfilled = Self(
-            context
-                .manifest
-                .sinks
-                .iter()
-                .filter(follows)
-                .cloned()
-                .collect(),
-        );
+        let mut unfilled = Self(Vec::new());
+        unfilled.add(context, &facts.manifest.sinks);
         if unfilled.0.is_empty() {
             return Ok(unfilled);
         }
@@ -132,6 +117,16 @@ impl UnfilledTables {
                 .await?;
         }
         Ok(unfilled)
+    }
+
+    /// Adds those of `sinks` that manage their tables' schemas. A table of dead letters does not
+    /// count, because users drop it once they have read it.
+    pub(crate) fn add(&mut self, context: &GenerationContext, sinks: &[SinkManifest]) {
+        let follows = |sink: &&SinkManifest| {
+            let profile = context.committers.profile(&sink.sink);
+            !sink.dead_letters && profile.is_some_and(|profile| profile.table.follows)
+        };
+        self.0.extend(sinks.iter().filter(follows).cloned());
     }
 
     /// Records in the ledger that these sinks have delivered records, and tells the sinks.

@@ -64,7 +64,7 @@ pub(crate) async fn open(
     let check = IdCheck {
         numbering: &numbering,
         head,
-        is_correctable,
+        is_correctable: is_correctable || !corrected.is_empty(),
     };
     let is_finished = |split: &SplitId| {
         context.finishes_splits && !positions.contains_key(split) && !listed.contains(split)
@@ -225,7 +225,7 @@ fn numbering(context: &GenerationContext) -> String {
             .iter()
             .map(|step| step.definition()),
     );
-    let settings = serde_json::json!([context.manifest.past.own_ids, steps]).to_string();
+    let settings = serde_json::json!([context.manifest().past.own_ids, steps]).to_string();
     format!("{:.16}", Hash::of(settings.as_bytes()).to_string())
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weir_protocol::decide::{Obligation, unsettled};
 use weir_protocol::question::AnsweredEvents;
-use weir_protocol::{Manifest, PipelineFacts};
+use weir_protocol::{Manifest, PipelineFacts, SinkId};
 
 use crate::base::codes;
 use crate::base::settings::Settings;
@@ -57,19 +57,25 @@ pub(crate) fn or_give_up_table(stop: Stop, settings: &Settings, facts: &Pipeline
 /// Fails if two tables that the pipeline writes have the same target. Many targets ignore the case
 /// of names, so a difference in case does not count.
 pub(crate) fn refuse_shared_targets(settings: &Settings, manifest: &Manifest) -> Result<(), Stop> {
-    let mut owners = BTreeMap::new();
-    for sink in &manifest.sinks {
-        let table = manifest.past.tables.get(&sink.sink);
-        let is_written = |table: &&String| settings.route.iter().any(|it| it.writes(table));
-        let Some(table) = table.filter(is_written) else {
-            continue;
-        };
-        // A stranger's sink may name only its server, and is then told apart by the table's name.
-        let target = sink.target.to_lowercase();
-        let name = table.to_lowercase();
-        let first = *owners.entry((target, name)).or_insert(table);
-        if first != table {
-            return Err(same_table(first, table, sink.shown()));
+    let is_written = |table: &str| settings.route.iter().any(|it| it.writes(table));
+    // A stranger's sink may name only its server, so the tables' names must be alike too.
+    let mut alike = BTreeMap::<String, Vec<(&SinkId, &String)>>::new();
+    for (sink, table) in &manifest.past.tables {
+        alike
+            .entry(table.to_lowercase())
+            .or_default()
+            .push((sink, table));
+    }
+    for sinks in alike.values().filter(|sinks| sinks.len() > 1) {
+        let mut owners = BTreeMap::new();
+        for (id, table) in sinks.iter().filter(|(_, table)| is_written(table)) {
+            let Some(sink) = manifest.sink(id) else {
+                continue;
+            };
+            let first = *owners.entry(sink.target.to_lowercase()).or_insert(table);
+            if first != table {
+                return Err(same_table(first, table, sink.shown()));
+            }
         }
     }
     Ok(())

@@ -118,7 +118,7 @@ impl Settling {
                 (AttemptResult::Failed(_), CommitPlan::Rewrite(bounds)) => {
                     let own = clock::now() + Duration::from_millis(self.sink()?.settle_ms.into());
                     tokio::time::sleep_until(own.max(self.quiet_at.unwrap_or(own))).await;
-                    if self.candidate().check(self.sink()?).is_ok() {
+                    if self.candidate().check(&self.sink()?).is_ok() {
                         self.noted.max_records = bounds.records;
                         return Ok(None);
                     }
@@ -177,7 +177,7 @@ impl Settling {
             CommitPlan::Retry if is_spooled(&self.handle) => self
                 .waiting_part()
                 .map(|(key, _)| waiting::about_part(&key)),
-            CommitPlan::Retry if self.candidate().check(sink).is_ok() => {
+            CommitPlan::Retry if self.candidate().check(&sink).is_ok() => {
                 self.quiet_at.map(|_| waiting::about_rewrite(&self.handle))
             }
             CommitPlan::Retry | CommitPlan::Refused(_) => {
@@ -215,7 +215,7 @@ impl Settling {
         if !is_commanded && transaction_reader::fits(handle, bounds) {
             return Ok(CommitPlan::Retry);
         }
-        if let Err(refusal) = self.candidate().check(self.sink()?) {
+        if let Err(refusal) = self.candidate().check(&self.sink()?) {
             return Ok(CommitPlan::Refused(refusal.to_string()));
         }
         // The abort destroys the target's copy, so the source must still have the records.
@@ -228,7 +228,7 @@ impl Settling {
                 pieces,
                 ..self.candidate()
             })
-            .check(self.sink()?)
+            .check(&self.sink()?)
             {
                 Err(refusal) => CommitPlan::Refused(refusal.to_string()),
                 Ok(()) if is_commanded || pieces > 1 => CommitPlan::Rewrite(bounds),
@@ -305,7 +305,7 @@ impl Settling {
              smaller transactions"
         );
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
-        while self.candidate().check(self.sink()?).is_ok() {
+        while self.candidate().check(&self.sink()?).is_ok() {
             match committers.abort_once(&permit).await? {
                 AbortAnswer::FoundCommitted => {
                     return self.finish_commit(retry).await.map(Settled::Answered);
@@ -424,11 +424,12 @@ impl Settling {
         }
     }
 
-    fn sink(&self) -> Result<&SinkManifest, Stop> {
+    fn sink(&self) -> Result<SinkManifest, Stop> {
         let sink = &self.handle.transaction.sink;
         self.context
-            .manifest
+            .manifest()
             .sink(sink)
+            .cloned()
             .ok_or_else(|| Stop::internal(format!("sink {sink} is unknown")))
     }
 }

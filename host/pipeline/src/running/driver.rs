@@ -48,6 +48,7 @@ use crate::recovery::filled::UnfilledTables;
 use crate::recovery::sweep::{self, QuietTimes, Sweeper};
 use crate::status::budget::Ages;
 use crate::status::progress::{CONFIRM_EVERY, Publisher};
+use crate::writing::deferred::AdapterSetup;
 use crate::writing::window::RunningWindow;
 
 use decide::Decisions;
@@ -87,7 +88,7 @@ pub(crate) enum GenerationEnd {
     /// next start continues that work.
     Outstanding,
     /// The pipeline needs new instances, because a sink has changed its table for a migration, or
-    /// because the records name new tables. Everything read is visible.
+    /// because a new routed table needs the checks of a start. Everything read is visible.
     TablesChanged,
 }
 
@@ -211,6 +212,9 @@ struct Driver<'a> {
     figures: SourceFigures,
     /// The sinks' timers. They start once the decisions of earlier runs are committed.
     timers: Option<Timers>,
+    /// What the deferred sinks of tables that are admitted later need.
+    adapters: AdapterSetup,
+    published_at: Instant,
 }
 
 impl Driver<'_> {
@@ -222,7 +226,11 @@ impl Driver<'_> {
             self.unfilled
                 .note(&self.context, &self.decisions.filled)
                 .await?;
-            if self.context.effects.connections.must_give_way() {
+            let connections = &self.context.effects.connections;
+            if !self.deliveries.busy() {
+                connections.release_committed(self.decisions.state(), self.commits.owe_repairs());
+            }
+            if connections.must_give_way() {
                 self.barrier().await;
             }
             if self.sweeper.has_passed_once()
@@ -235,7 +243,7 @@ impl Driver<'_> {
                     self.phase = DriverPhase::Waiting;
                 }
             }
-            self.publish();
+            self.publish_if_due();
             let ending = self.finished().await?;
             if self.purpose == GenerationPurpose::Run {
                 let is_at_end = ending == Some(GenerationEnd::EndOfInput);
@@ -398,13 +406,15 @@ impl Driver<'_> {
     }
 
     /// Follows a migration or a truncate of the source, or adds routed tables, if that is due.
-    /// Returns whether the
-    /// generation ends for it.
+    /// Returns whether the generation ends for it.
     async fn change_tables(&mut self) -> bool {
         let context = self.context.clone();
         let epoch = self.decisions.state().head().epoch;
         let changed = match &context.router {
-            Some(router) if router.has_new_tables() => Ok(true),
+            Some(router) if router.has_new_tables() => {
+                let admitted = self.admit_tables(router).await;
+                admitted.map(|is_admitted| !is_admitted)
+            }
             _ => match migrate::follow(&context, epoch).await {
                 Ok(false) => truncate::carry_out(&context, epoch).await,
                 followed => followed,

@@ -416,6 +416,13 @@ impl Supervisor {
         let withdraws = purpose == GenerationPurpose::Run;
         let answers = questions::at_start(&*ledger, &self.id, &self.pipeline.settings, withdraws);
         let answers = answers.await.map_err(Stop::from_ledger)?;
+        if let Some(route) = &mut self.pipeline.settings.route {
+            for table in answers.endings_after(questions::LEFT_OUT_TABLE) {
+                if route.skip.insert(table.to_owned()) {
+                    tracing::warn!(pipeline = %self.id, "the records of table {table} are left out, as an operator has answered");
+                }
+            }
+        }
         let mut stop = match self.raise_and_run(purpose, answers).await {
             Err(stop) if stop.then == Then::EndPipeline => stop,
             ended => return ended,
@@ -513,7 +520,9 @@ impl Supervisor {
             self.timers_done = timers_done;
         }
         if let Err(stop) = &mut result {
-            self.route_memory.advise(stop);
+            if let Some(route) = &self.pipeline.settings.route {
+                self.route_memory.advise(stop, route);
+            }
             self.requests.failed(stop);
         }
         result

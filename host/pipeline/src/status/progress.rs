@@ -197,6 +197,12 @@ pub struct PipelineProgress {
     /// The name of each sink's target.
     #[serde(skip)]
     pub targets: BTreeMap<SinkId, String>,
+    /// In a pipeline with `route`, the table of each sink.
+    #[serde(skip)]
+    pub tables: BTreeMap<SinkId, String>,
+    /// The first epoch that the counts of delivered records include, once the ledger has been read.
+    #[serde(skip)]
+    pub counted_from: Option<u64>,
     /// The counters of each sink.
     pub sinks: BTreeMap<SinkId, SinkProgress>,
     /// The commits that each sink's counter includes.
@@ -220,7 +226,7 @@ pub struct PipelineProgress {
     /// The newest epoch that every sink has committed, or 0 if there is none.
     #[serde(skip)]
     pub visible: u64,
-    /// When a target last confirmed records, if one has since this process began.
+    /// When a target last confirmed records, if that is known.
     #[serde(skip)]
     pub last_delivery: Option<Instant>,
     /// How long the pipeline has had work without delivering any.

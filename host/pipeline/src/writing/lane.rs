@@ -92,6 +92,8 @@ pub(crate) enum LaneReport {
     AtBarrier(Lane, Epoch, LaneEpoch),
     /// The lane has read all its splits up to their current ends.
     Drained(Lane),
+    /// The lane has read all its records that are older than a waiting migration.
+    PassedMigration,
     /// The lane has failed. It has closed its writers, so their transactions may be aborted.
     Failed(Stop),
 }
@@ -171,11 +173,11 @@ impl LaneWorker {
         let mut bounds = Bounds::default();
         let mut looks = context.effects.schemas.copies.is_some();
         self.spans_gaps = self.output.writers().is_some();
-        for sink in context
-            .manifest
+        let manifest = context.manifest();
+        for sink in manifest
             .sinks
             .iter()
-            .filter(|sink| sink.dead_letters || context.manifest.feeds(*lane, sink))
+            .filter(|sink| sink.dead_letters || manifest.feeds(*lane, sink))
         {
             // A routed table gets its writer with its first records.
             if context.router.is_some() && !sink.dead_letters {
@@ -223,6 +225,8 @@ impl LaneWorker {
         }
         self.preparer.close(&self.setup).await;
         if let Err(stop) = end {
+            let context = &self.setup.context;
+            let stop = context.effects.connections.learn_limit(context, stop);
             let _ = self.setup.reports.send(LaneReport::Failed(stop)).await;
         }
     }
@@ -340,7 +344,19 @@ impl LaneWorker {
             TurnEnd::Idle => self.queue.rest(split, reader),
             TurnEnd::SplitEnded => {}
         }
+        if self.has_just_passed_migration() {
+            let _ = self.setup.reports.send(LaneReport::PassedMigration).await;
+        }
         Ok(())
+    }
+
+    /// Whether the last turn has taken the lane's last split past a waiting migration.
+    fn has_just_passed_migration(&self) -> bool {
+        let parked = &self.setup.context.parked;
+        let gate = self.budget.as_ref().and_then(|budget| budget.gate.as_ref());
+        gate.filter(|_| !parked.is_empty()).is_some_and(|gate| {
+            parked.note_read_until(self.setup.lane, gate.read_until(self.queue.waiting()))
+        })
     }
 
     /// Parks a split if its reader has held records back that cannot pass now. Returns whether it

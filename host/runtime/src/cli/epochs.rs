@@ -6,11 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 use weir_config::{Draft, ProcessVariables};
 use weir_ledger::Times;
-use weir_protocol::notes::Note;
 use weir_protocol::window::StateChange;
-use weir_protocol::{
-    Answer, Decision, Label, PipelineFacts, PreparedHandle, Replacement, SinkId, Verdict,
-};
+use weir_protocol::{Answer, Decision, Label, PipelineFacts, PreparedHandle, Replacement, Verdict};
 use weir_service::units::{grouped, size};
 
 use super::Failure;
@@ -80,37 +77,6 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
         ));
     }
     Ok(Exit::Done)
-}
-
-/// Counts the records that the target of `sink` has accepted in the epochs that the ledger still
-/// keeps.
-pub(super) fn delivered(facts: &PipelineFacts, notes: &[Note], sink: &SinkId) -> u64 {
-    let states = CommitStates::of(facts);
-    let handles = facts.decisions.iter().flat_map(|decision| {
-        decision
-            .handles
-            .iter()
-            .filter(|handle| states.verdict(handle).is_some())
-            .chain(&decision.once)
-    });
-    let mut by_epoch = BTreeMap::<_, u64>::new();
-    for handle in handles.filter(|handle| handle.transaction.sink == *sink) {
-        *by_epoch.entry(handle.transaction.epoch).or_default() += handle.records();
-    }
-    for note in notes {
-        if let Note::Refused {
-            sink: by,
-            records,
-            epoch,
-            ..
-        } = note
-            && by == sink
-            && let Some(committed) = by_epoch.get_mut(epoch)
-        {
-            *committed = committed.saturating_sub(*records);
-        }
-    }
-    by_epoch.values().sum()
 }
 
 /// An index, by transaction label, of what has happened to a pipeline's decided transactions.

@@ -14,9 +14,9 @@ use weir_ledger::{Ledger, LedgerError, QuestionChange, Questions};
 use weir_pipeline::deferred::is_deferred;
 use weir_pipeline::ids;
 use weir_pipeline::lease::Lease;
-use weir_pipeline::questions::{self, ABOUT_IDS, COMMITTED, LOST};
+use weir_pipeline::questions::{self, ABOUT_IDS, COMMITTED, LEFT_OUT_TABLE, LOST};
 use weir_protocol::notes::PartFact;
-use weir_protocol::question::{AskedQuestion, GivenAnswer, Question};
+use weir_protocol::question::{AskedQuestion, GivenAnswer, Question, RETRY};
 use weir_protocol::{
     Answer, PipelineFacts, PipelineId, PipelineState, PreparedHandle, ProtocolError, Resolution,
 };
@@ -111,6 +111,12 @@ pub(super) fn describe(pipeline: &PipelineId, asked: &AskedQuestion) -> String {
     format!("{pipeline}: {message} [{code}]{instructions}")
 }
 
+/// The routed table that the answer to this question leaves out, if it is such an answer.
+pub(super) fn left_out_table(asked: &AskedQuestion) -> Option<&str> {
+    asked.answer.as_ref().filter(|it| it.choice != RETRY)?;
+    asked.question.events.first()?.strip_prefix(LEFT_OUT_TABLE)
+}
+
 /// The error for a removed command, whose work is now the `choice` of a question.
 pub(super) fn replaces(choice: &str) -> Failure {
     Failure::Coded {
@@ -196,6 +202,14 @@ impl Answering<'_> {
         };
         let change = QuestionChange::Answer((*id).to_owned(), answer);
         let ledger = self.access.ledger().await?;
+        if self.choice == RETRY && left_out_table(asked).is_some() {
+            let reopen = QuestionChange::Ask(AskedQuestion {
+                answer: None,
+                ..asked.clone()
+            });
+            let reopened = ledger.write_question(pipeline, &reopen).await;
+            reopened.map_err(ledger_failure)?;
+        }
         let was_open = ledger.write_question(pipeline, &change).await;
         was_open
             .map_err(ledger_failure)?

@@ -8,10 +8,11 @@ use serde_json::{Value, json};
 use weir_config::{Draft, ProcessVariables};
 use weir_ledger::{Holder, LedgerReader, Pause, Times};
 use weir_pipeline::host_status::{HostStatus, PipelineStatus};
+use weir_pipeline::letter_limits::LetterCount;
 use weir_pipeline::owed::Owed;
-use weir_pipeline::questions;
 use weir_pipeline::schema_history::SchemaHistory;
 use weir_pipeline::window::WindowProgress;
+use weir_pipeline::{delivered, questions};
 use weir_protocol::notes::Note;
 use weir_protocol::question::Question;
 use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId};
@@ -21,10 +22,10 @@ use weir_service::window_status;
 use super::Failure;
 use super::args::StatusArgs;
 use super::copies::paused_pattern;
-use super::epochs::{dead_letters, delivered};
+use super::epochs::dead_letters;
 use super::ledger::{history, ledger_failure, open_read_only, unknown_pipeline, window_state};
 use super::output::{Output, table};
-use super::resolve::describe;
+use super::resolve::{describe, left_out_table};
 use crate::error::{Exit, code};
 
 /// A pattern with more copies is summed up in one line.
@@ -125,6 +126,17 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
             output.tell(&describe(id, asked));
         }
     }
+    for (id, questions) in &asked {
+        for answered in questions {
+            if let Some(table) = left_out_table(answered) {
+                output.tell(&format!(
+                    "{id}: the records of table {table} are left out. To take it back, run `weir \
+                     pause {id}`, `weir resolve {id} {} --as retry` and `weir resume {id}`",
+                    answered.question.id
+                ));
+            }
+        }
+    }
     for text in pipelines.iter().flat_map(PipelineReport::remarks) {
         output.tell(&text);
     }
@@ -218,8 +230,7 @@ async fn show_records(
             .is_some_and(|first| first.epoch > Epoch::GENESIS.next())
         {
             limits.push(format!(
-                "{id}: the counts cover only the last {} epochs; the status page counts since the \
-                 host started",
+                "{id}: the counts cover only the last {} epochs",
                 kept.decisions.len()
             ));
         }
@@ -368,6 +379,7 @@ impl PipelineReport {
     fn record_rows(&self, kept: &PipelineFacts) -> Vec<Vec<String>> {
         let state = self.state("not running");
         let letters = grouped(self.open_letters);
+        let delivered = delivered::by_sink(kept, &self.notes);
         let rows = kept.manifest.sinks.iter().filter_map(|sink| {
             let owed = || {
                 self.owed
@@ -386,7 +398,7 @@ impl PipelineReport {
                 sink.shown().to_owned(),
             ];
             let counts = [
-                grouped(delivered(kept, &self.notes, &sink.sink)),
+                grouped(delivered.get(&sink.sink).copied().unwrap_or(0)),
                 letters.clone(),
                 grouped(owed().map(|owed| owed.records).sum()),
             ];
@@ -407,18 +419,18 @@ impl PipelineReport {
     /// A note on the pipeline's open dead letters, if it has any.
     fn about_letters(&self, kept: &PipelineFacts) -> Option<String> {
         let id = &kept.pipeline;
-        let of_records = kept.manifest.sinks.iter().filter(|sink| !sink.dead_letters);
-        let fewest = of_records
-            .map(|sink| delivered(kept, &self.notes, &sink.sink))
-            .min()
-            .unwrap_or(0);
+        let records: u64 = kept
+            .decisions
+            .iter()
+            .map(|it| LetterCount::of(it).records)
+            .sum();
         let refused = kept
             .decisions
             .iter()
             .map(dead_letters)
             .sum::<u64>()
             .min(self.open_letters);
-        let most = if refused > fewest {
+        let most = if 2 * refused > records {
             "most records were rejected, and "
         } else {
             ""

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use async_trait::async_trait;
 use tokio::net::{TcpStream, lookup_host};
 use weir_config::SinkConfig;
-use weir_config::hints::Hint;
+use weir_config::hints::Hint as _;
 use weir_config::reach::Reach;
 use weir_engine::{EarlierRunSearch, Grants, HostPort, Plugin, Probed, TableFacts};
 use weir_pipeline::deferred::DeferredSink;
@@ -25,22 +25,10 @@ use weir_records::{
 use weir_steps::Inputs;
 
 use super::ConfiguredPipeline;
-use crate::servers;
+use crate::servers::{self, TransactionLimitHint};
 
 /// The timeout of the TCP connection that tests whether a target can be reached.
 const CONNECT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
-
-/// A hint in a plugin's config schema about its target's limit on open transactions.
-#[derive(serde::Deserialize)]
-struct TransactionLimitHint {
-    /// A part of the error with which the target rejects one transaction too many.
-    error: String,
-    name: String,
-}
-
-impl Hint for TransactionLimitHint {
-    const KEYWORD: &str = "x-weir-transaction-limit";
-}
 
 /// A plugin with the settings needed to open an instance.
 pub struct PluginSink {
@@ -105,6 +93,9 @@ impl ConfiguredPipeline {
         // which never replace each other.
         let needs_order = !gets_letters && self.config.settings.steps.window.is_none();
         let server = servers::address(config, &self.plugins).map(|address| servers::at(&address));
+        if let Some((server, loads)) = server.as_ref().zip(servers::loads(config, &self.plugins)) {
+            server.spares(loads);
+        }
         let has_filled = Arc::<AtomicBool>::default();
         // Under at-most-once, a commit is never repeated, so the sink would not get an answer.
         let refused_rows = (self.config.settings.delivery != Delivery::AtMostOnce)

@@ -188,16 +188,14 @@ fn with_tail_hash(
     Ok(position)
 }
 
-/// Removes the checksum from the position of a followed file. For any other file, computes the
-/// checksum if the position lacks it.
+/// Computes the checksum if the position lacks it. A followed file that is partly read goes without,
+/// because it may be huge.
 fn update_checksum(
     position: &mut FilePosition,
     located: &SplitFile,
     follow: bool,
 ) -> Result<(), SourceError> {
-    if follow {
-        position.correction.checksum = None;
-    } else if position.correction.checksum.is_none() {
+    if position.correction.checksum.is_none() && (!follow || position.is_unread()) {
         let start = if position.evidence.compressed {
             0
         } else {

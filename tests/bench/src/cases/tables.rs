@@ -13,7 +13,7 @@ use super::Bench;
 use super::doris::{DATABASE, pipeline};
 use crate::data::{scattered, write_lines};
 use crate::host::{Host, Runner};
-use crate::measure::{Process, family_cpu_seconds, tail};
+use crate::measure::{Process, Usage, family_cpu_seconds, tail};
 use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
@@ -40,13 +40,19 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let from_topic = kafka.source(&format!("topics: [{topic}], format: json, follow: false"));
     let mut rows = routed(bench, &emulator, "topic", &from_topic, records)?;
     rows.extend(routed(bench, &emulator, "file", &from_file, records)?);
+    rows.push(with_four_lanes(bench, &emulator, &from_file, records)?);
+    rows.extend(ten_times_the_tables(bench, &emulator, false)?);
+    rows.extend(ten_times_the_tables(bench, &emulator, true)?);
     rows.extend(idle(bench, &emulator, &kafka)?);
     Ok(rows)
 }
 
 /// A record that names one of the tables.
 fn event(id: u64) -> String {
-    let table = scattered(id) as u64 % ROUTED_TABLES;
+    event_for(id, scattered(id) as u64 % ROUTED_TABLES)
+}
+
+fn event_for(id: u64, table: u64) -> String {
     format!(
         r#"{{"id":{id},"kind":"{table}","note":"an event of about a hundred bytes, number {id}"}}"#
     )
@@ -66,16 +72,9 @@ fn routed(
         let job = if tables == 1 {
             pipeline(emulator, source, "10s", &format!("{prefix}0"))
         } else {
-            let table = format!("'{prefix}${{route}}'");
-            pipeline(emulator, source, "10s", &table) + "  route: { field: kind }\n"
+            routing_job(emulator, source, &prefix, "10s")
         };
-        prepare(&project, emulator, &job, &prefix, tables)?;
-        let usage = project.run(Host::Weir)?;
-        let found = visible_rows(emulator, &prefix, tables)?;
-        if found != records {
-            bail!("{found} rows are visible, and {records} were read");
-        }
-        Ok(usage)
+        run_checked(&project, emulator, &job, (&prefix, tables), records)
     };
     let mut contestants = vec![
         Contestant::new(format!("a {name} into one table"), records, || run(1)),
@@ -93,6 +92,89 @@ fn routed(
         Row::of(again).against(again, one, Figure::Cpu, None),
         Row::of(many).against(many, one, Figure::Cpu, Some(Goal::AtMost(2.0))),
     ])
+}
+
+/// The peak memory of the routed job with four lanes.
+fn with_four_lanes(
+    bench: &Bench,
+    emulator: &Emulator,
+    source: &str,
+    records: u64,
+) -> anyhow::Result<Row> {
+    let project = bench.project("routed");
+    let mut megabytes = Vec::new();
+    for run in 0..bench.arguments.runs {
+        let prefix = format!("lanes{run}_");
+        let job = routing_job(emulator, source, &prefix, "10s") + "  lanes: 4\n";
+        let usage = run_checked(&project, emulator, &job, (&prefix, ROUTED_TABLES), records)?;
+        megabytes.push(usage.peak as f64 / 1e6);
+    }
+    let what = "a file into 100 tables, with four lanes";
+    Ok(Row::value(what, megabytes, "MB").held_to(Goal::AtMost(600.0)))
+}
+
+/// Compares 1,000 tables with 100, each with the same number of records. The tables are mixed evenly,
+/// or appear `one_by_one`, each in an epoch of its own.
+fn ten_times_the_tables(
+    bench: &Bench,
+    emulator: &Emulator,
+    one_by_one: bool,
+) -> anyhow::Result<Vec<Row>> {
+    const RECORDS_PER_TABLE: u64 = 1_000;
+    let (project, runs) = (&bench.project("routed"), &Cell::new(0));
+    let (order, checkpoint) = &match one_by_one {
+        true => ("successive", format!("10s, records: {RECORDS_PER_TABLE}")),
+        false => ("mixed", "10s".to_owned()),
+    };
+    let mut contestants = Vec::new();
+    for tables in [ROUTED_TABLES, 10 * ROUTED_TABLES] {
+        let records = tables * RECORDS_PER_TABLE;
+        let file = bench.join(&format!("{order}-{tables}.jsonl"));
+        write_lines(&file, records, |id| match one_by_one {
+            true => event_for(id, id / RECORDS_PER_TABLE),
+            false => event_for(id, id % tables),
+        })?;
+        let source = format!("file: {{ path: '{}', format: json }}", file.display());
+        let what = format!("{tables} {order} tables");
+        contestants.push(Contestant::new(what, records, move || {
+            let prefix = format!("{order}{}_", runs.replace(runs.get() + 1));
+            let job = routing_job(emulator, &source, &prefix, checkpoint) + "  lanes: 1\n";
+            run_checked(project, emulator, &job, (&prefix, tables), records)
+        }));
+    }
+    let series = rounds(bench.arguments.runs, contestants)?;
+    let [few, _again, many] = series.as_slice() else {
+        bail!("three series were expected")
+    };
+    // The ratio is that of the CPU time for each record.
+    let goal = Some(Goal::AtMost(1.2));
+    Ok(vec![
+        Row::of(few),
+        Row::of(many).against(many, few, Figure::Cpu, goal),
+    ])
+}
+
+/// A pipeline that routes into the tables whose names begin with `prefix`.
+fn routing_job(emulator: &Emulator, source: &str, prefix: &str, interval: &str) -> String {
+    let table = format!("'{prefix}${{route}}'");
+    pipeline(emulator, source, interval, &table) + "  route: { field: kind, max_tables: 1000 }\n"
+}
+
+/// Runs a job into new tables, and fails unless they then have all its records.
+fn run_checked(
+    project: &Runner,
+    emulator: &Emulator,
+    job: &str,
+    (prefix, tables): (&str, u64),
+    records: u64,
+) -> anyhow::Result<Usage> {
+    prepare(project, emulator, job, prefix, tables)?;
+    let usage = project.run(Host::Weir)?;
+    let found = visible_rows(emulator, prefix, tables)?;
+    if found != records {
+        bail!("{found} rows are visible, and {records} were read");
+    }
+    Ok(usage)
 }
 
 /// Each pipeline delivers one record, and then waits for more.

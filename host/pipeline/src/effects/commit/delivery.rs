@@ -1,5 +1,6 @@
 //! The commit of at-most-once delivery.
 
+use tokio::sync::SemaphorePermit;
 use weir_protocol::{OncePermit, RightToCommit as _, Verdict};
 use weir_records::{CommitProblem, Committer};
 
@@ -27,9 +28,10 @@ impl Committers {
     pub(crate) async fn commit_once(&self, permit: OncePermit) -> Result<OnceOutcome, Stop> {
         let transaction = permit.transaction().clone();
         let committers = self.sink(&transaction.sink)?;
-        let mut committer = self.take_at_last(committers).await?;
+        let (mut committer, turn) = self.take_at_last(committers).await?;
         let answer = self.effects.commit(&mut committer, permit).await?;
         committers.put_back(committer, answer.is_ok()).await;
+        drop(turn);
         let (abort, reason) = match answer {
             Ok(Verdict::Committed | Verdict::AlreadyCommitted) => return Ok(OnceOutcome::Visible),
             Ok(Verdict::Lost) => {
@@ -62,16 +64,20 @@ impl Committers {
     }
 
     /// Retries until a committer opens. This is safe, because the commit has not been sent yet.
-    async fn take_at_last(&self, committers: &SinkCommitters) -> Result<Committer, Stop> {
+    async fn take_at_last(
+        &self,
+        committers: &SinkCommitters,
+    ) -> Result<(Committer, Option<SemaphorePermit<'_>>), Stop> {
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
         loop {
-            self.may_call().await?;
+            let turn = self.may_call().await?;
             match committers.take().await? {
-                Ok(committer) => return Ok(committer),
+                Ok(committer) => return Ok((committer, turn)),
                 Err(error) => {
                     tracing::warn!(sink = %committers.sink.id(), %error, "cannot open a committer; retrying")
                 }
             }
+            drop(turn);
             clock::sleep(backoff.pause()).await;
         }
     }

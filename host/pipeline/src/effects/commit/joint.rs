@@ -42,7 +42,7 @@ impl Committers {
         permits: &[CommitPermit],
     ) -> Result<Result<Vec<Verdict>, PluginError>, Stop> {
         let pool = self.sink(sink)?;
-        self.may_call().await?;
+        let _turn = self.may_call().await?;
         let mut committer = match pool.take().await? {
             Ok(committer) => committer,
             Err(error) => return Ok(Err(error)),

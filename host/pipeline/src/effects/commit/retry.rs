@@ -116,7 +116,7 @@ impl<'a, P: RightToCommit<AfterFailure = P>> CommitRetry<'a, P> {
     /// known.
     async fn call(&mut self, permit: P) -> Result<Result<Verdict, PluginError>, Stop> {
         let pool = self.committers.sink(&permit.transaction().sink)?;
-        self.committers.may_call().await?;
+        let _turn = self.committers.may_call().await?;
         let mut committer = match pool.take().await? {
             Ok(committer) => committer,
             Err(error) => {
@@ -137,11 +137,12 @@ impl<'a, P: RightToCommit<AfterFailure = P>> CommitRetry<'a, P> {
                 }
             });
         // After a lost answer, keep the instance: only it knows that its next request is a retry.
-        let is_kept = answer
-            .as_ref()
-            .err()
-            .is_none_or(|error| error.known_cause() == Some(Cause::AnswerLost));
-        pool.put_back(committer, is_kept).await;
+        let cause = answer.as_ref().err().and_then(PluginError::known_cause);
+        if cause == Some(Cause::AnswerLost) && committer.usable() {
+            pool.idle.lock().await.push((committer, None));
+        } else {
+            pool.put_back(committer, answer.is_ok()).await;
+        }
         Ok(answer)
     }
 }

@@ -24,35 +24,42 @@ pub(crate) struct Timers {
     /// The sinks that may need another timer call, including those that failed to open.
     unfinished: Arc<Observed<BTreeSet<SinkId>>>,
     ending: Arc<Observed<bool>>,
+    /// The number of sinks whose timers are started, if they have any.
+    started: usize,
 }
 
 impl Timers {
     pub(crate) fn start(committers: &Committers, progress: &Publisher) -> Self {
-        let ending = Arc::new(Observed::new(false));
-        let ids: BTreeSet<SinkId> = committers
-            .sinks
-            .iter()
-            .filter(|(_, pool)| pool.sink.exports_timer())
-            .map(|(id, _)| id.clone())
-            .collect();
-        progress.update(|progress| progress.failing_timers.retain(|id, _| ids.contains(id)));
-        let unfinished = Arc::new(Observed::new(ids));
-        let sinks = committers.sinks.iter().filter(|(_, sink)| sink.has_timer);
-        let tasks = sinks
-            .map(|(id, _)| {
-                run(
+        let mut timers = Self {
+            tasks: JoinSet::new(),
+            unfinished: Arc::default(),
+            ending: Arc::default(),
+            started: 0,
+        };
+        timers.start_new(committers, progress);
+        let has_timer = |id: &SinkId| timers.unfinished.see(|sinks| sinks.contains(id));
+        progress.update(|progress| progress.failing_timers.retain(|id, _| has_timer(id)));
+        timers
+    }
+
+    /// Starts the timers of the sinks that were added since the last call.
+    pub(crate) fn start_new(&mut self, committers: &Committers, progress: &Publisher) {
+        for (id, pool) in committers.sinks.iter().skip(self.started) {
+            self.started += 1;
+            if pool.sink.exports_timer() {
+                self.unfinished.change(|sinks| {
+                    sinks.insert(id.clone());
+                });
+            }
+            if pool.has_timer {
+                self.tasks.spawn(run(
                     committers.clone(),
                     id.clone(),
                     progress.clone(),
-                    ending.clone(),
-                    unfinished.clone(),
-                )
-            })
-            .collect();
-        Self {
-            tasks,
-            unfinished,
-            ending,
+                    self.ending.clone(),
+                    self.unfinished.clone(),
+                ));
+            }
         }
     }
 
@@ -131,7 +138,7 @@ async fn tick(
     last: bool,
 ) -> Result<Option<Duration>, Stop> {
     let instances = committers.sink(sink)?;
-    committers.may_call().await?;
+    let _turn = committers.may_call().await?;
     let mut committer = match instance.take() {
         Some(committer) => committer,
         None => instances

@@ -29,10 +29,10 @@ pub(crate) async fn refuse(context: &GenerationContext, listed: &[SplitId]) -> R
     let GenerationContext {
         pipeline,
         settings,
-        manifest,
         ledger,
         ..
     } = context;
+    let manifest = context.manifest();
     if context.effects.ids.idempotent_sink().is_none()
         || manifest.past.own_ids
         || settings.record_ids != RecordIds::Auto
@@ -70,12 +70,9 @@ pub(crate) async fn refuse(context: &GenerationContext, listed: &[SplitId]) -> R
     Ok(())
 }
 
-fn shared_target<'a>(context: &'a GenerationContext, other: &Manifest) -> Option<&'a str> {
-    let of_records = context
-        .manifest
-        .sinks
-        .iter()
-        .filter(|own| !own.dead_letters);
+fn shared_target(context: &GenerationContext, other: &Manifest) -> Option<String> {
+    let manifest = context.manifest();
+    let of_records = manifest.sinks.iter().filter(|own| !own.dead_letters);
     let mut idempotent = of_records.filter(|own| {
         context
             .sinks
@@ -85,6 +82,7 @@ fn shared_target<'a>(context: &'a GenerationContext, other: &Manifest) -> Option
     Some(
         idempotent
             .find(|own| other.sinks.iter().any(|theirs| theirs.writes_where(own)))?
-            .shown(),
+            .shown()
+            .to_owned(),
     )
 }

@@ -39,7 +39,7 @@ impl Driver<'_> {
         let GenerationContext {
             pipeline, settings, ..
         } = &*context;
-        context.effects.connections.release_epoch();
+        context.effects.connections.release_epoch(epoch);
         context.parked.forget_used();
         let Some(sealed) = self.seal(preparing).await? else {
             return Ok(());
@@ -96,9 +96,7 @@ impl Driver<'_> {
         }: Preparing,
     ) -> Result<Option<Decision>, Stop> {
         let context = &*self.context;
-        let GenerationContext {
-            pipeline, manifest, ..
-        } = context;
+        let (pipeline, manifest) = (&context.pipeline, &context.manifest());
         let state = self.decisions.state();
         for (split, position) in self.lanes.take_beginnings(state.positions()) {
             parts
@@ -164,7 +162,7 @@ impl Driver<'_> {
             return Ok(());
         }
         let parts = BTreeMap::from([(
-            self.context.manifest.first_reading_lane(),
+            self.context.manifest().first_reading_lane(),
             LaneEpoch {
                 positions,
                 ..LaneEpoch::default()
@@ -297,10 +295,8 @@ impl Decisions {
 
     /// Takes the confirmation of a decided handle.
     pub(super) fn confirm(&mut self, confirmation: Confirmation) -> Result<(), Stop> {
-        let sent = self
-            .state
-            .unconfirmed()
-            .find(|handle| is_spooled(handle) && handle.transaction.label == confirmation.label);
+        let pending = self.state.pending(&confirmation.label);
+        let sent = pending.filter(|handle| is_spooled(handle));
         self.filled
             .extend(sent.map(|handle| handle.transaction.sink.clone()));
         self.state.apply_confirmation(&confirmation)?;

@@ -72,7 +72,7 @@ pub(super) enum LaneEvent {
     Touched,
     /// A lane's sinks have prepared its part of an epoch.
     Prepared,
-    /// A lane has read all that it was given.
+    /// A lane has read all that it was given, or all that is older than a waiting migration.
     Drained,
 }
 
@@ -82,7 +82,7 @@ impl Lanes {
     pub(super) fn new(context: Arc<GenerationContext>, decided: Option<PipelineState>) -> Self {
         let (sender, reports) = mpsc::channel(QUEUED_MESSAGES);
         let counts = Arc::new(EpochCounters::new(&context));
-        let lane = context.manifest.first_reading_lane();
+        let lane = context.manifest().first_reading_lane();
         let replay = context.replay.clone();
         let setup = LaneSetup {
             context: context.clone(),
@@ -155,6 +155,7 @@ impl Lanes {
                 }
                 Ok(LaneEvent::Drained)
             }
+            LaneReport::PassedMigration => Ok(LaneEvent::Drained),
             LaneReport::Failed(stop) => Err(stop),
         }
     }
@@ -187,12 +188,15 @@ impl Lanes {
     }
 
     /// Whether each lane was drained during at least one call of this method since parked splits
-    /// last resumed. Busy lanes are rarely all drained at the same time.
+    /// last resumed, or has passed the oldest waiting migration. Busy lanes are rarely all drained at
+    /// the same time.
     pub(super) fn have_caught_up(&mut self) -> bool {
         for reader in &mut self.readers {
             reader.has_caught_up |= reader.drained;
         }
-        self.readers.iter().all(|reader| reader.has_caught_up)
+        let parked = &self.context.parked;
+        let mut readers = self.readers.iter();
+        readers.all(|reader| reader.has_caught_up || parked.is_passed_by(reader.lane))
     }
 
     /// Lets parked splits try again. A lane that keeps the order of its splits still has them in
@@ -245,7 +249,7 @@ impl Lanes {
     pub(super) fn has_prepared(&self) -> bool {
         self.preparing
             .front()
-            .is_some_and(|oldest| oldest.parts.len() == self.context.manifest.lanes as usize)
+            .is_some_and(|oldest| oldest.parts.len() == self.context.manifest().lanes as usize)
     }
 
     pub(super) fn take_prepared(&mut self) -> Option<Preparing> {
@@ -293,7 +297,7 @@ impl Lanes {
 
     pub(super) async fn fill(&mut self, epoch: Epoch) {
         self.have_filled = true;
-        self.counts.start_anew();
+        self.counts.start_anew(&self.context);
         self.broadcast(LaneCommand::Fill(epoch)).await;
     }
 

@@ -75,7 +75,7 @@ pub(super) async fn trackers(
     if history.all_tables().any(|(_, it)| it.resync.is_some()) {
         setup.source.watch_snapshots();
     }
-    let tables = facts.manifest.past.tables.clone();
+    let tables = &facts.manifest.past.tables;
     // A routed pipeline may get its first copy later, and must keep the source's marks for that.
     let has_copies = !sinks.is_empty() || setup.endpoints.is_routed();
     let copies = has_copies.then(|| CopyTrackers::new(sinks, tables, history, stored.is_none()));

@@ -27,7 +27,7 @@ pub(super) struct OpenedLanes {
 pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<OpenedLanes, Stop> {
     let context = &setup.context;
     let mut tasks = JoinSet::new();
-    let (mut workers, commands): (Vec<_>, Vec<_>) = (setup.lane.0..context.manifest.lanes)
+    let (mut workers, commands): (Vec<_>, Vec<_>) = (setup.lane.0..context.manifest().lanes)
         .map(|lane| {
             LaneWorker::new(LaneSetup {
                 lane: Lane(lane),

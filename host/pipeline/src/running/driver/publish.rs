@@ -15,22 +15,34 @@ use crate::status::progress::{PipelineState as Shown, Publisher, Waiting};
 use crate::writing::lane::{EpochCounters, ReadTotals};
 
 use super::phase::DriverPhase;
-use super::{Driver, GenerationPurpose};
+use super::{Driver, GenerationPurpose, SHOW_EVERY};
 
 /// How often the driver asks the source for its unread bytes and its partitions. The source visits
 /// every file or partition for that.
 const ASK_DETAILS_EVERY: Duration = Duration::from_secs(1);
 
+/// While more commits than this are running, progress is published only every [`SHOW_EVERY`].
+const MANY_COMMITS: usize = 16;
+
 impl Driver<'_> {
+    /// Publishes the progress, unless that would visit thousands of pending commits after each one.
+    pub(super) fn publish_if_due(&mut self) {
+        if self.commits.running() <= MANY_COMMITS || clock::now() >= self.published_at + SHOW_EVERY
+        {
+            self.publish();
+        }
+    }
+
     pub(super) fn publish(&mut self) {
         let GenerationContext {
-            manifest,
             committers,
             replay,
             progress,
             ..
         } = &*self.context;
+        let manifest = &self.context.manifest();
         let state = self.decisions.state();
+        self.published_at = clock::now();
         // Do not wait for the lock, which a source holds during its first scan.
         let source = replay.source.try_read().ok();
         let mut is_caught_up = false;
@@ -40,6 +52,7 @@ impl Driver<'_> {
             if self.lanes.are_open() {
                 let is_closing = self.phase.closing().is_some();
                 self.figures.publish(source.as_ref(), progress, is_closing);
+                progress.set_blocked(source.as_ref(), self.context.parked.blocked());
                 is_caught_up = self.has_nothing_to_deliver() && !source.has_undecided_records();
             }
         }
@@ -234,7 +247,6 @@ impl SourceFigures {
         }
         let lag = source.lag();
         let silence = source.silence();
-        progress.set_blocked(source);
         progress.update(|progress| {
             progress.lag = lag;
             progress.heartbeat_at = source.last_heartbeat().or(progress.heartbeat_at);

@@ -99,6 +99,10 @@ impl Commits {
         !self.tasks.is_empty()
     }
 
+    pub(super) fn running(&self) -> usize {
+        self.tasks.len()
+    }
+
     /// Whether a lost handle has no replacement yet. No new epoch begins meanwhile.
     pub(super) fn owe_repairs(&self) -> bool {
         !self.lost.is_empty()
@@ -308,11 +312,7 @@ impl Commits {
             .monitor
             .observe(&Event::Confirmed(&confirmation.label))?;
         tracing::debug!(%pipeline, epoch = %confirmation.epoch, label = %confirmation.label, "visible");
-        if let Some(handle) = decisions
-            .state()
-            .unconfirmed()
-            .find(|handle| handle.transaction.label == confirmation.label)
-        {
+        if let Some(handle) = decisions.state().pending(&confirmation.label) {
             progress.update(|progress| progress.committed(handle));
             self.repairs.reset(&handle.transaction);
         }
@@ -338,7 +338,10 @@ impl Commits {
         }
         match (
             ages.of(handle),
-            self.context.manifest.sink(sink).and_then(budget::lifetime),
+            self.context
+                .manifest()
+                .sink(sink)
+                .and_then(budget::lifetime),
         ) {
             // The deferred sink's adapter has already logged the lost spool.
             _ if is_spooled(handle) => {}
@@ -423,8 +426,7 @@ fn owed<'a>(
     Transaction { label, .. }: &Transaction,
 ) -> Result<&'a PreparedHandle, Stop> {
     state
-        .unconfirmed()
-        .find(|handle| handle.transaction.label == *label)
+        .pending(label)
         .ok_or_else(|| Stop::internal(format!("{label} has no pending commit")))
 }
 

@@ -1,6 +1,8 @@
 //! Builds a driver from the ledger's facts. `tables` makes the sinks of routed tables, `raise`
-//! raises the generation, and `context` builds what its tasks share.
+//! raises the generation, and `context` builds what its tasks share. `admit` adds further routed
+//! tables to the running generation.
 
+mod admit;
 mod context;
 mod raise;
 mod tables;
@@ -9,7 +11,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use weir_ledger::{LedgerError, Times};
+use weir_ledger::Times;
+use weir_protocol::notes::Note;
 use weir_protocol::rewrite::RewriteNotes;
 use weir_protocol::{Epoch, Label, Manifest, PipelineState, SinkId};
 use weir_records::Profile;
@@ -54,11 +57,8 @@ impl<'a> Driver<'a> {
             .map_err(Stop::from_ledger)?;
         let tables = tables::add_sinks(&mut setup, known.as_ref()).await?;
         let notes = Arc::new(NoteCache::new(setup.ledger.clone(), setup.pipeline.clone()));
-        let AdapterSetup {
-            spools,
-            decided: ages,
-            ..
-        } = adapt_sinks(&mut setup, notes.clone())?;
+        let adapters = adapt_sinks(&mut setup, notes.clone())?;
+        let spools = adapters.spools.clone();
         let memory = setup.settings.route.as_ref().map(|_| &*setup.route_memory);
         let mut opened = Committers::open(&setup.sinks, known.as_ref(), memory).await?;
         let mut manifest = reconfigured::manifest(
@@ -70,16 +70,18 @@ impl<'a> Driver<'a> {
         routed::refuse_shared_targets(setup.settings, &manifest)?;
         try_new_addresses(&setup, known.as_ref(), &manifest).await?;
         let facts = raise(&mut setup, known, manifest).await?;
-        setup
-            .progress
-            .update(|progress| progress.set_manifest(&facts.get().manifest));
         let times = read_times(&setup).await;
-        ages.get_or_init(|| decision_ages(&times));
+        let stored_notes = setup.ledger.notes(setup.pipeline).await;
+        let stored_notes = stored_notes.map_err(Stop::from_ledger)?;
+        setup.progress.update(|progress| {
+            progress.set_manifest(&facts.get().manifest);
+            progress.recall(facts.get(), &stored_notes, &times);
+        });
+        adapters.decided.get_or_init(|| decision_ages(&times));
         let (state, permits) = facts.recover()?;
-        let noted = noted(&setup, &state).await.map_err(Stop::from_ledger)?;
         let inherited = Inherited {
             unheard_of: facts.unheard_of_repairs()?,
-            noted,
+            noted: noted(&stored_notes, &state),
             quiet_at: setup.quiet_times.all_quiet_at(facts.get()),
         };
         let scan_state = setup
@@ -135,6 +137,8 @@ impl<'a> Driver<'a> {
             scan_state: ScanStateSaver::new(context.clone(), scan_state),
             figures: SourceFigures::new(intake, decided),
             timers: None,
+            adapters,
+            published_at: clock::now(),
             context,
             purpose,
             bounded,
@@ -238,25 +242,13 @@ async fn recall_finished(setup: &mut GenerationSetup<'_>) -> Result<(), Stop> {
     Ok(())
 }
 
-/// Reads what the ledger's notes say about each unconfirmed transaction that could be rewritten.
-async fn noted(
-    setup: &GenerationSetup<'_>,
-    state: &PipelineState,
-) -> Result<BTreeMap<Label, RewriteNotes>, LedgerError> {
-    let labels: Vec<&Label> = state
-        .unconfirmed()
-        .filter(|handle| !is_spooled(handle))
-        .map(|handle| &handle.transaction.label)
-        .collect();
-    let notes = if labels.is_empty() {
-        Vec::new()
-    } else {
-        setup.ledger.notes(setup.pipeline).await?
-    };
-    Ok(labels
-        .into_iter()
-        .map(|label| (label.clone(), RewriteNotes::of(&notes, label)))
-        .collect())
+/// What the ledger's notes say about each unconfirmed transaction that could be rewritten.
+fn noted(notes: &[Note], state: &PipelineState) -> BTreeMap<Label, RewriteNotes> {
+    let handles = state.unconfirmed().filter(|handle| !is_spooled(handle));
+    let labels = handles.map(|handle| &handle.transaction.label);
+    labels
+        .map(|label| (label.clone(), RewriteNotes::of(notes, label)))
+        .collect()
 }
 
 /// Replaces each deferred sink with its adapter.

@@ -1,9 +1,10 @@
-//! Splits whose records wait for something outside of Weir.
+//! Splits whose records wait for something outside of Weir, or for a migration.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
+use weir_protocol::SplitId;
 use weir_records::source::{BlockCause, BlockedSplit, Source};
 
 use super::Publisher;
@@ -27,9 +28,19 @@ pub struct Blocked {
 }
 
 impl Publisher {
-    /// Publishes the source's blocked splits, and logs those that begin or cease to be blocked.
-    pub(crate) fn set_blocked(&self, source: &dyn Source) {
-        let found = source.blocked();
+    /// Publishes the source's blocked splits and those that wait for a migration, and logs the ones
+    /// that begin or cease to be blocked.
+    pub(crate) fn set_blocked(&self, source: &dyn Source, at_migration: Vec<SplitId>) {
+        let mut found = source.blocked();
+        found.extend(at_migration.into_iter().map(|split| BlockedSplit {
+            cause: BlockCause::Migration,
+            message: format!(
+                "the next record of {} has a new schema, and waits for the older records of the \
+                 other partitions",
+                source.describe(&split, None)
+            ),
+            split,
+        }));
         let before = self.blocked();
         if found.is_empty() && before.is_empty() {
             return;

@@ -16,7 +16,8 @@ const ENTRIES_KEPT: usize = 10;
 /// pause between two retries, so that one outage does not push all earlier errors out.
 const SAME_ERROR_WITHIN: Duration = Duration::from_secs(180);
 
-/// What has happened to a pipeline since this process began. Each list has the newest entry first.
+/// What has happened to a pipeline since this process began, and its earlier dead letters. Each list
+/// has the newest entry first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     /// The newest completed checkpoints.
@@ -67,9 +68,14 @@ impl History {
             commit_duration: None,
         };
         add(&mut self.checkpoints, checkpoint);
+        self.add_letters(decision, now);
+    }
+
+    /// Adds the dead letters of a checkpoint that has completed at `when`.
+    pub(crate) fn add_letters(&mut self, decision: &Decision, when: Instant) {
         let letters = decision.prepared().flat_map(|handle| &handle.dead_letters);
         for letter in letters.take(ENTRIES_KEPT) {
-            add(&mut self.dead_letters, (now, letter.clone()));
+            add(&mut self.dead_letters, (when, letter.clone()));
         }
     }
 

@@ -18,6 +18,9 @@ use crate::status::budget::Prepared;
 pub struct SinkProgress {
     /// Records that the target has accepted in a commit.
     pub committed: u64,
+    /// Records that the target had accepted before this process began, as far as the ledger knows.
+    #[serde(skip)]
+    pub delivered_earlier: u64,
     /// Records that became dead letters because this sink refused them.
     pub dead_letters: u64,
     /// Records that the target has refused during a commit which is not counted yet.
@@ -26,6 +29,13 @@ pub struct SinkProgress {
     /// The counters of parts, if the sink is deferred.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parts: Option<PartCounts>,
+}
+
+impl SinkProgress {
+    /// The records that the target has accepted, also in earlier runs.
+    pub fn delivered(&self) -> u64 {
+        self.delivered_earlier + self.committed
+    }
 }
 
 /// The counters of a deferred sink, since this process began.
@@ -86,22 +96,21 @@ impl PipelineProgress {
     pub(crate) fn set_manifest(&mut self, manifest: &Manifest) {
         self.window.take_if(|_| manifest.window.is_none());
         self.failing_sends.clear();
-        self.targets = manifest
-            .sinks
-            .iter()
-            .map(|sink| (sink.sink.clone(), sink.shown().to_owned()))
-            .collect();
-        let counters = |sink: &SinkManifest| {
-            let known = self.sinks.get(&sink.sink).copied().unwrap_or_default();
-            (
-                sink.sink.clone(),
-                SinkProgress {
-                    parts: is_deferred(sink).then(|| known.parts.unwrap_or_default()),
-                    ..known
-                },
-            )
-        };
-        self.sinks = manifest.sinks.iter().map(counters).collect();
+        self.tables.clear();
+        self.targets.clear();
+        self.sinks.retain(|id, _| manifest.sink(id).is_some());
+        self.add_sinks(&manifest.sinks, &manifest.past.tables);
+    }
+
+    /// Adds sinks, which `tables` may assign to routed tables.
+    pub(crate) fn add_sinks(&mut self, sinks: &[SinkManifest], tables: &BTreeMap<SinkId, String>) {
+        self.tables.extend(tables.clone());
+        for sink in sinks {
+            self.targets
+                .insert(sink.sink.clone(), sink.shown().to_owned());
+            let parts = &mut self.sinks.entry(sink.sink.clone()).or_default().parts;
+            *parts = is_deferred(sink).then(|| parts.unwrap_or_default());
+        }
     }
 
     pub(crate) fn part_sent(&mut self, transaction: &Transaction) {

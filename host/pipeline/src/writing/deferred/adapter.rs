@@ -27,6 +27,7 @@ use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::spools::Spools;
 use crate::ports::endpoints::Sink;
+use crate::ports::server::Server;
 use crate::status::progress::Publisher;
 use crate::writing::dead_letters::late::LateLetterStore;
 
@@ -220,6 +221,12 @@ impl Sink for Adapter {
 
     fn fixed_schema(&self) -> Option<Arc<Schema>> {
         self.0.sink.fixed_schema()
+    }
+
+    /// Only a writing sink reports a server's spare connections, so a deferred one needs a hint.
+    fn server(&self) -> Option<Arc<Server>> {
+        let server = self.0.sink.server();
+        server.filter(|server| server.knows_spare_connections())
     }
 
     fn note_filled(&self) {

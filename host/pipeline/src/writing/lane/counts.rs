@@ -17,6 +17,9 @@ const MAX_SLICES_PER_DECISION: u64 = 4_000;
 /// The limit on an epoch's slices if the source has an unlimited number of splits. It is low
 /// because a start reads the last hundred decisions into memory.
 const MAX_FINISHING_SLICES: u64 = 250;
+/// The slices that an epoch of a routed pipeline may have with any number of tables. Its decision
+/// stores each slice only once.
+const ROUTED_SLICES: u64 = 64;
 
 /// Detects when an epoch is full, at the end of the batch that reaches a limit. The lanes then stop
 /// reading, and the driver ends the epoch.
@@ -55,17 +58,11 @@ pub(crate) struct ReadTotals {
 impl EpochCounters {
     pub(crate) fn new(context: &GenerationContext) -> Self {
         let epoch = context.settings.checkpoint;
-        let slices = MAX_SLICES_PER_DECISION / (context.sinks.len() as u64).max(1);
-        let slices = if context.finishes_splits {
-            slices.min(MAX_FINISHING_SLICES)
-        } else {
-            slices
-        };
         let epoch_limit = context.epoch_limit.clone();
         let limits = [
             epoch_limit.records(epoch.records),
             epoch.bytes,
-            Some(slices),
+            Some(max_slices(context)),
         ]
         .map(|limit| limit.unwrap_or(u64::MAX).into());
         Self {
@@ -148,7 +145,8 @@ impl EpochCounters {
 
     /// Resets the counters for the next epoch. A lane still in the previous one may add to them,
     /// which only ends the new epoch earlier.
-    pub(crate) fn start_anew(&self) {
+    pub(crate) fn start_anew(&self, context: &GenerationContext) {
+        self.limits[2].store(max_slices(context), Relaxed);
         self.epoch_limit.epoch_ended(self.counts[0].load(Relaxed));
         self.limits[0].store(
             self.epoch_limit
@@ -161,4 +159,15 @@ impl EpochCounters {
         }
         self.ends_early.store(false, Relaxed);
     }
+}
+
+fn max_slices(context: &GenerationContext) -> u64 {
+    let mut slices = MAX_SLICES_PER_DECISION / (context.sinks.len() as u64).max(1);
+    if context.router.is_some() {
+        slices = slices.max(ROUTED_SLICES);
+    }
+    if context.finishes_splits {
+        slices = slices.min(MAX_FINISHING_SLICES);
+    }
+    slices
 }

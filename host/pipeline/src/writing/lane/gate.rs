@@ -39,6 +39,8 @@ struct GateState {
     accepted: VecDeque<BatchShape>,
     /// Why a reader has just held its records back.
     held: Option<HeldRecords>,
+    /// In a pipeline with copies, the timestamp of each split's last record that has passed.
+    read_until: BTreeMap<SplitId, i64>,
 }
 
 #[derive(Default)]
@@ -77,14 +79,14 @@ impl Gate {
         may_cut: bool,
     ) -> Admission {
         let state = &mut *self.lock();
-        let batches = reads.iter().filter_map(|read| match read {
+        let mut batches = reads.iter().filter_map(|read| match read {
             Read::Batch(batch) => Some(batch),
             Read::Undecodable(_) | Read::Skipped | Read::Idle | Read::End => None,
         });
         let mut held = HeldRecords::default();
         let mut before = 0;
         state.destinations.clear();
-        for batch in batches {
+        for batch in batches.clone() {
             let Some((router, reader)) = context.router.as_ref().zip(state.table_reader.as_mut())
             else {
                 let shape = BatchShape::of(batch);
@@ -96,8 +98,7 @@ impl Gate {
                 held.shape = Some(shape);
                 break;
             };
-            let destination = |index| router.destination(reader, batch, index);
-            let destinations = Vec::from_iter((0..batch.count).map(destination));
+            let destinations = router.destinations(reader, batch);
             if let Some((index, new)) = held.add(context, router, batch, &destinations) {
                 if may_cut && before + index > 0 {
                     return Admission::Cut(before + index);
@@ -110,10 +111,22 @@ impl Gate {
         }
         if held.new_tables.is_empty() && held.new_schemas.is_empty() && held.shape.is_none() {
             state.held = None;
+            let has_copies = context.effects.schemas.copies.is_some();
+            if let Some(last) = batches.rfind(|it| has_copies && it.count > 0) {
+                let timestamp = last.timestamp(last.count - 1);
+                state.read_until.insert(last.split.clone(), timestamp);
+            }
             return Admission::Take;
         }
         state.held = Some(held);
         Admission::Hold
+    }
+
+    /// The timestamp up to which all these splits have passed.
+    pub(super) fn read_until<'a>(&self, splits: impl Iterator<Item = &'a SplitId>) -> i64 {
+        let passed = &self.lock().read_until;
+        let times = splits.map(|split| passed.get(split).copied().unwrap_or(i64::MIN));
+        times.min().unwrap_or(i64::MAX)
     }
 
     /// Removes and returns the destination of each record of the oldest routed batch that this gate
@@ -220,7 +233,7 @@ impl HeldRecords {
             {
                 continue;
             }
-            let name = router.tables.get(table).map(|table| table.name.as_str());
+            let name = router.tables.at(table).map(|(name, _)| name.as_str());
             let Some(tracker) = name.and_then(|name| tracker(context, name)) else {
                 continue;
             };

@@ -38,6 +38,10 @@ impl SplitQueue {
         self.waiting.is_empty()
     }
 
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &SplitId> {
+        self.waiting.iter()
+    }
+
     /// Adds splits, which are in reading order. If the lane keeps that order, splits that are
     /// already waiting are reordered too, as they would be after a restart.
     pub(super) fn add(&mut self, mut splits: Vec<SplitId>) {

@@ -7,21 +7,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures_util::stream::{self, StreamExt as _};
 use weir_protocol::routed::{LaneRoutes, RoutedShare};
 use weir_protocol::{Epoch, PreparedHandle, SinkId, Slice};
-use weir_records::{Batch, Cause, Rejection};
+use weir_records::{Batch, Rejection};
 
 use super::LaneSetup;
 use super::narrow::{RefusalSearch, RefusedTransaction};
 use super::output::refuse;
 use super::part::EpochPart;
 use super::write::{self, PrecommitResult, WriterState};
-use crate::base::codes::TRANSACTION_LIMIT;
-use crate::base::stop::{Stop, Then};
+use crate::base::stop::Stop;
 use crate::effects::effect::RecordOrigin;
-use crate::effects::router::{Destination, Router};
+use crate::effects::router::{Destination, Router, TABLES_AT_ONCE};
 use crate::effects::schemas::BatchShape;
 
-/// The most transactions that a lane has open at one time.
-const OPEN_TRANSACTIONS: usize = 8;
+/// The most writers that all lanes together keep for the next epoch. Each takes about a megabyte.
+const KEPT_WRITERS: usize = 128;
 /// The memory that a record takes besides its value, its key and its headers, in bytes.
 const BYTES_PER_RECORD: u64 = 48;
 
@@ -104,7 +103,7 @@ impl RoutedRecords {
 }
 
 /// Writes and prepares the records of each table, and adds the rejected ones to the dead letters of
-/// `part`. Afterwards, `writers` has only the writers of the tables that had records.
+/// `part`. Afterwards, `writers` has only writers of tables that had records.
 pub(super) async fn prepare(
     setup: &LaneSetup,
     router: &Router,
@@ -120,18 +119,17 @@ pub(super) async fn prepare(
         skipped: records.skipped,
     };
     let mut due = Vec::new();
-    for (index, table) in router.tables.iter().enumerate() {
-        let Some(own) = records.tables.get(&index) else {
-            continue;
-        };
-        routes.tables.insert(table.name.clone(), own.len() as u64);
-        for sink in &table.sinks {
+    for (index, own) in &records.tables {
+        let unknown = || Stop::internal("a record was routed to an unknown table".to_owned());
+        let (table, sinks) = router.tables.at(*index).ok_or_else(unknown)?;
+        routes.tables.insert(table.clone(), own.len() as u64);
+        for sink in sinks {
             let share = RoutedShare {
                 field: router.route.field.clone(),
-                table: table.name.clone(),
+                table: table.clone(),
                 records: own.len() as u64,
             };
-            due.push((sink.clone(), index, share, writers.remove(sink)));
+            due.push((sink.clone(), *index, share, writers.remove(sink)));
         }
     }
     for (sink, unused) in std::mem::take(writers) {
@@ -140,7 +138,8 @@ pub(super) async fn prepare(
     let epoch = part.epoch;
     let has_failed = AtomicBool::new(false);
     let mut calls = Vec::new();
-    for (sink, table, share, writer) in due {
+    let kept = KEPT_WRITERS / setup.context.manifest().lanes as usize;
+    for (place, (sink, table, share, writer)) in due.into_iter().enumerate() {
         let records = &records;
         let read = &routes.read;
         let has_failed = &has_failed;
@@ -151,12 +150,18 @@ pub(super) async fn prepare(
                 return (sink, table, share, None);
             }
             let of_table = (records, router, table);
-            let written = write_table(setup, epoch, (&sink, writer), of_table, read).await;
+            let mut written = write_table(setup, epoch, (&sink, writer), of_table, read).await;
+            if let Ok(PrecommitResult::All(writer, _)) = written.as_mut().map(|it| &mut it.result)
+                && place >= kept
+            {
+                let surplus = std::mem::replace(&mut **writer, WriterState::Unopened);
+                surplus.close(&sink).await;
+            }
             has_failed.fetch_or(written.is_err(), Ordering::Relaxed);
             (sink, table, share, Some(written))
         });
     }
-    let calls = stream::iter(calls).buffer_unordered(OPEN_TRANSACTIONS);
+    let calls = stream::iter(calls).buffer_unordered(TABLES_AT_ONCE);
     let answers: Vec<_> = calls.collect().await;
     let mut failed = None;
     let mut is_complete = true;
@@ -179,7 +184,7 @@ pub(super) async fn prepare(
     }
     let cancelled = || Stop::internal("the epoch was cancelled".to_owned());
     if let Some(stop) = failed.or_else(|| (!is_complete).then(cancelled)) {
-        return Err(explain_limit(setup, router, &records, stop));
+        return Err(stop);
     }
     let mut prepared = BTreeMap::new();
     for (sink, table, share, outcome, rejections) in finished {
@@ -206,28 +211,6 @@ pub(super) async fn prepare(
         }
     }
     Ok((prepared, Some(routes).filter(|it| !it.read.is_empty())))
-}
-
-/// Marks the error of an epoch whose tables have met their target's limit on open transactions.
-/// They stay prepared until the checkpoint, so the same epoch would fail at every attempt.
-fn explain_limit(setup: &LaneSetup, router: &Router, records: &RoutedRecords, stop: Stop) -> Stop {
-    let context = &setup.context;
-    let sink = stop.sink.as_ref().and_then(|id| context.sinks.get(id));
-    let limit = sink.and_then(|sink| sink.transaction_limit_in(&stop.message));
-    let Some(limit) = limit.filter(|_| records.tables.len() > 1) else {
-        return stop;
-    };
-    let sinks: usize = router.tables.iter().map(|table| table.sinks.len()).sum();
-    let message = format!(
-        "{}\n    An epoch keeps one transaction open for each of its tables, so this pipeline \
-         needs up to {} at once. Raise {limit} by that many",
-        stop.message,
-        sinks * context.manifest.lanes as usize
-    );
-    Stop {
-        cause: Some(Cause::EpochTooLarge),
-        ..Stop::new(TRANSACTION_LIMIT, Then::Restart, message)
-    }
 }
 
 /// Writes the records of one table into a transaction of one sink, and prepares it.

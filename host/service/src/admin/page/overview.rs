@@ -120,7 +120,7 @@ impl StatusPage<'_> {
                     td .state { (health.state) }
                     td .number .wide[!has_lag] { (text::lag(pipeline)) }
                     td .number .wide { (self.rate(id)) }
-                    td .number .wide { (text::delivered(pipeline)) }
+                    td .number .wide { (text::number(pipeline.delivered())) }
                     td .number .wide[has_lag] { (text::last_delivery(pipeline, self.now)) }
                     td .number .wide { (text::unresolved(&self.progress, pipeline, self.now)) }
                 }

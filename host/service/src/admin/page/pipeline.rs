@@ -84,18 +84,23 @@ impl StatusPage<'_> {
         }
         let unresolved = text::unresolved(&self.progress, pipeline, self.now);
         let figures = [
-            ("Delivered", text::delivered(pipeline)),
+            ("Delivered", number(pipeline.delivered())),
             ("Last delivery", text::last_delivery(pipeline, self.now)),
             ("Lag", text::lag(pipeline)),
             ("Waiting", waiting),
             ("Records/s", self.rate(id)),
-            ("Records read", number(pipeline.records)),
+            ("Read by this host", number(pipeline.records)),
             ("Last checkpoint", number(pipeline.decided)),
             ("Restarts", number(pipeline.restarts.into())),
-            ("Dead letters", number(pipeline.dead_letters)),
+            ("New dead letters", number(pipeline.dead_letters)),
             ("Unresolved dead letters", unresolved),
         ];
-        html! { dl { @for (name, value) in figures { div { dt { (name) } dd { (value) } } } } }
+        html! {
+            dl { @for (name, value) in figures { div { dt { (name) } dd { (value) } } } }
+            @if let Some(epoch) = pipeline.counted_from.filter(|epoch| *epoch > 1) {
+                p .soft { "Delivered records count from epoch " (number(epoch)) "." }
+            }
+        }
     }
 
     fn charts(&self, id: &PipelineId) -> Markup {
@@ -160,7 +165,7 @@ impl StatusPage<'_> {
                         @for (id, sink) in &pipeline.sinks {
                             tbody { tr {
                                 td { b { (id) } " " code { (pipeline.targets.get(id).map_or(UNKNOWN, String::as_str)) } }
-                                td .number { (number(sink.committed)) }
+                                td .number { (number(sink.delivered())) }
                                 td .number { (number(pipeline.lag_of(id))) }
                                 td .number { (number(sink.dead_letters)) }
                             } }

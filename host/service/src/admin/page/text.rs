@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use tokio::time::Instant;
-use weir_config::DEAD_LETTER_SINK;
 use weir_pipeline::progress::{NOTICE_AFTER, PipelineProgress, Progress};
 use weir_records::secrets::hide;
 
@@ -42,20 +41,6 @@ pub(super) fn with_code(text: &str) -> Markup {
             @if index % 2 == 1 { code { (part) } } @else { (part) }
         }
     }
-}
-
-/// The records that have reached all sinks of a pipeline.
-pub(super) fn delivered(pipeline: &PipelineProgress) -> String {
-    let record_sinks = pipeline
-        .sinks
-        .iter()
-        .filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
-    number(
-        record_sinks
-            .map(|(_, sink)| sink.committed)
-            .min()
-            .unwrap_or(0),
-    )
 }
 
 pub(super) fn lag(pipeline: &PipelineProgress) -> String {

@@ -18,6 +18,8 @@ pub(super) struct ScanCache {
     pub(super) beginnings: Positions,
     /// The positions in corrected files, which replace the decided ones.
     pub(super) corrections: Positions,
+    /// Whether a scan has looked for corrected files.
+    pub(super) has_sought_corrections: bool,
     /// The files whose delivered part was edited, each with its number of delivered records.
     pub(super) edited: BTreeMap<FileId, u64>,
     /// When each missing file was first missed.

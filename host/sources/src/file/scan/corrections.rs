@@ -1,5 +1,5 @@
 //! Continues a half-read file after a user has edited its unread part. The file's splits keep their
-//! ids and their record numbers. This applies only without `follow`.
+//! ids and their record numbers. With `follow`, only the first scan of a generation does this.
 //!
 //! The methods gather facts and act, and [`decide`] chooses the action.
 //! docs/internals/design/file-sources.md describes the sequences.
@@ -20,6 +20,7 @@ use super::ranges;
 use super::rank::{Ambiguity, FileLocation, MatchRank};
 use super::reconciler::{Reconciler, with_split_id};
 use super::relocate::relocate;
+use crate::codes;
 use crate::common::errors::unreadable;
 use crate::common::identity::Head;
 use crate::common::losses;
@@ -90,7 +91,8 @@ impl Reconciler<'_> {
     /// Matches each edited file with its splits, and updates their positions. The later steps of
     /// the scan then see an unchanged file.
     pub(super) fn corrected_files(&mut self) -> Result<(), SourceError> {
-        if self.scan.scanner.config.follow {
+        let is_later_scan = std::mem::replace(&mut self.cache.has_sought_corrections, true);
+        if self.scan.scanner.config.follow && is_later_scan {
             return Ok(());
         }
         let candidates = Vec::from_iter(
@@ -269,18 +271,27 @@ impl Reconciler<'_> {
         if facts.is_provable() {
             facts.is_cut_off = is_cut_off(&last.position, found).map_err(io)?;
         }
-        let mut relocated = None;
-        if facts.is_provable() {
-            facts.has_not_moved = has_not_moved(known_file, found).map_err(io)?;
-            relocated = relocate(contents, found.compression, &delivered).map_err(io)?;
-            facts.has_delivered_bytes = relocated.is_some();
-        }
-
         let records = delivered
             .iter()
             .map(|position| position.cursor.record)
             .sum();
+        let config = &self.scan.scanner.config;
+        let mut relocated = None;
+        if facts.is_provable() {
+            facts.has_not_moved = has_not_moved(known_file, found).map_err(io)?;
+            // A followed file usually has only grown. If not, it may be the next file of a log, so
+            // at least one record must show that it is the old one.
+            let has_same_record = !config.is_csv() && Head::of_whole(&first) == known_file.id.head;
+            let is_usual = facts.has_not_moved || (records == 0 && !has_same_record);
+            if config.follow && is_usual && !facts.lacks_decision {
+                return Ok(false);
+            }
+            relocated = relocate(contents, found.compression, &delivered).map_err(io)?;
+            facts.has_delivered_bytes = relocated.is_some();
+        }
+
         match decide(facts) {
+            Correction::DeliveredBytesLost if config.follow => Ok(false),
             Correction::Unprovable | Correction::Unchanged => Ok(false),
             Correction::Rewritten => Ok(true),
             Correction::Refuse => {
@@ -302,6 +313,14 @@ impl Reconciler<'_> {
                 Ok(false)
             }
             Correction::Relocate => {
+                // Programs cut their logs, which looks like a correction that shortens the file.
+                let gone = found.stamp.size..last.position.evidence.largest_size;
+                if config.follow && !facts.has_new_inode && !gone.is_empty() {
+                    let what = "was cut short, or a correction has shortened it";
+                    let position = self.delivered(last);
+                    let error = losses::unread(codes::TRUNCATED, what, &position, gone);
+                    self.unless_accepted(last, error).map_or(Ok(()), Err)?;
+                }
                 warn_of_correction(found, last, records);
                 self.adopt(
                     known_index,
@@ -380,6 +399,8 @@ impl Reconciler<'_> {
                 .files
                 .insert(known_split.split.clone(), state);
         }
+        // A followed file is kept open, and that handle may still show the old contents.
+        scanner.history().held.remove(&known_file.id);
         self.rematch(known_index, found_index, MatchRank::Itself);
     }
 

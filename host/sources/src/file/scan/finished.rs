@@ -38,7 +38,7 @@ pub(super) fn is_untouched(known_file: &KnownFile, stamp: FileStamp) -> bool {
 }
 
 /// Whether a found file has all bytes that were read from a known file, at their old offsets.
-/// Returns `None` if a position has no checksum, as after `follow`. This reads those bytes.
+/// Returns `None` if a position has no checksum, as from Weir 0.4.0. This reads those bytes.
 pub(super) fn has_delivered_bytes(
     known_file: &KnownFile,
     found: &FoundFile,

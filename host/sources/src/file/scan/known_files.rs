@@ -210,7 +210,11 @@ impl Reconciler<'_> {
 
     /// Adds the question to the error for a split's lost data. Returns `None` if an operator has
     /// accepted the loss, or if the file has disappeared as `may_vanish` allows.
-    fn unless_accepted(&self, known_split: &KnownSplit, error: SourceError) -> Option<SourceError> {
+    pub(super) fn unless_accepted(
+        &self,
+        known_split: &KnownSplit,
+        error: SourceError,
+    ) -> Option<SourceError> {
         let KnownSplit {
             split, position, ..
         } = known_split;

@@ -1,4 +1,4 @@
-//! A file in ranges that is edited while it is half read.
+//! Files that are edited while they are half read.
 
 use super::*;
 use crate::file::scan::ranges::MIN_RANGE_BYTES;
@@ -146,4 +146,46 @@ async fn a_changed_byte_in_the_middle_of_a_delivered_part_stops_it() {
             "weir reset",
         ],
     );
+}
+
+#[tokio::test]
+async fn a_followed_file_goes_on_after_its_corrected_line() {
+    let lines = |third: &str| ["{\"a\":1}", "{\"a\":2}", third, "{\"a\":4}"].map(str::to_owned);
+    for case in 0..16 {
+        let [has_delivered, is_shorter, is_in_place, restarts] =
+            [1, 2, 4, 8].map(|bit| case & bit != 0);
+        let mut folder = Folder::followed(FileFormat::Json);
+        let old = lines("{\"a\":\"wrong\"}");
+        let delivered = if has_delivered { 2 } else { 0 };
+        folder.write("in", "");
+        for line in &old[..delivered] {
+            folder.append("in", format!("{line}\n"));
+        }
+        assert_eq!(folder.read().await.unwrap(), old[..delivered]);
+        folder.append("in", old[delivered..].join("\n") + "\n");
+        let mut failed = folder.start().await.unwrap();
+        failed.read(&folder.known).await.unwrap();
+        if restarts {
+            folder.forget(&failed);
+        }
+        drop(failed);
+
+        let new = lines(["{\"a\":33333333333}", "{\"a\":3}"][usize::from(is_shorter)]);
+        if is_in_place {
+            folder.write("in", new.join("\n") + "\n");
+        } else {
+            folder.write("new", new.join("\n") + "\n");
+            folder.rename("new", "in");
+        }
+        if is_in_place && is_shorter {
+            assert_error(
+                &folder.answer("skip").await,
+                codes::TRUNCATED,
+                &["correction"],
+            );
+        }
+        assert_eq!(folder.read().await.unwrap(), new[delivered..], "{case}");
+        folder.append("in", "{}\n");
+        assert_eq!(folder.read().await.unwrap(), ["{}"], "{case}");
+    }
 }

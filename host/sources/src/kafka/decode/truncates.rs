@@ -25,7 +25,7 @@ const APPLY: &str = "apply";
 #[derive(Debug, Default)]
 pub(crate) struct Truncates {
     /// Absent on Flink, and in a command.
-    pub(crate) copies: OnceLock<CopiedTables>,
+    pub(crate) copies: Mutex<Option<CopiedTables>>,
     /// The topics that have only one partition.
     pub(crate) ordered_topics: Mutex<BTreeSet<String>>,
     /// The first truncate before which a reader waits, and its place.
@@ -43,8 +43,8 @@ impl Decoder {
     ) -> Refusal {
         let table = config.routing.as_ref().map_or("", |_| &source.name);
         let event = format!("truncate in {}", place.in_event());
-        let copies = self.truncates.copies.get();
-        let last_applied = copies.and_then(|all| all.get(table));
+        let copies = lock(&self.truncates.copies).clone();
+        let last_applied = copies.as_ref().and_then(|all| all.get(table));
         if last_applied.is_some_and(|last| last.as_ref() == Some(&event)) {
             return Refusal::Skip(None);
         }

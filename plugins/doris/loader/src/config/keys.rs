@@ -42,6 +42,7 @@ const URL_START: &str = "^https?://";
 }))]
 #[schemars(extend("x-weir-transaction-limit" = {
     "error": "current running txns on db", "name": "the transaction quota of the Doris database",
+    "loads": 128,
 }))]
 #[schemars(extend("x-weir-shared-labels" = {
     "scope": "^doris://([^.]*)[.].*@(.*)$",

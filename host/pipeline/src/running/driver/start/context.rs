@@ -54,14 +54,9 @@ pub(super) fn build_context(
         Router::new(route, tables, starts.collect(), setup.route_memory.clone())
     });
     let schemas = Arc::new(schemas(&setup, facts.generation, &opened, copies));
-    let servers = setup
-        .sinks
-        .iter()
-        .filter_map(|(id, sink)| Some((id.clone(), sink.server()?)));
-    let connections = Arc::new(ConnectionShare::new(
-        servers.collect(),
-        facts.manifest.lanes,
-    ));
+    let is_routed = router.is_some();
+    let connections = Arc::new(ConnectionShare::new(facts.manifest.lanes, is_routed));
+    connections.add_sinks(&setup.sinks);
     let effects = Effects {
         schemas,
         ids,
@@ -81,7 +76,7 @@ pub(super) fn build_context(
     } = setup;
     GenerationContext {
         pipeline: setup.pipeline.clone(),
-        manifest: facts.manifest.clone(),
+        manifest: Arc::new(facts.manifest.clone()).into(),
         order: setup.source.order(),
         finishes_splits: setup.source.finishes_splits(),
         has_bounded_source: setup.source.bounded(),
@@ -90,7 +85,7 @@ pub(super) fn build_context(
             limits,
             effects: effects.clone(),
         },
-        committers: Committers::acting(opened, effects.clone()),
+        committers: Committers::acting(opened, effects.clone(), is_routed),
         attempts: Attempts::default(),
         router,
         awaits_commits,
@@ -102,7 +97,7 @@ pub(super) fn build_context(
         labels,
         endpoints,
         inputs,
-        sinks,
+        sinks: sinks.into_iter().collect(),
         effects,
         ledger,
         shutdown,
@@ -188,6 +183,12 @@ pub(super) fn wanted_schemas(opened: &OpenedCommitters) -> Wanted {
         .map(|(_, profile)| profile.schemas)
         .max()
         .unwrap_or_default()
+}
+
+/// All of a sink's profile that decides how a generation reads its source.
+pub(super) fn demands_on_source(profile: &Profile) -> impl PartialEq + use<> {
+    let batches = (profile.batch_bytes(), profile.max_batch_records);
+    (profile.schemas, profile.ends, profile.bounds, batches)
 }
 
 /// The largest batches that every sink of records takes.

@@ -2,12 +2,14 @@
 
 use weir_ledger::{LedgerError, Times};
 use weir_protocol::decide::Owed;
+use weir_protocol::question::AnsweredEvents;
 use weir_protocol::{
     Answer, Durable, Generation, Labels, Manifest, PipelineFacts, Resolution, SinkId,
 };
 
 use crate::base::stop::Stop;
 use crate::base::target_names;
+use crate::ports::endpoints::Endpoints;
 use crate::recovery::earlier_run::NewPipeline;
 use crate::recovery::reconfigured::Changes;
 use crate::recovery::restored;
@@ -165,11 +167,7 @@ async fn refuse_earlier_run(
     known: Option<&PipelineFacts>,
     manifest: &Manifest,
 ) -> Result<(), Stop> {
-    let endpoints = &setup.endpoints;
-    if setup.answers.allows_new_start()
-        || endpoints.is_trial()
-        || endpoints.replayed_pipeline().is_some()
-    {
+    if may_repeat_earlier_run(&*setup.endpoints, &setup.answers) {
         return Ok(());
     }
     let new = NewPipeline {
@@ -192,6 +190,11 @@ async fn refuse_earlier_run(
             .await?;
     }
     Ok(())
+}
+
+/// Whether the signs of an earlier run do not matter.
+pub(super) fn may_repeat_earlier_run(endpoints: &dyn Endpoints, answers: &AnsweredEvents) -> bool {
+    answers.allows_new_start() || endpoints.is_trial() || endpoints.replayed_pipeline().is_some()
 }
 
 /// Records the commits that an operator has given up as resolved. The sweep skips such aborts
