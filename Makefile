@@ -11,22 +11,22 @@ help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z][a-z0-9-]*:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: setup setup-host setup-container
-setup: ## Check for the required tools, and install the plugin toolchain
+setup: ## Check for the required tools, and add Rust's target for WebAssembly
 	@scripts/setup.sh
 setup-host:
 	@scripts/setup.sh host
-# For the workflows. Their image has no linters, and another user owns the checkout.
+# For the workflows. Their image has no linters and an old Python, and another user owns the checkout.
 setup-container:
 	@rustup component add clippy rustfmt && git config --global --add safe.directory "$(CURDIR)"
+	@scripts/tools.sh python
 
 # Toolchains, builders and servers: slow to get, but safe to delete.
 CACHE := $(or $(WEIR_CACHE),$(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir)
 export PATH := $(CACHE)/bin:$(PATH)
 # Checkouts with the same WEIR_CACHE also share their compiled crates.
 export CARGO_TARGET_DIR ?= $(or $(WEIR_CACHE),$(CURDIR))/target
-# The host's build script uses the same target folder and fallback compiler as `make plugins`.
+# The host's build script uses the same target folder as `make plugins`.
 export WEIR_PLUGIN_TARGET_DIR := $(CARGO_TARGET_DIR)/plugins
-export WEIR_PLUGIN_RUSTC := $(CACHE)/wasm-toolchain/bin/rustc
 # Tests use plugins without link-time optimisation. These goals use them as they ship.
 WITH_SHIPPED_PLUGINS := plugins guests bench soak
 export PLUGIN_PROFILE ?= $(if $(filter $(WITH_SHIPPED_PLUGINS),$(MAKECMDGOALS)),release,quick)

@@ -14,8 +14,7 @@ mkdir -p "$folder"
 packages=()
 for crate; do packages+=(--package "$(sed -n '/^name = /{s/.*"\(.*\)"/\1/p;q;}' "$root/$crate/Cargo.toml")"); done
 
-toolchain=$("$root/scripts/setup-wasm.sh")
 cd "$root/$1"
-RUSTUP_TOOLCHAIN=$toolchain CARGO_TARGET_DIR=$plugin_objects \
+CARGO_TARGET_DIR=$plugin_objects \
   cargo build --profile "${PLUGIN_PROFILE:-release}" --target wasm32-wasip2 "${packages[@]}" --locked --message-format json-render-diagnostics |
   python3 "$root/scripts/collect-components.py" "$folder"

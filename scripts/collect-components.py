@@ -20,7 +20,9 @@ def components(messages):
         if not line.startswith("{"):
             continue
         message = json.loads(line)
-        if message.get("reason") == "compiler-artifact" and "cdylib" in message["target"]["crate_types"]:
+        # A library from a registry can be a cdylib too.
+        is_ours = message.get("reason") == "compiler-artifact" and message["package_id"].startswith("path+")
+        if is_ours and "cdylib" in message["target"]["crate_types"]:
             for path in message["filenames"]:
                 if path.endswith(".wasm"):
                     yield pathlib.Path(message["manifest_path"]).parent.name, pathlib.Path(path)

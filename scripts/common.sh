@@ -10,6 +10,8 @@ cache=${WEIR_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/weir}
 if [ "$EUID" = 0 ]; then server_cache=${WEIR_SERVER_CACHE:-/var/cache/weir}; else server_cache=${WEIR_SERVER_CACHE:-$cache}; fi
 # The programs that tools.sh has installed.
 PATH=$cache/bin:$PATH
+# Python's packages are installed for one version, so pyenv must follow .python-version in every folder.
+export PYENV_DIR=$root
 # Compiled crates. The Makefile moves them into the cache folder if the user sets WEIR_CACHE.
 objects=${CARGO_TARGET_DIR:-$root/target}
 # shellcheck disable=SC2034 # for the scripts that source this

@@ -11,9 +11,10 @@ set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
 # This DuckDB is older than that of parquet.sh, because its extensions must have its version.
+# PyIceberg has no build for Python 3.15, which is why .python-version names 3.14.
 packages=(pyiceberg==0.12.0 duckdb==1.5.5 duckdb-extension-iceberg==1.5.5 duckdb-extension-avro==1.5.5 duckdb-extension-httpfs==1.5.5
   cachetools==8.0.5 click==8.5.1 mmh3==5.3.2 pydantic==2.14.4 pydantic-core==2.50.5 pyparsing==3.3.4 pyroaring==1.2.0
-  requests==2.34.2 rich==15.0.0 strictyaml==1.7.3 tenacity==9.2.1 zstandard==0.26.0 annotated-types==0.8.0
+  requests==2.34.2 rich==15.0.0 strictyaml==1.7.3 tenacity==9.2.1 zstandard==0.26.0 annotated-types==0.9.0
   certifi==2026.10.19.post1 charset-normalizer==3.5.3 idna==3.22 markdown-it-py==4.4.0 pygments==2.21.1
   python-dateutil==4.0.0 typing-extensions==4.16.0 typing-inspection==0.4.5 urllib3==2.8.1 mdurl==0.1.2 tzdata==2026.6)
 readers=$cache/iceberg-readers-$(echo "${packages[*]}" | cksum | tr ' ' -)

@@ -7,9 +7,4 @@ set -euo pipefail
 cd "$root/plugins/vrl"
 cargo fmt --check
 export CARGO_TARGET_DIR=$plugin_objects
-if [ "$("$root/scripts/setup-wasm.sh")" = "$cache/wasm-toolchain" ]; then
-  # The fallback toolchain has no clippy, so lint for this machine.
-  cargo clippy --release --target "$(rustc --print host-tuple)" --locked -- -D warnings
-else
-  RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo rustc -p weir-step-vrl --release --locked -- -D warnings
-fi
+RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo rustc -p weir-step-vrl --release --locked -- -D warnings

@@ -15,11 +15,11 @@ need() { # COMMAND REMEDY
 }
 
 rust_wanted=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' "$root/Cargo.toml" | head -n 1)
-python_wanted=3.9
+python_wanted=$(cat "$root/.python-version")
 
 need rustup "install Rust with rustup"
 need cc "a C compiler; on Debian: apt-get install build-essential"
-[ "$what" = host ] || need python3 "on Debian: apt-get install python3 python3-pip"
+[ "$what" = host ] || need python3 "install Python $python_wanted, with pip"
 
 if command -v rustup >/dev/null; then
   rust=$(cd "$root" && rustc -V 2>/dev/null | awk '{ print $2 }') || true
@@ -39,4 +39,5 @@ if [ ${#missing[@]} -gt 0 ]; then
   printf '  %s\n' "${missing[@]}" >&2
   exit 1
 fi
-"$root/scripts/setup-wasm.sh" >/dev/null
+cd "$root"
+rustup target list --installed | grep -qx wasm32-wasip2 || { lock rustup && rustup target add wasm32-wasip2; }

@@ -44,7 +44,7 @@ class Stamp:
 def stamp_of(suite: Suite) -> Stamp:
     try:
         return Stamp(**json.loads((STAMPS / suite.name).read_bytes()))
-    except (FileNotFoundError, TypeError, ValueError):
+    except FileNotFoundError, TypeError, ValueError:
         return Stamp()
 
 

@@ -7,9 +7,9 @@ set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
 go_wanted=$(sed -n 's/^go //p' "$root/sdk/go/weir/go.mod")
-java_wanted=17
-node_wanted=20
-python_wanted=3.11
+java_wanted=25
+node_wanted=26
+python_wanted=$(cat "$root/.python-version")
 
 has() { command -v "$1" >/dev/null; }
 
@@ -65,7 +65,7 @@ for tool; do
     java) has_version $java_wanted javac -J-XX:TieredStopAtLevel=1 --version || from_conda_forge 'jar java javac' "openjdk=$java_wanted" ;;
     maven) has mvn || from_conda_forge mvn maven=3 "openjdk=$java_wanted" ;;
     node) { has_version $node_wanted node --version && has npm; } || from_conda_forge 'node npm' "nodejs=$node_wanted" ;;
-    python) { has_version $python_wanted python3 --version && python3 -c 'import ensurepip, pip, venv' 2>/dev/null; } ||
+    python) { has_version "$python_wanted" python3 --version && python3 -c 'import ensurepip, pip, venv' 2>/dev/null; } ||
       from_conda_forge python3 "python=$python_wanted" pip ;;
     actionlint | cargo-deny | curl | openssl | oras | shellcheck | valgrind) has "$tool" || from_conda_forge "$tool" "$tool" ;;
     chromium) has chromium || unpack_chromium ;;

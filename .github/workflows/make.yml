@@ -39,7 +39,7 @@ jobs:
     timeout-minutes: 180
     # Some servers come from Debian's packages, and some tests mount file systems.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     env:
       WEIR_CACHE: /var/cache/weir

@@ -16,7 +16,7 @@ jobs:
 
   deny:
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v5
       - run: make setup-container

@@ -40,7 +40,7 @@ jobs:
           docker run --rm --init --network host --volume "$PWD:/weir" --workdir /weir
           --env SERVER --env WEIR_CACHE=/var/cache/weir
           --env WEIR_DORIS_FE=http://127.0.0.1:8030 --env WEIR_DORIS_BE=127.0.0.1:8040
-          rust:1.95-bookworm sh -c 'make setup-container && make "real-$SERVER"'
+          rust:1.100-bookworm sh -c 'make setup-container && make "real-$SERVER"'
       - name: Show the server's log
         if: failure()
         run: docker compose logs --tail 300

@@ -1,6 +1,6 @@
 module valkey
 
-go 1.26
+go 1.27
 
 require (
 	github.com/gomodule/redigo v1.9.3

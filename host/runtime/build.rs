@@ -3,10 +3,14 @@
 
 use std::env;
 use std::error::Error;
+use std::ffi::OsString;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+// Cargo.toml says why this script has dependencies that it does not use.
+use {anyhow as _, indexmap as _};
 
 #[path = "src/cli/new/artifacts.rs"]
 mod artifacts;
@@ -192,23 +196,18 @@ fn compile(workspace: &Path, names: &[&str], profile: &str, target_folder: &Path
     Ok(())
 }
 
-/// Finds a `rustc` that has the WebAssembly target: the host's compiler, or else the one that
-/// `scripts/setup-wasm.sh` sets up where rustup cannot add the target.
-fn compiler() -> Result<PathBuf> {
-    let has_target = |rustc: &PathBuf| {
-        let output = Command::new(rustc)
-            .args(["--print", "target-libdir", "--target", TARGET])
-            .output();
-        let libraries =
-            output.and_then(|output| fs::read_dir(String::from_utf8_lossy(&output.stdout).trim()));
-        libraries.is_ok_and(|mut libraries| libraries.next().is_some())
-    };
-    let found = ["RUSTC", "WEIR_PLUGIN_RUSTC"]
-        .into_iter()
-        .filter_map(env::var_os)
-        .map(PathBuf::from)
-        .find(has_target);
-    Ok(found.ok_or(format!(
+/// Returns the host's compiler, if it has the WebAssembly target.
+fn compiler() -> Result<OsString> {
+    let rustc = env::var_os("RUSTC").ok_or("cargo did not set RUSTC")?;
+    let output = Command::new(&rustc)
+        .args(["--print", "target-libdir", "--target", TARGET])
+        .output()?;
+    let libraries = fs::read_dir(String::from_utf8_lossy(&output.stdout).trim());
+    if libraries.is_ok_and(|mut libraries| libraries.next().is_some()) {
+        return Ok(rustc);
+    }
+    Err(format!(
         "Weir's built-in sinks need the Rust target {TARGET}: run `rustup target add {TARGET}`"
-    ))?)
+    )
+    .into())
 }

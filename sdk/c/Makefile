@@ -5,13 +5,13 @@
 TOOLS ?= .tools
 PYTHON ?= python3
 
-CLANG_FORMAT_VERSION := 23.1.5
-CLANG_TIDY_VERSION := 23.1.7
+CLANG_FORMAT_VERSION := 23.1.8
+CLANG_TIDY_VERSION := 23.1.8
 
 EXAMPLE := ../../guest-examples/valkey-c
 GUESTS := ../../tests/sdk-guests/*-c
 
-FLAGS := -std=gnu17 -Wall -Wextra -Werror -Iweir/include -Itemplate
+FLAGS := -std=gnu23 -Wall -Wextra -Werror -Iweir/include -Itemplate
 SDK := $(wildcard weir/src/*.c)
 NATIVE := $(wildcard weir/src/native/*.c)
 WASI := $(wildcard weir/src/wasi/*.c)

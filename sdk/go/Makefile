@@ -3,7 +3,7 @@
 # make format   format all Go code
 
 TOOLS ?= $(HOME)/.cache/weir/tools
-STATICCHECK_VERSION := v0.7.0
+STATICCHECK_VERSION := v0.8.2
 # The path is absolute, because the checks run in other folders.
 export STATICCHECK := $(if $(filter /%,$(firstword $(TOOLS))),,$(CURDIR)/)$(TOOLS)/staticcheck-$(STATICCHECK_VERSION)/staticcheck
 

@@ -13,7 +13,7 @@ SINKS := $(wildcard template/*/sink.ts) $(EXAMPLE)/sink.ts $(GUESTS:=/sink.ts) $
 .DEFAULT_GOAL := test
 include weir/build.mk
 
-PINS += @biomejs/biome@2.6.11
+PINS += @biomejs/biome@2.6.13
 BIOME = $(TASK) run @biomejs/biome biome check --error-on-warnings --config-path=biome.json \
   weir template test test-sinks $(EXAMPLE) $(GUESTS) $(FETCH) $(LIBRARIES)
 

@@ -85,13 +85,13 @@ test_cargo_path() { cargo_installs path "$(commands README.md '--path' | grep -o
 # Installs a commit of the checkout's files as they are now. Cargo would take the objects of this checkout for that commit's, and compile nothing.
 # So the test removes the build script's output.
 test_cargo_git() {
-  rm -rf "$cache/weir.git" "$CARGO_TARGET_DIR"/release/build/weir-????????????????
+  rm -rf "$cache/weir.git" "$CARGO_TARGET_DIR"/release/build/weir
   git init --quiet --bare "$cache/weir.git"
   git ls-files -z --cached --others --exclude-standard |
     git --git-dir "$cache/weir.git" --work-tree . update-index -z --add --remove --stdin
   git --git-dir "$cache/weir.git" --work-tree . -c user.name=test -c user.email= -c commit.gpgsign=false commit --quiet --message "Test"
   cargo_installs git "cd $work; WEIR_REPOSITORY=file://$cache/weir.git; $(commands docs/start/install.md '--git' | grep '^cargo')"
-  compgen -G "$CARGO_TARGET_DIR/release/build/weir-*/out/target/wasm32-wasip2/release/file.wasm"
+  compgen -G "$CARGO_TARGET_DIR/release/build/weir/*/out/target/wasm32-wasip2/release/file.wasm"
 }
 
 # The build script, with a compiler whose sysroot is empty.
@@ -99,7 +99,7 @@ test_missing_target() {
   rustc --edition 2024 host/runtime/build.rs -o "$work/build-script"
   printf '#!/bin/sh\nexec rustc --sysroot %s "$@"\n' "$work" > "$work/rustc"
   chmod +x "$work/rustc"
-  env -u WEIR_PLUGIN_RUSTC OUT_DIR="$work" PROFILE=release CARGO=cargo RUSTC="$work/rustc" "$work/build-script" | grep error= > "$work/errors"
+  OUT_DIR="$work" PROFILE=release CARGO=cargo RUSTC="$work/rustc" "$work/build-script" | grep error= > "$work/errors"
   [ "$(wc -l < "$work/errors")" = 1 ]
   grep -q 'rustup target add wasm32-wasip2' "$work/errors"
 }

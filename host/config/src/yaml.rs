@@ -62,16 +62,16 @@ impl<'t> YamlReader<'t, '_> {
         loop {
             let (event, span) = self.next()?;
             match event {
-                Event::StreamStart | Event::DocumentEnd => {}
-                Event::DocumentStart(..) if root.is_none() => {}
-                Event::DocumentStart(..) => {
+                Event::StreamStart { .. } | Event::DocumentEnd { .. } => {}
+                Event::DocumentStart { .. } if root.is_none() => {}
+                Event::DocumentStart { .. } => {
                     return Err(fatal_error(
                         location(&span),
                         "a second document begins here",
                         "write one document, without `---` in its middle",
                     ));
                 }
-                Event::StreamEnd => break,
+                Event::StreamEnd { .. } => break,
                 other => root = Some(self.node(other, &span, &mut Vec::new())?),
             }
         }
@@ -93,9 +93,15 @@ impl<'t> YamlReader<'t, '_> {
     fn next(&mut self) -> Result<(Event<'t>, Span), FatalSyntaxError> {
         loop {
             match self.parser.next_event() {
-                None => return Ok((Event::StreamEnd, Span::default())),
+                None => {
+                    return Err(fatal_error(
+                        location(&Span::default()),
+                        "the file ends too early",
+                        "check that each bracket and quote is closed",
+                    ));
+                }
                 Some(Err(error)) => return Err(self.scan_error(&error)),
-                Some(Ok((Event::Anchor(..), _))) => {}
+                Some(Ok((Event::Anchor { .. }, _))) => {}
                 Some(Ok(next)) => return Ok(next),
             }
         }
@@ -123,19 +129,33 @@ impl<'t> YamlReader<'t, '_> {
             ));
         }
         let (value, anchor) = match event {
-            Event::Scalar(text, style, anchor, tag) => (
+            Event::Scalar {
+                value: text,
+                style,
+                anchor_id: anchor,
+                tag,
+                ..
+            } => (
                 self.scalar(&text, style, tag.as_deref(), span, path),
                 anchor,
             ),
-            Event::SequenceStart(_, anchor, tag) => {
+            Event::SequenceStart {
+                anchor_id: anchor,
+                tag,
+                ..
+            } => {
                 self.refuse_tag(tag.as_deref(), span, path);
                 (self.list(path)?, anchor)
             }
-            Event::MappingStart(_, anchor, tag) => {
+            Event::MappingStart {
+                anchor_id: anchor,
+                tag,
+                ..
+            } => {
                 self.refuse_tag(tag.as_deref(), span, path);
                 (self.map(path)?, anchor)
             }
-            Event::Alias(id) => return self.alias(id, span),
+            Event::Alias { anchor_id, .. } => return self.alias(anchor_id, span),
             _ => {
                 return Err(fatal_error(
                     location(span),
@@ -158,7 +178,7 @@ impl<'t> YamlReader<'t, '_> {
         let mut items = Vec::new();
         loop {
             let (event, span) = self.next()?;
-            if matches!(event, Event::SequenceEnd) {
+            if matches!(event, Event::SequenceEnd { .. }) {
                 return Ok(YamlValue::List(items));
             }
             path.push(PathSegment::Item(items.len()));
@@ -172,8 +192,8 @@ impl<'t> YamlReader<'t, '_> {
         loop {
             let (event, span) = self.next()?;
             let key = match event {
-                Event::MappingEnd => return Ok(YamlValue::Map(entries)),
-                Event::Scalar(text, ..) => text.into_owned(),
+                Event::MappingEnd { .. } => return Ok(YamlValue::Map(entries)),
+                Event::Scalar { value, .. } => value.into_owned(),
                 _ => {
                     return Err(fatal_error(
                         location(&span),
@@ -256,7 +276,7 @@ impl<'t> YamlReader<'t, '_> {
             return string();
         }
         self.refuse_tag(tag, span, path);
-        if style == ScalarStyle::Plain {
+        if matches!(style, ScalarStyle::Plain { .. }) {
             plain(text).unwrap_or_else(string)
         } else {
             string()

@@ -4,7 +4,7 @@
 //! WebAssembly does not say which of the object's fields is the message. So this module takes the
 //! first field that contains text, which it recognises as arrays of UTF-16 code units.
 
-use wasmtime::{AnyRef, Rooted, Store, Val};
+use wasmtime::{AnyRef, Store, Unrooted, Val};
 
 use crate::limits::MAX_MESSAGE_BYTES;
 use crate::store::State;
@@ -20,8 +20,10 @@ const MAX_UNITS: usize = 2 * MAX_MESSAGE_BYTES;
 /// Takes the uncaught exception out of the store, and returns its message if it has one.
 pub(crate) fn take_message(store: &mut Store<State>) -> Option<String> {
     let exception = store.take_pending_exception()?;
-    let payload = references(exception.fields(&mut *store).ok()?);
-    let thrown = *payload.first()?;
+    // The references below stay valid, because nothing changes the store from here on.
+    let store = &*store;
+    let exception = exception.to_unrooted(store).ok()?;
+    let thrown = *references(store, exception.fields(store).ok()?).first()?;
     fields(store, thrown)
         .into_iter()
         .map(|field| text(store, field))
@@ -30,7 +32,7 @@ pub(crate) fn take_message(store: &mut Store<State>) -> Option<String> {
 
 /// All text that is reachable from `root`, in the order of the fields. A concatenated string is a
 /// tree of its parts.
-fn text(store: &mut Store<State>, root: Rooted<AnyRef>) -> String {
+fn text(store: &Store<State>, root: Unrooted<AnyRef>) -> String {
     let mut units = Vec::new();
     let mut unread = vec![root];
     for _ in 0..MAX_OBJECTS {
@@ -43,28 +45,29 @@ fn text(store: &mut Store<State>, root: Rooted<AnyRef>) -> String {
 }
 
 /// The first `limit` elements of `object`, if it is an array of 16-bit integers.
-fn code_units(store: &mut Store<State>, object: Rooted<AnyRef>, limit: usize) -> Option<Vec<u16>> {
-    let array = object.as_array(&*store).ok()??;
-    if !array.ty(&*store).ok()?.element_type().is_i16() {
+fn code_units(store: &Store<State>, object: Unrooted<AnyRef>, limit: usize) -> Option<Vec<u16>> {
+    let array = object.as_array(store).ok()??;
+    if !array.ty(store).ok()?.element_type().is_i16() {
         return None;
     }
-    let elements = array.elems(store).ok()?.take(limit);
-    elements
-        .map(|element| u16::try_from(element.i32()?).ok())
+    (0..array.len(store).ok()?)
+        .take(limit)
+        .map(|index| u16::try_from(array.get(store, index).ok()?.i32()?).ok())
         .collect()
 }
 
 /// The objects that the fields of `object` refer to. Only a struct has fields.
-fn fields(store: &mut Store<State>, object: Rooted<AnyRef>) -> Vec<Rooted<AnyRef>> {
-    let Ok(Some(object)) = object.as_struct(&*store) else {
+fn fields(store: &Store<State>, object: Unrooted<AnyRef>) -> Vec<Unrooted<AnyRef>> {
+    let Ok(Some(object)) = object.as_struct(store) else {
         return Vec::new();
     };
-    object.fields(store).map(references).unwrap_or_default()
+    let values = object.fields(store).into_iter().flatten();
+    references(store, values)
 }
 
-fn references(values: impl Iterator<Item = Val>) -> Vec<Rooted<AnyRef>> {
+fn references(store: &Store<State>, values: impl Iterator<Item = Val>) -> Vec<Unrooted<AnyRef>> {
     values
         .take(MAX_FIELDS)
-        .filter_map(|value| value.anyref()?.copied())
+        .filter_map(|value| value.anyref()??.to_unrooted(store).ok())
         .collect()
 }

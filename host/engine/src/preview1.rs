@@ -188,14 +188,19 @@ pub(crate) fn wrap(mut bytes: Vec<u8>, contract: &str) -> Result<Vec<u8>, (Code,
             )
         };
         let (resolve, world) = world::exporting(&exports).map_err(internal)?;
-        wit_component::embed_component_metadata(&mut bytes, &resolve, world, StringEncoding::UTF8)
-            .map_err(|error| internal(format!("{error:#}")))?;
+        wit_component::embed_component_metadata(
+            &mut bytes,
+            &resolve,
+            world,
+            StringEncoding::UTF8,
+            false,
+        )
+        .map_err(|error| internal(format!("{error:#}")))?;
     }
-    let encoder = ComponentEncoder::default()
+    ComponentEncoder::default()
         .module(&bytes)
-        .and_then(|encoder| encoder.adapter(ADAPTER_NAME, ADAPTER));
-    encoder
-        .and_then(|mut encoder| encoder.encode())
+        .and_then(|encoder| encoder.adapter(ADAPTER_NAME, ADAPTER))
+        .and_then(ComponentEncoder::encode)
         .map_err(|error| refusal(&error.chain().collect::<Vec<_>>()))
 }
 

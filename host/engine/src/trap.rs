@@ -171,7 +171,7 @@ fn at(backtrace: Option<&WasmBacktrace>) -> String {
         .iter()
         .filter_map(|frame| frame.func_name())
         .take(FRAMES)
-        .map(|name| clean_line(name, 120))
+        .map(|name| clean_line(&format!("{:#}", rustc_demangle::demangle(name)), 120))
         .collect();
     if names.is_empty() {
         String::new()

@@ -51,8 +51,8 @@
 //! | | `queue` | reads the records that `weir replay` has put into the ledger |
 //! | `status` | `letters` | counts the open dead letters |
 //! | | `host_status` | writes the host status to the ledger, for `weir status` |
-//! | | `progress` | publishes each pipeline's state and counters |
 //! | | `delivered` | derives from the ledger what earlier runs have delivered |
+//! | | `progress` | publishes each pipeline's state and counters |
 //! | | `owed`, `budget` | report open obligations, and how soon they expire |
 //! | `base` | `checkpoint` | carries the operator's request for a checkpoint |
 //! | | `schema_history` | stores a copy's schemas, and the reasons why it may differ |

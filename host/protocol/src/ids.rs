@@ -78,11 +78,13 @@ macro_rules! name {
 name!(
     /// A pipeline's name: `[a-z0-9][a-z0-9_-]{0,62}`. It is part of every label, so renaming a
     /// pipeline makes a new one.
-    PipelineId, "pipeline"
+    PipelineId,
+    "pipeline"
 );
 name!(
     /// A sink's name within its pipeline: `[a-z0-9][a-z0-9_-]{0,62}`. It is part of every label.
-    SinkId, "sink"
+    SinkId,
+    "sink"
 );
 
 /// A split's name. The source assigns it, and keeps it stable. Clones share the text.
@@ -149,20 +151,24 @@ macro_rules! number {
 number!(
     /// The records between two barriers of a pipeline, numbered from 1. 0 stands for "nothing
     /// decided yet".
-    Epoch, u64
+    Epoch,
+    u64
 );
 number!(
     /// The fencing token, raised by every start of a pipeline. An older generation cannot decide.
-    Generation, u64
+    Generation,
+    u64
 );
 number!(
     /// One of a pipeline's parallel workers, numbered from 0.
-    Lane, u32
+    Lane,
+    u32
 );
 number!(
     /// Numbers the tries of one lane's transaction in one epoch, from 1. Each later attempt is
     /// recorded before its `begin`.
-    Attempt, u32
+    Attempt,
+    u32
 );
 
 impl Epoch {

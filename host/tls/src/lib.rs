@@ -33,6 +33,15 @@ pub enum TlsError {
     Identity(String),
 }
 
+/// The cryptography of every TLS connection.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but the ledger's driver uses it too, and it builds with only a C compiler"
+)]
+pub fn provider() -> Arc<rustls::crypto::CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
 /// Trusts the public authorities and those in `ca_file`, and shows the client certificate to
 /// servers that ask for one. The files must be valid now, and each handshake reads them again.
 pub fn client(
@@ -40,7 +49,7 @@ pub fn client(
     cert_file: Option<&Path>,
     key_file: Option<&Path>,
 ) -> Result<Arc<ClientConfig>, TlsError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = provider();
     let verifier: Arc<dyn ServerCertVerifier> = match ca_file.map(Path::to_owned) {
         None => Arc::new(verifier(None, &provider).map_err(TlsError::Authorities)?),
         Some(file) => {

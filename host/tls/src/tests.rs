@@ -50,7 +50,7 @@ impl Files {
         [served, key]: [&str; 2],
         host: &str,
     ) -> Result<(), String> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = crate::provider();
         let key = provider
             .key_provider
             .load_private_key(PrivateKeyDer::from_pem_file(self.path(key, "key")).unwrap())
@@ -137,11 +137,7 @@ fn a_certificate_from_ca_file_expires() {
     use rustls::pki_types::UnixTime;
 
     let file = files().0;
-    let verifier = verifier(
-        Some(&file.path().join("own.crt")),
-        &Arc::new(rustls::crypto::ring::default_provider()),
-    )
-    .unwrap();
+    let verifier = verifier(Some(&file.path().join("own.crt")), &crate::provider()).unwrap();
     let in_days = |days: u64| {
         let time = UnixTime::since_unix_epoch(std::time::Duration::from_secs(
             UnixTime::now().as_secs() + days * 86_400,

@@ -18,7 +18,7 @@ impl Wrapper for WithoutReading {
         list: ArgumentList,
     ) -> Compiled {
         match list.required_query("field")?.external_path() {
-            Some(path) => Ok(Exists(path.clone()).as_expr()),
+            Some(path) => Ok(Exists(path.clone()).into()),
             None => inner.compile(state, context, list),
         }
     }

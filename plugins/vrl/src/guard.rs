@@ -18,7 +18,7 @@ impl Wrapper for Guard {
         context: &mut FunctionCompileContext,
         list: ArgumentList,
     ) -> Compiled {
-        Ok(Guarded(*self, Call::compile(inner, state, context, list)?).as_expr())
+        Ok(Guarded(*self, Call::compile(inner, state, context, list)?).into())
     }
 }
 

@@ -33,7 +33,7 @@ impl Wrapper for WithShortcut {
                 time: Conversion::TimestampTzFmt("%d/%b/%Y:%T %z".to_owned()),
                 general,
             }
-            .as_expr(),
+            .into(),
             None => general,
         })
     }

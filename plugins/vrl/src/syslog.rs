@@ -23,7 +23,7 @@ impl Wrapper for WithoutClock {
         context: &mut FunctionCompileContext,
         list: ArgumentList,
     ) -> Compiled {
-        Ok(ParseSyslog(Call::compile(inner, state, context, list)?).as_expr())
+        Ok(ParseSyslog(Call::compile(inner, state, context, list)?).into())
     }
 }
 

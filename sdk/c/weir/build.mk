@@ -16,9 +16,9 @@ SOURCES ?= $(filter-out %_test.c,$(wildcard *.c))
 CXX_SOURCES ?= $(if $(wildcard sink.cpp),$(wildcard *.cpp))
 HEADERS ?= $(wildcard *.h *.hpp)
 
-WEIR_FLAGS := -std=gnu17 -Wall -Wextra -I$(WEIR_SDK)/include
+WEIR_FLAGS := -std=gnu23 -Wall -Wextra -I$(WEIR_SDK)/include
 # Zig's C++ library for WASI cannot throw.
-WEIR_CXX_FLAGS := -std=gnu++20 -fno-exceptions -Wall -Wextra -Wno-missing-field-initializers -I$(WEIR_SDK)/include
+WEIR_CXX_FLAGS := -std=gnu++23 -fno-exceptions -Wall -Wextra -Wno-missing-field-initializers -I$(WEIR_SDK)/include
 WEIR_COMMON := $(wildcard $(WEIR_SDK)/src/*.c)
 WEIR_WASI := $(WEIR_COMMON) $(wildcard $(WEIR_SDK)/src/wasi/*.c)
 WEIR_NATIVE := $(WEIR_COMMON) $(wildcard $(WEIR_SDK)/src/native/*.c)

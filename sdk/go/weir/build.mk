@@ -9,11 +9,11 @@ GO ?= go
 
 # The SDK's allocator calls a private function of Go's runtime, which any other release may change.
 # So any other Go installs GO_TOOLCHAIN, and builds with that.
-GO_RELEASES := go1.26 go1.27
-GO_TOOLCHAIN := go1.27.3
+GO_RELEASE := go1.27
+GO_TOOLCHAIN := go1.27.5
 
 WEIR_GO_FOUND := $(shell "$(GO)" env GOVERSION 2>/dev/null)
-ifeq ($(filter $(GO_RELEASES:=.%),$(WEIR_GO_FOUND)),)
+ifeq ($(filter $(GO_RELEASE).%,$(WEIR_GO_FOUND)),)
 export GOTOOLCHAIN := $(GO_TOOLCHAIN)
 endif
 
@@ -48,6 +48,6 @@ verify: build
 go-version:
 	@command -v "$(GO)" >/dev/null || { \
 		echo "Go is missing. Install it with 'brew install go' or 'sudo snap install go --classic'." >&2; exit 1; }
-	@case "$$("$(GO)" env GOVERSION)" in $(subst $(subst ,, ),|,$(GO_RELEASES:=.*))) ;; *) \
-		echo "This SDK needs one of $(GO_RELEASES), and Go cannot install $(GO_TOOLCHAIN)." \
-			"Install one of them yourself, or check that Go 1.21 or later can reach its module proxy." >&2; exit 1;; esac
+	@case "$$("$(GO)" env GOVERSION)" in $(GO_RELEASE).*) ;; *) \
+		echo "This SDK needs $(GO_RELEASE), and Go cannot install $(GO_TOOLCHAIN)." \
+			"Install it yourself, or check that Go 1.21 or later can reach its module proxy." >&2; exit 1;; esac

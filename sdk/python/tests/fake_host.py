@@ -33,7 +33,7 @@ class Host:
     sent: list[bytes | str] = field(default_factory=list)
     """Each write, and the name of each TLS handshake."""
     waits_ns: list[int] = field(default_factory=list)
-    resources: list["Resource"] = field(default_factory=list)
+    resources: list[Resource] = field(default_factory=list)
 
     def install(self, patch: pytest.MonkeyPatch) -> None:
         patch.setattr(instance_network, "instance_network", lambda: Resource(self))
@@ -44,16 +44,16 @@ class Host:
         patch.setattr(certificates, "last_server", lambda: b"certificate")
         patch.setattr(tls, "handshake", self.handshake)
 
-    def look_up(self, _: object, name: str) -> "Answers":
+    def look_up(self, _: object, name: str) -> Answers:
         if name != "server":
             raise Err(network.ErrorCode.ACCESS_DENIED)
         return Answers(self)
 
-    def timer(self, ns: int) -> "Resource":
+    def timer(self, ns: int) -> Resource:
         self.waits_ns.append(ns)
         return Resource(self)
 
-    def handshake(self, tcp: "Tcp", input: "Input", output: "Output", name: str, _: int) -> Any:
+    def handshake(self, tcp: Tcp, input: Input, output: Output, name: str, _: int) -> Any:
         input.__exit__()
         output.__exit__()
         if self.tls_failure:
@@ -65,7 +65,7 @@ class Host:
 class Resource:
     """Like the host, it fails if it is dropped twice, or before its children."""
 
-    def __init__(self, host: Host, parent: "Resource | None" = None) -> None:
+    def __init__(self, host: Host, parent: Resource | None = None) -> None:
         self.host, self.parent = host, parent
         host.resources.append(self)
 
@@ -79,7 +79,7 @@ class Resource:
     def is_ready(self) -> bool:
         return self.parent.is_ready() if self.parent else True
 
-    def subscribe(self) -> "Resource":
+    def subscribe(self) -> Resource:
         return Resource(self.host, self)
 
 
@@ -103,7 +103,7 @@ class Tcp(Resource):
     def start_connect(self, *_: object) -> None:
         pass
 
-    def finish_connect(self) -> tuple["Input", "Output"]:
+    def finish_connect(self) -> tuple[Input, Output]:
         if self.host.connect_error:
             raise Err(self.host.connect_error)
         return Input(self.host, self), Output(self.host, self)

@@ -5,11 +5,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import accumulate, pairwise, repeat
-from typing import Self, TypeVar
+from typing import Self
 
 from .contract import Framing, Rejection
 
-T = TypeVar("T")
 UNKNOWN_TIME = -(2**63)
 Header = tuple[bytes, bytes | None]
 
@@ -78,7 +77,7 @@ class Batch:
     def __len__(self) -> int:
         return self.count
 
-    def __iter__(self) -> Iterator["Record"]:
+    def __iter__(self) -> Iterator[Record]:
         return map(Record, repeat(self), range(self.count), self.values)
 
     def __repr__(self) -> str:
@@ -155,7 +154,7 @@ class Record:
         return Rejection(self.index, reason)
 
 
-def _asked(column: T | None, name: str) -> T:
+def _asked[T](column: T | None, name: str) -> T:
     if column is None:
         raise LookupError(f"the batch has no {name}; return `Profile(..., {name}=True)` from open")
     return column

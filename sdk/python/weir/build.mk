@@ -35,6 +35,6 @@ verify: build
 	$(WEIR) verify "$(OUT)" --config verify.yaml
 
 python:
-	@$(PYTHON) -c 'import sys, pip; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || { \
-	echo "error: this needs Python 3.11 or later, with pip; on Debian: apt-get install python3 python3-pip" >&2; \
+	@$(PYTHON) -c 'import sys, pip; sys.exit(sys.version_info < (3, 14))' 2>/dev/null || { \
+	echo "error: this needs Python 3.14 or later, with pip; install it, or name it with PYTHON=" >&2; \
 	exit 1; }

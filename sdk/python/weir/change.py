@@ -67,7 +67,7 @@ def parse(record: bytes) -> dict[str, Any] | None:
         # These are the only records that can be too deep, or hold half a surrogate pair.
         if record.count(b"[") + record.count(b"{") > MAX_DEPTH or b"\\u" in record:
             _spell(fields).encode()
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return fields if isinstance(fields, dict) else None
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum, auto
-from typing import Self, TypeAlias
+from typing import Self
 
 
 class Role(Enum):
@@ -151,7 +151,7 @@ class Rejection:
     reason: str
 
 
-Rejections: TypeAlias = Iterable[Rejection] | None
+type Rejections = Iterable[Rejection] | None
 """A method can return its rejections, yield them, or return nothing."""
 
 

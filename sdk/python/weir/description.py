@@ -5,14 +5,13 @@ import inspect
 import json
 import re
 from collections.abc import Sequence
-from typing import TypeVar, get_type_hints
+from typing import get_type_hints
 
 from .config import Shape, shape_of
 from .contract import Need
 from .deferred import Deferred
 from .sink import Plugin, Sink
 
-S = TypeVar("S", bound=type[Plugin])
 NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,63}")
 DRAFT = "https://json-schema.org/draft/2020-12/schema"
 
@@ -30,7 +29,7 @@ class Description:
 exported: list[type[Plugin]] = []
 
 
-def export(sink: S) -> S:
+def export[S: type[Plugin]](sink: S) -> S:
     """Marks the class that the plugin exports. Raises `TypeError` if the class is incomplete."""
     describe(sink)
     exported.append(sink)

@@ -162,7 +162,7 @@ def _retry_after_ms(header: str) -> int:
             return int(header) * 1000
         date = email.utils.parsedate_to_datetime(header)
         return max(0, int((date.timestamp() - time.time()) * 1000))
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0
 
 

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterator, Sequence, Sized
 from contextlib import contextmanager
-from typing import Generic, TypeVar
 
 from .batch import Batch
 from .config import Shape
@@ -24,13 +23,11 @@ from .sink import Plugin, Sink, check_rejections
 from .table import Change, DataType, Definition, Rows, Table, TextRow
 from .tasks import Watcher
 
-S = TypeVar("S", bound=Plugin)
-T = TypeVar("T")
 # A page of `read_rows` ends once it has this many characters and values.
 PAGE_SIZE = 1 << 20
 
 
-class Opened(Generic[S]):
+class Opened[S: Plugin]:
     """An open sink. Each method raises only `Error`, with the original exception as its cause."""
 
     def __init__(self, sink: type[S], shape: Shape, config: object, setup: Setup) -> None:
@@ -195,7 +192,7 @@ class TableInstance(Instance):
             return rows
 
 
-def _answer(call: str, value: T, kind: type[T]) -> T:
+def _answer[T](call: str, value: T, kind: type[T]) -> T:
     if not isinstance(value, kind):
         raise Broken(f"`{call}` must return a weir.{kind.__name__}, not {type(value).__name__}")
     return value

@@ -19,7 +19,7 @@ class WatchedLoop(asyncio.SelectorEventLoop):
 
     # The base class has these two.
     _ready: Any
-    _transports: "weakref.WeakValueDictionary[int, asyncio.WriteTransport]"
+    _transports: weakref.WeakValueDictionary[int, asyncio.WriteTransport]
 
     def __init__(self, selector: Any = None) -> None:
         super().__init__(selector)

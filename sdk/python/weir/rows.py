@@ -138,7 +138,7 @@ class Values:
             return self.plain()
         return [None if value is None else convert(value) for value in self.plain()]
 
-    def _cut(self, start: int, end: int) -> "Values":
+    def _cut(self, start: int, end: int) -> Values:
         kind, data = self.column.data_type.kind, self.data
         if kind is Kind.BOOLEAN:
             data = _cut_bits(data, start, end)
@@ -175,7 +175,7 @@ class Rows:
         """For each row, whether it is a delete. A delete has only its key and its version."""
         return bits(self.delete_bitmap, self.count)
 
-    def isolate(self, attempt: Callable[["Rows"], object]) -> list[Rejection]:
+    def isolate(self, attempt: Callable[[Rows], object]) -> list[Rejection]:
         """Writes these rows through `attempt`, for a target that refuses many rows for one.
 
         If `attempt` raises `BadData`, it must have written nothing. Each half of its rows is then
@@ -193,7 +193,7 @@ class Rows:
         second = self._cut(middle, self.count).isolate(attempt)
         return first + [Rejection(middle + each.index, each.reason) for each in second]
 
-    def _cut(self, start: int, end: int) -> "Rows":
+    def _cut(self, start: int, end: int) -> Rows:
         return replace(
             self,
             count=end - start,

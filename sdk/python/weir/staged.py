@@ -7,14 +7,14 @@ transactions.
 import re
 from abc import abstractmethod
 from dataclasses import replace
-from typing import Literal, TypeAlias, final
+from typing import Literal, final
 
 from .batch import Batch
 from .contract import Prepared, Profile, Rejections, Transaction, Verdict
 from .errors import Broken, Conflict, Refused, Unavailable
 from .sink import Sink, check_rejections
 
-Outcome: TypeAlias = Literal["commit", "abort"]
+type Outcome = Literal["commit", "abort"]
 SETTLE_MS = 1000
 HANDLE = re.compile(rb'\{"label":"([^"]*)","count":(0|[1-9][0-9]{0,18})\}')
 

@@ -7,7 +7,7 @@ from abc import abstractmethod
 from collections.abc import Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass
 from enum import Enum, auto
-from typing import TypeAlias, final
+from typing import final
 
 from .batch import Batch
 from .contract import Rejections
@@ -29,7 +29,7 @@ __all__ = [
     "Values",
 ]
 
-TextRow: TypeAlias = Sequence[str | None]
+type TextRow = Sequence[str | None]
 """The target's own text for each value of a row. Bytes are hexadecimal, and times are ISO 8601."""
 
 

@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from types import CodeType, FrameType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from .errors import Broken
 from .failure import place_of
@@ -22,14 +22,13 @@ if TYPE_CHECKING:
 
     from .loop import WatchedLoop
 
-W = TypeVar("W", bound="Task[Any] | TimerHandle")
 
 _background: weakref.WeakSet[Task[Any] | TimerHandle] = weakref.WeakSet()
 # A native test may run a server on a loop in another thread. Such a loop is not the sink's.
 _thread = threading.local()
 
 
-def background(work: W) -> W:
+def background[W: Task[Any] | TimerHandle](work: W) -> W:
     """Lets an asyncio task or timer stay pending when a method of the sink returns.
 
     Use it for a reader or a heartbeat, and never for work that writes records. Returns `work`.

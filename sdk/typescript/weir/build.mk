@@ -12,9 +12,9 @@ TESTS ?= $(wildcard *.test.ts test/*.test.ts)
 NPM_BUILDS ?=
 
 # npm packages. Each is installed into $(TOOLS) when it is first needed.
-PINS := componentize-qjs@0.5.0 esbuild@0.28.2 typescript@7.1.2 @types/node@20.19.43
+PINS := componentize-qjs@0.5.0 esbuild@0.28.2 typescript@7.1.2 @types/node@26.6.13
 # URL, streams and hashes, for the sinks that use them.
-PINS += core-js-pure@3.51.0 web-streams-polyfill@4.5.1 @noble/hashes@2.5.1
+PINS += core-js-pure@3.52.0 web-streams-polyfill@4.5.1 @noble/hashes@2.5.1
 
 WEIR_SDK := $(dir $(lastword $(MAKEFILE_LIST)))
 TASK = WEIR_TOOLS="$(TOOLS)" WEIR_PINS="$(PINS)" WEIR_NPM_BUILDS="$(NPM_BUILDS)" WEIR_QUICK="$(WEIR_QUICK)" \
@@ -37,5 +37,5 @@ verify: build
 	"$(WEIR)" verify "$(OUT)" --config verify.yaml
 
 node:
-	@command -v npm >/dev/null && node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' || { \
-	  echo "This needs Node.js 20 or later, with npm. Install it: sudo apt-get install nodejs npm" >&2; exit 1; }
+	@command -v npm >/dev/null && node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' || { \
+	  echo "This needs Node.js 26 or later, with npm. Install it, and put it on PATH." >&2; exit 1; }

@@ -85,7 +85,7 @@ function apply(sink: ChangesSink, reader: Reader, batch: Batch): Rejection[] {
     earlier.set(read, newest.get(read.change.keyText));
     newest.set(read.change.keyText, read);
   }
-  for (const due = [...newest.values()]; due.length > 0; ) {
+  for (const due = [...newest.values()]; due.length > 0;) {
     const round = due.splice(0).sort((a, b) => a.index - b.index);
     for (const method of ['delete', 'upsert'] as const) {
       const sent = round.filter((read) => read.isDelete === (method === 'delete'));

@@ -43,7 +43,7 @@ export class Folder {
 
   /** Reads a file in pieces, so that its size does not matter. It stops when the file is missing. */
   *blocks(name: string): Generator<Uint8Array> {
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const block = this.#try('read', name, () => unlessMissing(() => this.#files.read(name, offset, BLOCK_BYTES)));
       if (!block?.length) return;
       offset += block.length;

@@ -88,7 +88,7 @@ export class Socket implements Disposable {
   #readUpTo(findEnd: (piece: Uint8Array, before: number) => number): Uint8Array {
     return this.#use('read from', (connection, until) => {
       const pieces: Uint8Array[] = [];
-      for (let before = 0; ; ) {
+      for (let before = 0; ;) {
         const end = findEnd(this.#rest, before);
         if (end >= 0) return concat([...pieces, this.#take(end)]);
         pieces.push(this.#rest);

@@ -96,7 +96,7 @@ export class TableInstance extends Instance<TableSink> {
     if (page === 0) this.#unread = this.call('readRows', (sink) => sink.readRows(columns))[Symbol.iterator]();
     return this.call('readRows', () => {
       const rows: TextRow[] = [];
-      for (let size = 0; size < PAGE_SIZE; ) {
+      for (let size = 0; size < PAGE_SIZE;) {
         const next = this.#unread?.next();
         if (!next || next.done) break;
         for (const value of next.value) {

@@ -32,6 +32,9 @@ mod orders;
 
 mod cases;
 
+// Only the binary weir-native needs the host, and `cargo test` does not build that one.
+use weir as _;
+
 use std::process::ExitCode;
 
 use anyhow::Context as _;

@@ -28,7 +28,7 @@ def split_text(fields: bytes) -> tuple[bytes, bytes]:
     return fields[4:end], fields[end:]
 
 
-def ask(worker: "subprocess.Popen[bytes]", kind: int, fields: bytes) -> bytes:
+def ask(worker: subprocess.Popen[bytes], kind: int, fields: bytes) -> bytes:
     """Sends a request, carries out the worker's file operations, and returns its response."""
     if worker.stdin is None or worker.stdout is None:
         sys.exit("the worker has no pipes")

@@ -1,6 +1,6 @@
 module network
 
-go 1.26
+go 1.27
 
 require weir v0.0.0
 

@@ -98,7 +98,7 @@ impl WindowPlan {
         let at = record.number.cast_signed() * 100 - 1_000 - below(self.disorder, "disorder");
         Order {
             id: record.id(),
-            at: Some(at).filter(|_| !record.is_one_in(self.timeless_one_in, "timeless")),
+            at: (!record.is_one_in(self.timeless_one_in, "timeless")).then_some(at),
             key: format!("k{}", below(self.keys, "key")),
             amount: below(100_000, "amount"),
         }

@@ -33,7 +33,7 @@ pub(super) fn zip(members: &[(&str, Vec<u8>)]) -> Vec<u8> {
     for (name, bytes) in members {
         let file = archive
             .new_file(name)
-            .compression_method(rawzip::CompressionMethod::Deflate);
+            .compression_method(rawzip::CompressionMethod::DEFLATE);
         let (mut entry, config) = file.start().unwrap();
         let mut writer = config.wrap(DeflateEncoder::new(&mut entry, flate2::Compression::fast()));
         writer.write_all(bytes).unwrap();

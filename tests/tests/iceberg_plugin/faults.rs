@@ -36,7 +36,8 @@ async fn with_a_held_request() -> (Rig<Table>, Seen, Mock) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_commit_whose_answer_is_lost_counts_once() {
     let (table, _proxy) = notes().behind(|table, request| {
-        Some(table.catalog.forward(request)).filter(|_| !is_commit(request))
+        let answer = table.catalog.forward(request);
+        (!is_commit(request)).then_some(answer)
     });
     let rig = Rig::prepared(table).await;
     assert_eq!(

@@ -27,6 +27,7 @@ impl Server {
         let identity = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         project.write("ca.pem", identity.cert.pem());
         let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
+        #[expect(deprecated, reason = "the build has only one provider of cryptography")]
         let config = Arc::new(
             ServerConfig::builder()
                 .with_no_client_auth()

@@ -273,7 +273,7 @@ pub(super) mod on_postgres {
         let mut host = Host::start(&copy.job.config(), &[]);
         host.says("pipeline=copy").await;
         let write = async {
-            for id in 100.. {
+            for id in 100..100_000 {
                 let old = id - 90;
                 let sql = format!(
                     "insert into t values {}; delete from t where id = {old}",

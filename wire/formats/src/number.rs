@@ -140,13 +140,13 @@ impl<'a> Number<'a> {
         if !(-MAX_ZEROS..=count + MAX_ZEROS).contains(&point) {
             out.extend(
                 digits
-                    .chain([b'e'])
+                    .chain(*b"e")
                     .chain(itoa::Buffer::new().format(point - count).bytes()),
             );
         } else if point >= count {
             out.extend(digits.chain(zeros(point - count)));
         } else if point > 0 {
-            out.extend(digits.by_ref().take(point as usize).chain([b'.']));
+            out.extend(digits.by_ref().take(point as usize).chain(*b"."));
             out.extend(digits);
         } else {
             out.extend("0.".bytes().chain(zeros(-point)).chain(digits));

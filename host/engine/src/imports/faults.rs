@@ -269,6 +269,7 @@ fn parent_of<'c, T: 'static>(
         let mut children = table.iter_children(&parent).into_iter().flatten();
         children.any(|child| {
             child
+                .entry()
                 .downcast_ref::<T>()
                 .is_some_and(|child| std::ptr::eq(child, wanted))
         })

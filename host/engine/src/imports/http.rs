@@ -14,7 +14,6 @@ mod body;
 mod connect;
 mod empty_writes;
 mod expect;
-pub(crate) mod handler;
 mod pool;
 mod race;
 mod unsent;
@@ -56,7 +55,6 @@ pub(crate) fn add_to_linker(
     linker.allow_shadowing(true);
     unsent::add_to_linker(linker)?;
     empty_writes::add_to_linker(linker)?;
-    handler::add_to_linker(linker)?;
     linker.allow_shadowing(false);
     Ok(())
 }

@@ -179,6 +179,7 @@ fn take_child<T: Any>(
     let wanted = table.get(&stream)?;
     if !table.iter_children(socket)?.any(|child| {
         child
+            .entry()
             .downcast_ref::<T>()
             .is_some_and(|child| std::ptr::eq(child, wanted))
     }) {

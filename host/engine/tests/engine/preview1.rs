@@ -133,8 +133,14 @@ async fn a_module_may_bring_its_own_types() {
         .push_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wit/sink/since-v0.3.0"))
         .unwrap();
     let world = resolve.select_world(&[package], Some("plugin")).unwrap();
-    wit_component::embed_component_metadata(&mut bytes, &resolve, world, StringEncoding::UTF16)
-        .unwrap();
+    wit_component::embed_component_metadata(
+        &mut bytes,
+        &resolve,
+        world,
+        StringEncoding::UTF16,
+        false,
+    )
+    .unwrap();
     assert_eq!(sink(&bytes).await.description().name, "tiny");
 }
 

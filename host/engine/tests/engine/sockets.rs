@@ -25,7 +25,9 @@ async fn attempt(abuse: &str, host: &str) -> PluginError {
     .unwrap();
     grants.tcp = vec![format!("localhost:{port}").parse().unwrap()];
     let key = rustls::pki_types::PrivateKeyDer::Pkcs8(server.signing_key.serialize_der().into());
-    let config = rustls::ServerConfig::builder()
+    let config = rustls::ServerConfig::builder_with_provider(weir_tls::provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
         .with_no_client_auth()
         .with_single_cert(vec![server.cert.der().clone()], key)
         .unwrap();

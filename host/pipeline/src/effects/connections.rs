@@ -16,8 +16,7 @@ use crate::base::clock;
 use crate::base::codes::TRANSACTION_LIMIT;
 use crate::base::growing_map::GrowingMap;
 use crate::base::stop::{Stop, Then};
-use crate::effects::context::GenerationContext;
-use crate::effects::router::TABLES_AT_ONCE;
+use crate::effects::router::{Router, TABLES_AT_ONCE};
 use crate::ports::endpoints::Sink;
 use crate::ports::server::{Connections, Server};
 use crate::ports::transaction_slots::TakenSlots;
@@ -139,8 +138,13 @@ impl ConnectionShare {
 
     /// If `stop` says that a server has too many open transactions, makes all pipelines take turns
     /// there. Returns the error with which the generation ends.
-    pub(crate) fn learn_limit(&self, context: &GenerationContext, stop: Stop) -> Stop {
-        let sink = stop.sink.as_ref().and_then(|id| context.sinks.get(id));
+    pub(crate) fn learn_limit(
+        &self,
+        stop: Stop,
+        sinks: &GrowingMap<SinkId, Arc<dyn Sink>>,
+        router: Option<&Router>,
+    ) -> Stop {
+        let sink = stop.sink.as_ref().and_then(|id| sinks.get(id));
         let Some(limit) = sink.and_then(|sink| sink.transaction_limit_in(&stop.message)) else {
             return stop;
         };
@@ -152,7 +156,7 @@ impl ConnectionShare {
             is_alone = slots.is_none_or(TakenSlots::are_alone);
             server.transactions.halve(slots, server.wanted());
         }
-        let tables = context.router.iter().flat_map(|it| it.tables.values());
+        let tables = router.iter().flat_map(|it| it.tables.values());
         let sinks: usize = tables.map(Vec::len).sum();
         if sinks <= 1 || !is_alone {
             let message = format!(

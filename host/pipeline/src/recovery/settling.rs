@@ -136,7 +136,7 @@ impl Settling {
                         let asked = asked.get_or_insert_with(|| {
                             CommitQuestion::new(self.context.clone(), self.handle.clone()).into()
                         });
-                        let pause = Some(retry.skip_pause()).filter(|_| !ends_run);
+                        let pause = (!ends_run).then_some(retry.skip_pause());
                         Box::pin(asked.wait(
                             &question,
                             (code, &message),

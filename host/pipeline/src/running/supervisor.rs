@@ -419,7 +419,7 @@ impl Supervisor {
         if let Some(route) = &mut self.pipeline.settings.route {
             for table in answers.endings_after(questions::LEFT_OUT_TABLE) {
                 if route.skip.insert(table.to_owned()) {
-                    tracing::warn!(pipeline = %self.id, "the records of table {table} are left out, as an operator has answered");
+                    tracing::info!(pipeline = %self.id, "the records of table {table} are left out, as an operator has answered");
                 }
             }
         }

@@ -226,7 +226,11 @@ impl LaneWorker {
         self.preparer.close(&self.setup).await;
         if let Err(stop) = end {
             let context = &self.setup.context;
-            let stop = context.effects.connections.learn_limit(context, stop);
+            let stop = context.effects.connections.learn_limit(
+                stop,
+                &context.sinks,
+                context.router.as_ref(),
+            );
             let _ = self.setup.reports.send(LaneReport::Failed(stop)).await;
         }
     }

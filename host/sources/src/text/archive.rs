@@ -130,7 +130,7 @@ impl Archive {
                 raw_name,
                 start,
                 end: end.ok_or_else(|| damaged("the sizes of its members are impossible"))?,
-                is_deflated: entry.compression_method() == CompressionMethod::Deflate,
+                is_deflated: entry.compression_method() == CompressionMethod::DEFLATE,
                 crc: entry.crc32(),
                 wayfinder: entry.wayfinder(),
             });
@@ -179,8 +179,8 @@ fn why_unreadable(
     stored.read_exact_at(&mut flags, entry.central_directory_offset() + FLAGS_OFFSET)?;
     let what = match entry.compression_method() {
         _ if u8::from_le_bytes(flags) & 1 == 1 => "is encrypted".to_owned(),
-        CompressionMethod::Store | CompressionMethod::Deflate => return Ok(None),
-        other => format!("is compressed with {other:?} rather than Deflate"),
+        CompressionMethod::STORE | CompressionMethod::DEFLATE => return Ok(None),
+        other => format!("is compressed with method {other} rather than Deflate"),
     };
     Ok(Some(format!(
         "it is a ZIP archive whose member {name:?} {what}. Unpack the archive with `unzip` or `7z \

@@ -457,7 +457,7 @@ fn many_keys_take_the_documented_memory_and_close_in_pieces() {
 }
 
 pub(crate) fn bytes(groups: &Groups) -> Vec<u8> {
-    postcard::to_stdvec(groups).unwrap()
+    postcard::to_vec(groups).unwrap()
 }
 
 #[test]

@@ -16,8 +16,8 @@ const (
 var fileOfRow1 = weir.Change{KeyText: "1"}.KeyHash() + ".jsonl"
 
 func openTable(t *testing.T) (sink *weirtest.Sink, directory string) {
-	directory = t.TempDir()
 	weirtest.Types(t, "id: long key", "item: string")
+	directory = t.TempDir()
 	return weirtest.Open(t, plugin, map[string]any{"directory": directory, "deleted": "__deleted"}), directory
 }
 

@@ -13,7 +13,7 @@ import linecache
 import traceback
 from collections.abc import Callable
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate
 
 from componentize_py_types import Err
 from wit_world.imports import weir_sink_types as wit
@@ -33,11 +33,6 @@ from .streams import deadline
 if TYPE_CHECKING:
     from wit_world.exports.joint import Decided
 
-P = ParamSpec("P")
-E = TypeVar("E", bound="Common[Any]")
-N = TypeVar("N", bound=Opened[Any])
-W = TypeVar("W", bound=Instance)
-T = TypeVar("T")
 MAX_U32 = 2**32 - 1
 # The host cuts texts at this many bytes, and ends an instance whose answer is huge.
 MAX_MESSAGE = 4096
@@ -45,7 +40,7 @@ MAX_REASON = 1024
 TRACEBACK_FRAMES = 8
 
 
-def _call(
+def _call[E: Common[Any], **P, T](
     method: Callable[Concatenate[E, P], T],
 ) -> Callable[Concatenate[E, P], T]:
     """Starts the call's clock, and turns each exception into the contract's error."""
@@ -65,7 +60,7 @@ def _call(
     return call
 
 
-class Common(Generic[N]):
+class Common[N: Opened[Any]]:
     """The functions that both interfaces have."""
 
     def __init__(self, sink: type[Plugin], instance: type[N]) -> None:
@@ -123,7 +118,7 @@ class DeferredExports(Common[DeferredInstance]):
         self._opened().send(key, Format[input.format.name], input.columns, runs, sent_before_s)
 
 
-class Exports(Common[W]):
+class Exports[W: Instance](Common[W]):
     """The interfaces `weir:sink/sink` and `weir:sink/joint`."""
 
     @_call

@@ -88,7 +88,7 @@ def _lower(request: urllib.request.Request) -> wit.OutgoingRequest:
             if name.lower() not in HOP_HEADERS:
                 raw = value if isinstance(value, bytes) else str(value).encode("latin-1")
                 fields.append(name, raw)
-        except (Err, UnicodeEncodeError):
+        except Err, UnicodeEncodeError:
             raise ValueError(f"the header {name} is invalid or not allowed") from None
     lacks_length = request.data is None and not request.has_header("Content-length")
     if lacks_length and request.get_method().upper() in METHODS_WITH_BODY:

@@ -13,7 +13,7 @@ MAX_UNREAD_BYTES = 64 * 1024
 class End:
     """One end of a pair. No thread can end a wait, so a wait times out at once."""
 
-    def __init__(self, peer: "End | None" = None) -> None:
+    def __init__(self, peer: End | None = None) -> None:
         self.peer: End = peer or End(self)
         self.is_closed = False
         self._unread = bytearray()

@@ -17,7 +17,7 @@ from .streams import Reader, Writer, deadline, ready
 
 # These numbers exist only for `select`. They lie above those of files.
 _numbers = itertools.count(1 << 20)
-_by_number: "weakref.WeakValueDictionary[int, Socket]" = weakref.WeakValueDictionary()
+_by_number: weakref.WeakValueDictionary[int, Socket] = weakref.WeakValueDictionary()
 
 
 class Encryption(Protocol):
@@ -33,7 +33,7 @@ class Encryption(Protocol):
 TOKEN_BYTES = 32
 # The TLS handshakes that wait for a socket. A socket that is asked to send such a token starts TLS
 # instead, and then receives the token as its response.
-handshakes: "weakref.WeakValueDictionary[bytes, Encryption]" = weakref.WeakValueDictionary()
+handshakes: weakref.WeakValueDictionary[bytes, Encryption] = weakref.WeakValueDictionary()
 
 
 class Socket(socket.socket):
@@ -200,7 +200,7 @@ class Socket(socket.socket):
             raise _unsupported("listen")
         self._unaccepted = []
 
-    def accept(self) -> tuple["Socket", Any]:
+    def accept(self) -> tuple[Socket, Any]:
         if not self._unaccepted:
             raise _unsupported("accept")
         accepted = Socket(self._family)

@@ -143,12 +143,12 @@ class SSLContext:
 
     def wrap_bio(
         self,
-        incoming: "MemoryBIO",
-        outgoing: "MemoryBIO",
+        incoming: MemoryBIO,
+        outgoing: MemoryBIO,
         server_side: bool = False,
         server_hostname: str | bytes | None = None,
         session: object = None,
-    ) -> "SSLObject":
+    ) -> SSLObject:
         """The library must move the bytes of the two buffers unchanged to and from a socket."""
         return SSLObject(incoming, outgoing, self, self._server_name(server_side, server_hostname))
 
@@ -160,7 +160,7 @@ class SSLContext:
         suppress_ragged_eofs: bool = True,
         server_hostname: str | bytes | None = None,
         session: object = None,
-    ) -> "SSLSocket":
+    ) -> SSLSocket:
         """Takes over a socket: a new one, or a connected one, also after plain messages."""
         name = self._server_name(server_side, server_hostname)
         secure = SSLSocket(sock, self, name, suppress_ragged_eofs)
@@ -389,7 +389,7 @@ class SSLSocket(_Client, Socket):
             self._encrypt(connection, self._timeout or None)
 
     @property
-    def _sslobj(self) -> "SSLSocket":
+    def _sslobj(self) -> SSLSocket:
         """httpx asks this private object for the protocol."""
         return self
 

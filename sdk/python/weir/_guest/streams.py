@@ -7,12 +7,11 @@ import errno
 import time
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
-from typing import Any, TypeVar
+from typing import Any
 
 from componentize_py_types import Err
 from wit_world.imports import monotonic_clock, poll, streams
 
-R = TypeVar("R", bound=AbstractContextManager[Any, Any])
 # Network waits end after this share of the call limit, so that the sink can still answer.
 NETWORK_SHARE = 0.8
 MAX_READ_BYTES = 256 * 1024
@@ -47,11 +46,11 @@ class Scope:
     def __init__(self) -> None:
         self._resources: list[AbstractContextManager[Any, Any]] = []
 
-    def keep(self, resource: R) -> R:
+    def keep[R: AbstractContextManager[Any, Any]](self, resource: R) -> R:
         self._resources.append(resource)
         return resource
 
-    def give_up(self, resource: R) -> R:
+    def give_up[R: AbstractContextManager[Any, Any]](self, resource: R) -> R:
         """Returns a resource for a function that consumes it."""
         self._resources.remove(resource)
         return resource

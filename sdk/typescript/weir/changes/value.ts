@@ -28,7 +28,7 @@ export function fieldsOf(record: Uint8Array): Map<string, string> | undefined {
     return undefined;
   }
   const fields = new Map<string, string>();
-  for (let name = 1; name < tokens.length - 1; ) {
+  for (let name = 1; name < tokens.length - 1;) {
     let end = name + 2;
     for (let depth = 1; depth > 1 || end === name + 2; end++) {
       if (isNested(tokens[end]) && ++depth > MAX_DEPTH) return undefined;

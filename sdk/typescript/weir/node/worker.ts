@@ -38,7 +38,7 @@ export async function serve(): Promise<void> {
   async function adopt(signal: AbortSignal, id: number, socket: Socket, ready: string): Promise<void> {
     const received: Uint8Array[] = [];
     links[id] = { socket, received };
-    socket.on('data', (bytes) => received.push(new Uint8Array(bytes)));
+    socket.on('data', (bytes: Buffer) => received.push(new Uint8Array(bytes)));
     for (const event of ['data', 'end', 'error', 'close']) socket.on(event, () => activity.emit('any'));
     try {
       await once(socket, ready, { signal });

@@ -89,7 +89,7 @@ export function read(stream: InputStream, until: number): Uint8Array | null {
 
 /** Hands over all bytes. While the stream is full, it calls `pause`, and returns false if that does. */
 export function write(stream: OutputStream, bytes: Uint8Array, pause: () => boolean): boolean {
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     const room = Math.min(Number(stream.checkWrite()), WRITE_BYTES);
     if (room > 0) {
       // The short piece goes first. At a request's end, Nagle's algorithm would hold it back for 40 ms.

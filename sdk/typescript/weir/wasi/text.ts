@@ -1,12 +1,6 @@
 // `TextEncoder` and `TextDecoder` for UTF-8. QuickJS loops slowly, so its built-in functions do the work, on
 // *binary strings*, which have one character for each byte.
 
-/** QuickJS has these two. TypeScript's library for Node 20 lacks them. */
-const Bytes = Uint8Array as unknown as {
-  fromBase64(base64: string): Uint8Array<ArrayBuffer>;
-  prototype: { toBase64(this: Uint8Array): string };
-};
-
 // The well-formed sequences, from table 3-7 of the Unicode standard.
 const NEXT = '[\\x80-\\xbf]';
 const START_OF_3 = `(?:\\xe0[\\xa0-\\xbf]|\\xed[\\x80-\\x9f]|[\\xe1-\\xec\\xee\\xef]${NEXT})`;
@@ -23,7 +17,7 @@ export class TextEncoder {
 
   encode(input = ''): Uint8Array<ArrayBuffer> {
     const text = `${input}`;
-    return shortAscii(text) ?? Bytes.fromBase64(btoa(unescape(encodeURIComponent(text.toWellFormed()))));
+    return shortAscii(text) ?? Uint8Array.fromBase64(btoa(unescape(encodeURIComponent(text.toWellFormed()))));
   }
 }
 
@@ -44,7 +38,7 @@ export class TextDecoder {
     const bytes = ArrayBuffer.isView(input)
       ? new Uint8Array(input.buffer, input.byteOffset, input.byteLength)
       : new Uint8Array(input);
-    const binary = this.#unfinished + atob(Bytes.prototype.toBase64.call(bytes));
+    const binary = this.#unfinished + atob(bytes.toBase64());
     this.#unfinished = stream ? (UNFINISHED.exec(binary.slice(-3))?.[0] ?? '') : '';
     const text = fromUtf8(binary.slice(0, binary.length - this.#unfinished.length), this.fatal);
     const hasMark = !this.ignoreBOM && !this.#started && text.startsWith('\ufeff');

@@ -3,7 +3,7 @@
 use weir_simulation::{Kind, run, run_many};
 
 /// How many seeds are played here.
-const SEEDS: u64 = 400;
+const SEEDS: u64 = 440;
 
 #[test]
 fn every_seed_keeps_every_promise_and_comes_to_its_end() {

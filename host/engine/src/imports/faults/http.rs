@@ -8,24 +8,30 @@ use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Body, Frame};
 use wasmtime::component::{Linker, Resource};
+use wasmtime_wasi_http::p2::bindings::http::outgoing_handler;
 use wasmtime_wasi_http::p2::bindings::http::types;
 use wasmtime_wasi_http::p2::types::HostFutureIncomingResponse;
 use wasmtime_wasi_http::{Error, WasiBody, WasiHttpView as _};
 
 use super::{FakeResponse, WriteFailure};
-use crate::imports::http::handler;
 use crate::store::State;
 
-/// The interface, as wasmtime adds it to a linker.
+// The interfaces, as wasmtime adds them to a linker.
+const HANDLER: &str = "wasi:http/outgoing-handler@0.2.12";
 const HTTP_TYPES: &str = "wasi:http/types@0.2.12";
 
 /// A request is one write. Its response may come in a later call.
 pub(super) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     linker
-        .instance(handler::INTERFACE)?
-        .func_wrap("handle", |mut store, arguments| {
+        .instance(HANDLER)?
+        .func_wrap("handle", |mut store, (request, options)| {
             store.data_mut().hooks.failure = store.data().faults.send(None, true)?;
-            handler::handle(store.data_mut(), arguments)
+            let sent =
+                outgoing_handler::Host::handle(&mut store.data_mut().http(), request, options);
+            Ok((match sent {
+                Ok(response) => Ok(response),
+                Err(error) => Err(error.downcast()?),
+            },))
         })?;
     let mut interface = linker.instance(HTTP_TYPES)?;
     interface.func_wrap(

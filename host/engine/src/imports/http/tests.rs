@@ -415,7 +415,7 @@ async fn a_private_authority_is_trusted_where_its_file_is_named() {
     let ca_file = folder.path().join("ca.pem");
     std::fs::write(&ca_file, cert.pem()).unwrap();
 
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = weir_tls::provider();
     let key = rustls::pki_types::PrivateKeyDer::Pkcs8(signing_key.serialize_der().into());
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

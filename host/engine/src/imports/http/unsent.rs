@@ -41,7 +41,8 @@ fn with_room<'a>(
     let http = store.data_mut().http();
     let unsent = http
         .table
-        .iter_mut()
+        .iter()
+        .map(|(_, object)| object.entry())
         .filter(|object| object.is::<HostOutgoingRequest>() || object.is::<HostOutgoingResponse>())
         .count();
     if unsent >= MAX_UNSENT_REQUESTS {

@@ -84,8 +84,8 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
             let mut view = store.data_mut().sockets();
             if view
                 .table
-                .iter_mut()
-                .filter(|object| object.is::<TcpSocket>())
+                .iter()
+                .filter(|(_, object)| object.entry().is::<TcpSocket>())
                 .count()
                 >= MAX_SOCKETS
             {

@@ -20,14 +20,11 @@ const RECORDS_PER_READ: u64 = 250;
 /// Encodes a record as a replay queue in the ledger stores it.
 pub fn encode(value: Option<&[u8]>, metadata: Option<Metadata<'_>>) -> Vec<u8> {
     // Bytes and numbers cannot fail to serialize.
-    postcard::to_extend(
-        &Entry {
-            value,
-            metadata,
-            rejected: None,
-        },
-        Vec::new(),
-    )
+    postcard::to_vec(&Entry {
+        value,
+        metadata,
+        rejected: None,
+    })
     .unwrap_or_default()
 }
 

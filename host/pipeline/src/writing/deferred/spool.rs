@@ -98,30 +98,30 @@ struct SpoolSchemas {
 }
 
 impl SpoolSchemas {
-    fn append_to(&self, mut index: Vec<u8>) -> postcard::Result<Vec<u8>> {
+    fn append_to(&self, index: &mut Vec<u8>) -> io::Result<()> {
         if !self.all.is_empty() {
-            index = postcard::to_extend(self, index)?;
+            postcard::to_extend(self, index).map_err(io::Error::other)?;
         }
         let bits = Vec::from_iter(self.all.iter().map(|schema| &schema.details().bits));
         if bits.iter().any(|names| !names.is_empty()) {
-            index = postcard::to_extend(&bits, index)?;
+            postcard::to_extend(&bits, index).map_err(io::Error::other)?;
         }
-        Ok(index)
+        Ok(())
     }
 
     /// Reads what [`Self::append_to`] has written.
-    fn read(bytes: &[u8]) -> postcard::Result<Self> {
+    fn read(bytes: &[u8]) -> Option<Self> {
         if bytes.is_empty() {
-            return Ok(Self::default());
+            return Some(Self::default());
         }
-        let (mut schemas, rest): (Self, _) = postcard::take_from_bytes(bytes)?;
+        let (mut schemas, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
         if !rest.is_empty() {
-            let bits: Vec<Vec<String>> = postcard::from_bytes(rest)?;
+            let bits: Vec<Vec<String>> = postcard::from_bytes(rest).ok()?;
             for (schema, bits) in schemas.all.iter_mut().zip(bits) {
                 *schema = std::mem::take(schema).with_details(&Details::new(Vec::new(), bits));
             }
         }
-        Ok(schemas)
+        Some(schemas)
     }
 
     fn add(&mut self, batch: &Batch) {
@@ -247,8 +247,8 @@ impl NewSpool {
                 .blocks
                 .sort_by(|one, other| (&one.split, one.first).cmp(&(&other.split, other.first)));
         }
-        let index = postcard::to_stdvec(&self.index).map_err(io::Error::other)?;
-        let index = self.schemas.append_to(index).map_err(io::Error::other)?;
+        let mut index = postcard::to_vec(&self.index).map_err(io::Error::other)?;
+        self.schemas.append_to(&mut index)?;
         let index = self.write(vec![index.into()]).await?;
         self.file.sync().await?;
         let handle = SpoolHandle {
@@ -351,7 +351,7 @@ impl Spool {
             rest,
         ) = postcard::take_from_bytes(&index).map_err(|_| SpoolError::Damaged)?;
         let SpoolSchemas { all, of_batches } =
-            SpoolSchemas::read(rest).map_err(|_| SpoolError::Damaged)?;
+            SpoolSchemas::read(rest).ok_or(SpoolError::Damaged)?;
         Ok(Self {
             file,
             input,

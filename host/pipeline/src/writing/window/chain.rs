@@ -44,7 +44,7 @@ impl StateContents {
     }
 }
 
-fn decode(bytes: &[u8]) -> postcard::Result<(SavedTimes, Groups, Schema)> {
+fn decode(bytes: &[u8]) -> Result<(SavedTimes, Groups, Schema), super::files::DecodeError> {
     let ((seen, groups), rest) = compute(|| postcard::take_from_bytes(bytes))?;
     // Files of version 0.2.0 end here.
     let (arrivals, rest) = if rest.is_empty() {

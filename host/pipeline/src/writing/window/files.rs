@@ -138,7 +138,7 @@ impl WindowFiles {
         self.effects.lease.ready().await.map_err(Stop::from_lease)
     }
 
-    pub(super) fn undecodable(&self, name: &str, error: &postcard::Error) -> Stop {
+    pub(super) fn undecodable(&self, name: &str, error: &DecodeError) -> Stop {
         self.gone(name, &format!("cannot be decoded ({error})"))
     }
 
@@ -159,10 +159,12 @@ fn checked(file: &[u8]) -> Option<(&[u8], u64)> {
         .filter(|(contents, hash)| XxHash3_64::oneshot(contents) == *hash)
 }
 
+/// Why a file's contents cannot be read as a value.
+pub(super) type DecodeError =
+    postcard::DeserializerError<postcard::UnexpectedEnd, std::convert::Infallible>;
+
 /// Appends a value to a file's contents.
 pub(super) fn append(contents: &mut Vec<u8>, value: &impl Serialize) -> Result<(), Stop> {
-    let appended = postcard::to_extend(value, std::mem::take(contents));
-    *contents = appended
-        .map_err(|error| Stop::internal(format!("cannot encode a window's file: {error}")))?;
-    Ok(())
+    postcard::to_extend(value, contents)
+        .map_err(|error| Stop::internal(format!("cannot encode a window's file: {error}")))
 }

@@ -288,7 +288,7 @@ async fn infer(
 
 fn folder_of(file: &Path) -> &Path {
     file.parent()
-        .filter(|folder| *folder != "")
+        .filter(|folder| !folder.is_empty())
         .unwrap_or(Path::new("."))
 }
 

@@ -122,7 +122,7 @@ pub(super) fn topic_url(brokers: &str, topic: &str) -> String {
 pub(super) fn path_for_config(config: &Path, path: &str) -> String {
     let is_elsewhere = config
         .parent()
-        .is_some_and(|folder| folder != "" && folder != ".");
+        .is_some_and(|folder| !folder.is_empty() && folder != ".");
     if is_elsewhere && let Ok(absolute) = std::path::absolute(path) {
         return absolute.display().to_string();
     }

@@ -11,7 +11,7 @@ pub(super) fn zip(members: &[(&str, &[u8])]) -> Vec<u8> {
     for (name, bytes) in members {
         let file = archive
             .new_file(name)
-            .compression_method(rawzip::CompressionMethod::Deflate);
+            .compression_method(rawzip::CompressionMethod::DEFLATE);
         let (mut entry, config) = file.start().unwrap();
         let mut writer = config.wrap(DeflateEncoder::new(&mut entry, flate2::Compression::fast()));
         writer.write_all(bytes).unwrap();
@@ -136,7 +136,7 @@ async fn files_that_weir_does_not_read_stop_and_never_become_records() {
             "CSV UTF-8",
         ),
         (changed(8, 9), "encrypted"),
-        (changed(10, 9), "Deflate64"),
+        (changed(10, 9), "method 9 (DEFLATE64)"),
         (
             zip(&[("inner.zip", &zip(&[("a", b"1\n")]))]),
             "inside a compressed file",

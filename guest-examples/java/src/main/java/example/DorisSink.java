@@ -19,8 +19,7 @@ import weir.SinkException;
 
 /** An exactly-once sink for Apache Doris. Each transaction is one Stream Load with two-phase commit. */
 public final class DorisSink implements Sink {
-    private static final String CONFIG_SCHEMA =
-            """
+    private static final String CONFIG_SCHEMA = """
             {
               "type": "object",
               "properties": {

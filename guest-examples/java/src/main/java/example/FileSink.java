@@ -14,8 +14,7 @@ import weir.SinkException;
 
 /** An exactly-once sink. A transaction is a hidden file, and the commit renames it. */
 public final class FileSink implements Sink {
-    private static final String CONFIG_SCHEMA =
-            """
+    private static final String CONFIG_SCHEMA = """
             {
               "type": "object",
               "properties": {"directory": {"type": "string", "description": "A granted folder."}},

@@ -13,8 +13,7 @@ import weir.SinkException;
 
 /** An at-least-once sink. It posts each batch to a server that has no transactions. */
 public final class WebhookSink implements Sink {
-    private static final String CONFIG_SCHEMA =
-            """
+    private static final String CONFIG_SCHEMA = """
             {
               "type": "object",
               "properties": {

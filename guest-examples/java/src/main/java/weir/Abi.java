@@ -84,7 +84,7 @@ public final class Abi {
     @Export(name = SINK + "begin")
     static int begin(int labelAddress, int labelSize, long epoch, int repair) {
         String label = Memory.string(labelAddress, labelSize);
-        return respond(unused -> sink().begin(label));
+        return respond(_ -> sink().begin(label));
     }
 
     @Export(name = SINK + "invoke")
@@ -119,7 +119,7 @@ public final class Abi {
     @Export(name = SINK + "abort")
     static int abort(int labelAddress, int labelSize, long epoch) {
         String label = Memory.string(labelAddress, labelSize);
-        return respond(unused -> sink().abort(label));
+        return respond(_ -> sink().abort(label));
     }
 
     /** Copies the values out of a {@code record-batch}, without the line feeds that frame them. */

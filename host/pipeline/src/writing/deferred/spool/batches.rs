@@ -72,7 +72,7 @@ pub(super) fn encode(batch: &Batch) -> io::Result<Vec<Bytes>> {
         }),
     };
     let mut pieces = vec![
-        Bytes::from(postcard::to_stdvec(&head).map_err(io::Error::other)?),
+        Bytes::from(postcard::to_vec(&head).map_err(io::Error::other)?),
         values.bytes,
     ];
     let headers = batch

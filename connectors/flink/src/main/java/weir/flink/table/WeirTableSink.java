@@ -175,7 +175,7 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
         if (!changes.containsOnly(RowKind.INSERT) && !dropsDeletes) {
             upsert.put("config.deleted", "__weir_deleted");
         }
-        return upsert;
+        return Collections.unmodifiableMap(upsert);
     }
 
     /** The row with the field that {@code config.deleted} names. Empty if there is none to add. */

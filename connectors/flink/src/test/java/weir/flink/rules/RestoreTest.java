@@ -130,10 +130,12 @@ class RestoreTest {
         target.forgetFinished();
         // No `.done` vouches for the part that was committed, or for the one that was not.
         assertError("flink-transaction-unknown", () -> job.restart(CLOSES));
-        assertError("flink-transaction-unknown", () -> job.with("skip", job.family() + ":0")
-                .restart(CLOSES));
-        assertError("flink-transaction-unknown", () -> job.with("skip", Ids.random() + ":1")
-                .restart(CLOSES));
+        assertError(
+                "flink-transaction-unknown",
+                () -> job.with("skip", job.family() + ":0").restart(CLOSES));
+        assertError(
+                "flink-transaction-unknown",
+                () -> job.with("skip", Ids.random() + ":1").restart(CLOSES));
         job.with("skip", skip).restart(CLOSES);
         job.finish(40);
         assertEquals(

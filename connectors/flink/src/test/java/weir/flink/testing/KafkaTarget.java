@@ -45,8 +45,9 @@ public final class KafkaTarget implements Target {
 
     /** The committed records, in order within each partition. */
     public List<ConsumerRecord<String, String>> read() throws Exception {
-        Wait.until("the broker has written all markers", () -> transactions(TransactionState.PREPARE_COMMIT)
-                .isEmpty());
+        Wait.until(
+                "the broker has written all markers",
+                () -> transactions(TransactionState.PREPARE_COMMIT).isEmpty());
         List<ConsumerRecord<String, String>> records = new ArrayList<>();
         try (KafkaConsumer<String, String> consumer =
                 new KafkaConsumer<>(client, new StringDeserializer(), new StringDeserializer())) {

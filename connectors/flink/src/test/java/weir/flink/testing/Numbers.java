@@ -77,9 +77,11 @@ final class Numbers implements Source<Long, Numbers.Split, List<Numbers.Split>> 
 
     @Override
     public SimpleVersionedSerializer<List<Split>> getEnumeratorCheckpointSerializer() {
-        return asText(splits -> splits.stream().map(split -> split.next + "\n").collect(joining()), text -> text.lines()
-                .map(line -> new Split(Long.parseLong(line)))
-                .collect(toList()));
+        return asText(
+                splits -> splits.stream().map(split -> split.next + "\n").collect(joining()),
+                text -> text.lines()
+                        .map(line -> new Split(Long.parseLong(line)))
+                        .collect(toList()));
     }
 
     private static <T> SimpleVersionedSerializer<T> asText(Function<T, String> print, Function<String, T> parse) {
