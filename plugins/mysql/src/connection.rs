@@ -271,7 +271,8 @@ impl<'a> Fields<'a> {
     pub(crate) fn value(&mut self) -> Option<Option<&'a [u8]>> {
         let is_null = self.0.first() == Some(&NULL);
         let length = self.count()?.try_into().ok()?;
-        Some(Some(self.bytes(length)?).filter(|_| !is_null))
+        let bytes = self.bytes(length)?;
+        Some((!is_null).then_some(bytes))
     }
 
     fn text(&mut self) -> Option<String> {

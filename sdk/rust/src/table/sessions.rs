@@ -46,7 +46,7 @@ impl<C: Connector> Sessions<C> {
 
     /// Keeps a session that has no transaction and no lock. After an error, drop the session instead.
     pub fn put_back(&mut self, session: C::Session) {
-        self.idle = Some(session).filter(|_| self.keeps_idle);
+        self.idle = self.keeps_idle.then_some(session);
     }
 
     /// Runs `work` in a session, and keeps that session if `work` succeeds.
