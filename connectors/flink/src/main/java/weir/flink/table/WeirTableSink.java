@@ -26,11 +26,8 @@ import weir.flink.worker.Yaml;
 
 /** A table whose rows go to a {@link WeirSink}. */
 final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
-    /** Flink's formats write bytes in base64. Without its option here, a plugin would store that text. */
-    private static final Map<String, String> BYTES_OPTIONS =
-            Map.of("postgres", "config.bytea", "mysql", "config.binary");
-    /** These append rows unless they get a mode. */
-    private static final Set<String> WITH_MODES = Set.of("postgres", "mysql");
+    /** These append rows unless they get a mode, and take bytes as text unless they get a format. */
+    private static final Set<String> SQL_PLUGINS = Set.of("postgres", "mysql");
 
     private final DynamicTableFactory.Context table;
     private final Map<String, String> options;
@@ -130,9 +127,9 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
         if (values.inContract().equals("csv")) {
             sink.columns(DataType.getFieldNames(written).toArray(new String[0]));
         }
-        String bytesOption = BYTES_OPTIONS.get(options.getOrDefault("plugin", ""));
-        if (bytesOption != null && hasBytes(row)) {
-            sink.option(bytesOption, "base64");
+        if (SQL_PLUGINS.contains(options.getOrDefault("plugin", "")) && hasBytes(row)) {
+            // Flink's formats write bytes in base64.
+            sink.option("config.binary", "base64");
         }
         if (values.hasPlainFields()
                 && Collections.disjoint(all.keySet(), Set.of("steps", "yaml", "types", "columns"))) {
@@ -153,7 +150,7 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
     private Map<String, String> upsert(List<String> key) {
         if (keys == null
                 || !values.isInsertOnly()
-                || !WITH_MODES.contains(options.getOrDefault("plugin", ""))
+                || !SQL_PLUGINS.contains(options.getOrDefault("plugin", ""))
                 || options.getOrDefault("yaml", "").contains("mode")) {
             return Map.of();
         }
