@@ -9,7 +9,7 @@
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
-version=2.3.0
+version=2.4.0
 kafka_connector=5.0.0-2.2
 home=$cache/flink-$version-kafka-$kafka_connector
 
