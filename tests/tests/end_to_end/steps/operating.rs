@@ -82,7 +82,12 @@ async fn a_probe_compares_rows_and_late_records_with_their_own_tables() {
         .ends(
             &["check", "--connect"],
             0,
-            &["raw has no column orders", "totals has no column created"],
+            &[
+                r#""orders" has no column that the sink writes"#,
+                r#""created" has no column that the sink writes"#,
+                "to one of created,",
+                "to one of window_start, window_end, orders,",
+            ],
         )
         .await;
 }

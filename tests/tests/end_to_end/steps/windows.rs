@@ -72,7 +72,7 @@ async fn each_record_of_two_runs_is_counted_or_late_or_a_dead_letter() {
     pipeline.succeeds(&["run"]).await;
     pipeline.append("a", orders_at(&["12:00:30", "noon", "12:01:00"]));
     pipeline
-        .ends(&["run"], 5, &["step-rejected", "record 3 of", "noon"])
+        .ends(&["run"], 5, &["step-rejected", "line 4 of", "noon"])
         .await;
     pipeline.edit(
         "time:",
