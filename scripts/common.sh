@@ -196,7 +196,8 @@ serve_child() { # PID FOLDER ADDRESS COMMAND...
 certificates() { # FOLDER
   local signed=(-CA "$1/ca.pem" -CAkey "$1/ca.key" -addext basicConstraints=CA:FALSE)
   tools openssl
-  certificate "$1" ca
+  # Python refuses an authority without this usage.
+  certificate "$1" ca -addext keyUsage=critical,keyCertSign,cRLSign
   certificate "$1" server "${signed[@]}" -addext subjectAltName=DNS:localhost
   certificate "$1" client "${signed[@]}"
 }
