@@ -8,7 +8,7 @@
 
   <properties>
     <revision>0-SNAPSHOT</revision>
-    <flink.version>2.4.0</flink.version>
+    <flink.version>2.3.0</flink.version>
     <flink.kafka.version>5.0.0-2.2</flink.kafka.version>
     <test.classes>test-classes</test.classes>
     <excludedGroups>soak,flink-1</excludedGroups>
